@@ -30,7 +30,7 @@ quick test test-deep lint renew: export PYTEST_ADDOPTS = -p no:rerunfailures
 PLACE = tests/unit/report tests/unit/core/trial/test_machine.py
 
 quick: set-up  ## the fast tests of one place: PLACE=tests/unit/report
-	$(PYTHON) -m pytest -q -m "not hypothesis and not deep" --numprocesses=2 $(PLACE) tests/unit/test_documents.py tests/unit/test_architecture.py tests/unit/packaging/test_completions.py tests/unit/packaging/test_package_hook.py::test_the_hook_and_the_daemon_know_the_same_packages
+	$(PYTHON) -m pytest -q -m "not hypothesis and not deep" --numprocesses=2 $(PLACE) tests/unit/test_documents.py tests/unit/test_architecture.py tests/unit/packaging/test_completions.py tests/unit/packaging/test_package_hook.py::test_hook_and_daemon_use_same_boot_package_patterns
 
 # The coverage of the core, and then of the other trusted code, comes from their own tests, without
 # property tests, whose coverage is random.
@@ -68,7 +68,7 @@ images: set-up
 	$(RUN) -m tests.system.cluster.images
 
 test-stories: set-up
-	$(STORIES) -m "vm and not long" -k "rented_server or incident_goes_back and bookworm or test_rehearsals and bookworm" tests/vm/test_rented_server_story.py tests/vm/test_stories.py tests/vm/test_rehearsals.py
+	$(STORIES) -m "vm and not long" -k "rented_server or breaks_cni and bookworm or test_rehearsals and bookworm" tests/vm/test_rented_server_story.py tests/vm/test_stories.py tests/vm/test_rehearsals.py
 
 ARM = qemu-system-arm qemu-efi-aarch64 debootstrap
 

@@ -12,13 +12,13 @@ from typing import Any, Final
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ConfigError
 from trialboot.core.facts import Unknown
-from trialboot.core.formats.settings import fill, read_settings
-from trialboot.core.formats.toml_file import Document, Mistake, parse_document, refuse
+from trialboot.core.formats.settings import build_settings, read_settings
+from trialboot.core.formats.toml_file import Document, Mistake, parse_document, raise_first_mistake
 from trialboot.core.language import Word
 from trialboot.core.trial.values import Policy
 from trialboot.core.words import Level
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as
+from trialboot.host.files import reraise_oserror_as
 
 PATH: Final = "/etc/trialboot/trialboot.toml"
 DROP_INS: Final = "/etc/trialboot/trialboot.d"
@@ -61,14 +61,14 @@ class Mode(Word):
     ARMED = "armed"
 
 
-class Unsure(Word):
+class UnsureAction(Word):
     """What happens to a trial whose verdict at the deadline is unsure."""
 
     STAY = "stay"
     ROLL_BACK = "roll-back"
 
 
-class Least(Word):
+class MinimumProtection(Word):
     """The minimum protection that an armed host must have: each `Level` except `none`."""
 
     FULL = "full"
@@ -82,10 +82,10 @@ class Least(Word):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Boot:
+class BootConfig:
     """The section `boot`: what this host needs to try a boot set."""
 
-    least_protection: Least = Least.USERSPACE_ONLY
+    least_protection: MinimumProtection = MinimumProtection.USERSPACE_ONLY
     by_kexec: bool = False
     """If this host has no one-shot, the reboot starts the candidate by kexec."""
     probation_days: float = 7.0
@@ -93,7 +93,7 @@ class Boot:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Verify:
+class VerifyConfig:
     """The section `verify`: how a boot is verified. All times are in seconds."""
 
     minimum_settle_seconds: float = 40.0
@@ -101,7 +101,7 @@ class Verify:
     deadline_seconds: float = 600.0
     interval_seconds: float = 5.0
     repeat_seconds: float = 600.0
-    unsure: Unsure = Unsure.STAY
+    unsure: UnsureAction = UnsureAction.STAY
     cordon_at_rest: bool = False
     """Cordon an armed node whose network breaks although no trial runs."""
     units: tuple[str, ...] = ()
@@ -113,7 +113,7 @@ class Verify:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Prove:
+class ProveConfig:
     """The section `prove`: which packets are sent to prove a boot's network."""
 
     pings: bool = True
@@ -127,7 +127,7 @@ class Prove:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Rehearse:
+class RehearsalConfig:
     """The section `rehearsal`: whether the next kernel is tested in a virtual machine first."""
 
     enabled: bool = True
@@ -135,7 +135,7 @@ class Rehearse:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Node:
+class NodeConfig:
     """The section `node`: how to find the Node object of this host in the cluster."""
 
     enabled: bool = True
@@ -144,7 +144,7 @@ class Node:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Fleet:
+class FleetConfig:
     """The section `fleet`: how this node and others take turns in trying a change."""
 
     like: str = ""
@@ -158,7 +158,7 @@ class Fleet:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class MayReboot:
+class MayRebootConfig:
     """The section `may_reboot`: what the command of that name answers."""
 
     without_change: bool = False
@@ -170,27 +170,27 @@ class Config:
     """The whole configuration."""
 
     mode: Mode = Mode.OBSERVE
-    boot: Boot = field(default_factory=Boot)
-    verify: Verify = field(default_factory=Verify)
-    prove: Prove = field(default_factory=Prove)
-    rehearsal: Rehearse = field(default_factory=Rehearse)
-    node: Node = field(default_factory=Node)
-    fleet: Fleet = field(default_factory=Fleet)
-    may_reboot: MayReboot = field(default_factory=MayReboot)
+    boot: BootConfig = field(default_factory=BootConfig)
+    verify: VerifyConfig = field(default_factory=VerifyConfig)
+    prove: ProveConfig = field(default_factory=ProveConfig)
+    rehearsal: RehearsalConfig = field(default_factory=RehearsalConfig)
+    node: NodeConfig = field(default_factory=NodeConfig)
+    fleet: FleetConfig = field(default_factory=FleetConfig)
+    may_reboot: MayRebootConfig = field(default_factory=MayRebootConfig)
 
     @property
     def policy(self) -> Policy:
         """The part of the configuration that limits the decisions of a trial."""
         return Policy(
             armed=self.mode is Mode.ARMED,
-            unsure_rolls_back=self.verify.unsure is Unsure.ROLL_BACK,
+            unsure_rolls_back=self.verify.unsure is UnsureAction.ROLL_BACK,
             cordon_at_rest=self.verify.cordon_at_rest,
             probation_seconds=self.boot.probation_days * _DAY,
         )
 
 
 @dataclass(frozen=True, slots=True)
-class Settings:
+class ConfigWithOrigins:
     """The configuration, and which file has set what."""
 
     config: Config
@@ -200,20 +200,20 @@ class Settings:
 
 def read_config(host: Host) -> Config:
     """Return the configuration; without a file, the defaults. Raises `ConfigError`."""
-    return parse_files(read_files(host)).config
+    return parse_config_files(read_config_files(host)).config
 
 
-def read_right_part(host: Host) -> Config:
+def read_config_ignoring_errors(host: Host) -> Config:
     """Return the configuration with defaults in place of invalid values.
 
     That is enough to judge a trial and to roll back, but nothing new may be tried with it.
     """
     values: dict[str, Any] = {}
     with suppress(ConfigError):
-        for path in _paths(host):
+        for path in _config_paths(host):
             with suppress(ConfigError):
                 values |= parse_settings(parse_document(_read_file(host, path)))[0]
-    return fill(Config, values)
+    return build_settings(Config, values)
 
 
 def read_mode(host: Host) -> Mode | Unknown:
@@ -223,12 +223,12 @@ def read_mode(host: Host) -> Mode | Unknown:
     file may have been meant to set the mode.
     """
     try:
-        for path in reversed(_paths(host)):
+        for path in reversed(_config_paths(host)):
             found, mistakes = parse_settings(parse_document(_read_file(host, path)))
             if "mode" in found:
                 mode: Mode = found["mode"]
                 return mode
-            refuse(path, mistakes)
+            raise_first_mistake(path, mistakes)
     except ConfigError as error:
         return Unknown(str(error))
     return Unknown(f"{PATH} has no mode")
@@ -240,36 +240,36 @@ def is_armed(host: Host) -> bool | Unknown:
     return mode if isinstance(mode, Unknown) else mode is Mode.ARMED
 
 
-def read_files(host: Host) -> dict[str, bytes]:
+def read_config_files(host: Host) -> dict[str, bytes]:
     """Return the main file and the drop-ins, in order of increasing priority.
 
     Raises `ConfigError` that names the file which cannot be read.
     """
-    return {path: _read_file(host, path) for path in _paths(host)}
+    return {path: _read_file(host, path) for path in _config_paths(host)}
 
 
-def _paths(host: Host) -> list[str]:
-    found = drop_ins(host)  # first, so that a permission error names their folder
-    with errors_as(ConfigError, PATH):
+def _config_paths(host: Host) -> list[str]:
+    found = list_drop_ins(host)  # first, so that a permission error names their folder
+    with reraise_oserror_as(ConfigError, PATH):
         return [PATH, *found] if host.exists(PATH) else found
 
 
 def _read_file(host: Host, path: str) -> bytes:
-    with errors_as(ConfigError, path):
+    with reraise_oserror_as(ConfigError, path):
         return host.path(path).read_bytes()
 
 
-def drop_ins(host: Host) -> list[str]:
+def list_drop_ins(host: Host) -> list[str]:
     """Return the paths of the drop-ins by name, and `DISARMED` last. Raises `ConfigError`."""
     folder = host.path(DROP_INS)
-    with errors_as(ConfigError, DROP_INS):
+    with reraise_oserror_as(ConfigError, DROP_INS):
         names = [path.name for path in folder.iterdir()] if folder.exists() else []
     # Editors and tools keep their drafts in hidden files.
     paths = [f"{DROP_INS}/{name}" for name in names if name.endswith(".toml") and name[0] != "."]
     return sorted(paths, key=lambda path: (path == DISARMED, path))
 
 
-def parse_files(files: Mapping[str, bytes]) -> Settings:
+def parse_config_files(files: Mapping[str, bytes]) -> ConfigWithOrigins:
     """Parse files in order. Each overrides the earlier ones, key by key.
 
     Raises `ConfigError` that names file, line, key and possible values of the first mistake.
@@ -278,15 +278,15 @@ def parse_files(files: Mapping[str, bytes]) -> Settings:
     origins: dict[str, str] = {}
     for path, raw in files.items():
         found, mistakes = parse_settings(parse_document(raw))
-        refuse(path, mistakes)
+        raise_first_mistake(path, mistakes)
         values |= found
         origins |= dict.fromkeys(found, path)
-    return Settings(config=fill(Config, values), origins=origins)
+    return ConfigWithOrigins(config=build_settings(Config, values), origins=origins)
 
 
 def parse_config(text: str) -> Config:
     """Parse the text of one file, as if it were the main one. Raises `ConfigError`."""
-    return parse_files({PATH: text.encode("utf-8", "surrogateescape")}).config
+    return parse_config_files({PATH: text.encode("utf-8", "surrogateescape")}).config
 
 
 def parse_settings(document: Document) -> tuple[dict[str, Any], list[Mistake]]:
@@ -297,7 +297,7 @@ def parse_settings(document: Document) -> tuple[dict[str, Any], list[Mistake]]:
     values, mistakes = read_settings(Config, document)
     for key, value in tuple(values.items()):
         place = tuple(key.split("."))
-        for item, why in _against_value(key, value):
+        for item, why in _value_errors(key, value):
             mistakes.append(Mistake(document.line_of(place, item), why))
             values.pop(key, None)
     for key in _NAME_LIST_KEYS & values.keys():
@@ -309,13 +309,13 @@ def parse_settings(document: Document) -> tuple[dict[str, Any], list[Mistake]]:
     return values, sorted([*document.mistakes, *mistakes])
 
 
-def _against_value(key: str, value: Any) -> Iterator[tuple[str | None, str]]:
+def _value_errors(key: str, value: Any) -> Iterator[tuple[str | None, str]]:
     """Yield each error in a value of the right type, with the offending list item or None."""
     least, most = _LIMITS.get(key, (0.0, math.inf))
     if isinstance(value, float) and not least <= value <= most:
         limits = f"{least:.0f} or more" if most == math.inf else f"from {least:.0f} to {most:.0f}"
         yield None, f"{key} must be {limits}"
     if key in _ADDRESS_KEYS:
-        from trialboot.core.addresses import against_address  # noqa: PLC0415  few hosts set one
+        from trialboot.core.addresses import address_errors  # noqa: PLC0415  few hosts set one
 
-        yield from against_address(key, value)
+        yield from address_errors(key, value)

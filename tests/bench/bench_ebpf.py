@@ -21,18 +21,18 @@ from tests.host.conftest import own_sysfs, run_inside, sh
 
 _ROUNDS: Final = 5
 _IMPORT: Final = (
-    "from trialboot.host.door import Host\nfrom trialboot.verify.sample import take_network\n"
+    "from trialboot.host.door import Host\nfrom trialboot.verify.sample import sample_network\n"
 )
 # VmHWM: ru_maxrss is handed down by whoever started the process.
 _SAMPLE: Final = f"""{_IMPORT}
-network = take_network(Host())
+network = sample_network(Host())
 held = next(line for line in open("/proc/self/status") if line.startswith("VmHWM"))
 print(len(network.attachments), len(network.routes), held.split()[1])
 """
 _OBJECTS: Final = """
 from trialboot.host.door import Host
-from trialboot.readers.ebpf_objects import read_objects
-print(read_objects(Host()).programs)
+from trialboot.readers.ebpf_objects import read_bpf_objects
+print(read_bpf_objects(Host()).programs)
 """
 _TOOLS: Final = ("bpftool -j prog", "bpftool -j net", "ip -j route show table all")
 _ASK_TOOLS: Final = f"""

@@ -105,7 +105,7 @@ def _wishing_host(root: Path, keys: PKI, server: ApiServer) -> Host:
     kubelet.install(root, keys, server.url, name=_NODE)
     write(root, "/proc/sys/kernel/random/boot_id", f"{TRIAL.boot}\n")
     host = folder_host(root)
-    store.save_desired(host, replace(TRIAL, notices=(NOTICE,)))
+    store.save_desired_state(host, replace(TRIAL, notices=(NOTICE,)))
     return host
 
 

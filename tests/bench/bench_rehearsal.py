@@ -17,7 +17,7 @@ from tests.vm.image import Image
 from tests.vm.rehearsal import machines
 from tests.vm.rehearsing import RehearsingNode, kernel_of, make_node
 from tests.vm.stories import BAD, GOOD
-from trialboot.features.rehearsal.guest.image import Contents, write_image
+from trialboot.features.rehearsal.guest.image import GuestContents, write_initramfs
 from trialboot.features.rehearsal.rules.guest import Plan
 from trialboot.host.door import Host
 
@@ -36,8 +36,8 @@ def figures() -> list[dict[str, Any]]:
         node = make_node(place / "node", *kernels, image.initrd(GOOD).read_bytes())
         node.keep(cilium=build("cilium"))
         seconds, mebibytes = _measure(node)
-        write_image(
-            Host(), f"{folder}/guest.cpio", Contents(plan=Plan(nonce="", seconds=0), files={})
+        write_initramfs(
+            Host(), f"{folder}/guest.cpio", GuestContents(plan=Plan(nonce="", seconds=0), files={})
         )
         size = (place / "guest.cpio").stat().st_size
         network = _measure_network(image, place)

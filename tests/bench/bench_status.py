@@ -8,16 +8,16 @@ from tests.bench.cost import least, python_ms, row
 from tests.fakes.folder import folder_host
 from trialboot.core.trial.values import Trial
 from trialboot.report import state_file
-from trialboot.report.state import View, state_of
+from trialboot.report.state import StateSources, build_state_json
 
 _ROUNDS: Final = 15
 _COMMAND: Final = """
 import sys
 from pathlib import Path
 from trialboot.cli.commands import main
-from trialboot.host.garbage_collector import collect_rarely
+from trialboot.host.garbage_collector import reduce_garbage_collection
 from trialboot.host.door import Host, utc_now
-collect_rarely()
+reduce_garbage_collection()
 sys.exit(main(["status"], Host(root=Path(sys.argv[1]), now=utc_now)))
 """
 
@@ -26,8 +26,8 @@ def figures() -> list[dict[str, Any]]:
     """Return the CPU time beside that of a Python that does nothing."""
     with tempfile.TemporaryDirectory(prefix="trialboot-bench-") as name:
         host = folder_host(Path(name))
-        view = View(at=host.moment(), mode="observe", trial=Trial(), outlook=None)
-        state_file.write_state(host, state_of(view))
+        view = StateSources(at=host.moment(), mode="observe", trial=Trial(), outlook=None)
+        state_file.write_state(host, build_state_json(view))
         own = least(_ROUNDS, lambda: python_ms(_COMMAND, name))
     bare = least(_ROUNDS, lambda: python_ms("pass"))
     return [row("status.cpu_ms", own, budget=120, peer="python3 -c pass", peer_figure=bare)]

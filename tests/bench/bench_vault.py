@@ -16,14 +16,14 @@ from trialboot.core.file_tree import tree_identity
 from trialboot.core.trial.actions import Keep, PinKnownGood
 from trialboot.core.trial.values import Choice
 from trialboot.host.door import Host
-from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, read_tree
+from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
 from trialboot.loaders.boot_files import BOOT_SETS
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.menu_files import KEPT_FIRMWARE
 from trialboot.workers import pin
 from trialboot.writers import hash_cache
 from trialboot.writers.vault import boot_sets, room, second_initrd
-from trialboot.writers.vault.boot_sets import Sources
+from trialboot.writers.vault.boot_sets import BootSetSources
 
 _RELEASE = "6.12.117-amd64"
 _INITRAMFS = Path(__file__).parents[2] / "packaging" / "initramfs"
@@ -61,8 +61,8 @@ def _make(host: Host) -> tuple[BootSet, dict[str, str]]:
         release=_RELEASE,
         kernel=file_sha256(host.path("boot/vmlinuz")),
         initrd=file_sha256(host.path("boot/initrd.img")),
-        modules=tree_identity(read_tree(tree, cache=cache, endings=MODULE_ENDINGS)),
-        firmware=tree_identity(read_tree(host.path("lib/firmware"), cache=cache)),
+        modules=tree_identity(hash_tree(tree, cache=cache, endings=MODULE_ENDINGS)),
+        firmware=tree_identity(hash_tree(host.path("lib/firmware"), cache=cache)),
         command_line="quiet",
     )
     return boot_set, cache
@@ -84,15 +84,15 @@ def _write(path: Path, number: int) -> None:
 
 def _seconds(host: Host, made: tuple[BootSet, dict[str, str]], *, modules: bool) -> float:
     boot_set, cache = made
-    sources = Sources(
+    sources = BootSetSources(
         kernel="/boot/vmlinuz",
         initrds=("/boot/initrd.img",),
         firmware="/lib/firmware",
         modules=f"/lib/modules/{_RELEASE}" if modules else "",
     )
-    boot_sets.drop(host, boot_set.fingerprint, cache)
+    boot_sets.delete_boot_set(host, boot_set.fingerprint, cache)
     before = time.monotonic()
-    boot_sets.keep(host, boot_set, sources, cache)
+    boot_sets.keep_boot_set(host, boot_set, sources, cache)
     return time.monotonic() - before
 
 
@@ -117,7 +117,9 @@ def _linked(host: Host, tree: str) -> float:
 def _space(host: Host) -> dict[str, Any]:
     """Tell what is on disk beyond the packages' own files; the peer is what a copy would add."""
     kept = [*host.path(BOOT_SETS).rglob("*"), *host.path(KEPT_FIRMWARE).rglob("*")]
-    own = room.own_size(host) + sum(_allocated(path) for path in kept if path.is_dir())
+    own = room.vault_exclusive_bytes(host) + sum(
+        _allocated(path) for path in kept if path.is_dir()
+    )
     copied = sum(_allocated(path) for path in host.path("lib").rglob("*"))
     figure = own / _MEBIBYTE
     return _row("vault.space_mib", figure, "MiB", "cp -a", copied // _MEBIBYTE)
@@ -164,7 +166,7 @@ def make_host_to_pin(root: Path) -> tuple[Host, Choice]:
     _fill(node.host)
     boot_set = replace(
         node.boot_set(_RELEASE),
-        modules=tree_identity(read_tree(root / f"lib/modules/{_RELEASE}", endings=MODULE_ENDINGS)),
+        modules=tree_identity(hash_tree(root / f"lib/modules/{_RELEASE}", endings=MODULE_ENDINGS)),
     )
     entries = Grub(node.host).state().entries
     entry = next(known.id for known in entries if _RELEASE in known.kernel)
@@ -175,7 +177,7 @@ def pin_all(host: Host, wanted: Choice) -> None:
     """Keep a boot set and make it entry and default."""
     cache = hash_cache.load(host)
     for action in (Keep(wanted.boot_set, wanted.entry), PinKnownGood(wanted.boot_set)):
-        pin.perform(host, Grub(host), action, cache)
+        pin.perform_action(host, Grub(host), action, cache)
 
 
 def _row(name: str, figure: float, unit: str, peer: str, cost: float) -> dict[str, Any]:

@@ -22,7 +22,7 @@ from trialboot.nextboot.outlook import read_outlook
 from trialboot.workers import snapshot as snapshot_worker
 from trialboot.writers import hash_cache, store
 from trialboot.writers.vault import boot_sets, parts
-from trialboot.writers.vault.boot_sets import Sources
+from trialboot.writers.vault.boot_sets import BootSetSources
 
 LOADED: Final = 150
 _MODULES: Final = 4000
@@ -167,16 +167,16 @@ def _make_known_good(root: Path) -> None:
     update_grub(["grub-mkconfig", "-o", "/boot/grub/grub.cfg"])
     host = folder_host(root, run=update_grub, call=bus)
     cache = hash_cache.load(host)
-    outlook = read_outlook(host, Trial(), snapshot.take(host, cache), cache)
+    outlook = read_outlook(host, Trial(), snapshot.take_snapshot(host, cache), cache)
     assert isinstance(outlook.running, Choice), outlook.running
     good = outlook.running.boot_set
-    sources = Sources(
+    sources = BootSetSources(
         kernel=f"/boot/vmlinuz-{good.release}",
         initrds=(f"/boot/initrd.img-{good.release}",),
         firmware="/lib/firmware",
         modules=f"/lib/modules/{good.release}",
     )
-    boot_sets.keep(host, good, sources, cache)
+    boot_sets.keep_boot_set(host, good, sources, cache)
     Grub(host).install(parts.boot_files(host, good.fingerprint))
     hash_cache.save(host, cache)
     trial = Trial(known_good=good, pinned=True, running=outlook.running)

@@ -110,7 +110,7 @@ def failing(
 ) -> dict[str, Any]:
     """Script a worker that leaves why it failed."""
     trouble = store.Trouble(kind=kind, why=why, place=place, lacks=lacks)
-    return {"files": {store.trouble_of(worker): record(trouble)}, "result": "failed"}
+    return {"files": {store.trouble_record(worker): record(trouble)}, "result": "failed"}
 
 
 @dataclass

@@ -15,7 +15,7 @@ PINNED = Trial(known_good=GOOD.boot_set, pinned=True)
 
 
 @pytest.mark.parametrize(("outcome", "verifications"), [(Outcome.UNSURE, 2), (Outcome.SOUND, 1)])
-def test_the_first_answer_repeats_a_verdict_that_was_not_sound(
+def test_unsure_boot_is_verified_again_when_api_server_returns(
     machine: Machine, outcome: Outcome, verifications: int
 ) -> None:
     machine.configure('mode = "armed"\n')

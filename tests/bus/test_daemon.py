@@ -72,7 +72,7 @@ def phase(call: dict[str, Any]) -> str:
 # --- life ---------------------------------------------------------------------------------------
 
 
-def test_the_daemon_tells_its_supervisor_once_its_name_and_state_are_there(
+def test_ready_is_sent_once_bus_name_and_state_file_exist(
     machine: Machine,
 ) -> None:
     machine.script(snapshot=[{"delay": 60.0}])
@@ -83,7 +83,7 @@ def test_the_daemon_tells_its_supervisor_once_its_name_and_state_are_there(
     assert json.loads(machine.ask("Status"))["phase"] == "steady"
 
 
-def test_sigterm_ends_it_cleanly_with_its_state_written(machine: Machine) -> None:
+def test_sigterm_writes_state_and_exits_zero(machine: Machine) -> None:
     daemon = machine.runs()
     (machine.root / "run/trialboot/state.json").unlink()
     daemon.send_signal(signal.SIGTERM)
@@ -93,7 +93,7 @@ def test_sigterm_ends_it_cleanly_with_its_state_written(machine: Machine) -> Non
         machine.ask("Status")
 
 
-def test_a_second_daemon_is_refused_with_what_to_look_at(machine: Machine) -> None:
+def test_second_daemon_exits_with_hint_that_bus_name_is_taken(machine: Machine) -> None:
     machine.runs()
     code, said = machine.ends(machine.start())
     assert code == 74
@@ -103,7 +103,7 @@ def test_a_second_daemon_is_refused_with_what_to_look_at(machine: Machine) -> No
     assert machine.ask("Status")
 
 
-def test_a_wrong_key_ends_it_with_the_keys_name(machine: Machine) -> None:
+def test_unknown_config_key_exits_78_and_names_the_key(machine: Machine) -> None:
     machine.configure('moed = "armed"\n')
     code, said = machine.ends(machine.start())
     assert code == 78
@@ -111,13 +111,13 @@ def test_a_wrong_key_ends_it_with_the_keys_name(machine: Machine) -> None:
     assert machine.calls() == []
 
 
-def test_a_bus_that_goes_away_ends_it(machine: Machine) -> None:
+def test_daemon_exits_nonzero_when_dbus_dies(machine: Machine) -> None:
     daemon = machine.runs()
     machine.bus_daemon.kill()
     assert machine.ends(daemon)[0] != 0
 
 
-def test_a_systemd_that_is_not_there_is_told(machine: Machine) -> None:
+def test_failed_start_of_snapshot_unit_is_reported_and_retried(machine: Machine) -> None:
     machine.script(snapshot=[{"refuse": "Unit trialboot-snapshot.service not found."}])
     machine.start()
     wait_for("the trouble", lambda: machine.state()["trouble"])
@@ -133,7 +133,7 @@ def test_a_systemd_that_is_not_there_is_told(machine: Machine) -> None:
 # --- a host at rest -----------------------------------------------------------------------------
 
 
-def test_a_sound_first_boot_earns_the_known_good(machine: Machine) -> None:
+def test_sound_first_boot_is_kept_and_pinned_as_known_good(machine: Machine) -> None:
     machine.runs()
     state = machine.state()
     assert state["known_good"]["release"] == "6.1-good"
@@ -146,7 +146,7 @@ def test_a_sound_first_boot_earns_the_known_good(machine: Machine) -> None:
     assert units == [SNAPSHOT, VERIFY, PIN, KEEP_OBJECTS, SNAPSHOT]
 
 
-def test_before_the_first_verdict_a_changed_boot_would_be_no_trial(machine: Machine) -> None:
+def test_may_reboot_objects_to_changed_boot_until_first_verdict(machine: Machine) -> None:
     rows = (Change(area=Area.KERNEL, subject="release", before="6.1", after="6.2"),)
     machine.script(
         snapshot=[outlook(GOOD, NEW, changes=rows)],
@@ -159,7 +159,7 @@ def test_before_the_first_verdict_a_changed_boot_would_be_no_trial(machine: Mach
     assert machine.state()["may_reboot"]["reasons"] == []
 
 
-def test_the_boot_took_from_power_on_to_its_first_verdict(machine: Machine) -> None:
+def test_boot_duration_is_time_from_power_on_to_first_verdict(machine: Machine) -> None:
     machine.script(snapshot=[outlook(Unknown("no /boot yet"), GOOD)])
     machine.runs()
     duration = 7.5 + 500  # as the firmware and /proc/uptime say
@@ -178,7 +178,7 @@ def apt_runs(machine: Machine, *plan: str) -> None:
     note(machine, 301, "end")
 
 
-def test_a_change_that_a_package_run_makes_is_armed(machine: Machine) -> None:
+def test_boot_change_from_package_run_is_armed(machine: Machine) -> None:
     machine.runs()
     machine.script(snapshot=[outlook(GOOD, NEW)])
     note(machine, 300, "end")
@@ -192,7 +192,7 @@ def test_a_change_that_a_package_run_makes_is_armed(machine: Machine) -> None:
     assert machine.reboots() == []
 
 
-def test_the_host_is_looked_at_once_and_only_after_the_end_of_a_package_run(
+def test_snapshot_is_deferred_until_package_run_ends(
     machine: Machine,
 ) -> None:
     machine.runs()
@@ -214,7 +214,7 @@ def test_the_host_is_looked_at_once_and_only_after_the_end_of_a_package_run(
     assert machine.state()["may_reboot"]["answer"] is True
 
 
-def test_a_package_run_that_was_killed_is_looked_at_all_the_same(machine: Machine) -> None:
+def test_killed_package_run_still_triggers_snapshot(machine: Machine) -> None:
     machine.runs()
     before = len(machine.starts(SNAPSHOT))
     note(machine, 300, "begin")
@@ -228,7 +228,7 @@ def test_a_package_run_that_was_killed_is_looked_at_all_the_same(machine: Machin
     assert (run["state"], run["manager"]) == ("interrupted", "apt")
 
 
-def test_whoever_changed_what_boots_is_told_at_once_and_nothing_is_armed_yet(
+def test_kernel_package_run_gets_immediate_notice_before_arming(
     machine: Machine,
 ) -> None:
     machine.runs()
@@ -247,7 +247,7 @@ def test_whoever_changed_what_boots_is_told_at_once_and_nothing_is_armed_yet(
     wait_for("the arming", lambda: machine.state()["phase"] == "armed")
 
 
-def test_what_changes_while_a_snapshot_is_taken_is_looked_at_once_more(machine: Machine) -> None:
+def test_snapshot_requested_during_running_snapshot_runs_afterwards(machine: Machine) -> None:
     machine.runs()
     before = len(machine.starts(SNAPSHOT))
     machine.script(snapshot=[{**outlook(GOOD, NEW), "delay": 2.0}])
@@ -262,7 +262,7 @@ def test_what_changes_while_a_snapshot_is_taken_is_looked_at_once_more(machine: 
     assert units[:looked].count(SNAPSHOT) == before + 2
 
 
-def test_a_snapshot_in_the_middle_of_a_package_run_decides_nothing(machine: Machine) -> None:
+def test_snapshot_overlapping_package_run_is_not_acted_on(machine: Machine) -> None:
     machine.runs()
     machine.script(snapshot=[{**outlook(GOOD, NEW, damage=("half-way",)), "delay": 1.0}])
     before = len(machine.starts(SNAPSHOT))
@@ -280,7 +280,7 @@ def test_a_snapshot_in_the_middle_of_a_package_run_decides_nothing(machine: Mach
     wait_for("the arming", lambda: machine.state()["phase"] == "armed")
 
 
-def test_a_look_to_tell_that_systemd_refuses_is_no_excuse_for_the_next(machine: Machine) -> None:
+def test_change_is_still_armed_after_notice_snapshot_fails_to_start(machine: Machine) -> None:
     machine.runs()
     machine.script(snapshot=[{"refuse": "no"}])
     apt_runs(machine, "linux-image-6.2 - - none < 6.2 amd64 none /a.deb")
@@ -290,7 +290,7 @@ def test_a_look_to_tell_that_systemd_refuses_is_no_excuse_for_the_next(machine: 
     wait_for("the arming", lambda: machine.state()["phase"] == "armed")
 
 
-def test_what_the_pin_worker_writes_to_boot_is_no_news(machine: Machine) -> None:
+def test_pin_worker_writes_to_boot_trigger_no_snapshot(machine: Machine) -> None:
     (machine.root / "boot/grub").mkdir(parents=True)
     machine.script(pin=[{"files": {"/boot/grub/grubenv": "written"}}])
     machine.runs()
@@ -299,7 +299,7 @@ def test_what_the_pin_worker_writes_to_boot_is_no_news(machine: Machine) -> None
     assert len(machine.starts(SNAPSHOT)) == before
 
 
-def test_a_loader_that_is_only_read_is_observed_whatever_the_configuration_says(
+def test_uncontrollable_boot_loader_forces_observe_mode(
     machine: Machine,
 ) -> None:
     machine.script(snapshot=[outlook(GOOD, NEW, controlled=False)])
@@ -309,7 +309,7 @@ def test_a_loader_that_is_only_read_is_observed_whatever_the_configuration_says(
     assert machine.state()["trouble"][0].startswith("loader: armed by the configuration")
 
 
-def test_a_journal_that_cannot_be_read_is_set_aside_and_told(machine: Machine) -> None:
+def test_corrupt_transactions_file_is_set_aside_and_reported(machine: Machine) -> None:
     machine.write("/var/lib/trialboot/transactions.json", "{")
     machine.runs()
     (told,) = machine.state()["trouble"]
@@ -317,7 +317,7 @@ def test_a_journal_that_cannot_be_read_is_set_aside_and_told(machine: Machine) -
     assert "set aside as /var/lib/trialboot/transactions.json.unreadable-" in told
 
 
-def test_files_that_change_without_a_package_run_are_looked_at_once_they_rest(
+def test_manual_boot_file_change_triggers_snapshot_after_quiet_period(
     machine: Machine,
 ) -> None:
     (machine.root / "boot/grub").mkdir(parents=True)
@@ -362,7 +362,7 @@ def test_the_network_is_verified_again_once_a_contract_can_be_learned(
 
 
 @pytest.mark.parametrize(("unit", "verifications"), [("frr.service", 2), ("cron.service", 1)])
-def test_the_operators_services_count_as_network_services_and_others_do_not(
+def test_restart_of_configured_unit_triggers_verification_but_cron_does_not(
     machine: Machine, unit: str, verifications: int
 ) -> None:
     machine.configure(f'{ARMED}verify.units = ["frr.service"]\n')
@@ -373,7 +373,9 @@ def test_the_operators_services_count_as_network_services_and_others_do_not(
     assert len(machine.starts(VERIFY)) == verifications
 
 
-def test_a_verdict_is_called_an_older_one_while_this_boot_is_verified(machine: Machine) -> None:
+def test_state_shows_verifying_flag_and_previous_verdict_during_verification(
+    machine: Machine,
+) -> None:
     settled(machine)
     assert machine.state()["verifying"] is False
     machine.script(verify=[{**judgement(Outcome.UNSURE), "delay": 1.0}])
@@ -403,7 +405,7 @@ def test_no_verification_begins_in_the_middle_of_a_package_run(machine: Machine)
     assert len(machine.starts(VERIFY)) == 2, "all that asked meanwhile is answered by the one"
 
 
-def test_a_trial_is_verified_also_in_the_middle_of_a_package_run(machine: Machine) -> None:
+def test_trial_is_verified_even_during_package_run(machine: Machine) -> None:
     on_trial(machine, Outcome.UNSURE)
     machine.script(snapshot=[{**outlook(NEW, NEW), "delay": 0.5}])
     machine.runs_until(SNAPSHOT)
@@ -417,7 +419,7 @@ def test_a_trial_is_verified_also_in_the_middle_of_a_package_run(machine: Machin
 
 
 @pytest.mark.parametrize("cordons", [True, False])
-def test_a_network_that_breaks_at_rest_is_told_cordons_by_policy_and_reboots_nobody(
+def test_worse_verdict_outside_trial_cordons_if_configured_and_never_reboots(
     machine: Machine, *, cordons: bool
 ) -> None:
     machine.configure(f"{ARMED}verify.cordon_at_rest = {str(cordons).lower()}\n")
@@ -429,7 +431,7 @@ def test_a_network_that_breaks_at_rest_is_told_cordons_by_policy_and_reboots_nob
     wait_for("the verdict", lambda: machine.state()["verdict"]["outcome"] == "worse")
     machine.rests()
     assert machine.state()["cluster"]["cordon_wished"] is cordons
-    found = store.load_desired(machine.host)
+    found = store.load_desired_state(machine.host)
     assert isinstance(found, DesiredState)
     assert (found.reason, found.condition, len(found.notices)) == ("NetworkWorse", "False", 1)
     assert (machine.state()["phase"], machine.reboots()) == ("steady", [])
@@ -441,7 +443,7 @@ def test_a_network_that_breaks_at_rest_is_told_cordons_by_policy_and_reboots_nob
 LACKING = replace(NEW, objections=("ice is missing from the next kernel",))
 
 
-def test_what_a_pre_check_refuses_is_not_armed_until_the_operator_allows_it(
+def test_change_failing_pre_check_is_not_armed_until_allowed(
     machine: Machine,
 ) -> None:
     machine.script(snapshot=[outlook(), outlook(), outlook(GOOD, LACKING)])
@@ -461,7 +463,7 @@ def test_what_a_pre_check_refuses_is_not_armed_until_the_operator_allows_it(
     assert machine.state()["refused"] is None
 
 
-def test_a_damaged_known_good_is_told_loudly_and_repaired(machine: Machine) -> None:
+def test_damaged_known_good_is_repaired(machine: Machine) -> None:
     machine.remembers(Decision(trial=EARNED))
     damaged = outlook(damage=("/lib/modules/6.1-good lacks modules.dep",))
     machine.script(snapshot=[damaged, outlook()])
@@ -471,7 +473,7 @@ def test_a_damaged_known_good_is_told_loudly_and_repaired(machine: Machine) -> N
     assert told
 
 
-def test_a_known_good_that_cannot_be_repaired_holds_no_verdict_up(machine: Machine) -> None:
+def test_failed_known_good_repair_does_not_block_verdict(machine: Machine) -> None:
     machine.remembers(Decision(trial=EARNED))
     why = "/lib/modules/6.1-good lacks modules.dep"
     machine.script(snapshot=[outlook(damage=(why,))], pin=[failing("pin", "no room")])
@@ -485,7 +487,7 @@ def test_a_known_good_that_cannot_be_repaired_holds_no_verdict_up(machine: Machi
 CROWDED = BootPartitionFull(at=AT, fingerprint=OLDER.boot_set.fingerprint, why="3 MiB are free")
 
 
-def test_the_generation_before_makes_room_for_the_next_kernel(machine: Machine) -> None:
+def test_previous_known_good_is_dropped_when_boot_partition_is_full(machine: Machine) -> None:
     machine.remembers(Decision(trial=replace(EARNED, previous=OLDER.boot_set)))
     machine.script(snapshot=[outlook(crowded=CROWDED)], pin=[failing("pin", "no menu")])
     machine.runs()
@@ -495,7 +497,7 @@ def test_the_generation_before_makes_room_for_the_next_kernel(machine: Machine) 
     assert machine.state()["verdict"]["outcome"] == "sound"
 
 
-def test_the_generation_before_a_damaged_known_good_stays(machine: Machine) -> None:
+def test_previous_known_good_is_kept_while_current_is_damaged(machine: Machine) -> None:
     machine.remembers(Decision(trial=replace(EARNED, previous=OLDER.boot_set)))
     machine.script(snapshot=[outlook(crowded=CROWDED, damage=("its kernel is gone",))])
     machine.runs()
@@ -503,13 +505,13 @@ def test_the_generation_before_a_damaged_known_good_stays(machine: Machine) -> N
     assert machine.decision().trial.previous == OLDER.boot_set
 
 
-def test_notes_that_were_left_before_the_start_are_taken(machine: Machine) -> None:
+def test_notes_spooled_before_daemon_start_are_processed(machine: Machine) -> None:
     machine.write("/var/lib/trialboot/spool/1.ev", "event=end\nend\n")
     machine.runs()
     assert machine.state()["counters"]["transactions"] == 1
 
 
-def test_the_metrics_page_is_rendered_once_for_a_burst(machine: Machine) -> None:
+def test_metrics_rendering_is_coalesced_for_burst_of_changes(machine: Machine) -> None:
     machine.runs()
     machine.later(3)
     wait_for("the page", lambda: machine.starts(RENDER))
@@ -517,7 +519,7 @@ def test_the_metrics_page_is_rendered_once_for_a_burst(machine: Machine) -> None
     assert len(machine.starts(RENDER)) <= 2
 
 
-def test_the_metrics_page_stays_young_while_nothing_happens(machine: Machine) -> None:
+def test_metrics_are_refreshed_periodically_while_idle(machine: Machine) -> None:
     """A package run that waits for an answer delays all else, for a night perhaps."""
     machine.runs()
     note(machine, 300, "begin")
@@ -531,7 +533,7 @@ def test_the_metrics_page_stays_young_while_nothing_happens(machine: Machine) ->
 # --- a trial ------------------------------------------------------------------------------------
 
 
-def test_a_worse_verdict_reboots_once_and_only_after_it_is_on_disk(machine: Machine) -> None:
+def test_worse_verdict_reboots_once_after_decision_is_persisted(machine: Machine) -> None:
     on_trial(machine, Outcome.WORSE)
     machine.runs()
     (reboot,) = machine.reboots()
@@ -547,7 +549,7 @@ def test_a_worse_verdict_reboots_once_and_only_after_it_is_on_disk(machine: Mach
     assert len(machine.reboots()) == 1
 
 
-def test_a_boot_that_could_not_be_judged_is_unsure_with_the_workers_words(
+def test_verify_failure_after_deadline_gives_unsure_verdict_with_its_error(
     machine: Machine,
 ) -> None:
     on_trial(machine, Outcome.WORSE)
@@ -561,7 +563,7 @@ def test_a_boot_that_could_not_be_judged_is_unsure_with_the_workers_words(
     assert machine.reboots() == []
 
 
-def test_a_worker_that_fails_before_the_deadline_ends_no_trial(machine: Machine) -> None:
+def test_verify_failure_before_deadline_is_retried_without_ending_trial(machine: Machine) -> None:
     machine.configure(f'{ARMED}verify.unsure = "roll-back"\n')
     on_trial(machine, Outcome.SOUND)
     wrong = failing("verify", "contract.toml: unknown key: routed", "ConfigError")
@@ -588,7 +590,7 @@ def test_a_worker_that_fails_before_the_deadline_ends_no_trial(machine: Machine)
 @pytest.mark.parametrize(
     "ends", [{"result": "canceled"}, judgement(Outcome.WORSE)], ids=["canceled", "worse"]
 )
-def test_what_ends_with_the_system_is_no_verdict(
+def test_canceled_or_worse_verification_during_shutdown_is_discarded(
     machine: Machine, ends: dict[str, Any], units: dict[str, list[str]]
 ) -> None:
     machine.configure(f'{ARMED}verify.unsure = "roll-back"\n')
@@ -614,7 +616,7 @@ OFTEN_ENOUGH = "verify.repeat_seconds = 86400\n"
     [failing("snapshot", "timed out"), outlook(Unknown("no /boot yet"), NEW)],
     ids=["failed", "unknown"],
 )
-def test_a_trial_that_is_known_late_is_judged_once_it_is_known(
+def test_trial_detected_by_later_snapshot_is_still_judged(
     machine: Machine, first: dict[str, Any]
 ) -> None:
     machine.configure(f"{ARMED}{OFTEN_ENOUGH}")
@@ -628,7 +630,7 @@ def test_a_trial_that_is_known_late_is_judged_once_it_is_known(
     assert phase(reboot) == "condemned"
 
 
-def test_a_verification_from_before_the_trial_was_known_blesses_nothing(machine: Machine) -> None:
+def test_verification_started_before_trial_was_detected_does_not_bless(machine: Machine) -> None:
     """It began with the terms of a host at rest, and may have taken no contract for none."""
     on_trial(machine, Outcome.SOUND)
     machine.script(
@@ -642,7 +644,7 @@ def test_a_verification_from_before_the_trial_was_known_blesses_nothing(machine:
     assert [phase(start) for start in machine.starts(VERIFY)] == ["armed", "trial"]
 
 
-def test_a_verification_of_an_earlier_daemon_blesses_nothing(machine: Machine) -> None:
+def test_verification_started_before_daemon_restart_does_not_bless(machine: Machine) -> None:
     on_trial(machine, Outcome.SOUND)
     machine.script(verify=[{**judgement(Outcome.SOUND), "delay": 2.0}])
     daemon = machine.runs_until(VERIFY)
@@ -652,7 +654,7 @@ def test_a_verification_of_an_earlier_daemon_blesses_nothing(machine: Machine) -
     assert len(machine.starts(VERIFY)) == 2
 
 
-def test_a_package_run_that_hangs_keeps_no_trial_from_being_known(machine: Machine) -> None:
+def test_hanging_package_run_delays_rollback_but_not_trial_verdict(machine: Machine) -> None:
     on_trial(machine, Outcome.WORSE)
     machine.script(
         snapshot=[failing("snapshot", "timed out"), outlook(NEW, NEW)],
@@ -669,7 +671,7 @@ def test_a_package_run_that_hangs_keeps_no_trial_from_being_known(machine: Machi
         assert machine.reboots() == []
 
 
-def test_what_an_earlier_daemon_had_a_worker_do_is_not_taken_for_what_is_asked_now(
+def test_pin_job_of_previous_daemon_is_not_mistaken_for_new_request(
     machine: Machine,
 ) -> None:
     """To systemd a start of what is starting is that same job."""
@@ -686,7 +688,7 @@ def test_what_an_earlier_daemon_had_a_worker_do_is_not_taken_for_what_is_asked_n
     assert todo(machine.starts(PIN)[-1])[:2] == ["ForgetOnce", "Unpin"]
 
 
-def test_the_first_verification_lets_the_start_of_the_system_end(machine: Machine) -> None:
+def test_first_verification_waits_for_system_startup_to_finish(machine: Machine) -> None:
     _is_starting(machine)
     assert machine.starts(VERIFY) == []
     machine.passes(15 - UPTIME)  # some seconds less than it takes: a busy machine is slow
@@ -697,7 +699,7 @@ def test_the_first_verification_lets_the_start_of_the_system_end(machine: Machin
     assert len(machine.starts(VERIFY)) == 1
 
 
-def test_a_start_of_the_system_that_does_not_end_keeps_no_trial_from_its_verdict(
+def test_hanging_system_startup_does_not_block_verdict(
     machine: Machine,
 ) -> None:
     _is_starting(machine)
@@ -705,7 +707,7 @@ def test_a_start_of_the_system_that_does_not_end_keeps_no_trial_from_its_verdict
     wait_for("the verdict", lambda: machine.state()["phase"] == "steady")
 
 
-def test_where_the_start_waits_for_the_verdict_the_verdict_does_not_wait_for_it(
+def test_verification_does_not_wait_for_startup_blocked_on_boot_check(
     machine: Machine,
 ) -> None:
     machine.write("/units.json", json.dumps({"starting": ["trialboot-boot-check.service"]}))
@@ -725,7 +727,7 @@ def _is_starting(machine: Machine) -> None:
     machine.rests()
 
 
-def test_what_was_proven_before_the_system_went_down_counts(machine: Machine) -> None:
+def test_sound_verdict_during_shutdown_still_blesses(machine: Machine) -> None:
     """Else the reboot would condemn it as one that went down before it was proven."""
     on_trial(machine, Outcome.SOUND)
     machine.write("/units.json", json.dumps({"starting": ["logind"]}))
@@ -735,7 +737,7 @@ def test_what_was_proven_before_the_system_went_down_counts(machine: Machine) ->
     assert (state["counters"], machine.reboots()) == ({"blessed": 1}, [])
 
 
-def test_a_verification_that_somebody_stops_is_told_and_is_no_verdict(machine: Machine) -> None:
+def test_canceled_verification_is_reported_and_retried(machine: Machine) -> None:
     """The job that stops it ends «done»: that is not the end of its own."""
     machine.configure(f'{ARMED}verify.unsure = "roll-back"\n')
     on_trial(machine, Outcome.WORSE)
@@ -750,7 +752,7 @@ def test_a_verification_that_somebody_stops_is_told_and_is_no_verdict(machine: M
     assert (machine.state()["trouble"], machine.reboots()) == ([], [])
 
 
-def test_who_stops_it_again_and_again_leaves_no_trial_unjudged(machine: Machine) -> None:
+def test_repeatedly_canceled_verification_gives_unsure_verdict(machine: Machine) -> None:
     on_trial(machine, Outcome.WORSE)
     machine.script(verify=[{"result": "canceled"}])
     machine.runs_until(VERIFY)
@@ -761,7 +763,7 @@ def test_who_stops_it_again_and_again_leaves_no_trial_unjudged(machine: Machine)
     assert (verdict["outcome"], verdict["reasons"]) == ("unsure", [told])
 
 
-def test_a_pin_worker_that_a_shutdown_stops_has_not_pinned(machine: Machine) -> None:
+def test_canceled_pin_job_is_retried_with_same_actions(machine: Machine) -> None:
     """Its todo stays: else an armed candidate without a one-shot would be condemned untried."""
     machine.script(pin=[{"result": "canceled"}, {}])
     machine.runs()
@@ -770,7 +772,7 @@ def test_a_pin_worker_that_a_shutdown_stops_has_not_pinned(machine: Machine) -> 
     assert machine.state()["pinned"]
 
 
-def test_a_snapshot_that_fails_is_told_and_the_boot_is_verified_all_the_same(
+def test_failed_snapshot_is_reported_and_boot_is_still_verified(
     machine: Machine,
 ) -> None:
     machine.script(snapshot=[failing("snapshot", "no /boot")])
@@ -791,7 +793,9 @@ def test_a_snapshot_that_fails_is_told_and_the_boot_is_verified_all_the_same(
 
 
 @pytest.mark.parametrize("outcome", Outcome)
-def test_observe_mode_judges_and_touches_nothing(machine: Machine, outcome: Outcome) -> None:
+def test_observe_mode_gives_verdict_without_pin_reboot_or_cordon(
+    machine: Machine, outcome: Outcome
+) -> None:
     machine.configure(OBSERVE)
     machine.script(snapshot=[outlook(GOOD, NEW)], verify=[judgement(outcome)])
     machine.runs()
@@ -800,10 +804,10 @@ def test_observe_mode_judges_and_touches_nothing(machine: Machine, outcome: Outc
     assert machine.state()["mode"] == "observe"
     assert machine.state()["verdict"]["outcome"] == outcome
     assert (machine.starts(PIN), machine.reboots()) == ([], [])
-    assert store.load_desired(machine.host) is None
+    assert store.load_desired_state(machine.host) is None
 
 
-def test_a_trial_that_is_set_to_observe_is_not_rolled_back(machine: Machine) -> None:
+def test_failing_trial_is_not_rolled_back_after_switch_to_observe_mode(machine: Machine) -> None:
     on_trial(machine, Outcome.WORSE)
     machine.configure(OBSERVE)
     machine.runs()
@@ -813,7 +817,7 @@ def test_a_trial_that_is_set_to_observe_is_not_rolled_back(machine: Machine) -> 
 
 
 @pytest.mark.parametrize("text", ["", "# cut off\n"])
-def test_a_configuration_that_lost_its_mode_disarms_nobody(machine: Machine, text: str) -> None:
+def test_config_without_mode_keeps_armed_host_armed(machine: Machine, text: str) -> None:
     machine.remembers(Decision(trial=EARNED))
     machine.configure(text)
     machine.script(snapshot=[outlook(GOOD, GOOD)])
@@ -824,7 +828,7 @@ def test_a_configuration_that_lost_its_mode_disarms_nobody(machine: Machine, tex
     assert machine.starts(PIN) == []
 
 
-def test_a_host_that_cannot_tell_what_it_would_boot_gets_its_loader_back(machine: Machine) -> None:
+def test_known_good_is_unpinned_after_next_boot_is_unknown_for_a_day(machine: Machine) -> None:
     machine.remembers(Decision(trial=EARNED))
     machine.script(snapshot=[outlook(GOOD, Unknown("GRUB_DEFAULT is odd"))])
     machine.runs()
@@ -847,7 +851,7 @@ HELD = "boot loader: it could not be given back to this host, and boots the know
         (OBSERVE, {"result": "timeout"}, f"{PIN} ended: timeout"),
     ],
 )
-def test_a_loader_that_cannot_be_given_back_is_told_and_stops_no_verdict(
+def test_failed_unpin_is_reported_and_retried_without_blocking_verdict(
     machine: Machine, config: str, refused: dict[str, Any], why: str
 ) -> None:
     machine.configure(config)
@@ -861,7 +865,7 @@ def test_a_loader_that_cannot_be_given_back_is_told_and_stops_no_verdict(
     assert told.startswith(HELD)
     assert told.endswith(f": {why}")
     assert machine.decision().todo == ()
-    desired = store.load_desired(machine.host)
+    desired = store.load_desired_state(machine.host)
     assert isinstance(desired, DesiredState)
     assert "6.1-good" in desired.message
     machine.script(pin=[{}])
@@ -870,7 +874,7 @@ def test_a_loader_that_cannot_be_given_back_is_told_and_stops_no_verdict(
     assert machine.state()["trouble"] == []
 
 
-def test_an_unreadable_record_makes_reports_only(machine: Machine) -> None:
+def test_corrupt_decision_without_copy_switches_to_report_only(machine: Machine) -> None:
     machine.write("/var/lib/trialboot/decision.json", "{")
     machine.script(snapshot=[outlook(GOOD, NEW)], verify=[judgement(Outcome.WORSE)])
     machine.runs()
@@ -881,7 +885,7 @@ def test_an_unreadable_record_makes_reports_only(machine: Machine) -> None:
     assert (machine.starts(PIN), machine.reboots()) == ([], [])
 
 
-def test_a_damaged_record_is_written_anew_and_goes_on(machine: Machine) -> None:
+def test_corrupt_decision_is_restored_from_copy_and_arming_continues(machine: Machine) -> None:
     machine.remembers(Decision(trial=EARNED))
     machine.write("/var/lib/trialboot/decision.json", "")
     machine.script(snapshot=[outlook(GOOD, NEW)])
@@ -895,7 +899,7 @@ def test_a_damaged_record_is_written_anew_and_goes_on(machine: Machine) -> None:
 # --- what fails, and power cuts -----------------------------------------------------------------
 
 
-def test_a_failing_pin_is_told_kept_and_done_later(machine: Machine) -> None:
+def test_failed_pin_is_reported_and_retried(machine: Machine) -> None:
     machine.script(pin=[failing("pin", "needs 90 MiB, /boot has 3 MiB free")])
     machine.runs()
     assert machine.state()["trouble"] == [
@@ -911,7 +915,7 @@ def test_a_failing_pin_is_told_kept_and_done_later(machine: Machine) -> None:
     assert machine.state()["pinned"] is True
 
 
-def test_a_trial_that_is_armed_late_is_not_condemned_by_a_look_from_before(
+def test_stale_snapshot_does_not_fail_trial_whose_one_shot_was_set_late(
     machine: Machine,
 ) -> None:
     """The one-shot could not be set; the known-good was booted; now it can be set."""
@@ -923,7 +927,7 @@ def test_a_trial_that_is_armed_late_is_not_condemned_by_a_look_from_before(
     assert (trial.phase, trial.condemned) == (Phase.ARMED, ())
 
 
-def test_a_reboot_that_logind_refuses_is_asked_for_again(machine: Machine) -> None:
+def test_reboot_refused_by_logind_is_retried(machine: Machine) -> None:
     on_trial(machine, Outcome.WORSE)
     refused = {"refuse": "There's already a shutdown or sleep operation in progress"}
     machine.script(Reboot=[refused])
@@ -942,7 +946,7 @@ def locked(machine: Machine, who: str) -> None:
     machine.write("/units.json", json.dumps({"locks": locks}))
 
 
-def test_a_rollback_waits_for_a_lock_and_names_its_holder(machine: Machine) -> None:
+def test_rollback_reports_inhibitor_lock_and_overrides_it_after_timeout(machine: Machine) -> None:
     on_trial(machine, Outcome.WORSE)
     locked(machine, "backup")
     machine.runs()
@@ -956,7 +960,7 @@ def test_a_rollback_waits_for_a_lock_and_names_its_holder(machine: Machine) -> N
     assert machine.reboots()[0]["flags"] == 16, "past the locks"
 
 
-def test_a_package_run_that_begins_in_the_last_seconds_is_not_cut_off_either(
+def test_package_run_starting_just_before_reboot_still_blocks_it(
     machine: Machine,
 ) -> None:
     on_trial(machine, Outcome.WORSE)
@@ -970,7 +974,7 @@ def test_a_package_run_that_begins_in_the_last_seconds_is_not_cut_off_either(
     assert "APT (process 42) blocks it" in machine.state()["trouble"][0]
 
 
-def test_a_reboot_that_is_called_off_is_asked_for_again(machine: Machine) -> None:
+def test_canceled_reboot_is_requested_again(machine: Machine) -> None:
     """Somebody cancels the shutdown, or it fails after a delay: the candidate still runs."""
     on_trial(machine, Outcome.WORSE)
     daemon = machine.runs()
@@ -986,7 +990,7 @@ def test_a_reboot_that_is_called_off_is_asked_for_again(machine: Machine) -> Non
     wait_for("the call of the next daemon", lambda: machine.reboots()[2:])
 
 
-def test_a_machine_that_goes_down_already_is_not_rebooted(machine: Machine) -> None:
+def test_no_reboot_is_requested_during_shutdown(machine: Machine) -> None:
     """It may be powered off; the record has the rest for a next time, and drops it."""
     condemned = replace(EARNED, phase=Phase.CONDEMNED, candidate=NEW, condemned=(MARK,))
     rest = (Secure(GOOD.boot_set), Reboot("worse", BOOT))
@@ -998,7 +1002,7 @@ def test_a_machine_that_goes_down_already_is_not_rebooted(machine: Machine) -> N
     assert machine.reboots() == []
 
 
-def test_a_rollback_out_of_a_boot_that_has_ended_holds_nothing_up(machine: Machine) -> None:
+def test_pending_rollback_of_earlier_boot_is_dropped(machine: Machine) -> None:
     """It could not be secured, and somebody has booted the known-good by hand."""
     gone = BootId("boot-before")
     condemned = replace(EARNED, phase=Phase.CONDEMNED, candidate=NEW, condemned=(MARK,), boot=gone)
@@ -1010,7 +1014,7 @@ def test_a_rollback_out_of_a_boot_that_has_ended_holds_nothing_up(machine: Machi
     assert (machine.reboots(), machine.starts(PIN)) == ([], [])
 
 
-def test_a_configuration_that_says_observe_is_heard_though_nobody_tells_us(
+def test_switch_to_observe_mode_stops_rollback_without_reload(
     machine: Machine,
 ) -> None:
     on_trial(machine, Outcome.WORSE)
@@ -1023,7 +1027,7 @@ def test_a_configuration_that_says_observe_is_heard_though_nobody_tells_us(
 
 
 @pytest.mark.parametrize("ask", ["Reload", "SIGTERM"])
-def test_who_observes_or_stops_us_while_the_way_back_is_secured_is_heard(
+def test_disarm_or_sigterm_during_rollback_preparation_prevents_reboot(
     machine: Machine, ask: str
 ) -> None:
     on_trial(machine, Outcome.WORSE)
@@ -1041,7 +1045,7 @@ def test_who_observes_or_stops_us_while_the_way_back_is_secured_is_heard(
     assert machine.reboots() == []
 
 
-def test_no_reboot_before_it_is_known_to_end_on_the_known_good(machine: Machine) -> None:
+def test_rollback_waits_until_next_boot_is_confirmed_to_be_known_good(machine: Machine) -> None:
     on_trial(machine, Outcome.WORSE)
     machine.script(pin=[failing("pin", "a restart would end on «entry-new»")])
     machine.runs()
@@ -1053,7 +1057,7 @@ def test_no_reboot_before_it_is_known_to_end_on_the_known_good(machine: Machine)
     wait_for("the reboot", machine.reboots)
 
 
-def test_a_damaged_known_good_is_not_rebooted_into(machine: Machine) -> None:
+def test_rollback_uses_previous_known_good_if_current_is_damaged(machine: Machine) -> None:
     trial = replace(EARNED, phase=Phase.ARMED, candidate=NEW, previous=OLDER.boot_set)
     machine.remembers(Decision(trial=trial))
     damaged = failing("pin", "vmlinuz has changed since it was kept", "VaultError")
@@ -1075,12 +1079,12 @@ def fill_disk(machine: Machine) -> list[Path]:
     return drafts
 
 
-def test_a_full_disk_keeps_no_node_on_a_worse_candidate(machine: Machine) -> None:
+def test_full_disk_does_not_prevent_rollback(machine: Machine) -> None:
     on_trial(machine, Outcome.WORSE)
     ahead = DesiredState(
         cordoned=True, reason="TrialAhead", message="m", condition="F", boot="b", at=AT
     )
-    store.save_desired(machine.host, ahead)
+    store.save_desired_state(machine.host, ahead)
     drafts = fill_disk(machine)
     daemon = machine.runs()
     (reboot,) = machine.reboots()
@@ -1110,7 +1114,7 @@ def test_a_full_disk_keeps_no_node_on_a_worse_candidate(machine: Machine) -> Non
     assert len(machine.reboots()) == 1
 
 
-def test_a_full_run_folder_keeps_no_node_on_a_worse_candidate(machine: Machine) -> None:
+def test_full_run_folder_does_not_prevent_rollback(machine: Machine) -> None:
     on_trial(machine, Outcome.WORSE)
     for name in ("state.json", "motd", "notice"):
         (machine.root / f"run/trialboot/.{name}.draft").mkdir()
@@ -1120,13 +1124,13 @@ def test_a_full_run_folder_keeps_no_node_on_a_worse_candidate(machine: Machine) 
     assert machine.decision().trial.phase is Phase.CONDEMNED
 
 
-def test_a_pin_job_that_never_ran_is_not_told_by_why_an_earlier_one_failed(
+def test_pin_job_that_never_ran_does_not_reuse_stale_error(
     machine: Machine,
 ) -> None:
     """As where /boot cannot be mounted: the worker does not get as far as to forget it."""
     on_trial(machine, Outcome.WORSE)
     old = store.Trouble(kind="VaultError", why="vmlinuz has changed since it was kept")
-    store.save(machine.host, store.trouble_of("pin"), old)
+    store.save(machine.host, store.trouble_record("pin"), old)
     machine.script(pin=[{"result": "dependency"}])
     machine.start()
     wait_for("the trouble", lambda: machine.state()["trouble"])
@@ -1137,7 +1141,7 @@ def test_a_pin_job_that_never_ran_is_not_told_by_why_an_earlier_one_failed(
 # --- the operator -------------------------------------------------------------------------------
 
 
-def test_status_gives_the_state_files_json(machine: Machine) -> None:
+def test_status_method_returns_same_json_as_state_file(machine: Machine) -> None:
     machine.runs()
     answered, on_disk = json.loads(machine.ask("Status")), machine.state()
     assert answered.pop("at")
@@ -1145,7 +1149,7 @@ def test_status_gives_the_state_files_json(machine: Machine) -> None:
     assert answered == on_disk
 
 
-def test_a_retry_that_comes_while_something_is_unfinished_is_not_lost(machine: Machine) -> None:
+def test_retry_command_is_applied_after_pending_actions_finish(machine: Machine) -> None:
     machine.remembers(Decision(trial=RECOVERED, todo=(ForgetOnce(),)))
     machine.script(snapshot=[outlook(GOOD, NEW)], pin=[failing("pin", "read-only /boot")])
     machine.start()
@@ -1193,7 +1197,7 @@ def send(machine: Machine, member: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-def test_a_retry_while_the_pin_worker_runs_is_neither_lost_nor_in_its_way(
+def test_retry_command_during_pin_job_is_applied_after_job_ends(
     machine: Machine,
 ) -> None:
     machine.remembers(Decision(trial=Trial(condemned=(MARK,))))
@@ -1211,7 +1215,7 @@ def test_a_retry_while_the_pin_worker_runs_is_neither_lost_nor_in_its_way(
     assert machine.state()["trouble"] == []
 
 
-def test_a_wrong_configuration_is_told_and_the_one_before_stays_in_force(
+def test_invalid_config_on_reload_is_reported_and_previous_config_kept(
     machine: Machine,
 ) -> None:
     machine.runs()
@@ -1232,7 +1236,7 @@ MISTAKE = f"{OBSERVE}[verifying]\n"
 
 
 @pytest.mark.parametrize("runs", [True, False])
-def test_no_mistake_in_the_configuration_keeps_anybody_from_disarming(
+def test_unrelated_config_error_does_not_prevent_disarming(
     machine: Machine, *, runs: bool
 ) -> None:
     machine.remembers(Decision(trial=EARNED))
@@ -1249,7 +1253,9 @@ def test_no_mistake_in_the_configuration_keeps_anybody_from_disarming(
 
 
 @pytest.mark.parametrize("ask", ["Reload", "SIGHUP"])
-def test_a_new_mode_is_told_before_the_host_is_looked_at_again(machine: Machine, ask: str) -> None:
+def test_reloaded_mode_appears_in_state_without_waiting_for_snapshot(
+    machine: Machine, ask: str
+) -> None:
     daemon = machine.runs()
     machine.script(snapshot=[{"delay": 30}], verify=[{"delay": 30}])
     machine.configure(OBSERVE)
@@ -1263,7 +1269,7 @@ def test_a_new_mode_is_told_before_the_host_is_looked_at_again(machine: Machine,
 # --- the cluster --------------------------------------------------------------------------------
 
 
-def test_a_desired_state_is_tried_until_it_is_delivered(machine: Machine) -> None:
+def test_desired_node_state_is_retried_until_delivered(machine: Machine) -> None:
     machine.configure(ARMED.replace("false", "true"))
     away = failing("node", "the API server did not answer")
     machine.script(node=[away, away, {"deliver": True}])
@@ -1284,7 +1290,7 @@ def test_a_desired_state_is_tried_until_it_is_delivered(machine: Machine) -> Non
     wait_for("a look by the next daemon", lambda: len(machine.starts(NODE)) == 4)
 
 
-def test_a_new_configuration_reaches_the_cluster_without_a_new_verdict(machine: Machine) -> None:
+def test_enabling_node_updates_starts_node_worker_without_new_verdict(machine: Machine) -> None:
     machine.runs()
     assert machine.starts(NODE) == []
     machine.script(node=[{"deliver": True}], verify=[{"delay": 600.0}])
@@ -1293,29 +1299,29 @@ def test_a_new_configuration_reaches_the_cluster_without_a_new_verdict(machine: 
     wait_for("the delivery", lambda: machine.starts(NODE))
 
 
-def test_what_an_earlier_boot_wished_is_replaced_by_what_is_true_now(machine: Machine) -> None:
+def test_desired_node_state_of_earlier_boot_is_replaced(machine: Machine) -> None:
     machine.configure(ARMED.replace("false", "true"))
     desired = DesiredState(
         cordoned=True, reason="TrialAhead", message="m", condition="F", boot="b", at=AT
     )
-    store.save_desired(machine.host, desired)
+    store.save_desired_state(machine.host, desired)
     machine.script(node=[{"deliver": True}])
     machine.start()
     wait_for("the delivery", lambda: machine.state()["cluster"]["seen_at"])
-    found = store.load_delivered(machine.host)
+    found = store.load_delivered_state(machine.host)
     assert isinstance(found, store.Delivered)
     assert (found.desired.boot, found.cordoned) == (BOOT, False)
 
 
-def test_without_a_cluster_nobody_is_asked(machine: Machine) -> None:
+def test_node_worker_never_starts_when_node_updates_are_disabled(machine: Machine) -> None:
     machine.runs()
     machine.passes(400)
     assert machine.starts(NODE) == []
-    assert isinstance(store.load_desired(machine.host), DesiredState)
+    assert isinstance(store.load_desired_state(machine.host), DesiredState)
     assert machine.state()["cluster"]["waiting"] is False
 
 
-def test_a_rollback_lets_the_cluster_hear_why_before_the_node_goes_away(
+def test_rollback_reason_reaches_api_server_before_reboot(
     machine: Machine,
 ) -> None:
     on_trial(machine, Outcome.WORSE)
@@ -1325,18 +1331,20 @@ def test_a_rollback_lets_the_cluster_hear_why_before_the_node_goes_away(
     (reboot,) = machine.reboots()
     calls = machine.calls()
     assert NODE in {call.get("unit") for call in calls[: calls.index(reboot)]}
-    found = store.load_desired(machine.host)
+    found = store.load_desired_state(machine.host)
     assert isinstance(found, DesiredState)
-    assert (found.reason, store.is_delivered(machine.host)) == ("TrialFailed", True)
+    assert (found.reason, store.is_desired_state_delivered(machine.host)) == ("TrialFailed", True)
     wait_for("the time of the order", lambda: store.load(machine.host, store.ORDERED, float))
 
 
-def test_a_cluster_that_is_away_holds_a_rollback_up_for_seconds_only(machine: Machine) -> None:
+def test_unreachable_api_server_delays_rollback_only_briefly(machine: Machine) -> None:
     on_trial(machine, Outcome.WORSE)
     machine.configure(ARMED.replace("false", "true"))
     machine.script(node=[{"delay": 600.0}])
     machine.start()
-    wait_for("the last word", lambda: store.load_desired(machine.host) and machine.starts(NODE))
+    wait_for(
+        "the last word", lambda: store.load_desired_state(machine.host) and machine.starts(NODE)
+    )
     machine.rests()
     assert machine.reboots() == []
     machine.later(21)
@@ -1345,7 +1353,9 @@ def test_a_cluster_that_is_away_holds_a_rollback_up_for_seconds_only(machine: Ma
     assert len(machine.reboots()) == 1
 
 
-def test_a_change_without_room_is_named_with_the_room_that_it_needs(machine: Machine) -> None:
+def test_candidate_too_large_for_vault_is_disarmed_and_needed_space_recorded(
+    machine: Machine,
+) -> None:
     machine.remembers(Decision(trial=EARNED))
     full = failing("pin", "no room", "VaultRoomError", place="/boot/trialboot", lacks=1 << 60)
     machine.script(snapshot=[outlook(GOOD, NEW)], pin=[full, {}])
@@ -1362,7 +1372,7 @@ def test_a_change_without_room_is_named_with_the_room_that_it_needs(machine: Mac
     ]
 
 
-def test_a_host_that_only_observes_lacks_no_room(machine: Machine) -> None:
+def test_vault_space_error_is_cleared_in_observe_mode(machine: Machine) -> None:
     machine.script(pin=[failing("pin", "no room", "VaultRoomError")])
     machine.runs()
     assert machine.state()["trouble"] == ["vault: no room"]
@@ -1373,7 +1383,7 @@ def test_a_host_that_only_observes_lacks_no_room(machine: Machine) -> None:
     assert machine.state()["trouble"] == []
 
 
-def test_a_sound_candidate_that_cannot_be_kept_is_not_counted_as_blessed(
+def test_sound_candidate_is_not_blessed_when_vault_is_full(
     machine: Machine,
 ) -> None:
     on_trial(machine, Outcome.SOUND)

@@ -16,7 +16,7 @@ from trialboot.writers.store import RETRY_REQUEST
 pytestmark = pytest.mark.bus
 
 
-def test_a_held_change_is_armed_after_the_release(machine: Machine) -> None:
+def test_held_change_is_armed_after_release_command(machine: Machine) -> None:
     machine.remembers(Decision(trial=EARNED))
     machine.script(snapshot=[outlook(), outlook(GOOD, NEW)])
     machine.runs()
@@ -29,7 +29,7 @@ def test_a_held_change_is_armed_after_the_release(machine: Machine) -> None:
     wait_for("the arming", lambda: machine.state()["phase"] == "armed")
 
 
-def test_what_was_asked_for_is_in_the_state_before_the_answer(machine: Machine) -> None:
+def test_release_command_updates_state_before_dbus_reply(machine: Machine) -> None:
     machine.remembers(Decision(trial=replace(EARNED, hold=Hold(at=AT, why="freeze"))))
     machine.script(snapshot=[outlook(GOOD, NEW), {**outlook(GOOD, NEW), "delay": 2.0}])
     machine.runs()
@@ -42,7 +42,7 @@ def test_what_was_asked_for_is_in_the_state_before_the_answer(machine: Machine) 
     assert machine.state()["may_reboot"]["answer"]
 
 
-def test_a_hold_ends_by_itself(machine: Machine) -> None:
+def test_hold_expires_at_its_end_time(machine: Machine) -> None:
     machine.remembers(Decision(trial=EARNED))
     machine.script(snapshot=[outlook(), outlook(GOOD, NEW)])
     machine.runs()
@@ -53,7 +53,7 @@ def test_a_hold_ends_by_itself(machine: Machine) -> None:
     wait_for("the arming", lambda: machine.state()["phase"] == "armed")
 
 
-def test_a_clock_that_is_not_right_yet_ends_no_hold(machine: Machine) -> None:
+def test_hold_does_not_expire_while_clock_is_unsynchronized(machine: Machine) -> None:
     hold = Hold(at="2025-12-01T00:00:00Z", why="freeze", until="2025-12-02T00:00:00Z")
     machine.remembers(Decision(trial=replace(EARNED, hold=hold)))
     machine.write("/clock-is-free", "")
@@ -69,7 +69,7 @@ def test_a_clock_that_is_not_right_yet_ends_no_hold(machine: Machine) -> None:
     assert machine.state()["hold"] is None
 
 
-def test_a_trial_is_left_on_the_operators_word(machine: Machine) -> None:
+def test_roll_back_command_fails_trial_and_reboots(machine: Machine) -> None:
     on_trial(machine, Outcome.UNSURE)
     machine.runs()
     machine.ask("RollBack", "DNS is slow")
@@ -79,7 +79,7 @@ def test_a_trial_is_left_on_the_operators_word(machine: Machine) -> None:
     assert failed.why == "rolled back by the operator: DNS is slow"
 
 
-def test_a_blessed_boot_set_goes_back_to_the_one_before(machine: Machine) -> None:
+def test_roll_back_command_after_blessing_restores_previous_known_good(machine: Machine) -> None:
     machine.remembers(Decision(trial=replace(EARNED, previous=OLDER.boot_set)))
     machine.script(snapshot=[outlook()])
     machine.runs()
@@ -89,7 +89,7 @@ def test_a_blessed_boot_set_goes_back_to_the_one_before(machine: Machine) -> Non
     assert machine.decision().trial.known_good == OLDER.boot_set
 
 
-def test_a_trial_that_stays_unsure_is_blessed_on_the_operators_word(machine: Machine) -> None:
+def test_bless_command_makes_unsure_trial_the_known_good(machine: Machine) -> None:
     on_trial(machine, Outcome.UNSURE)
     machine.runs()
     assert machine.state()["phase"] == "trial"
@@ -99,7 +99,7 @@ def test_a_trial_that_stays_unsure_is_blessed_on_the_operators_word(machine: Mac
     assert machine.decision().trial.known_good == NEW.boot_set
 
 
-def test_what_cannot_be_done_is_refused_at_once(machine: Machine) -> None:
+def test_inapplicable_commands_are_rejected_with_reason(machine: Machine) -> None:
     machine.remembers(Decision(trial=EARNED))
     machine.script(snapshot=[outlook()], verify=[judgement(Outcome.SOUND)])
     machine.runs()
@@ -116,7 +116,7 @@ def test_what_cannot_be_done_is_refused_at_once(machine: Machine) -> None:
     assert machine.state()["hold"] is None
 
 
-def test_who_listens_on_the_bus_hears_of_each_phase(machine: Machine) -> None:
+def test_phase_changed_signal_is_emitted_for_each_phase(machine: Machine) -> None:
     import dbus  # noqa: PLC0415  only here: what has no bus is skipped before
     from dbus.mainloop.glib import DBusGMainLoop  # noqa: PLC0415  as above
 

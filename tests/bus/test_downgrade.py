@@ -119,7 +119,7 @@ def _boots(machine: Machine) -> list[tuple[BootId, End]]:
     return [(past.boot, past.end) for past in history]
 
 
-def test_a_downgrade_and_an_upgrade_find_the_decision_again(
+def test_state_and_history_survive_downgrade_and_upgrade(
     machine: Machine, older: Older, capsys: pytest.CaptureFixture[str]
 ) -> None:
     machine.remembers(Decision(trial=FAILED))
@@ -138,12 +138,10 @@ def test_a_downgrade_and_an_upgrade_find_the_decision_again(
     assert (after["report_only"], after["trouble"]) == ("", [])
     assert _boots(machine) == history
     assert not list(machine.root.glob(f"{HISTORY[1:]}.unreadable-*"))
-    assert not queue.is_any_waiting(machine.host), "nothing new has happened"
+    assert not queue.has_pending_deliveries(machine.host), "nothing new has happened"
 
 
-def test_what_the_operator_has_decided_on_the_older_release_counts(
-    machine: Machine, older: Older
-) -> None:
+def test_retry_command_on_older_release_survives_upgrade(machine: Machine, older: Older) -> None:
     machine.remembers(Decision(trial=FAILED))
     _lives(machine)
     left = _lives(machine, older, ask="Retry")

@@ -34,7 +34,7 @@ def member(machine: Machine) -> Machine:
     return machine
 
 
-def test_a_candidate_that_waits_is_asked_for_and_the_answer_speaks_against_a_reboot(
+def test_fleet_wait_answer_blocks_may_reboot(
     member: Machine,
 ) -> None:
     member.script(fleet=[answers(Permission(answer=Answer.WAIT, why="worker-1 tries it first"))])
@@ -48,7 +48,7 @@ def test_a_candidate_that_waits_is_asked_for_and_the_answer_speaks_against_a_reb
     assert units.count(FLEET) == 1
 
 
-def test_the_operator_lets_a_node_go_alone(member: Machine) -> None:
+def test_go_alone_command_overrides_fleet_wait(member: Machine) -> None:
     member.script(fleet=[answers(Permission(answer=Answer.WAIT, why="worker-1 tries it first"))])
     member.runs()
     wait_for("the answer", lambda: member.state()["fleet"]["answer"])
@@ -58,7 +58,7 @@ def test_the_operator_lets_a_node_go_alone(member: Machine) -> None:
     assert member.decision().trial.alone == NEW.boot_set.fingerprint
 
 
-def test_its_turn_makes_this_host_ask_for_a_reboot(member: Machine) -> None:
+def test_fleet_permission_creates_reboot_required_file(member: Machine) -> None:
     go = Permission(answer=Answer.GO, why="this node tries it first")
     calls = Looked(boot="boot-now", calls=True)
     member.script(fleet=[answers(go, **{LOOKED: calls})])
@@ -67,7 +67,7 @@ def test_its_turn_makes_this_host_ask_for_a_reboot(member: Machine) -> None:
     assert member.state()["may_reboot"] == {"answer": True, "reasons": []}
 
 
-def test_without_the_node_part_the_board_is_never_looked_at(machine: Machine) -> None:
+def test_board_is_not_polled_when_node_updates_are_disabled(machine: Machine) -> None:
     machine.runs()
     assert machine.starts(FLEET) == []
     assert machine.state()["fleet"] is None

@@ -11,7 +11,7 @@ from trialboot.features.history.rules.boots import End
 pytestmark = pytest.mark.bus
 
 
-def test_a_failed_trial_is_in_the_history_before_the_machine_goes_down(machine: Machine) -> None:
+def test_failed_trial_is_written_to_history_before_reboot(machine: Machine) -> None:
     on_trial(machine, Outcome.WORSE)
     machine.runs()
     assert len(machine.reboots()) == 1

@@ -20,7 +20,7 @@ def node(machine: Machine) -> Machine:
     return machine
 
 
-def test_programs_hear_of_a_rollback_before_the_reboot(node: Machine) -> None:
+def test_notifiers_run_before_rollback_reboot(node: Machine) -> None:
     on_trial(node, Outcome.WORSE)
     node.start()
     wait_for("the reboot", node.reboots)
@@ -29,7 +29,7 @@ def test_programs_hear_of_a_rollback_before_the_reboot(node: Machine) -> None:
     assert NOTIFY in names[: names.index("Reboot")]
 
 
-def test_a_program_without_end_delays_a_rollback_by_seconds(node: Machine) -> None:
+def test_hanging_notifier_delays_rollback_only_briefly(node: Machine) -> None:
     on_trial(node, Outcome.WORSE)
     node.script(notify=[{"delay": 3600.0}])
     node.start()
@@ -38,7 +38,7 @@ def test_a_program_without_end_delays_a_rollback_by_seconds(node: Machine) -> No
     wait_for("the reboot", node.reboots)
 
 
-def test_a_damaged_known_good_is_heard_once(node: Machine) -> None:
+def test_damaged_known_good_is_notified_once(node: Machine) -> None:
     node.remembers(Decision(trial=EARNED))
     node.script(snapshot=[outlook(damage=("vmlinuz differs",)), outlook(damage=("vmlinuz",))])
     node.runs()
@@ -46,7 +46,7 @@ def test_a_damaged_known_good_is_heard_once(node: Machine) -> None:
     assert len(node.starts(NOTIFY)) == 1
 
 
-def test_without_programs_nothing_is_started(machine: Machine) -> None:
+def test_notify_worker_does_not_start_without_notifiers(machine: Machine) -> None:
     on_trial(machine, Outcome.SOUND)
     machine.runs()
     assert machine.starts(NOTIFY) == []

@@ -11,7 +11,7 @@ import pytest
 from tests.bus.conftest import AT, GOOD, NEW, Machine, outlook
 from tests.fakes.recipes import recipes_of
 from tests.vm.released import RELEASES
-from trialboot.core.nextboot.change import Kind, change
+from trialboot.core.nextboot.change import Kind, make_change
 from trialboot.core.trial.values import Condemned, Decision, Hold, Trial
 from trialboot.core.words import Phase
 
@@ -58,7 +58,7 @@ def ending(machine: Machine, recipe: str) -> str:
 
 @pytest.mark.parametrize("node", NODES)
 @pytest.mark.parametrize("version", RELEASES)
-def test_recipes_of_a_release_act_as_they_did_under_it(
+def test_reboot_recipes_of_older_releases_behave_unchanged(
     machine: Machine, tmp_path: Path, version: str, node: str
 ) -> None:
     if why := RELEASES[version].why_missing():
@@ -73,7 +73,7 @@ def test_recipes_of_a_release_act_as_they_did_under_it(
     ):
         machine.write(f"/bin/{name}", text)
         (machine.root / "bin" / name).chmod(0o755)
-    rows = (change(Kind.KERNEL_SWITCHED, "kernel", "6.1-good", "6.1-new"),)
+    rows = (make_change(Kind.KERNEL_SWITCHED, "kernel", "6.1-good", "6.1-new"),)
     machine.remembers(Decision(trial=NODES[node]))
     machine.script(snapshot=[outlook(wanted=NEW, changes=rows)])
     machine.runs()

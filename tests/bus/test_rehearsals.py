@@ -31,7 +31,7 @@ def test_a_changed_boot_is_rehearsed_after_a_minute_and_not_tried_if_refused(
     assert len(machine.starts(REHEARSE)) == 1
 
 
-def test_a_rehearsal_that_fails_is_told_and_repeated_after_an_hour(machine: Machine) -> None:
+def test_failed_rehearsal_is_reported_and_retried_after_an_hour(machine: Machine) -> None:
     machine.script(
         snapshot=[outlook(GOOD, NEW, unrehearsed=True)], rehearse=[failing("rehearse", "no room")]
     )
@@ -44,7 +44,7 @@ def test_a_rehearsal_that_fails_is_told_and_repeated_after_an_hour(machine: Mach
     wait_for("another one", lambda: len(machine.starts(REHEARSE)) == 2)
 
 
-def test_a_rehearsal_that_failed_is_no_trouble_once_none_is_needed(machine: Machine) -> None:
+def test_rehearsal_error_is_cleared_when_no_rehearsal_is_needed(machine: Machine) -> None:
     machine.script(
         snapshot=[outlook(GOOD, NEW, unrehearsed=True)], rehearse=[failing("rehearse", "no room")]
     )

@@ -16,23 +16,23 @@ from trialboot.config import Config
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import TrialbootError
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.gate.armed import armed, armed_since, is_answered
+from trialboot.core.gate.armed import armed_since, candidate_if_armed, has_answer_for
 from trialboot.core.gate.board import CONFIRMATION_GRACE, Asked, Board
 from trialboot.core.timestamp import seconds_since
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Decision
-from trialboot.daemon.jobs import Tools
+from trialboot.daemon.jobs import DaemonContext
 from trialboot.daemon.loop import Task, Timer
 from trialboot.daemon.state import StatePublisher
 from trialboot.features.fleet import poll_worker
 from trialboot.features.fleet.rules.decision import NEXT_LASTS
 from trialboot.features.fleet.rules.own_entry import LEAVE_LASTS, ThisNode, is_soaking
-from trialboot.features.fleet.rules.poll import find, remember
-from trialboot.features.fleet.rules.poll_times import Remembered, until_look
-from trialboot.features.fleet.scheduler import FleetLooks
-from trialboot.features.fleet.stored_state import read_remembered
+from trialboot.features.fleet.rules.poll import build_poll_record, decide_poll
+from trialboot.features.fleet.rules.poll_times import LocalFleetState, seconds_until_next_poll
+from trialboot.features.fleet.scheduler import FleetPollScheduler
+from trialboot.features.fleet.stored_state import read_local_fleet_state
 from trialboot.host.door import Host
-from trialboot.report.state import View
+from trialboot.report.state import StateSources
 from trialboot.writers import reboot_flag, store
 
 
@@ -101,7 +101,9 @@ class Looks:
         loop: Any = SimpleNamespace(timer=lambda _task: self._timer)
         publisher = StatePublisher(host, Timer(host, {}, lambda: None), self._view)
         jobs: Any = SimpleNamespace(start=lambda _unit: self._look())
-        self._looks = FleetLooks(Tools(host, loop, publisher, jobs), boot, present, recall)
+        self._looks = FleetPollScheduler(
+            DaemonContext(host, loop, publisher, jobs), boot, present, recall
+        )
 
     def learn(self) -> None:
         """Set the time of the next look, as the daemon does once it has handled what came."""
@@ -122,9 +124,11 @@ class Looks:
         uptime = self._agenda.seconds - self._started
         self._host.path("/proc/uptime").write_text(f"{uptime:.2f} 0.00\n")
 
-    def _view(self) -> View:
+    def _view(self) -> StateSources:
         decision, outlook, _ = self._present()
-        return View(at=self._host.moment(), mode="armed", trial=decision.trial, outlook=outlook)
+        return StateSources(
+            at=self._host.moment(), mode="armed", trial=decision.trial, outlook=outlook
+        )
 
     def _act_on_timer(self) -> None:
         if pause := self._spare():
@@ -142,12 +146,12 @@ class Looks:
     def _look(self) -> bool:
         """Run the worker, and keep why it failed, as its unit does."""
         self.pass_time()
-        store.forget_trouble(self._host, "fleet")
+        store.clear_trouble(self._host, "fleet")
         try:
             poll_worker.work(self._host)
         except TrialbootError as error:
             trouble = store.Trouble(kind=type(error).__name__, why=str(error))
-            store.save(self._host, store.trouble_of("fleet"), trouble)
+            store.save(self._host, store.trouble_record("fleet"), trouble)
             self._result = "failed"
         else:
             self._result = "done"
@@ -172,17 +176,17 @@ class Looks:
     def _find_quiet(self, board: Board) -> _Quiet:
         """Look at the board as the worker does. Only an answer may be new, and is stored."""
         decision, outlook, _ = self._present()
-        known = self._known or read_remembered(self._host, decision.trial, outlook)
+        known = self._known or read_local_fleet_state(self._host, decision.trial, outlook)
         asked, membership, now = known.asked, known.membership, self._host.moment()
-        candidate = armed(known.trial)
-        if asked is None or not (candidate is None or is_answered(candidate, asked)):
+        candidate = candidate_if_armed(known.trial)
+        if asked is None or not (candidate is None or has_answer_for(candidate, asked)):
             return _Quiet()
         is_changing = board.rules.recall or known.trial.wants_reboot
         if is_changing or is_soaking(board, self._node, membership.claim, now):
             return _Quiet()
         member = self._member(known, now)
-        found = find(board, member, now=now)
-        after = remember(board, member, found, boot=self._boot, now=now)
+        found = decide_poll(board, member, now=now)
+        after = build_poll_record(board, member, found, boot=self._boot, now=now)
         if after != known.last or found.entry != board.entry_of(self._node) or not membership.seen:
             return _Quiet()
         if found.permission != asked.permission:
@@ -192,9 +196,11 @@ class Looks:
         times = [entry.at for entry in board.entries]
         times += [membership.claim.at] if membership.claim else []
         until = self._agenda.seconds + _until_rules_change(board, times, now)
-        return _Quiet(board=board, until=until, pause=until_look(self._known, now=now))
+        return _Quiet(
+            board=board, until=until, pause=seconds_until_next_poll(self._known, now=now)
+        )
 
-    def _member(self, known: Remembered, now: str) -> ThisNode:
+    def _member(self, known: LocalFleetState, now: str) -> ThisNode:
         since, uptime = armed_since(known.trial), self._agenda.seconds - self._started
         is_overdue = bool(since) and seconds_since(since, now) > uptime
         return ThisNode(
@@ -203,12 +209,12 @@ class Looks:
             claim=known.membership.claim,
             wanted=known.wanted or Unknown("nothing waits"),
             since=since,
-            must_call=is_overdue and not reboot_flag.is_others(self._host),
+            must_call=is_overdue and not reboot_flag.is_set_by_others(self._host),
             is_control_plane=known.last.is_control_plane if known.last else None,
         )
 
     def _forget(self) -> None:
-        self._known: Remembered | None = None
+        self._known: LocalFleetState | None = None
         self._quiet = _Quiet()
 
     def catch_up(self) -> None:

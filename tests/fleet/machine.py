@@ -23,21 +23,21 @@ from trialboot.config import read_config
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import ClusterError, HostError, TrialbootError
 from trialboot.core.facts import BootId, EntryId, Unknown
-from trialboot.core.gate.armed import armed_candidate
+from trialboot.core.gate.armed import pinned_armed_candidate
 from trialboot.core.gate.board import Asked, Board, Candidate, Waiting
-from trialboot.core.gate.turn import GoingDown, Move, take_turn
+from trialboot.core.gate.turn import OneShotAction, ShutdownFacts, decide_at_shutdown
 from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce
 from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.events import Booted, Event, Judgement, Recalled, Seen
-from trialboot.core.trial.may_reboot import against_reboot
+from trialboot.core.trial.may_reboot import reboot_obstacles
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.reboot import boots_another, why_held_back
-from trialboot.core.trial.values import Choice, Decision, Phase, default_of
+from trialboot.core.trial.reboot import next_boot_differs, why_held_back
+from trialboot.core.trial.values import Choice, Decision, Phase, pinned_boot_set
 from trialboot.core.verify.verdict import Outcome, Verdict
 from trialboot.daemon import performing
 from trialboot.features.fleet import ask_worker
-from trialboot.nextboot.waiting import asks_others, is_waiting
+from trialboot.nextboot.waiting import is_candidate_waiting, needs_fleet_permission
 from trialboot.workers import node
 from trialboot.writers import reboot_flag, store
 
@@ -115,7 +115,7 @@ class Machine:
         )
         if running == self.new:
             self._report_boot()
-        self.decision = performing.finish(self.decision, self)
+        self.decision = performing.perform_remaining_actions(self.decision, self)
         self._snapshot()
         self._looks.learn()
 
@@ -144,12 +144,12 @@ class Machine:
         self._spared, self._looks.spared = self.count_spared(), 0
         ask_worker.work(self.host)
         answer = store.load(self.host, store.PERMISSION, Asked)
-        candidate = armed_candidate(self.decision)
-        turn = take_turn(
-            GoingDown(
+        candidate = pinned_armed_candidate(self.decision)
+        turn = decide_at_shutdown(
+            ShutdownFacts(
                 armed=True,
-                asks=asks_others(self.host),
-                waits=is_waiting(self.host, self.decision.trial),
+                asks=needs_fleet_permission(self.host),
+                waits=is_candidate_waiting(self.host, self.decision.trial),
                 decision=self.decision,
                 answer=answer if isinstance(answer, Asked) else None,
                 once=self._once,
@@ -157,10 +157,12 @@ class Machine:
                 loads=self._wanted.boot_set.fingerprint,
             )
         )
-        if turn.move is Move.TAKE and candidate:
+        if turn.move is OneShotAction.TAKE and candidate:
             self._once = candidate.entry
             store.remove(self.host, store.WAITING)
-        assert turn.move is not Move.TAKE_BACK, "it has known its fleet since it was installed"
+        assert turn.move is not OneShotAction.TAKE_BACK, (
+            "it has known its fleet since it was installed"
+        )
         return self._load()
 
     def hangs(self) -> None:
@@ -185,7 +187,7 @@ class Machine:
     def _load(self) -> Choice:
         """Choose as the boot loader does: the one-shot, which is then gone, or the default."""
         once, self._once = self._once_choice(), None
-        default = default_of(self.decision.trial)
+        default = pinned_boot_set(self.decision.trial)
         return once or next(each for each in (self.old, self.new) if each.boot_set == default)
 
     def _once_choice(self) -> Choice | None:
@@ -215,7 +217,7 @@ class Machine:
         return set(self._against_reboot()) <= {held_back}
 
     def _against_reboot(self) -> tuple[str, ...]:
-        return against_reboot(
+        return reboot_obstacles(
             self.decision.trial,
             self.outlook,
             package_run="",
@@ -227,7 +229,9 @@ class Machine:
     def boots_another(self) -> bool:
         """Answer «trialboot next --exit-code»."""
         permission = self._looks.why_no_permission
-        return boots_another(self.decision.trial, self.outlook, no_permission=permission) is True
+        return (
+            next_boot_differs(self.decision.trial, self.outlook, no_permission=permission) is True
+        )
 
     def is_reboot_required(self) -> bool:
         """Answer what unattended-upgrades asks."""
@@ -242,7 +246,7 @@ class Machine:
     def _snapshot(self) -> None:
         """Look at the next boot, and tell the trial first what runs, and then what is wanted."""
         trial = self.decision.trial
-        waits = trial.candidate if is_waiting(self.host, trial) else self._once_choice()
+        waits = trial.candidate if is_candidate_waiting(self.host, trial) else self._once_choice()
         changes = trial.known_good is not None and trial.known_good != self._wanted.boot_set
         self.outlook = replace(
             OUTLOOK,
@@ -279,7 +283,7 @@ class Machine:
         self._looks.catch_up()
         policy = replace(self._config.policy, armed=True, probation_seconds=7 * DAY)
         try:
-            self.decision = performing.advance(self.decision.trial, event, policy, self)
+            self.decision = performing.decide_and_perform(self.decision.trial, event, policy, self)
         except RebootingError:
             self.is_going_back = True
             self._wants_reboot()
@@ -301,7 +305,7 @@ class Machine:
             store.remove(self.host, store.WAITING)
         for action in actions:
             match action:
-                case BootOnce(entry) if trial.candidate and asks_others(self.host):
+                case BootOnce(entry) if trial.candidate and needs_fleet_permission(self.host):
                     fingerprint = trial.candidate.boot_set.fingerprint
                     waiting = Waiting(entry=entry, fingerprint=fingerprint)
                     store.save(self.host, store.WAITING, waiting)
@@ -313,7 +317,7 @@ class Machine:
 
     def tell(self, desired: DesiredState) -> None:
         """Store what the Node object should say. Only a blessing is delivered."""
-        store.save_desired(self.host, desired)
+        store.save_desired_state(self.host, desired)
 
     def reboot(self, why: str) -> None:
         raise RebootingError(why)

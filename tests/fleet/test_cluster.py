@@ -22,24 +22,24 @@ def keys(tmp_path_factory):
 
 
 @pytest.mark.parametrize("rebooter", [Rebooter.KURED, Rebooter.NIGHTLY, Rebooter.PLAY])
-def test_a_bad_update_is_booted_once(keys, tmp_path, rebooter):
+def test_bad_update_is_booted_on_only_one_node(keys, tmp_path, rebooter):
     result = play(replace(BAD, rebooter=rebooter, days=2), keys, tmp_path)
     assert (result.tried, result.proven, result.entries) == (1, 0, 1)
 
 
-def test_a_good_update_gets_everywhere_with_few_writes(keys, tmp_path):
+def test_good_update_reaches_all_nodes_with_few_board_writes(keys, tmp_path):
     result = play(replace(GOOD, rebooter=Rebooter.KURED), keys, tmp_path)
     assert (result.tried, result.proven, result.idle) == (NODES, NODES, 0)
     # A node's trial, and the start and end of its soak; and the worker that offers to go first.
     assert 2 * NODES < result.writes <= 3 * NODES + 1
 
 
-def test_nobody_follows_a_first_node_that_hangs_in_its_soak(keys, tmp_path):
+def test_rollout_stops_when_first_node_hangs_during_soak(keys, tmp_path):
     story = replace(GOOD, crashes_after=10 * MINUTE, hangs=True, days=0.25)
     assert play(story, keys, tmp_path).tried == 1
 
 
-def test_a_kernel_that_panics_in_the_soak_reaches_one_node_and_stays_on_none(keys, tmp_path):
+def test_kernel_panicking_during_soak_reaches_one_node_and_is_rolled_back(keys, tmp_path):
     result = play(replace(GOOD, crashes_after=10 * MINUTE, days=0.25), keys, tmp_path)
     assert (result.tried, result.proven, result.running) == (1, 1, 0)
 
@@ -49,33 +49,33 @@ def test_a_crash_after_the_soak_stops_the_rollout(keys, tmp_path):
     assert (result.tried, result.running) == (2, 0)
 
 
-def test_a_recall_takes_all_nodes_back_with_one_reboot_each(keys, tmp_path):
+def test_recall_rolls_back_all_nodes(keys, tmp_path):
     result = play(
         replace(GOOD, rebooter=Rebooter.KURED, recalled_after=5, days=0.6), keys, tmp_path
     )
     assert (result.proven, result.running, result.idle) == (NODES, 0, 1)
 
 
-def test_who_is_never_heard_of_again_holds_the_others_back(keys, tmp_path):
+def test_node_that_never_reports_its_trial_blocks_rollout(keys, tmp_path):
     assert play(replace(BAD, is_silent=True), keys, tmp_path).tried == 1
 
 
-def test_a_liar_counts_for_one(keys, tmp_path):
+def test_one_false_success_report_does_not_spread_bad_update(keys, tmp_path):
     assert play(replace(BAD, liars=1), keys, tmp_path).tried == 1
 
 
-def test_while_the_api_is_away_nobody_tries_it(keys, tmp_path):
+def test_no_node_tries_update_while_api_server_is_down(keys, tmp_path):
     result = play(replace(GOOD, away=((0.0, 6.0),), days=0.25), keys, tmp_path)
     assert (result.tried, result.idle) == (0, 0)
 
 
-def test_looks_that_are_spared_would_have_changed_nothing(keys, tmp_path):
+def test_skipping_redundant_polls_does_not_change_simulation_result(keys, tmp_path):
     story = replace(GOOD, nodes=2)
     sent = play(replace(story, spares=False), keys, tmp_path / "sent")
     assert play(story, keys, tmp_path / "spared") == sent
 
 
-def test_of_many_that_reboot_in_the_same_second_one_tries_it(keys, tmp_path):
+def test_only_one_of_simultaneously_rebooting_nodes_tries_update(keys, tmp_path):
     with ApiServer(keys) as server:
         server.add_board()
         cluster = Cluster(replace(GOOD, nodes=12), keys, server, tmp_path)
@@ -88,7 +88,7 @@ def test_of_many_that_reboot_in_the_same_second_one_tries_it(keys, tmp_path):
     assert sum(boots == each.new for boots, each in zip(booted, machines, strict=True)) == 1
 
 
-def test_a_rule_that_lets_two_nodes_try_it_is_found_out(keys, tmp_path):
+def test_simulation_detects_mutant_that_allows_concurrent_trials(keys, tmp_path):
     mutants = {mutant.name: mutant for mutant in mutants_of(decision)}
-    with mutants["decision._is_busy: return entry.is_under_way -> return ()"].alive():
+    with mutants["decision._holds_a_turn: return entry.is_under_way -> return ()"].alive():
         assert play(replace(BAD, rebooter=Rebooter.NIGHTLY, days=2), keys, tmp_path).tried > 1

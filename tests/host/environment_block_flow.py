@@ -12,14 +12,14 @@ from pathlib import Path
 from tests.fakes.folder import folder_host
 from tests.host.checkpoint_flow import seen
 from trialboot.core.facts import EntryId
-from trialboot.core.loaders.grub_environment import variables_of
+from trialboot.core.loaders.grub_environment import parse_variables_or_empty
 from trialboot.loaders.boot_files import GRUB_ENVIRONMENT
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
 
 
 def on_disk(image: str) -> dict[str, str]:
     """Return the variables in the image's environment block."""
-    return variables_of(seen(image, GRUB_ENVIRONMENT).encode())
+    return parse_variables_or_empty(seen(image, GRUB_ENVIRONMENT).encode())
 
 
 if __name__ == "__main__":

@@ -19,12 +19,12 @@ from trialboot.core.loaders.menu import (
     KNOWN_GOOD,
     OWN_BLOCK,
     Menu,
-    Resolved,
+    ResolvedEntry,
     next_entry,
     wanted_entry,
 )
 from trialboot.host.door import Host
-from trialboot.host.hashes import file_sha256, read_tree
+from trialboot.host.hashes import file_sha256, hash_tree
 from trialboot.loaders.grub import Grub
 from trialboot.writers.vault import boot_sets, parts
 
@@ -108,7 +108,7 @@ def furnish(work: Path) -> None:
 
 def told(menu: Menu) -> list[str]:
     answers = (next_entry(menu), wanted_entry(menu))
-    return [a.entry.id if isinstance(a, Resolved) else a.why for a in answers]
+    return [a.entry.id if isinstance(a, ResolvedEntry) else a.why for a in answers]
 
 
 def arm(grub: Grub, work: Path) -> dict[str, object]:
@@ -122,11 +122,11 @@ def arm(grub: Grub, work: Path) -> dict[str, object]:
         kernel=file_sha256(Path(kernel)),
         initrd=file_sha256(Path(initrd)),
         modules="m",
-        firmware=tree_identity(read_tree(firmware)),
+        firmware=tree_identity(hash_tree(firmware)),
         command_line='root=UUID=x ro "dyndbg=file x.c +p" quiet a;b panic=10',
     )
-    sources = boot_sets.Sources(kernel=kernel, initrds=(initrd,), firmware=str(firmware))
-    boot_sets.keep(grub.host, boot_set, sources)
+    sources = boot_sets.BootSetSources(kernel=kernel, initrds=(initrd,), firmware=str(firmware))
+    boot_sets.keep_boot_set(grub.host, boot_set, sources)
     grub.install(parts.boot_files(grub.host, boot_set.fingerprint))
     candidate = EntryId(told(grub.state())[1])
     grub.make_default(KNOWN_GOOD)

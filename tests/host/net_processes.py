@@ -7,7 +7,7 @@ from contextlib import contextmanager
 
 from tests.host.conftest import sh
 from trialboot.host.door import Host
-from trialboot.host.netns import namespace_of, own_inode
+from trialboot.host.netns import namespace_of, own_namespace_inode
 
 
 @contextmanager
@@ -17,7 +17,9 @@ def machine(environment: dict[str, str] | None = None) -> Iterator[int]:
         ["/usr/bin/unshare", "--net", "sleep", "120"], env=environment
     ) as process:
         try:
-            _wait_for(lambda: namespace_of(Host(), process.pid).inode != own_inode(Host()))
+            _wait_for(
+                lambda: namespace_of(Host(), process.pid).inode != own_namespace_inode(Host())
+            )
             yield process.pid
         finally:
             process.kill()

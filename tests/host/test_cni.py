@@ -9,7 +9,7 @@ from tests.host.conftest import Inside, sh
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.facts import Cni
 from trialboot.host.door import Host
-from trialboot.host.processes import running
+from trialboot.host.processes import find_live_processes
 from trialboot.readers.cni.inventory import read_cni
 from trialboot.readers.network_sysctls_and_modules import read_sysctls
 
@@ -28,7 +28,11 @@ def _read() -> tuple[dict[str, str], Cni, list[int]]:
     settings = read_sysctls(Host(), ("lxc1", "eth0.100"))
     assert not isinstance(settings, Unknown)
     name = Path("/proc/self/comm").read_text(encoding="utf-8").strip()
-    ours = [p.pid for p in running(Host(), (name,)) if p.pid == os.getpid() and p.age < 3600]
+    ours = [
+        p.pid
+        for p in find_live_processes(Host(), (name,))
+        if p.pid == os.getpid() and p.age < 3600
+    ]
     return (
         {s.name: s.value for s in settings},
         read_cni(Host()),
@@ -36,7 +40,7 @@ def _read() -> tuple[dict[str, str], Cni, list[int]]:
     )
 
 
-def test_what_was_set_is_read_back_and_this_process_is_found(inside: Inside) -> None:
+def test_real_sysctls_are_read_back_and_own_process_is_found(inside: Inside) -> None:
     settings, cni, ours = inside(_read)
 
     assert settings["net.ipv4.conf.lxc1.rp_filter"] == "2"

@@ -16,7 +16,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.verify.facts import Attachment, BpfObjects
 from trialboot.host.door import Host
 from trialboot.readers.ebpf import parse_cgroup_root, read_attachments
-from trialboot.readers.ebpf_objects import read_objects
+from trialboot.readers.ebpf_objects import read_bpf_objects
 
 pytestmark = pytest.mark.host
 
@@ -80,7 +80,7 @@ def test_tc_filters_are_read_back(inside: Inside) -> None:
     ]
 
 
-def test_the_old_ingress_qdisc_has_no_egress(inside: Inside) -> None:
+def test_legacy_ingress_qdisc_yields_only_ingress_attachment(inside: Inside) -> None:
     def attach(index: int) -> None:
         program = _load(ProgType.SCHED_CLS, "handle_ingress")
         bpf_loader.tc_attach(index, TcParent.INGRESS, program, "handle_ingress")
@@ -89,7 +89,7 @@ def test_the_old_ingress_qdisc_has_no_egress(inside: Inside) -> None:
     assert found == [_on("dev:eth0", "skb", "ingress", "handle_ingress", "tc")]
 
 
-def test_classic_filters_are_no_programs(inside: Inside) -> None:
+def test_classic_bpf_filters_are_ignored(inside: Inside) -> None:
     classic = """
     tc qdisc add dev eth0 clsact
     tc filter add dev eth0 ingress bpf bytecode '1,6 0 0 4294967295' flowid 1:1
@@ -110,7 +110,7 @@ def test_several_programs_of_one_tcx_hook_are_read_back(inside: Inside) -> None:
     ]
 
 
-def test_a_full_tcx_hook_is_read_back(inside: Inside) -> None:
+def test_tcx_hook_with_maximum_number_of_programs_is_read_back(inside: Inside) -> None:
     def attach(index: int) -> None:
         for number in range(63):  # BPF_MPROG_MAX - 1: one more is refused
             _link(_load(ProgType.SCHED_CLS, f"number_{number}"), index, Attach.TCX_INGRESS)
@@ -121,7 +121,7 @@ def test_a_full_tcx_hook_is_read_back(inside: Inside) -> None:
 @pytest.mark.parametrize(
     ("name", "mode"), [("eth0", XDP_SKB_MODE), ("lo", XDP_SKB_MODE), ("eth0", XDP_DRV_MODE)]
 )
-def test_xdp_is_read_back_generic_or_in_the_driver(inside: Inside, name: str, mode: int) -> None:
+def test_xdp_is_read_back_in_generic_and_driver_mode(inside: Inside, name: str, mode: int) -> None:
     def attach(_: int) -> None:
         program = _load(ProgType.XDP, "cil_xdp_entry", Attach.XDP)
         _link(program, socket.if_nametoindex(name), Attach.XDP, mode)
@@ -145,7 +145,7 @@ def _own_cgroup() -> Iterator[Path]:
         own.rmdir()
 
 
-def test_cgroup_programs_are_read_back_however_attached(inside: Inside) -> None:
+def test_cgroup_programs_attached_directly_or_by_link_are_read_back(inside: Inside) -> None:
     def read() -> list[Attachment]:
         with _own_cgroup() as cgroup:
             target = os.open(cgroup, os.O_RDONLY)
@@ -175,7 +175,7 @@ def test_the_root_of_the_cgroup_tree_is_found_and_read(inside: Inside) -> None:
         (ProgType.SK_LOOKUP, Attach.SK_LOOKUP, "sk_lookup"),
     ],
 )
-def test_programs_of_the_namespace_are_read_back(
+def test_network_namespace_programs_are_read_back(
     inside: Inside, kind: ProgType, attach: Attach, name: str
 ) -> None:
     def read() -> list[Attachment]:
@@ -221,7 +221,7 @@ def test_netfilter_programs_are_read_back(inside: Inside) -> None:
     ]
 
 
-def test_both_programs_of_a_netkit_pair_are_read_back_at_the_hosts_end(inside: Inside) -> None:
+def test_both_netkit_programs_are_read_back_on_primary_device(inside: Inside) -> None:
     def read() -> list[Attachment]:
         try:
             sh("ip link add nk0 type netkit")
@@ -238,7 +238,7 @@ def test_both_programs_of_a_netkit_pair_are_read_back_at_the_hosts_end(inside: I
     ]
 
 
-def test_all_objects_and_pins_are_told(inside: Inside) -> None:
+def test_programs_maps_links_and_pins_are_listed(inside: Inside) -> None:
     def read() -> BpfObjects | Unknown:
         own_sysfs()
         sh(_PAIR + "mkdir -p /sys/fs/bpf/cilium/endpoints/123")
@@ -246,7 +246,7 @@ def test_all_objects_and_pins_are_told(inside: Inside) -> None:
         bpf_loader.obj_pin(program, Path("/sys/fs/bpf/cilium/endpoints/123/prog"))
         _map = bpf_loader.map_create(bpf_loader.SOCKMAP, "trialboot_00123")
         _link(program, socket.if_nametoindex("eth0"), Attach.TCX_INGRESS)
-        return read_objects(_HOST)
+        return read_bpf_objects(_HOST)
 
     objects = inside(read)
     assert isinstance(objects, BpfObjects), objects
@@ -257,11 +257,11 @@ def test_all_objects_and_pins_are_told(inside: Inside) -> None:
     assert "/sys/fs/bpf/cilium/endpoints/*/prog" in objects.pins
 
 
-def test_nothing_attached_is_nothing_and_not_unknown(inside: Inside) -> None:
+def test_no_attachments_yield_empty_result_not_unknown(inside: Inside) -> None:
     assert inside(_read) == []
 
 
-def test_without_the_capability_it_is_unknown(inside: Inside) -> None:
+def test_attachments_are_unknown_without_capabilities(inside: Inside) -> None:
     def read() -> tuple[Attachment, ...] | Unknown:
         os.setresuid(65534, 65534, 65534)
         return read_attachments(_HOST)

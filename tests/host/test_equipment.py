@@ -31,7 +31,7 @@ def _read() -> dict[str, Interface]:
 
 
 @pytest.mark.parametrize("kind", sorted(_KINDS))
-def test_a_link_names_its_driver(inside: Inside, kind: str) -> None:
+def test_driver_of_real_interface_is_read(inside: Inside, kind: str) -> None:
     def read() -> dict[str, Interface]:
         words = ["ip", "link", *_KINDS[kind].split()]
         if subprocess.run(words, check=False, capture_output=True).returncode:
@@ -43,7 +43,7 @@ def test_a_link_names_its_driver(inside: Inside, kind: str) -> None:
     assert found["lo"] == Interface(name="lo", driver="")
 
 
-def test_the_ports_below_a_default_route_are_found(inside: Inside) -> None:
+def test_bridge_ports_under_default_route_are_flagged(inside: Inside) -> None:
     def read() -> dict[str, Interface]:
         sh(
             """
@@ -85,13 +85,13 @@ def test_a_default_route_of_ipv6_is_found_and_an_unreachable_one_is_not(
     assert sorted(row.name for row in found.values() if row.default_route) == through
 
 
-def test_devlink_answers_or_is_not_there(inside: Inside) -> None:
+def test_reading_real_devlink_reports_no_errors(inside: Inside) -> None:
     found, unread = inside(read_devlink)
     assert unread == ()
     assert all(row.kind == "devlink" for row in found)
 
 
-def test_this_kernel_shows_its_build_id() -> None:
+def test_build_id_of_running_kernel_is_read() -> None:
     found = read_kernel(Host())
     assert isinstance(found, Kernel), found
     if not found.build_id:

@@ -61,7 +61,7 @@ def write(path, text):
 @pytest.mark.parametrize(
     "name", ["10-cluster-dns", "20-pod-dns", "30-volumes", "40-registry-mirror"]
 )
-def test_a_host_without_such_a_thing_passes(inside, name):
+def test_check_passes_on_host_with_nothing_to_check(inside, name):
     def node():
         empty_node("/etc", "/var/lib", "/run")
         return check(name)
@@ -101,7 +101,7 @@ def configure_dns():
         (None, (2, "does not answer")),
     ],
 )
-def test_the_dns_is_asked_from_the_node(inside, code, told):
+def test_cluster_dns_check_passes_on_answer_and_fails_on_servfail_or_timeout(inside, code, told):
     def node():
         configure_dns()
         serve_dns(code)
@@ -111,7 +111,7 @@ def test_the_dns_is_asked_from_the_node(inside, code, told):
     assert inside(node) == (told[0], told[1] and f"{start}{told[1]}\n")
 
 
-def test_an_echo_of_the_question_is_not_an_answer(inside):
+def test_cluster_dns_check_fails_on_echoed_query(inside):
     def node():
         configure_dns()
         serve_dns(0, flags=0x01)
@@ -121,7 +121,7 @@ def test_an_echo_of_the_question_is_not_an_answer(inside):
     assert inside(node) == (2, line)
 
 
-def test_the_dns_is_found_in_what_pods_were_given(inside):
+def test_cluster_dns_address_is_found_in_pod_resolv_conf(inside):
     def node():
         empty_node("/var/lib", "/run")
         sandbox = "/var/lib/containerd/io.containerd.grpc.v1.cri/sandboxes/1/resolv.conf"
@@ -139,7 +139,7 @@ def test_the_dns_is_found_in_what_pods_were_given(inside):
 @pytest.mark.parametrize(
     ("route", "code"), [("ip -n {pod} route add default via 10.1.0.1", 0), ("", 2)]
 )
-def test_the_dns_is_asked_from_inside_a_pod(inside, route, code):
+def test_pod_dns_check_queries_from_pod_network_namespace(inside, route, code):
     def node():
         configure_dns()
         serve_dns(0)
@@ -166,7 +166,7 @@ def test_the_dns_is_asked_from_inside_a_pod(inside, route, code):
 
 
 @pytest.mark.parametrize(("state", "code"), [("LOGGED_IN", 0), ("FAILED", 2), ("", 2)])
-def test_each_target_of_the_database_has_its_session(inside, state, code):
+def test_volumes_check_requires_session_for_each_automatic_iscsi_target(inside, state, code):
     def node():
         empty_node("/etc", "/var/lib", "/sys")
         folder = "/etc/iscsi/nodes/iqn.2026-01.org.example:disk/10.0.0.9,3260,1"
@@ -228,7 +228,7 @@ def mount_silent():
         ),
     ],
 )
-def test_each_volume_of_a_pod_is_there(inside, fault, told):
+def test_volumes_check_fails_for_unmounted_read_only_or_hung_volume(inside, fault, told):
     def node():
         mount_volume()
         fault()
@@ -285,7 +285,7 @@ def hosts_toml(*ports):
         ),
     ],
 )
-def test_a_registry_has_a_mirror_that_answers(inside, path, text, told):
+def test_mirror_check_fails_only_if_no_configured_mirror_responds(inside, path, text, told):
     def node():
         empty_node("/etc", "/var/lib")
         write(path, text)
@@ -296,7 +296,7 @@ def test_a_registry_has_a_mirror_that_answers(inside, path, text, told):
     assert inside(node) == ((2, f"{told}\n") if told else (0, ""))
 
 
-def test_a_mirror_that_is_silent_does_not_answer(inside):
+def test_mirror_check_fails_on_timeout(inside):
     def node():
         empty_node("/etc", "/var/lib")
         write("/etc/containerd/certs.d/docker.io/hosts.toml", hosts_toml(5002))
@@ -316,7 +316,7 @@ def test_a_mirror_that_is_silent_does_not_answer(inside):
         ("/etc/rancher/k3s/registries.yaml", "mirrors: [docker.io]"),
     ],
 )
-def test_a_configuration_that_cannot_be_read_is_no_verdict(inside, path, text):
+def test_mirror_check_gives_no_verdict_for_malformed_config(inside, path, text):
     def node():
         empty_node("/etc", "/var/lib")
         write(path, text)

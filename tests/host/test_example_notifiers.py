@@ -15,7 +15,7 @@ from trialboot.features.notify.rules.notification import (
     Notification,
     NotifiedEvent,
     document_of,
-    line_of,
+    format_notification_line,
 )
 
 pytestmark = [
@@ -33,7 +33,7 @@ FAILED = Notification(
     reasons=("no route", "no rule"),
 )
 RECOVERED = Notification(event=NotifiedEvent.RECOVERED, text="well again", at="now", boot="c")
-LINE = line_of(FAILED, "node7")
+LINE = format_notification_line(FAILED, "node7")
 
 
 def notify(folder, name, configuration="", notification=FAILED, path=os.environ["PATH"]):
@@ -43,7 +43,7 @@ def notify(folder, name, configuration="", notification=FAILED, path=os.environ[
     if configuration:
         (folder / f"{name}.conf").write_text(configuration)
     done = subprocess.run(
-        [program, str(notification.event), line_of(notification, "node7")],
+        [program, str(notification.event), format_notification_line(notification, "node7")],
         input=json.dumps(document_of(notification, "node7")),
         env={"PATH": path},
         capture_output=True,
@@ -73,7 +73,7 @@ def receive(code=200):
     return f'url = "http://127.0.0.1:{server.server_port}/hook"\n', received
 
 
-def test_a_chat_and_an_alert_receiver_find_their_keys(inside, tmp_path):
+def test_webhook_payload_has_chat_text_and_alertmanager_fields(inside, tmp_path):
     def node():
         address, received = receive()
         told = [notify(tmp_path, "20-webhook", address, event) for event in (FAILED, RECOVERED)]
@@ -91,7 +91,7 @@ def test_a_chat_and_an_alert_receiver_find_their_keys(inside, tmp_path):
     assert (body["version"], body["status"], later["status"]) == ("4", "firing", "resolved")
 
 
-def test_the_document_is_sent_as_it_is(inside, tmp_path):
+def test_json_webhook_posts_notification_unchanged(inside, tmp_path):
     def node():
         address, received = receive()
         return notify(tmp_path, "30-webhook-json", address), received
@@ -102,7 +102,7 @@ def test_the_document_is_sent_as_it_is(inside, tmp_path):
 
 
 @pytest.mark.parametrize("name", ["20-webhook", "30-webhook-json"])
-def test_a_webhook_that_does_not_take_it_has_failed(inside, tmp_path, name):
+def test_webhook_fails_on_missing_config_http_error_or_refused_connection(inside, tmp_path, name):
     def node():
         address, _ = receive(500)
         away = 'url = "http://127.0.0.1:9/"\n'
@@ -141,7 +141,7 @@ def serve_mail():
     return lines
 
 
-def test_the_mail_server_of_the_host_gets_the_mail(inside, tmp_path):
+def test_mail_notifier_sends_via_local_smtp_server(inside, tmp_path):
     def node():
         lines = serve_mail()
         return notify(tmp_path, "10-mail", "ops@example.org\n"), lines
@@ -153,7 +153,7 @@ def test_the_mail_server_of_the_host_gets_the_mail(inside, tmp_path):
     assert lines[lines.index("") + 1] == LINE
 
 
-def test_without_a_server_sendmail_sends(inside, tmp_path):
+def test_mail_notifier_falls_back_to_sendmail(inside, tmp_path):
     folder = tmp_path / "bin"
     folder.mkdir()
     sendmail = folder / "sendmail"
@@ -167,7 +167,7 @@ def test_without_a_server_sendmail_sends(inside, tmp_path):
     assert LINE in rest
 
 
-def test_a_host_without_mail_says_so(inside, tmp_path):
+def test_mail_notifier_fails_without_smtp_server_or_sendmail(inside, tmp_path):
     if shutil.which("sendmail", path="/usr/bin:/bin"):
         pytest.skip("this machine has a sendmail")
     code, said = inside(lambda: notify(tmp_path, "10-mail", path="/usr/bin:/bin"))

@@ -8,7 +8,7 @@ from tests.host.conftest import Inside, sh
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.facts import Gateway
 from trialboot.host.door import Host
-from trialboot.readers.network import ask_gateways, read_network
+from trialboot.readers.network import read_network, trigger_gateway_resolution
 
 pytestmark = pytest.mark.host
 
@@ -39,7 +39,7 @@ def _gateways() -> tuple[Gateway, ...]:
 def _ask(commands: str) -> list[tuple[Gateway, ...]]:
     sh(commands)
     before = _gateways()
-    ask_gateways(read_network(Host(), Unknown("not asked")))
+    trigger_gateway_resolution(read_network(Host(), Unknown("not asked")))
     until = time.monotonic() + 5
     while time.monotonic() < until and not all(one.answers for one in _gateways()):
         time.sleep(0.05)
@@ -47,7 +47,9 @@ def _ask(commands: str) -> list[tuple[Gateway, ...]]:
 
 
 @pytest.mark.parametrize(("commands", "answers"), [(_NODE + _ANSWERS, True), (_NODE, False)])
-def test_a_gateway_answers_or_is_silent(inside: Inside, commands: str, answers) -> None:
+def test_gateway_probe_detects_reachable_and_unreachable_gateways(
+    inside: Inside, commands: str, answers
+) -> None:
     before, after = inside(lambda: _ask(commands))
     assert before == ()
     assert after == (
@@ -61,6 +63,6 @@ def _ask_again() -> tuple[Gateway, ...]:
     return _ask(_ANSWERS)[-1]
 
 
-def test_a_gateway_that_was_silent_at_first_is_asked_again(inside: Inside) -> None:
+def test_initially_unreachable_gateway_is_probed_again(inside: Inside) -> None:
     """As behind a switch whose port opens half a minute after the link is up."""
     assert [one.answers for one in inside(_ask_again)] == [True, True]

@@ -18,7 +18,7 @@ from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.grub import format_environment, parse_menu
 from trialboot.core.loaders.grub_script import parse_script
-from trialboot.core.loaders.menu import Menu, Resolved, next_entry
+from trialboot.core.loaders.menu import Menu, ResolvedEntry, next_entry
 
 DEBIAN = """\
 if [ -s $prefix/grubenv ]; then
@@ -131,7 +131,7 @@ def booted(menu: str, environment: dict[str, str]) -> str:
     return "\n".join(" ".join(line.split()) for line in said.splitlines() if line.startswith("+"))
 
 
-def answer_to(menu: str, environment: dict[str, str]) -> Resolved | Unknown:
+def answer_to(menu: str, environment: dict[str, str]) -> ResolvedEntry | Unknown:
     found = parse_menu(menu, environment)
     assert isinstance(found, Menu), found
     return next_entry(found)
@@ -140,7 +140,7 @@ def answer_to(menu: str, environment: dict[str, str]) -> Resolved | Unknown:
 def read(menu: str, environment: dict[str, str]) -> str:
     """Give the same by our own reading."""
     answer = answer_to(menu, environment)
-    assert isinstance(answer, Resolved), answer
+    assert isinstance(answer, ResolvedEntry), answer
     entry = answer.entry
     words = f"{entry.kernel} {entry.arguments}".replace('"', "").split()
     lines = [" ".join(["+linux", *words])]
@@ -229,9 +229,11 @@ def menu_of(header: str, before: str, after: str, *parts: str) -> str:
         },
     ),
 )
-def test_what_we_read_is_what_grub_boots(menu: str, environment: dict[str, str]) -> None:
+def test_predicted_entry_matches_real_grub_for_generated_menus(
+    menu: str, environment: dict[str, str]
+) -> None:
     answer = answer_to(menu, environment)
-    assume(isinstance(answer, Resolved) or "start with a digit" not in answer.why)
+    assume(isinstance(answer, ResolvedEntry) or "start with a digit" not in answer.why)
     assert read(menu, environment) == booted(menu, environment)
 
 
@@ -261,14 +263,14 @@ submenu 'more' --id more {{
 @pytest.mark.parametrize("failed", ["", "1", "2"])
 @pytest.mark.parametrize("repeated", ["", "two", "more>four"])
 @pytest.mark.parametrize("once", ["", "two", "more>four"])
-def test_grub_boots_with_an_initrd_only_what_failed_without(
+def test_ubuntu_initrdfail_prediction_matches_real_grub(
     failed: str, repeated: str, once: str
 ) -> None:
     environment = {"initrdfail": failed, "prev_entry": repeated, "next_entry": once}
     assert read(CLOUD_MENU, environment) == booted(CLOUD_MENU, environment)
 
 
-def test_an_entry_without_a_condition_is_what_grub_boots() -> None:
+def test_plain_default_entry_prediction_matches_real_grub() -> None:
     menu = f"set default=two\n{entries('quiet $1')}"
     assert read(menu, {}) == booted(menu, {}) == "+linux /two b=quiet Title two\n+initrd /i"
 
@@ -287,7 +289,7 @@ def test_an_entry_without_a_condition_is_what_grub_boots() -> None:
         "set default=$4two\n",
     ],
 )
-def test_what_an_administrator_may_write_does_what_grub_does(text: str) -> None:
+def test_hand_written_script_constructs_evaluate_like_real_grub(text: str) -> None:
     menu = entries("quiet") + text
     assert read(menu, {}) == booted(menu, {})
 
@@ -303,7 +305,7 @@ def test_what_an_administrator_may_write_does_what_grub_does(text: str) -> None:
         "function l {\n linux \"$@\"\n}\nmenuentry 'A' {\n l /vm 'a b' $chosen\n halt\n}\n",
     ],
 )
-def test_an_entry_is_given_the_words_before_its_block(text: str) -> None:
+def test_menuentry_positional_arguments_evaluate_like_real_grub(text: str) -> None:
     assert read(text, {}).splitlines()[-1] == booted(text, {}).splitlines()[-1]
 
 
@@ -330,7 +332,7 @@ PARTS = st.recursive(
 
 @settings(max_examples=300, deadline=None, derandomize=True)
 @given(PARTS)
-def test_we_find_a_syntax_error_where_grub_finds_one(text: str) -> None:
+def test_parser_agrees_with_grub_script_check_on_syntax_errors(text: str) -> None:
     script = f"{text}\ntrue\n"
     checked = subprocess.run(
         [program("grub-script-check")], input=script.encode(), capture_output=True, check=False

@@ -9,7 +9,7 @@ from tests.fakes.folder import folder_host
 from tests.host.grub_emulator import PRINT, printed_by_grub
 from tests.unit.boot_hosts import FEDORA_CFG
 from trialboot.core.loaders.grub import format_environment
-from trialboot.core.loaders.menu import Menu, Resolved, next_entry
+from trialboot.core.loaders.menu import Menu, ResolvedEntry, next_entry
 from trialboot.loaders.menu_files import read_menu
 
 _BEGIN, _END = (FEDORA_CFG.index(text) for text in ('if [ "${env_block}" ]', "if [ x"))
@@ -31,7 +31,7 @@ ENTRIES = "".join(
         ({"saved_entry": "two"}, None),
     ],
 )
-def test_what_we_read_of_both_blocks_is_what_grub_boots(
+def test_prediction_with_two_environment_blocks_matches_real_grub(
     tmp_path: Path, file: dict[str, str], second: dict[str, str] | None
 ) -> None:
     folder, disk = tmp_path / "boot/grub", tmp_path / "dev/sda"
@@ -45,7 +45,7 @@ def test_what_we_read_of_both_blocks_is_what_grub_boots(
     menu = read_menu(folder_host(tmp_path))
     assert isinstance(menu, Menu), menu
     answer = next_entry(menu)
-    assert isinstance(answer, Resolved)
+    assert isinstance(answer, ResolvedEntry)
     assert booted(folder, disk) == f"+linux {answer.entry.kernel}"
 
 

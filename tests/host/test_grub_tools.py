@@ -39,7 +39,7 @@ def seen(tmp_path: Path) -> dict[str, Any]:
     return found
 
 
-def test_a_trial_with_the_real_tools(seen: dict[str, Any]) -> None:
+def test_pin_arm_and_removal_work_with_real_grub_tools(seen: dict[str, Any]) -> None:
     assert "trialboot-known-good" not in seen["own"]
     assert "trialboot_host_default" not in seen["own"]
     assert seen["before"] == [OLD, OLD]
@@ -72,7 +72,7 @@ def tool(*argv: str | Path) -> subprocess.CompletedProcess[str]:
     return subprocess.run([found, *argv[1:]], capture_output=True, text=True, check=False)
 
 
-def test_grub_editenv_and_we_read_each_other(tmp_path: Path) -> None:
+def test_grubenv_format_is_interoperable_with_grub_editenv(tmp_path: Path) -> None:
     file = tmp_path / "grubenv"
     values = {"saved_entry": "a>b c", "odd": "back\\slash", "empty": ""}
     file.write_bytes(format_environment(values))
@@ -100,7 +100,7 @@ def run_on_ext4(tmp_path: Path, flow: str) -> Any:
     return json.loads(done.stdout)
 
 
-def test_what_was_settled_is_seen_without_the_journal(tmp_path: Path) -> None:
+def test_checkpointed_write_is_visible_without_ext4_journal_replay(tmp_path: Path) -> None:
     found = run_on_ext4(tmp_path, "checkpoint_flow.py")
     assert (found["note"], found["after"]) == ("", "new")
     assert found["before"] == "", (
@@ -108,6 +108,6 @@ def test_what_was_settled_is_seen_without_the_journal(tmp_path: Path) -> None:
     )
 
 
-def test_each_write_of_the_environment_block_is_seen_without_the_journal(tmp_path: Path) -> None:
+def test_grubenv_writes_are_visible_without_ext4_journal_replay(tmp_path: Path) -> None:
     found = run_on_ext4(tmp_path, "environment_block_flow.py")
     assert found == {"set": {"next_entry": "candidate"}, "forgotten": {}}

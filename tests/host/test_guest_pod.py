@@ -33,7 +33,9 @@ def _go(overlay: str, tool: str, program: tuple[str, str] = PROGRAM) -> tuple[in
 
 
 @pytest.mark.parametrize("way", [("vxlan", "iptables-nft"), ("none", "iptables-legacy")])
-def test_packets_go_both_ways(inside: Inside, way: tuple[str, str]) -> None:
+def test_pod_reaches_service_on_other_node_with_and_without_overlay(
+    inside: Inside, way: tuple[str, str]
+) -> None:
     assert inside(lambda: _go(*way)) == (0, "")
 
 
@@ -42,7 +44,7 @@ def test_single_full_segment_crosses_the_overlay(inside: Inside) -> None:
     assert inside(lambda: _go("vxlan", "iptables-nft", ("-c", ONE_SEGMENT))) == (0, "")
 
 
-def test_a_tool_that_fails_says_why(inside: Inside) -> None:
+def test_failing_iptables_command_exits_1_with_its_error_message(inside: Inside) -> None:
     """`iptables-save` takes no rule: as with a kernel that refuses one, its words are told."""
     code, said = inside(lambda: _go("none", "iptables-save"))
     assert code == 1

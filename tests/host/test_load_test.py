@@ -21,13 +21,13 @@ from trialboot.core.trial.events import Judgement
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
 from trialboot.features.load_test import libbpf, load_test, object_store
-from trialboot.features.load_test.load_test import load_confined
-from trialboot.features.load_test.loaded_programs import read_loaded
-from trialboot.features.load_test.probes import read_probes
+from trialboot.features.load_test.load_test import load_in_child_process
+from trialboot.features.load_test.loaded_programs import read_loaded_programs
+from trialboot.features.load_test.probes import run_feature_probes
 from trialboot.features.load_test.rules.result import Accepted, Manifest, RefusedProgram
 from trialboot.host import confined
 from trialboot.host.door import Host
-from trialboot.host.programs import Ran, run_check
+from trialboot.host.programs import ProgramResult, run_check
 from trialboot.workers import keep_objects
 from trialboot.writers import store
 
@@ -58,8 +58,8 @@ def _release() -> tuple[int, ...]:
 
 
 @pytest.mark.parametrize("name", ["cilium", "iproute2", "iproute2_in_memory"])
-def test_objects_of_cilium_are_taken_also_in_the_form_up_to_1_17(name: str) -> None:
-    found = load_confined(build(name), "bpf_lxc.o")
+def test_cilium_objects_load_in_current_and_legacy_iproute2_format(name: str) -> None:
+    found = load_in_child_process(build(name), "bpf_lxc.o")
     assert isinstance(found, Accepted)
     assert {program.name for program in found.programs} == {
         "tail_first",
@@ -69,49 +69,51 @@ def test_objects_of_cilium_are_taken_also_in_the_form_up_to_1_17(name: str) -> N
     assert all(program.verified_instructions > 0 for program in found.programs)
 
 
-def test_what_only_libbpf_does_not_know_is_loaded_all_the_same() -> None:
+def test_object_with_map_attribute_unknown_to_libbpf_still_loads() -> None:
     """An old one does not know prog arrays with values; this one does not know «pinninh»."""
     raw = build("cilium")
     newer = raw.replace(b"\0pinning\0", b"\0pinninh\0")
     assert newer != raw
-    found = load_confined(newer, "bpf_lxc.o")
+    found = load_in_child_process(newer, "bpf_lxc.o")
     assert isinstance(found, Accepted), found
     assert len(found.programs) == 3
 
 
-def test_its_tail_calls_have_the_type_of_their_object() -> None:
-    found = load_confined(build("iproute2"), "bpf_xdp.o")
+def test_tail_calls_in_xdp_object_are_loaded_as_xdp_programs() -> None:
+    found = load_in_child_process(build("iproute2"), "bpf_xdp.o")
     assert isinstance(found, RefusedProgram)  # the fields of a packet are other ones there
     assert (found.program, found.error) == ("tail_first", "EACCES")
 
 
-def test_a_map_that_is_not_made_says_nothing_of_the_kernel() -> None:
+def test_map_creation_failure_is_unknown_not_refusal() -> None:
     prog_array = struct.pack("<IIII", 3, 4, 4, 8)
     raw = build("iproute2")
     assert raw.count(prog_array) == 1
-    found = load_confined(raw.replace(prog_array, struct.pack("<IIII", 999, 4, 4, 8)), "a.o")
+    found = load_in_child_process(
+        raw.replace(prog_array, struct.pack("<IIII", 999, 4, 4, 8)), "a.o"
+    )
     assert found == Unknown("a map of type 999 was not made: Invalid argument")
 
 
-def test_an_object_as_large_as_a_real_one_is_taken_whole() -> None:
-    found = load_confined(build("large"), "bpf_lxc.o")
+def test_all_programs_of_realistically_large_object_load() -> None:
+    found = load_in_child_process(build("large"), "bpf_lxc.o")
     assert isinstance(found, Accepted)
     assert len(found.programs) == 33
     assert sum(program.verified_instructions for program in found.programs) > 100_000
 
 
 @pytest.mark.parametrize("name", ["too_large", "iproute2_too_large"])
-def test_what_is_too_large_is_refused_in_the_kernels_words(name: str) -> None:
-    assert isinstance(load_confined(build("small_enough"), "a.o"), Accepted)
-    found = load_confined(build(name), "a.o", seconds=60)
+def test_oversized_program_is_refused_with_e2big_and_verifier_log(name: str) -> None:
+    assert isinstance(load_in_child_process(build("small_enough"), "a.o"), Accepted)
+    found = load_in_child_process(build(name), "a.o", seconds=60)
     assert isinstance(found, RefusedProgram), found
     assert (found.program, found.error) == ("cil_too_large", "E2BIG")
     assert [line for line in found.log if re.search(TOO_LARGE, line)]
 
 
 @pytest.mark.parametrize("name", ["set_retval", "iproute2_set_retval"])
-def test_bpf_set_retval_is_taken_before_7_2_and_refused_since(name: str) -> None:
-    found = load_confined(build(name), "bpf_sock.o")
+def test_bpf_set_retval_is_accepted_before_kernel_7_2_and_refused_since(name: str) -> None:
+    found = load_in_child_process(build(name), "bpf_sock.o")
     if _release() < SET_RETVAL_REFUSED:
         assert isinstance(found, Accepted)
     else:
@@ -120,8 +122,8 @@ def test_bpf_set_retval_is_taken_before_7_2_and_refused_since(name: str) -> None
 
 
 @pytest.mark.parametrize("name", ["set_retval", "iproute2_set_retval"])
-def test_another_refusal_comes_with_the_verifiers_steps(name: str) -> None:
-    found = load_confined(_with_any_answer(name), "a.o")
+def test_invalid_return_value_is_refused_with_verifier_trace(name: str) -> None:
+    found = load_in_child_process(_with_any_answer(name), "a.o")
     assert isinstance(found, RefusedProgram)
     assert found.error == "EINVAL"
     assert [line for line in found.log if "(95) exit" in line]
@@ -146,69 +148,71 @@ def _with_any_answer(name: str) -> bytes:
         (lambda raw: raw.replace(b"\x85\x00\x00\x00\xbb", b"\x85\x10\x00\x00\xbb"), "libbpf"),
     ],
 )
-def test_what_libbpf_cannot_take_is_no_verdict(spoil: Callable[[bytes], bytes], why: str) -> None:
-    found = load_confined(spoil(build("set_retval")), "a.o")
+def test_malformed_object_gives_unknown_result(spoil: Callable[[bytes], bytes], why: str) -> None:
+    found = load_in_child_process(spoil(build("set_retval")), "a.o")
     assert isinstance(found, Unknown)
     assert why in found.why
 
 
-def test_without_the_library_there_is_no_verdict() -> None:
-    library = libbpf.find_library(("libbpf.so.99", "libc.so.6"))
+def test_missing_libbpf_gives_unknown_result() -> None:
+    library = libbpf.load_libbpf(("libbpf.so.99", "libc.so.6"))
     assert isinstance(library, Unknown)
     assert "libbpf.so.99 cannot be used" in library.why
     assert "libc.so.6 cannot be used" in library.why
-    assert libbpf.load(build("cilium"), "a.o", library) == library
+    assert libbpf.try_load_object(build("cilium"), "a.o", library) == library
 
 
-def test_a_load_that_takes_too_long_is_no_verdict() -> None:
-    found = load_confined(build("too_large"), "a.o", seconds=0.05)
+def test_load_timeout_gives_unknown_result() -> None:
+    found = load_in_child_process(build("too_large"), "a.o", seconds=0.05)
     assert found == Unknown("it took more than 0 s")
 
 
-def test_nothing_stays_loaded() -> None:
-    found = load_confined(build("large"), "bpf_lxc.o")
+def test_no_program_stays_loaded_after_load_test() -> None:
+    found = load_in_child_process(build("large"), "bpf_lxc.o")
     assert isinstance(found, Accepted)
     left, until = {program.tag for program in found.programs}, time.monotonic() + 30
     # The kernel empties prog arrays a little later, and a test beside this one loads the same.
     while left and time.monotonic() < until:
-        left &= {program.tag for program in read_loaded()}
+        left &= {program.tag for program in read_loaded_programs()}
     assert not left
 
 
-def test_every_probe_has_an_answer() -> None:
-    found = {probe.name: probe.result for probe in read_probes(Host())}
+def test_all_five_kernel_probes_run_and_tc_probe_is_accepted() -> None:
+    found = {probe.name: probe.result for probe in run_feature_probes(Host())}
     assert isinstance(found["a tc program"], Accepted)
     if _release() < SET_RETVAL_REFUSED:
         assert isinstance(found["bpf_set_retval as Cilium asks for it"], Accepted)
     assert len(found) == 5
 
 
-def test_the_rule_of_ip6tables_is_never_the_hosts() -> None:
+def test_ip6tables_probe_runs_in_separate_network_namespace() -> None:
     ran: list[str] = []
     here = Path("/proc/self/ns/net").readlink()
 
-    def look(*_words: object, **_more: object) -> Ran:
+    def look(*_words: object, **_more: object) -> ProgramResult:
         ran.append("here")
         assert Path("/proc/self/ns/net").readlink() != here
-        return Ran(code=0, output=b"", seconds=0)
+        return ProgramResult(code=0, output=b"", seconds=0)
 
-    found = {probe.name: probe.result for probe in read_probes(Host(run_check=look))}
+    found = {probe.name: probe.result for probe in run_feature_probes(Host(run_check=look))}
     assert found[MARK] == Accepted()
     assert ran == []  # it was another process that ran it
 
 
-def test_a_kernel_that_takes_other_rules_of_ip6tables_has_refused_mark() -> None:
+def test_mark_probe_is_refused_when_only_mark_rule_fails() -> None:
     """This kernel has MARK: only the answer to that rule is played."""
-    if {probe.name: probe.result for probe in read_probes(Host())}[MARK] != Accepted():
+    if {probe.name: probe.result for probe in run_feature_probes(Host())}[MARK] != Accepted():
         pytest.skip("needs ip6tables, and a kernel with MARK")
     words = b"Warning: Extension MARK revision 0 not supported, missing kernel module?"
 
-    def without_mark(argv: Sequence[str], **limits: Any) -> Ran:
+    def without_mark(argv: Sequence[str], **limits: Any) -> ProgramResult:
         if "MARK" in argv:
-            return Ran(code=2, output=words, seconds=0)
+            return ProgramResult(code=2, output=words, seconds=0)
         return run_check(argv, **limits)
 
-    found = {probe.name: probe.result for probe in read_probes(Host(run_check=without_mark))}
+    found = {
+        probe.name: probe.result for probe in run_feature_probes(Host(run_check=without_mark))
+    }
     refused = RefusedProgram(program="probe", error="ENOENT", log=(words.decode(),))
     assert found[MARK] == refused
 
@@ -235,14 +239,14 @@ def _loaded(content: bytes) -> Iterator[None]:
     child = os.fork()
     if child == 0:
         try:
-            library = libbpf.find_library()
+            library = libbpf.load_libbpf()
 
             def hold(_object: int) -> None:
                 os.write(send, b"+")
                 signal.pause()
 
             library.bpf_object__close = hold
-            libbpf.load(content, "a.o", library)
+            libbpf.try_load_object(content, "a.o", library)
         finally:
             os._exit(1)
     os.close(send)
@@ -255,21 +259,23 @@ def _loaded(content: bytes) -> Iterator[None]:
         os.waitpid(child, 0)
 
 
-def test_loaded_programs_are_known_by_their_whole_names() -> None:
+def test_loaded_programs_are_listed_with_untruncated_names() -> None:
     with _loaded(build("large")):
-        found = {one.name: one for one in read_loaded() if one.name.startswith("cil_from_c")}
+        found = {
+            one.name: one for one in read_loaded_programs() if one.name.startswith("cil_from_c")
+        }
     assert found["cil_from_container"].kind == 3
     assert not found["cil_from_container"].is_cut
 
 
 @pytest.mark.parametrize("name", ["cilium", "iproute2"])
-def test_only_some_programs_of_an_object_are_loaded(name: str) -> None:
-    found = load_confined(build(name), "bpf_lxc.o", frozenset({"tail_second"}))
+def test_only_selected_programs_of_object_are_loaded(name: str) -> None:
+    found = load_in_child_process(build(name), "bpf_lxc.o", frozenset({"tail_second"}))
     assert isinstance(found, Accepted)
     assert [program.name for program in found.programs] == ["tail_second"]
 
 
-def test_of_an_image_few_objects_are_kept_that_hold_what_is_loaded(
+def test_unused_and_redundant_objects_of_cni_image_are_not_kept(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     host = _node(tmp_path, "6.12.1", {"bpf_sock.o": build("small_enough")})
@@ -301,16 +307,16 @@ def test_of_an_image_few_objects_are_kept_that_hold_what_is_loaded(
             assert copies == {one.digest for one in kept.objects}
 
 
-def test_a_process_without_capabilities_has_no_verdict() -> None:
+def test_load_without_capabilities_gives_unknown_result() -> None:
     """A lack of power is not the kernel's opinion of a program."""
     libc = ctypes.CDLL(None, use_errno=True)
 
-    content, library = build("cilium"), libbpf.find_library()
+    content, library = build("cilium"), libbpf.load_libbpf()
 
     def powerless() -> bytes:
         for number in range(41):
             libc.prctl(24, number, 0, 0, 0)  # PR_CAPBSET_DROP
         os.setresuid(65534, 65534, 65534)
-        return type(libbpf.load(content, "a.o", library)).__name__.encode()
+        return type(libbpf.try_load_object(content, "a.o", library)).__name__.encode()
 
-    assert confined.call(powerless, seconds=20, memory=2 << 30) == b"Unknown"
+    assert confined.call_in_child(powerless, seconds=20, memory=2 << 30) == b"Unknown"

@@ -155,7 +155,7 @@ def test_rules_are_read_back(read: Read) -> None:
     assert rules[10, 77].source == "fd00::/8"
 
 
-def test_rules_are_read_whole(read: Read) -> None:
+def test_extra_rule_selectors_are_read_back(read: Read) -> None:
     network = read(
         """
         ip rule add not fwmark 0xca6c table 51820 pref 1
@@ -178,7 +178,7 @@ def test_rules_are_read_whole(read: Read) -> None:
     assert {rule.more for rule in network.rules if rule.family == 10} == {()}
 
 
-def test_routes_are_read_whole(read: Read) -> None:
+def test_extra_route_attributes_are_read_back(read: Read) -> None:
     network = read(
         """
         ip addr add fd00::1/64 dev eth0 nodad
@@ -231,7 +231,7 @@ def test_routes_through_nexthop_objects_are_read_back(read: Read, shown: int) ->
     ]
 
 
-def test_an_address_of_zeros_is_read_back(read: Read) -> None:
+def test_all_zero_address_does_not_break_address_dump(read: Read) -> None:
     network = read("ip addr add 0.0.0.0/8 dev eth0")
 
     assert isinstance(network.addresses, tuple), network.addresses
@@ -255,7 +255,7 @@ def test_permanent_neighbours_are_read_back_and_no_others(read: Read) -> None:
     )
 
 
-def test_the_origin_of_a_mac_is_read_back(inside: Inside) -> None:
+def test_mac_address_assign_type_is_read_back(inside: Inside) -> None:
     def read() -> Network:
         own_sysfs()
         return _read(
@@ -269,7 +269,7 @@ def test_the_origin_of_a_mac_is_read_back(inside: Inside) -> None:
     assert links == {"lo": "permanent", "veth0": "random", "veth1": "set"}
 
 
-def test_a_link_whose_other_end_is_in_a_pod_is_told(inside: Inside) -> None:
+def test_veth_with_peer_in_other_namespace_is_flagged(inside: Inside) -> None:
     def read() -> Network:
         pod = subprocess.Popen(["unshare", "--net", "sleep", "60"])
         try:
@@ -285,7 +285,7 @@ def test_a_link_whose_other_end_is_in_a_pod_is_told(inside: Inside) -> None:
     assert links == {"lo": False, "lxc1": True, "veth0": False, "veth1": False}
 
 
-def test_a_name_of_any_bytes_is_read_back(inside: Inside) -> None:
+def test_non_utf8_link_name_is_read_back(inside: Inside) -> None:
     name = b"v\xff\x01"
 
     def read() -> Network:

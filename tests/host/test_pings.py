@@ -10,10 +10,15 @@ import pytest
 from tests.host.cluster_network import API, DNS, MASQUERADE, OTHERS, Cluster, Routing
 from tests.host.conftest import Inside, sh
 from tests.host.net_processes import within
-from trialboot.config import Config, Prove
-from trialboot.core.verify.ping_plan import order_of
+from trialboot.config import Config, ProveConfig
+from trialboot.core.verify.ping_plan import build_ping_request
 from trialboot.core.verify.pings import promised_pings
-from trialboot.core.verify.proof import Proof, answers_of, proof_check, remembered
+from trialboot.core.verify.proof import (
+    Proof,
+    answers_by_traffic_kind,
+    proof_check,
+    update_reachability_baseline,
+)
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.host.door import Host
 from trialboot.verify import proof as proving
@@ -26,8 +31,8 @@ SECONDS = 1.0
 
 
 def send_pings(cluster: Cluster, ignore: tuple[str, ...] = ()) -> Proof:
-    store.save(Host(), proving.ORDER, order_of(cluster.view(), ignore))
-    return proving.prove(Host(), Config(prove=Prove(seconds=SECONDS)))
+    store.save(Host(), proving.ORDER, build_ping_request(cluster.view(), ignore))
+    return proving.run_active_proof(Host(), Config(prove=ProveConfig(seconds=SECONDS)))
 
 
 def nothing(_: Cluster) -> None:
@@ -45,7 +50,7 @@ def compare(
             cluster.start()
             sh("mount -t tmpfs tmpfs /var/lib")
             prepare(cluster)
-            before = remembered(send_pings(cluster), ())
+            before = update_reachability_baseline(send_pings(cluster), ())
             store.save(Host(), store.REACHED, before)
             change(cluster)
             began = time.monotonic()
@@ -56,7 +61,11 @@ def compare(
 
 
 def broken(before: tuple[str, ...], now: Proof) -> set[str]:
-    failed = (k for k, answer in answers_of(now, before).items() if answer is CheckAnswer.FAIL)
+    failed = (
+        k
+        for k, answer in answers_by_traffic_kind(now, before).items()
+        if answer is CheckAnswer.FAIL
+    )
     return {kind.removeprefix("reach: ").removesuffix(" over IPv4") for kind in failed}
 
 
@@ -68,7 +77,7 @@ def broken(before: tuple[str, ...], now: Proof) -> set[str]:
         ("cilium", "", 1450, ("cilium_host", "lxc_health")),
     ],
 )
-def test_a_healthy_node_learns_every_line(
+def test_healthy_node_learns_all_reachability_promises(
     inside: Inside, routing: Routing, nodes: str, sizes: int, senders: tuple[str, ...]
 ) -> None:
     before, now, _ = compare(inside, routing, nothing)
@@ -132,14 +141,14 @@ FAULTS = [
 
 @pytest.mark.parametrize("routing", get_args(Routing))
 @pytest.mark.parametrize(("fault", "subjects"), FAULTS, ids=[f.__name__ for f, _ in FAULTS])
-def test_a_fault_breaks_its_lines_and_no_others(
+def test_network_fault_fails_only_affected_ping_kinds(
     inside: Inside, routing: Routing, fault: Change, subjects: set[str]
 ) -> None:
     before, now, _ = compare(inside, routing, fault)
     assert broken(before, now) == subjects
 
 
-def test_all_pings_time_out_together(inside: Inside) -> None:
+def test_pings_time_out_concurrently(inside: Inside) -> None:
     before, now, seconds = compare(inside, "flannel", lambda _: sh("iptables -A INPUT -j DROP"))
     known = "no answer); that worked on the last sound boot"
     assert proof_check(now, before).reasons[-2:] == (
@@ -168,7 +177,7 @@ def ignore_pings_at_the_gateway(cluster: Cluster) -> None:
     within(cluster.router, "sh -c 'echo 1 > /proc/sys/net/ipv4/icmp_echo_ignore_all'")
 
 
-def test_the_api_server_shows_the_egress_if_the_gateway_ignores_pings(inside: Inside) -> None:
+def test_egress_is_probed_via_api_server_if_gateway_ignores_pings(inside: Inside) -> None:
     before, now, _ = compare(inside, "routes", lose_masquerading, ignore_pings_at_the_gateway)
     assert "ping egress IPv4 from cni0 to the API server" in before
     assert broken(before, now) == {"pod egress"}
@@ -198,14 +207,14 @@ def move_dns_here(cluster: Cluster) -> None:
         ignore_pings_at_the_gateway,
     ],
 )
-def test_a_change_elsewhere_breaks_nothing(
+def test_harmless_cluster_change_does_not_fail_ping_check(
     inside: Inside, routing: Routing, change: Change
 ) -> None:
     before, now, _ = compare(inside, routing, change)
     assert proof_check(now, before).answer is CheckAnswer.PASS
 
 
-def test_a_policy_that_admits_no_other_node_to_dns_pods_breaks_nothing(inside: Inside) -> None:
+def test_policy_blocking_remote_dns_pods_does_not_fail_ping_check(inside: Inside) -> None:
     def add_policy(cluster: Cluster) -> None:
         for number in OTHERS:
             cluster.run(number, f"iptables -A INPUT -d 10.244.{number}.2 -j DROP")
@@ -235,7 +244,7 @@ def add_ipv6(cluster: Cluster) -> None:
         send_pings(cluster)
 
 
-def test_ipv6_is_judged_apart_from_ipv4(inside: Inside) -> None:
+def test_ipv6_fault_fails_only_ipv6_pings(inside: Inside) -> None:
     def fault(_: Cluster) -> None:
         sh("ip6tables -t nat -F\nip6tables -A INPUT -m length --length 1400:65535 -j DROP")
 

@@ -162,7 +162,7 @@ QUERIES: Final = [
 
 
 @pytest.mark.parametrize(("query", "legend"), QUERIES)
-def test_each_panel_of_the_dashboard_has_something_to_show(
+def test_every_dashboard_query_returns_data(
     prometheus: Prometheus, query: str, legend: str
 ) -> None:
     found = eventually(lambda: prometheus.ask(query))
@@ -173,7 +173,7 @@ def test_each_panel_of_the_dashboard_has_something_to_show(
         assert prometheus.ask(selector), selector
 
 
-def test_the_table_of_the_dashboard_names_every_node_that_needs_somebody(
+def test_dashboard_lists_exactly_the_nodes_needing_attention(
     prometheus: Prometheus,
 ) -> None:
     query, _ = QUERIES[0]
@@ -219,7 +219,7 @@ def test_the_filters_of_the_dashboard_have_values(prometheus: Prometheus) -> Non
         assert prometheus.get(f"label/{found[2]}/values", **{"match[]": selector})
 
 
-def test_every_rule_finds_its_node_and_names_it_with_its_kernel(prometheus: Prometheus) -> None:
+def test_every_alert_rule_matches_and_names_node_and_kernel(prometheus: Prometheus) -> None:
     eventually(lambda: all(rule["alerts"] for rule in prometheus.rules()))
     rules = prometheus.rules()
     assert [(rule["name"], rule.get("lastError")) for rule in rules if not rule["alerts"]] == []

@@ -12,15 +12,15 @@ import pytest
 
 from tests.host.conftest import Inside, sh
 from tests.host.net_processes import machine, within
-from trialboot.config import Config, Prove
+from trialboot.config import Config, ProveConfig
 from trialboot.core.errors import HostError
-from trialboot.core.verify.proof import Proof, proof_check, remembered
+from trialboot.core.verify.proof import Proof, proof_check, update_reachability_baseline
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.host.door import Host
-from trialboot.host.netns import Namespace, namespace_of, own_inode
-from trialboot.host.netns import inside as inside_namespace
+from trialboot.host.netns import Namespace, namespace_of, own_namespace_inode
+from trialboot.host.netns import enter_namespace as inside_namespace
 from trialboot.readers.pod_networks import read_pods
-from trialboot.verify.proof import prove
+from trialboot.verify.proof import run_active_proof
 
 pytestmark = pytest.mark.host
 
@@ -109,15 +109,15 @@ SERVICE = {
 
 
 def tried(*targets: str, seconds: float = 0.4) -> Proof:
-    asked = Prove(enabled=True, pings=False, targets=targets, seconds=seconds)
-    return prove(Host(), Config(prove=asked))
+    asked = ProveConfig(enabled=True, pings=False, targets=targets, seconds=seconds)
+    return run_active_proof(Host(), Config(prove=asked))
 
 
 def answers(proof: Proof) -> dict[str, str]:
     return {reach.target: reach.why for reach in proof.reaches}
 
 
-def test_all_is_reached_from_a_sound_pod(on_node: OnNode) -> None:
+def test_all_targets_are_reached_from_healthy_pod(on_node: OnNode) -> None:
     def look(made: Node) -> tuple[Proof, Any, str]:
         made.add_pod("lxc1a2b", environment=SERVICE)
         proof = tried(*TARGETS, CLOSED)
@@ -138,22 +138,22 @@ def test_all_is_reached_from_a_sound_pod(on_node: OnNode) -> None:
 
 def pinged(seconds: float = 0.4) -> dict[str, bool]:
     """Have the node ping what it knows, and tell who answered."""
-    proof = prove(Host(), Config(prove=Prove(seconds=seconds)))
+    proof = run_active_proof(Host(), Config(prove=ProveConfig(seconds=seconds)))
     assert proof.reaches == ()
     return {f"{ping.family} {' '.join(ping.names)}": ping.answered for ping in proof.pings}
 
 
-def test_the_node_pings_its_pods_over_both_families(on_node: OnNode) -> None:
+def test_node_pings_its_pods_over_ipv4_and_ipv6(on_node: OnNode) -> None:
     def look(made: Node) -> Any:
         pid = made.add_pod("lxc1a2b")
         made.add_pod("lxc2c3d", 1)
         sh("ip addr add fd00::1/64 dev lxc1a2b nodad")
         within(pid, "ip addr add fd00::2/64 dev eth0 nodad")
-        whole = prove(Host(), Config(prove=Prove(seconds=2)))
+        whole = run_active_proof(Host(), Config(prove=ProveConfig(seconds=2)))
         # Nothing that netlink shows has changed, and no packet comes through.
         for pod in made.pods.values():
             within(pod, "sh -c 'echo 1 > /proc/sys/net/ipv4/icmp_echo_ignore_all'")
-        return whole, prove(Host(), Config(prove=Prove(seconds=1)))
+        return whole, run_active_proof(Host(), Config(prove=ProveConfig(seconds=1)))
 
     before, now = on_node(look)
     assert (before.pods, before.reaches) == (("lxc*", "lxc*"), ())
@@ -163,13 +163,13 @@ def test_the_node_pings_its_pods_over_both_families(on_node: OnNode) -> None:
         ("IPv4", ("sleep",), True),
     ]
     assert [ping.answered for ping in now.pings] == [False, True, False]
-    check = proof_check(now, remembered(before, ()))
+    check = proof_check(now, update_reachability_baseline(before, ()))
     assert check.answer is CheckAnswer.FAIL
     (reason,) = check.reasons
     assert reason.startswith("no pod of this node answers a ping over IPv4 (2 asked: sleep); ")
 
 
-def test_the_far_ends_of_a_tunnel_are_pinged_through_it(on_node: OnNode) -> None:
+def test_remote_vxlan_endpoints_are_pinged_through_tunnel(on_node: OnNode) -> None:
     def look(made: Node) -> dict[str, bool]:
         tunnel = "ip link add flannel.1 type vxlan id 1 dstport 8472 nolearning local"
         sh(
@@ -209,7 +209,7 @@ def test_the_far_ends_of_a_tunnel_are_pinged_through_it(on_node: OnNode) -> None
     }
 
 
-def test_incident_17_what_goes_to_another_node_is_dropped_and_the_host_reaches_it(
+def test_proof_fails_when_only_pod_traffic_to_other_node_is_dropped(
     on_node: OnNode,
 ) -> None:
     def look(made: Node) -> tuple[Proof, Proof]:
@@ -220,7 +220,7 @@ def test_incident_17_what_goes_to_another_node_is_dropped_and_the_host_reaches_i
         return before, tried("gateway", OTHER, PING)
 
     before, now = on_node(look)
-    check = proof_check(now, remembered(before, ()))
+    check = proof_check(now, update_reachability_baseline(before, ()))
     assert (check.answer, check.conclusive) == (CheckAnswer.FAIL, False)
     assert check.reasons == tuple(
         f"{target} is not reached from 1 pod (lxc*): no answer; it was on the last sound boot"
@@ -232,7 +232,7 @@ def _has_ping() -> bool:
     return Path("/usr/bin/ping").exists() or Path("/bin/ping").exists()
 
 
-def test_a_node_that_knows_no_way_says_so(on_node: OnNode) -> None:
+def test_unreachable_targets_are_reported_with_reason(on_node: OnNode) -> None:
     def look(made: Node) -> Proof:
         made.add_pod("lxc1a2b")
         sh("ip link set up0 down")
@@ -248,7 +248,7 @@ def test_a_node_that_knows_no_way_says_so(on_node: OnNode) -> None:
     }
 
 
-def test_one_way_of_a_target_is_enough(on_node: OnNode) -> None:
+def test_target_is_reached_if_any_of_its_addresses_answers(on_node: OnNode) -> None:
     def look(made: Node) -> Proof:
         made.add_pod("lxc1a2b")
         return tried(f"ping://10.9.0.77 {OTHER}", "ping://10.9.0.77 ping://10.9.0.78")
@@ -257,7 +257,7 @@ def test_one_way_of_a_target_is_enough(on_node: OnNode) -> None:
     assert (both.reached, neither.reached, neither.why) == (True, False, "no answer")
 
 
-def test_a_gateway_that_answers_arp_alone_is_reached(on_node: OnNode) -> None:
+def test_gateway_answering_only_arp_counts_as_reached(on_node: OnNode) -> None:
     def look(made: Node) -> dict[str, str]:
         made.add_pod("cali1a2b")
         sh("echo 1 > /proc/sys/net/ipv4/icmp_echo_ignore_all")
@@ -266,7 +266,7 @@ def test_a_gateway_that_answers_arp_alone_is_reached(on_node: OnNode) -> None:
     assert on_node(look) == {"gateway": "", "ping://10.1.0.1": "no answer"}
 
 
-def test_a_gateway_that_is_away_is_not_reached(on_node: OnNode) -> None:
+def test_unresponsive_gateway_is_reported_as_no_answer(on_node: OnNode) -> None:
     def look(made: Node) -> dict[str, str]:
         made.add_pod("lxc1a2b")
         sh("ip addr flush dev lxc1a2b")
@@ -275,7 +275,7 @@ def test_a_gateway_that_is_away_is_not_reached(on_node: OnNode) -> None:
     assert on_node(look)["gateway"] == "no answer"
 
 
-def test_a_gateway_of_ipv6_alone_is_reached(on_node: OnNode) -> None:
+def test_ipv6_only_gateway_is_reached(on_node: OnNode) -> None:
     def look(made: Node) -> dict[str, str]:
         pid = made.add_pod("lxc1a2b")
         sh("ip addr add fe80::1/64 dev lxc1a2b nodad")
@@ -293,7 +293,7 @@ def test_a_gateway_of_ipv6_alone_is_reached(on_node: OnNode) -> None:
     assert on_node(look) == {"gateway": ""}
 
 
-def test_three_pods_are_tried_the_health_endpoint_first(on_node: OnNode) -> None:
+def test_up_to_three_pods_are_tried_starting_with_cilium_health_endpoint(on_node: OnNode) -> None:
     def look(made: Node) -> Proof:
         for number, link in enumerate(("lxc3a", "lxc1a", "lxc_health", "lxc2a")):
             made.add_pod(link, number)
@@ -307,7 +307,7 @@ def test_three_pods_are_tried_the_health_endpoint_first(on_node: OnNode) -> None
     assert answers(proof) == {OTHER: ""}
 
 
-def test_a_nested_nodes_pod_with_the_same_indexes_is_not_ours(on_node: OnNode) -> None:
+def test_pod_of_nested_node_with_same_ifindex_is_ignored(on_node: OnNode) -> None:
     def look(made: Node) -> tuple[bool, ...]:
         with machine() as nested, machine(SERVICE) as inner:
             pair = "type veth peer index 61 name eth0 netns"
@@ -321,7 +321,7 @@ def test_a_nested_nodes_pod_with_the_same_indexes_is_not_ours(on_node: OnNode) -
     assert on_node(look) == (True,)
 
 
-def test_what_is_no_pod_is_not_entered(on_node: OnNode) -> None:
+def test_namespace_behind_non_pod_interface_is_not_entered(on_node: OnNode) -> None:
     def look(made: Node) -> tuple[Any, Proof]:
         made.add_pod("docker7")
         return read_pods(Host()), tried("gateway")
@@ -331,13 +331,13 @@ def test_what_is_no_pod_is_not_entered(on_node: OnNode) -> None:
     assert proof.pods == ()
 
 
-def test_a_pod_that_ended_meanwhile_is_left_and_this_namespace_kept(inside: Inside) -> None:
+def test_entering_exited_pod_fails_without_changing_namespace(inside: Inside) -> None:
     def look() -> tuple[bool, list[str]]:
-        before = own_inode(Host())
+        before = own_namespace_inode(Host())
         with machine() as pid:
             space = namespace_of(Host(), pid)
         told = [_refusal(gone) for gone in (space, Namespace(os.getpid(), space.inode))]
-        return own_inode(Host()) == before, told
+        return own_namespace_inode(Host()) == before, told
 
     assert inside(look) == (True, ["FileNotFoundError", "ProcessLookupError"])
 
@@ -350,7 +350,7 @@ def _refusal(space: Namespace) -> str:
         return type(error).__name__
 
 
-def test_pods_are_read_without_rights_and_not_entered(on_node: OnNode) -> None:
+def test_unprivileged_process_can_list_pods_but_not_enter_them(on_node: OnNode) -> None:
     def look(made: Node) -> tuple[Any, Any, str]:
         made.add_pod("lxc1a2b")
         before = read_pods(Host())
@@ -362,7 +362,7 @@ def test_pods_are_read_without_rights_and_not_entered(on_node: OnNode) -> None:
     assert (after, refusal) == (before, "PermissionError")
 
 
-def test_pods_from_which_nothing_could_be_sent_prove_nothing(on_node: OnNode) -> None:
+def test_unenterable_pods_raise_error_instead_of_failing_targets(on_node: OnNode) -> None:
     """A target that was reached before would count as lost."""
 
     def look(made: Node) -> str:
@@ -378,7 +378,7 @@ def test_pods_from_which_nothing_could_be_sent_prove_nothing(on_node: OnNode) ->
     assert on_node(look) == "lxc*: Permission denied"
 
 
-def test_the_address_of_a_pod_is_that_of_its_own_link(on_node: OnNode) -> None:
+def test_pod_addresses_exclude_other_interfaces_in_pod(on_node: OnNode) -> None:
     """Container engines and further networks give a pod addresses that lead nowhere from here."""
 
     def look(made: Node) -> Any:

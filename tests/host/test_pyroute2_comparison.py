@@ -126,9 +126,13 @@ def test_tc_filters_agree_with_pyroute2(inside: Inside) -> None:
         for parent in TcParent:
             program = bpf_loader.prog_load(kind, bpf_loader.TINY[kind], "program")
             bpf_loader.tc_attach(index, parent, program, parent.name)
-        kernel = ebpf._Kernel(bpf.bpf, netlink.exchange, Host().sleep)
+        kernel = ebpf._KernelAccess(bpf.bpf, netlink.send_and_receive, Host().sleep)
         return (
-            [one for parent in TcParent for one in ebpf._filters(kernel, index, parent)],
+            [
+                one
+                for parent in TcParent
+                for one in ebpf._read_tc_bpf_filters(kernel, index, parent)
+            ],
             [one for parent in TcParent for one in library_filters(index, int(parent))],
         )
 

@@ -35,7 +35,7 @@ def boot(
     return next(line for line in said.splitlines() if "+default" in line)
 
 
-def test_grub_takes_a_one_shot_once_and_touches_nothing_else(tmp_path: Path) -> None:
+def test_grub_consumes_one_shot_and_changes_nothing_else_on_disk(tmp_path: Path) -> None:
     image = tmp_path / "disk"
     image.write_bytes(disk(format_small_fat(MEMBER)))
     assert "+default=one>two once=true" in boot(tmp_path, image)
@@ -47,13 +47,13 @@ def test_grub_takes_a_one_shot_once_and_touches_nothing_else(tmp_path: Path) -> 
     assert "+default= once=" in boot(tmp_path, image)
 
 
-def test_without_our_file_system_grub_boots_its_default(tmp_path: Path) -> None:
+def test_grub_boots_default_without_one_shot_file_system(tmp_path: Path) -> None:
     image = tmp_path / "disk"
     image.write_bytes(disk(bytes(SIZE)))
     assert "+default= once=" in boot(tmp_path, image)
 
 
-def test_grub_follows_a_one_shot_on_a_member_of_the_esp_and_writes_nothing(tmp_path: Path) -> None:
+def test_grub_honors_one_shot_on_mirrored_esp_without_writing(tmp_path: Path) -> None:
     """The other member would not have what it writes. Without BootNext it does not look there."""
     image = tmp_path / "disk"
     image.write_bytes(disk(format_small_fat(MEMBER)))
@@ -64,7 +64,7 @@ def test_grub_follows_a_one_shot_on_a_member_of_the_esp_and_writes_nothing(tmp_p
 
 
 @pytest.mark.parametrize("variable", ["cmdpath", "fw_path"])
-def test_on_an_esp_of_its_own_grub_clears_the_one_shot(tmp_path: Path, variable: str) -> None:
+def test_grub_clears_one_shot_on_unmirrored_esp(tmp_path: Path, variable: str) -> None:
     """Each build of GRUB has its own folder in one of these variables."""
     image = tmp_path / "disk"
     image.write_bytes(disk(format_small_fat(MEMBER)))

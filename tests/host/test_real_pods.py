@@ -12,8 +12,8 @@ from tests.host.conftest import run_inside
 from tests.host.pod_node import Boot, Pod, boot
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.checks import network_checks
-from trialboot.core.verify.comparison import case_of
-from trialboot.core.verify.contract import CniPromise, Contract, learn
+from trialboot.core.verify.comparison import build_comparison_context
+from trialboot.core.verify.contract import CniPromise, Contract, learn_contract
 from trialboot.core.verify.verdict import CheckAnswer
 
 pytestmark = [
@@ -28,14 +28,14 @@ SHOP = Pod(name="shop", node_port=8080, limited=True)
 
 def promise(healthy: Boot) -> Contract:
     assert healthy.unreached == frozenset()
-    learned = learn(healthy.network, at="", boot="b0", kernel="6.1", cni=CNI)
+    learned = learn_contract(healthy.network, at="", boot="b0", kernel="6.1", cni=CNI)
     assert not isinstance(learned, Unknown), learned
     return learned
 
 
 def objections(contract: Contract, now: Boot) -> dict[str, tuple[str, ...]]:
     """Return the reasons of each check that does not pass."""
-    checks = network_checks(case_of(contract, now.network, cni=CNI))
+    checks = network_checks(build_comparison_context(contract, now.network, cni=CNI))
     return {check.name: check.reasons for check in checks if check.answer is not CheckAnswer.PASS}
 
 
@@ -52,7 +52,7 @@ def objections(contract: Contract, now: Boot) -> dict[str, tuple[str, ...]]:
         pytest.param((SHOP, WEB, QUEUE), (CACHE, SHOP), 7, id="all at once"),
     ],
 )
-def test_a_healthy_reboot_passes(
+def test_healthy_reboot_passes_all_network_checks(
     before: tuple[Pod, ...], after: tuple[Pod, ...], block: int
 ) -> None:
     contract = promise(run_inside(lambda: boot(before)))
@@ -151,7 +151,7 @@ def contract() -> Contract:
 
 
 @pytest.mark.parametrize("name", FAULTS)
-def test_a_fault_fails_the_check_that_names_it(contract: Contract, name: str) -> None:
+def test_network_fault_fails_matching_check_with_reason(contract: Contract, name: str) -> None:
     fault = FAULTS[name]
     now = run_inside(lambda: boot((CACHE, WEB), fault=fault.commands))
 

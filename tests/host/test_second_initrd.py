@@ -110,7 +110,7 @@ def boot(
 
 @pytest.mark.parametrize("script", [SCRIPT, HOOK], ids=lambda p: p.name)
 @pytest.mark.parametrize("shell", SHELLS, ids=lambda words: words[0])
-def test_modules_that_were_replaced_in_place_are_those_of_the_known_good(
+def test_kept_modules_and_firmware_are_mounted_over_replaced_files(
     inside: Inside, tmp_path: Path, shell: list[str], script: Path
 ) -> None:
     root = Root(tmp_path)
@@ -134,7 +134,9 @@ def test_modules_that_were_replaced_in_place_are_those_of_the_known_good(
     ],
     ids=["added", "removed", "no-index", "kernel-removed"],
 )
-def test_a_tree_that_differs_is_covered(inside: Inside, tmp_path: Path, change: object) -> None:
+def test_kept_modules_are_mounted_over_changed_tree(
+    inside: Inside, tmp_path: Path, change: object
+) -> None:
     root = Root(tmp_path)
     assert callable(change)
     change(root)
@@ -145,7 +147,7 @@ def test_a_tree_that_differs_is_covered(inside: Inside, tmp_path: Path, change: 
 
 
 @pytest.mark.parametrize("shell", SHELLS, ids=lambda words: words[0])
-def test_a_tree_that_is_what_was_kept_is_left_to_the_packages(
+def test_unchanged_module_tree_is_not_overmounted(
     inside: Inside, tmp_path: Path, shell: list[str]
 ) -> None:
     root = Root(tmp_path)
@@ -164,7 +166,7 @@ def with_firmware_links(root: Root) -> None:
 
 
 @pytest.mark.parametrize("shell", SHELLS, ids=lambda words: words[0])
-def test_unchanged_firmware_is_not_covered(
+def test_unchanged_firmware_is_not_overmounted(
     inside: Inside, tmp_path: Path, shell: list[str]
 ) -> None:
     root = Root(tmp_path)
@@ -185,7 +187,9 @@ def test_unchanged_firmware_is_not_covered(
         "rm file && echo new >file",
     ],
 )
-def test_changed_firmware_is_covered(inside: Inside, tmp_path: Path, change: str) -> None:
+def test_kept_firmware_is_mounted_over_changed_firmware(
+    inside: Inside, tmp_path: Path, change: str
+) -> None:
     root = Root(tmp_path)
     with_firmware_links(root)
     sh(f"cd {tmp_path}/lib/firmware\n{change}")
@@ -200,7 +204,7 @@ OTHER = "lib/modules/5.0.0-other/extra/card.ko"
 
 @pytest.mark.parametrize("shell", SHELLS, ids=lambda words: words[0])
 @pytest.mark.parametrize("target", [f"/{OTHER}", "../../5.0.0-other/extra/card.ko"])
-def test_a_module_behind_a_link_is_that_of_the_known_good_as_well(
+def test_kept_module_is_mounted_when_symlink_target_changes(
     inside: Inside, tmp_path: Path, shell: list[str], target: str
 ) -> None:
     """The vault has the module itself: nothing is bound until another one is behind the link."""
@@ -222,7 +226,7 @@ def test_a_module_behind_a_link_is_that_of_the_known_good_as_well(
     assert seen[f"host:{TREE}/weak-updates/card.ko"] == "good"
 
 
-def test_a_tree_that_was_purged_is_there_all_the_same(inside: Inside, tmp_path: Path) -> None:
+def test_kept_modules_are_available_after_tree_was_purged(inside: Inside, tmp_path: Path) -> None:
     root = Root(tmp_path)
     shutil.rmtree(tmp_path / TREE)
     seen = boot(inside, root, MODULES)
@@ -241,7 +245,7 @@ def test_a_tree_that_was_purged_is_there_all_the_same(inside: Inside, tmp_path: 
         ("trialboot.modules= trialboot.firmware=relative", set()),
     ],
 )
-def test_what_is_not_there_is_not_bound_and_that_is_left_for_the_daemon(
+def test_missing_kept_tree_is_not_mounted_and_is_flagged_for_daemon(
     inside: Inside, tmp_path: Path, line: str, left: set[str]
 ) -> None:
     root = Root(tmp_path)
@@ -252,7 +256,7 @@ def test_what_is_not_there_is_not_bound_and_that_is_left_for_the_daemon(
     assert flags == {f"flag:kept-{kind}-left" for kind in left}
 
 
-def test_a_firmware_folder_that_is_a_link_is_left(inside: Inside, tmp_path: Path) -> None:
+def test_symlinked_firmware_folder_is_skipped_and_flagged(inside: Inside, tmp_path: Path) -> None:
     root = Root(tmp_path)
     (tmp_path / "lib/firmware").rename(tmp_path / "lib/elsewhere")
     (tmp_path / "lib/firmware").symlink_to("elsewhere")
@@ -260,7 +264,7 @@ def test_a_firmware_folder_that_is_a_link_is_left(inside: Inside, tmp_path: Path
     assert [name for name in seen if name.startswith("flag:")] == ["flag:kept-firmware-left"]
 
 
-def test_what_is_bound_cannot_be_written(inside: Inside, tmp_path: Path) -> None:
+def test_kept_firmware_is_mounted_read_only(inside: Inside, tmp_path: Path) -> None:
     root = Root(tmp_path)
     root.write("lib/firmware/nic/fw.bin", "new")
 

@@ -39,7 +39,7 @@ def shut_down(beside: str, word: str, *, marked: bool) -> "subprocess.CompletedP
     return done
 
 
-def test_it_waits_for_the_other_hooks_and_leaves_an_ordinary_reboot_where_it_fails() -> None:
+def test_kexec_hook_waits_for_other_hooks_and_falls_back_to_normal_reboot() -> None:
     done = shut_down("sleep 1", "reboot", marked=True)
     assert done.stdout == "ended with 1, beside it: 0\n"
     assert done.stderr == "trialboot: kexec did not start the candidate: an ordinary reboot\n"
@@ -48,6 +48,6 @@ def test_it_waits_for_the_other_hooks_and_leaves_an_ordinary_reboot_where_it_fai
 @pytest.mark.parametrize(
     ("word", "marked"), [("reboot", False), ("poweroff", True), ("kexec", True), ("halt", True)]
 )
-def test_it_does_nothing_without_the_mark_or_at_another_end(word: str, *, marked: bool) -> None:
+def test_kexec_hook_does_nothing_unless_flagged_and_rebooting(word: str, *, marked: bool) -> None:
     done = shut_down("sleep 60", word, marked=marked)
     assert (done.stdout, done.stderr) == ("ended with 0, beside it: 1\n", "")

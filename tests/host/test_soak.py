@@ -16,13 +16,13 @@ from tests.host.bpf_loader import Attach, ProgType, TcParent
 from tests.host.conftest import Inside, sh
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.checks import network_checks
-from trialboot.core.verify.cni import pod_class
-from trialboot.core.verify.comparison import case_of
-from trialboot.core.verify.contract import Contract, learn
+from trialboot.core.verify.cni import classify_pod_link
+from trialboot.core.verify.comparison import build_comparison_context
+from trialboot.core.verify.contract import Contract, learn_contract
 from trialboot.core.verify.facts import Network
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.host.door import Host
-from trialboot.verify.sample import take_network
+from trialboot.verify.sample import sample_network
 
 pytestmark = pytest.mark.host
 
@@ -120,7 +120,7 @@ def _living(seed: int) -> Iterator[Cni]:
 
 def _pods(network: Network) -> frozenset[str]:
     assert not isinstance(network.links, Unknown), network.links.why
-    return frozenset(link.name for link in network.links if pod_class(link.name))
+    return frozenset(link.name for link in network.links if classify_pod_link(link.name))
 
 
 def _failures(seed: int) -> list[str]:
@@ -136,20 +136,20 @@ def _failures(seed: int) -> list[str]:
     told = []
     with _living(seed) as cni:
         for _ in range(_PAIRS):
-            first = take_network(_HOST)
+            first = sample_network(_HOST)
             cni.finish_step()
-            second = take_network(_HOST)
-            promised = learn(first, at="", boot="", kernel="")
+            second = sample_network(_HOST)
+            promised = learn_contract(first, at="", boot="", kernel="")
             assert isinstance(promised, Contract), promised
             # One sample cannot tell a pod that is being made from one that the CNI failed at.
             young = _pods(second) - _pods(first)
-            checks = network_checks(case_of(promised, second, young=young))
+            checks = network_checks(build_comparison_context(promised, second, young=young))
             told += [f"{c.name}: {c.reasons}" for c in checks if c.answer is not CheckAnswer.PASS]
         assert cni.steps >= _PAIRS
     return told
 
 
-def test_no_check_fails_while_pods_come_and_go(inside: Inside) -> None:
+def test_no_network_check_fails_during_pod_churn(inside: Inside) -> None:
     seed = random.SystemRandom().getrandbits(32)
 
     told = inside(lambda: _failures(seed))

@@ -37,7 +37,7 @@ def entries_of(said: str) -> list[dict[str, Any]]:
     return [entry for entry in flat if not entry["id"].startswith("auto-")]
 
 
-def test_bootctl_reads_our_entry_and_sees_the_same_menu(tmp_path: Path) -> None:
+def test_bootctl_lists_known_good_entry_and_matches_parsed_menu(tmp_path: Path) -> None:
     host = controlled_systemd_boot(tmp_path / "host")
     entries = host.root / "boot/efi/loader/entries"
     (entries / f"{MACHINE}-{NEW}.conf").rename(entries / f"{MACHINE}-{NEW}+2-1.conf")

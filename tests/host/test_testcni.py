@@ -252,13 +252,13 @@ def _run_once(node: Node, **environment: str) -> str:
 
 
 @pytest.mark.skipif(_release() < FIRST_REFUSING, reason="this kernel accepts the probe")
-def test_a_kernel_that_refuses_the_probe_leaves_the_hooks_empty(node: Node) -> None:
+def test_cni_exits_without_attaching_when_kernel_refuses_probe(node: Node) -> None:
     cni = node.start()
     assert re.search('msg="failed to probe bpf_set_retval: .* R1 is not a scalar', cni.log())
     _assert_nothing_done(node, cni)
 
 
-def test_told_to_fail_it_leaves_the_hooks_empty(node: Node) -> None:
+def test_fail_option_makes_cni_exit_without_attaching(node: Node) -> None:
     cni = node.start(FAIL="1")
     assert cni.log().startswith('level=fatal msg="failed to probe bpf_set_retval: ')
     _assert_nothing_done(node, cni)
@@ -272,7 +272,7 @@ def _assert_nothing_done(node: Node, cni: Cni) -> None:
     assert node.filters(NIC, "ingress") == []
 
 
-def test_without_a_default_route_it_gives_up_until_restarted(accepting: Node) -> None:
+def test_cni_exits_1_without_default_route(accepting: Node) -> None:
     accepting.run("ip", "route", "delete", "default")
     cni = accepting.start()
     assert 'msg="no default route yet"' in cni.log()
@@ -280,7 +280,7 @@ def test_without_a_default_route_it_gives_up_until_restarted(accepting: Node) ->
 
 
 @pytest.mark.parametrize(("first", "then"), [("0", "0"), ("0", "1"), ("1", "0"), ("1", "1")])
-def test_a_restart_replaces_what_an_earlier_instance_left(
+def test_restart_replaces_veths_and_programs_of_previous_instance(
     accepting: Node, first: str, then: str
 ) -> None:
     _run_once(accepting, LEGACY=first)
@@ -295,7 +295,7 @@ def test_a_restart_replaces_what_an_earlier_instance_left(
     assert accepting.query_cgroup() == CGROUP_ROLES
 
 
-def test_routes_rules_and_pods_are_there_once(accepting: Node) -> None:
+def test_restart_keeps_routes_and_does_not_duplicate_rule(accepting: Node) -> None:
     _run_once(accepting)
     _run_once(accepting)
     rules = accepting.run("ip", "rule", "show", "pref", "9").splitlines()
@@ -309,12 +309,12 @@ def test_routes_rules_and_pods_are_there_once(accepting: Node) -> None:
     assert "10.244.0.1/24" in accepting.run("ip", "address", "show", "dev", "cni0")
 
 
-def test_a_cni_that_gives_a_number_starts_on_every_kernel(node: Node) -> None:
+def test_cni_with_scalar_option_starts_on_any_kernel(node: Node) -> None:
     assert node.start(SCALAR="1").ready
     assert node.query_cgroup() == CGROUP_ROLES
 
 
-def test_another_order_yields_the_same_roles(accepting: Node) -> None:
+def test_shuffled_pod_order_yields_same_attachments(accepting: Node) -> None:
     log = _run_once(accepting, SEED="2", PODS="5")
     came = re.findall(r"pod is up\" pod=tcni-pod(\d)", log)
     assert sorted(came) == list("12345") != came
@@ -322,14 +322,14 @@ def test_another_order_yields_the_same_roles(accepting: Node) -> None:
     assert accepting.query_cgroup() == CGROUP_ROLES
 
 
-def test_slow_pods_come_after_ready(accepting: Node) -> None:
+def test_delayed_pods_are_created_after_cni_is_ready(accepting: Node) -> None:
     assert accepting.start(POD_DELAY="0.7").ready
     assert accepting.query(NIC, bpf.Attach.TCX_INGRESS) == ["tcni_from_nic"]
     assert accepting.veths() == []
     _wait(lambda: len(accepting.veths()) == 3)
 
 
-def test_pods_go_and_others_come(accepting: Node) -> None:
+def test_churn_option_replaces_pods(accepting: Node) -> None:
     cni = accepting.start(CHURN="0.2")
     before = set(accepting.veths())
     _wait(lambda: before.isdisjoint(accepting.veths()))
@@ -346,25 +346,25 @@ def _wait(condition: Callable[[], bool]) -> None:
     raise AssertionError("it never came")
 
 
-def test_objects_are_left_where_cilium_leaves_its_own(accepting: Node, tmp_path: Path) -> None:
+def test_bpf_objects_are_copied_to_cilium_state_folder(accepting: Node, tmp_path: Path) -> None:
     (tmp_path / "bpf_sock.o").write_bytes(b"an object")
     _run_once(accepting, OBJECTS=str(tmp_path))
     left = accepting.do(lambda: Path("/var/run/cilium/state/bpf_sock.o").read_bytes())
     assert left == b"an object"
 
 
-def test_a_pod_reaches_another(accepting: Node) -> None:
+def test_pod_can_reach_another_pod(accepting: Node) -> None:
     _run_once(accepting)
     there = ("ip", "netns", "exec", "tcni-pod1", sys.executable, "-IBc", REACHES, "10.244.0.13")
     assert accepting.run(*there).strip() == os.strerror(errno.ECONNREFUSED)
 
 
-def test_nobodys_connect_fails(accepting: Node) -> None:
+def test_cgroup_programs_do_not_block_connect_or_sendto(accepting: Node) -> None:
     _run_once(accepting)
     accepting.run(sys.executable, "-IBc", CONNECTS, str(accepting.cgroup))
 
 
-def test_a_refused_program_says_why() -> None:
+def test_refused_program_error_includes_verifier_log() -> None:
     with pytest.raises(bpf.RefusedError, match="Permission denied") as refused:
         bpf.prog_load(bpf.ProgType.SCHED_CLS, bpf.EXIT, "unset_answer")
     assert "R0 !read_ok" in refused.value.log

@@ -17,7 +17,7 @@ from tests.fakes import module_files
 from tests.fakes.folder import write
 from tests.host.conftest import Inside, sh
 from tests.unit.packaging.scripts import ROOT, with_places, write_program
-from trialboot.core.formats.newc import HEADER, Member, member_at, name_of
+from trialboot.core.formats.newc import HEADER, CpioMember, decode_member_name, parse_member_header
 
 pytestmark = pytest.mark.host
 
@@ -137,16 +137,19 @@ def left() -> list[str]:
 def script_of_release_0_2() -> str:
     (second,) = (ROOT / "tests/unit/released/records/0.2.0").rglob("firmware.cpio")
     raw, at = second.read_bytes(), 0
-    while isinstance(member := member_at(raw[at : at + HEADER], at), Member):
-        if name_of(raw[member.name_at : member.name_at + member.name_size]) == "scripts/trialboot":
+    while isinstance(member := parse_member_header(raw[at : at + HEADER], at), CpioMember):
+        if (
+            decode_member_name(raw[member.name_at : member.name_at + member.name_size])
+            == "scripts/trialboot"
+        ):
             return raw[member.content_at : member.content_at + member.size].decode()
-        at = member.next_at
+        at = member.next_offset
     raise AssertionError(second)
 
 
 @pytest.mark.parametrize("is_released", [False, True], ids=["today", "kept by 0.2.0"])
 @pytest.mark.parametrize("prefix", ["", "unshare --mount"], ids=["on the node", "from a pod"])
-def test_dpkg_without_hooks_writes_to_the_packages_trees(
+def test_dpkg_writes_to_real_trees_not_kept_copies_after_unmount(
     inside: Inside, node: Node, prefix: str, *, is_released: bool
 ) -> None:
     root, names = node.root, ("firmware/nic/fw.bin", f"modules/{RELEASE}/updates/own.ko")
@@ -196,7 +199,7 @@ def test_late_firmware_request_gets_the_kept_file(
 
 
 @pytest.mark.parametrize("is_absolute", [False, True])
-def test_firmware_behind_a_link_is_the_kept_file(
+def test_symlinked_firmware_is_loaded_from_kept_copy(
     inside: Inside, node: Node, *, is_absolute: bool
 ) -> None:
     node.install("lib/firmware/nic/1.bin", b"good")
@@ -207,14 +210,16 @@ def test_firmware_behind_a_link_is_the_kept_file(
     assert node.boot(inside, lambda: node.loads("nic/fw.bin")) == b"good"
 
 
-def test_firmware_of_a_built_in_driver_is_the_kept_file(inside: Inside, node: Node) -> None:
+def test_firmware_of_built_in_driver_is_loaded_from_kept_copy(inside: Inside, node: Node) -> None:
     write(node.root, f"{TREE}/modules.builtin.modinfo", "a.license=GPL\0a.firmware=other.bin\0")
     node.keep()
     node.install("lib/firmware/other.bin", b"bad")
     assert node.boot(inside, lambda: node.loads("other.bin")) == b"good"
 
 
-def test_kernel_settings_stay_if_no_driver_needs_a_kept_file(inside: Inside, node: Node) -> None:
+def test_firmware_and_modprobe_paths_are_unchanged_if_no_kept_file_is_needed(
+    inside: Inside, node: Node
+) -> None:
     node.install("lib/firmware/nic/fw.bin", b"good")
     node.keep()
     node.install("lib/firmware/nic/fw.bin", b"good")
@@ -224,7 +229,9 @@ def test_kernel_settings_stay_if_no_driver_needs_a_kept_file(inside: Inside, nod
     assert (node.root / "modprobe_path").read_text() == f"{MODPROBE}\n"
 
 
-def test_somebody_elses_firmware_path_stays_and_is_reported(inside: Inside, node: Node) -> None:
+def test_firmware_path_set_by_someone_else_is_kept_and_reported(
+    inside: Inside, node: Node
+) -> None:
     node.install("lib/firmware/nic/fw.bin", b"good")
     node.keep()
     node.install("lib/firmware/nic/fw.bin", b"bad")
@@ -241,7 +248,7 @@ def test_firmware_that_cannot_be_unpacked_is_reported(inside: Inside, node: Node
     assert found == (b"new", ["kept-firmware-left"])
 
 
-def test_kernel_gets_kept_modules_and_the_packages_only_where_none_is_kept(
+def test_kernel_modprobe_prefers_kept_modules_and_falls_back_to_installed(
     inside: Inside, node: Node
 ) -> None:
     node.keep()
@@ -263,7 +270,7 @@ def test_kernel_gets_kept_modules_and_the_packages_only_where_none_is_kept(
     [("modprobe_path", "\n", []), ("selinux", "1", ["kept-modules-left"])],
     ids=["switched off", "SELinux"],
 )
-def test_the_kernels_modprobe_is_left_alone(
+def test_modprobe_path_is_unchanged_when_disabled_or_under_selinux(
     inside: Inside, node: Node, file: str, text: str, flags: list[str]
 ) -> None:
     node.keep()
@@ -273,7 +280,7 @@ def test_the_kernels_modprobe_is_left_alone(
     assert LATE not in (node.root / "modprobe_path").read_text()
 
 
-def test_trees_are_unmounted_when_the_time_runs_out(inside: Inside, node: Node) -> None:
+def test_kept_trees_are_unmounted_on_sigterm(inside: Inside, node: Node) -> None:
     node.keep()
     node.install("lib/firmware/other.bin", b"new")
     # As systemd does: a signal to all processes, here those of the session that `boot` made.

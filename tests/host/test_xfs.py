@@ -80,31 +80,37 @@ def disk(tmp_path: Path) -> Disk:
     return Disk(tmp_path)
 
 
-def test_grub_reads_default_entry_kernel_and_one_shot_at_once(inside: Inside, disk: Disk) -> None:
+def test_grub_sees_default_entry_kernel_and_one_shot_right_after_write(
+    inside: Inside, disk: Disk
+) -> None:
     def arm(machine: Machine) -> tuple[list[str], bool, str]:
         machine.pin()
         entry = machine.boots()
         stale = disk.stale(BLOCK, f"/loader/entries/{KNOWN_GOOD}.conf", *entry.files)
         machine.loader.boot_once(EntryId(machine.new))
-        return stale + disk.stale(BLOCK), disk.thaw(), journals.why_delayed(machine.host, "/boot")
+        return (
+            stale + disk.stale(BLOCK),
+            disk.thaw(),
+            journals.why_grub_sees_writes_late(machine.host, "/boot"),
+        )
 
     assert disk.run(inside, arm) == ([], False, "")
 
 
-def test_xfs_that_holds_more_than_boot_is_not_frozen_and_grub_reads_the_block(
+def test_xfs_holding_more_than_boot_is_not_frozen_but_grubenv_is_current(
     inside: Inside, disk: Disk
 ) -> None:
     def arm(machine: Machine) -> tuple[list[str], str]:
         machine.pin().boot_once(EntryId(machine.new))
         stale = disk.stale(BLOCK, f"/loader/entries/{KNOWN_GOOD}.conf")
-        return stale, journals.why_delayed(machine.host, "/boot")
+        return stale, journals.why_grub_sees_writes_late(machine.host, "/boot")
 
     stale, note = disk.run(inside, arm, root="/boot")
     assert stale == [f"/loader/entries/{KNOWN_GOOD}.conf"]
     assert "may miss a new kernel or entry" in note
 
 
-def test_somebody_elses_freeze_stays(inside: Inside, disk: Disk) -> None:
+def test_file_system_frozen_by_someone_else_is_not_thawed(inside: Inside, disk: Disk) -> None:
     def checkpoint(machine: Machine) -> tuple[str, bool]:
         sh(f"fsfreeze --freeze {disk.boot}")
         return journals.checkpoint_journal(machine.host, disk.boot), disk.thaw()

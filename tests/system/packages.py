@@ -8,7 +8,7 @@ from tests.fakes.folder import folder_host, write
 from tests.fakes.spooled import take_notes
 from tests.system import roots
 from tests.system.terminal import Terminal
-from trialboot.core.packages.note import Note
+from trialboot.core.packages.note import HookNote
 
 SPOOL = "var/lib/trialboot/spool"
 
@@ -60,7 +60,7 @@ class Installed:
     def audit(self) -> str:
         return self.run("dpkg", "--audit")
 
-    def notes(self) -> list[Note]:
+    def notes(self) -> list[HookNote]:
         """Take the notes that the hook has left, in their order."""
         return list(take_notes(folder_host(self.place)))
 
@@ -109,7 +109,7 @@ def apt(*words: str) -> Sequence[str]:
     return ("apt-get", "-q", "-y", *words)
 
 
-def steps(note: Note) -> dict[str, str]:
+def steps(note: HookNote) -> dict[str, str]:
     """Read a plan: the package of each step, and what happens to it: install, remove, ..."""
     plan = (line.split(" ", 8) for line in note.packages)
     return {

@@ -25,7 +25,7 @@ pytestmark = pytest.mark.long
     ],
     ids=lambda words: words[0],
 )
-def test_the_plays_are_well_formed(tmp_path, checks, example):
+def test_playbooks_pass_syntax_check_and_ansible_lint(tmp_path, checks, example):
     done = run(tmp_path, *FENCE, *checks, EXAMPLES / example)
     assert done.returncode == 0, done.stdout + done.stderr
 
@@ -110,7 +110,7 @@ def upgrade(tmp_path):
         (BAD_IN_OBSERVE_MODE, "verdict worse, it is steady: see «trialboot status» there"),
     ],
 )
-def test_nobody_follows_a_canary_that_did_not_prove_its_change(upgrade, trial, why):
+def test_upgrade_playbook_stops_after_failed_canary(upgrade, trial, why):
     done, rebooted = upgrade(canary={"trial": trial}, other={"trial": GOOD})
     assert done.returncode == 2, done.stdout + done.stderr
     assert why in done.stdout
@@ -135,7 +135,7 @@ PLAYS = {
 
 
 @pytest.mark.parametrize(("nodes", "code", "who"), PLAYS.values(), ids=PLAYS)
-def test_a_play_goes_on_only_while_nodes_prove_themselves(upgrade, nodes, code, who):
+def test_upgrade_playbook_continues_only_while_nodes_succeed(upgrade, nodes, code, who):
     done, rebooted = upgrade(**{f"node{number}": node for number, node in enumerate(nodes)})
     assert done.returncode == code, done.stdout + done.stderr
     assert rebooted == [f"node{number}" for number in who]
@@ -167,7 +167,7 @@ def nodes(bare: Lend, tmp_path: Path) -> Iterator[list[Node]]:
         yield made
 
 
-def test_nodes_are_installed_set_up_and_armed(nodes: list[Node], tmp_path: Path) -> None:
+def test_install_playbook_arms_nodes_and_is_idempotent(nodes: list[Node], tmp_path: Path) -> None:
     connect(tmp_path, nodes)
     shutil.copy(nodes[0].place / PACKAGE[1:], tmp_path / "trialboot.deb")
     words = play(

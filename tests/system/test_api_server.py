@@ -15,7 +15,11 @@ from tests.unit.cluster.desired_states import NOTICE, PROVEN, TRIAL
 from tests.unit.features.fleet.board_requests import entry
 from trialboot.cluster.api import Api, ConflictError
 from trialboot.core.errors import ClusterAwayError, RefusedError
-from trialboot.features.fleet.board_client import has_policies, read_board, write_entry
+from trialboot.features.fleet.board_client import (
+    read_board,
+    supports_admission_policies,
+    write_entry,
+)
 from trialboot.features.fleet.rules.messages import MAX_BYTES
 from trialboot.host.door import utc_now
 from trialboot.workers import node
@@ -38,16 +42,16 @@ def host(tmp_path, kube):
 
 
 def deliver(host, desired):
-    store.save_desired(host, desired)
+    store.save_desired_state(host, desired)
     node.work(host)
-    return store.load_delivered(host)
+    return store.load_delivered_state(host)
 
 
 def found(kube, kind="node"):
     return json.loads(kube.kubectl("get", kind, "--output=json"))["items"]
 
 
-def test_a_trial_cordons_its_node_and_a_sound_one_uncordons_it(host, kube):
+def test_node_is_cordoned_for_trial_and_uncordoned_after_sound_verdict(host, kube):
     delivered = deliver(host, replace(TRIAL, notices=(NOTICE,)))
     assert (delivered.cordoned, delivered.foreign) == (True, False)
     (seen,) = found(kube)
@@ -64,7 +68,7 @@ def test_a_trial_cordons_its_node_and_a_sound_one_uncordons_it(host, kube):
     assert (condition["type"], condition["status"]) == ("BootProven", "True")
 
 
-def test_the_cordon_of_a_person_stays_his(host, kube):
+def test_cordon_set_with_kubectl_is_kept(host, kube):
     kube.kubectl("cordon", "node-a")
     delivered = deliver(host, TRIAL)
     assert delivered.foreign
@@ -74,7 +78,7 @@ def test_the_cordon_of_a_person_stays_his(host, kube):
     assert not deliver(host, PROVEN).cordoned
 
 
-def test_who_changes_the_node_at_the_same_time_is_not_overwritten(host, kube):
+def test_node_patch_with_stale_resource_version_raises_conflict(host, kube):
     with Api(host) as api:
         seen = api.get("/api/v1/nodes/node-a")["metadata"]["resourceVersion"]
         kube.kubectl("label", "node", "node-a", "a=b")
@@ -83,7 +87,7 @@ def test_who_changes_the_node_at_the_same_time_is_not_overwritten(host, kube):
             api.patch("/api/v1/nodes/node-a", patch, MERGE)
 
 
-def test_a_certificate_that_has_ended_is_refused_until_there_is_another(host, kube):
+def test_expired_client_certificate_is_rejected_until_rotated(host, kube):
     kube.keys.issue_node("node-a", name="ended", days=0)
     kubelet.rotate(host, kube.keys, name="ended")
     with Api(host) as api:
@@ -93,7 +97,7 @@ def test_a_certificate_that_has_ended_is_refused_until_there_is_another(host, ku
         assert api.get("/api/v1/nodes/node-a")["kind"] == "Node"
 
 
-def test_a_node_changes_neither_others_nor_its_labels(host):
+def test_kubelet_credential_cannot_read_other_nodes_or_set_role_labels(host):
     with Api(host) as api:
         for path in ("/api/v1/nodes/node-b", "/api/v1/nodes"):
             with pytest.raises(RefusedError, match="only its own Node object"):
@@ -106,10 +110,10 @@ def test_a_node_changes_neither_others_nor_its_labels(host):
 # --- the fleet's board, as the manifest makes it ------------------------------------------------
 
 
-def test_a_manifest_that_is_applied_again_leaves_what_nodes_have_written(host, kube):
+def test_reapplying_manifest_keeps_board_entries(host, kube):
     kube.kubectl("apply", "--filename", MANIFEST)
     with Api(host) as api:
-        assert has_policies(api)
+        assert supports_admission_policies(api)
         board = write_entry(api, read_board(api), "node-a", entry())
         kube.kubectl("apply", "--filename", MANIFEST)
         assert read_board(api) == board

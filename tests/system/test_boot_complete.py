@@ -30,7 +30,9 @@ def completes(machine: Machine) -> bool:
 
 
 @pytest.mark.parametrize("outcome", [Outcome.WORSE, Outcome.UNSURE])
-def test_a_boot_that_is_not_sound_does_not_complete(machine: Machine, outcome: Outcome) -> None:
+def test_worse_or_unsure_verdict_fails_boot_complete_target(
+    machine: Machine, outcome: Outcome
+) -> None:
     judge(machine, outcome, "link eth0 is missing")
     assert not completes(machine)
     assert machine.try_run(("systemctl", "is-active", "boot-complete.target"))[1] == "inactive\n"
@@ -39,7 +41,7 @@ def test_a_boot_that_is_not_sound_does_not_complete(machine: Machine, outcome: O
     assert not completes(machine)  # it stays so
 
 
-def test_a_sound_boot_completes_and_one_without_a_verdict_waits(machine: Machine) -> None:
+def test_boot_complete_target_waits_for_sound_verdict(machine: Machine) -> None:
     machine.run(("systemctl", "start", "--no-block", "boot-complete.target"))
     machine.wait_for(("systemctl", "is-active", GATE), "activating")
     assert machine.try_run(("systemctl", "is-active", "boot-complete.target"))[1] == "inactive\n"
@@ -47,7 +49,9 @@ def test_a_sound_boot_completes_and_one_without_a_verdict_waits(machine: Machine
     machine.wait_for(("systemctl", "show", "-PActiveState", "boot-complete.target"), "active\n")
 
 
-def test_in_observe_mode_every_boot_completes(machine: Machine) -> None:
+def test_boot_complete_target_is_reached_in_observe_mode_despite_worse_boot(
+    machine: Machine,
+) -> None:
     judge(machine, Outcome.WORSE)
     (machine.place / CONFIGURATION).write_text('mode = "observe"\n')
     assert completes(machine)

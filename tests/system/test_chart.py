@@ -50,7 +50,7 @@ def rendered(home: Path, *options: str) -> dict[tuple[str, str], Any]:
 # --- what is rendered ---------------------------------------------------------------------------
 
 
-def test_chart_is_well_formed_and_has_our_version(tmp_path: Path) -> None:
+def test_chart_passes_lint_and_matches_package_version(tmp_path: Path) -> None:
     succeed(run(4, tmp_path, "lint", "--strict", CHART))
     chart = yaml.safe_load((CHART / "Chart.yaml").read_text())
     assert chart["version"] == chart["appVersion"] == __version__
@@ -69,7 +69,7 @@ def test_chart_has_the_objects_of_the_manifest(tmp_path: Path) -> None:
     assert dashboard == (ROOT / "packaging/grafana/trialboot.json").read_text()
 
 
-def test_operator_gets_the_rules_and_the_job_of_a_plain_prometheus(tmp_path: Path) -> None:
+def test_prometheus_operator_objects_match_plain_prometheus_config(tmp_path: Path) -> None:
     files = rendered(tmp_path)["ConfigMap", "trialboot-prometheus"]["data"]
     plain = yaml.safe_load(files["prometheus.yml"])
     groups = [one for name in plain["rule_files"] for one in yaml.safe_load(files[name])["groups"]]
@@ -102,7 +102,7 @@ def test_operator_gets_the_rules_and_the_job_of_a_plain_prometheus(tmp_path: Pat
         ("--set=board.failures=0", "failures"),
     ],
 )
-def test_wrong_value_is_refused(tmp_path: Path, option: str, said: str) -> None:
+def test_invalid_chart_value_is_rejected(tmp_path: Path, option: str, said: str) -> None:
     done = run(4, tmp_path, "template", CHART, option)
     assert done.returncode == 1
     assert said in done.stderr.partition("Error")[2]
@@ -154,7 +154,9 @@ def wait_for_guard(server: KubeServer) -> None:
         time.sleep(0.2)
 
 
-def test_no_helm_command_changes_the_rollout(helm: Helm, major: int, server: KubeServer) -> None:
+def test_helm_upgrade_rollback_and_uninstall_preserve_board_state(
+    helm: Helm, major: int, server: KubeServer
+) -> None:
     succeed(helm(*INSTALL, "--set=board.soak=1h,board.failures=3,board.first={n1,canary-*}"))
     write(server, STATE)
     settings = {"soak": "1h", "failures": "3", "first": "n1, canary-*"}
@@ -175,7 +177,9 @@ def test_no_helm_command_changes_the_rollout(helm: Helm, major: int, server: Kub
     assert board(server).items() >= STATE.items()
 
 
-def test_cluster_with_the_manifest_moves_to_the_chart(helm: Helm, server: KubeServer) -> None:
+def test_migration_from_manifest_to_chart_preserves_board_state(
+    helm: Helm, server: KubeServer
+) -> None:
     server.kubectl("apply", "--filename", MANIFEST)
     write(server, STATE | {"soak": "24h"})
     succeed(helm(*INSTALL, "--take-ownership"))

@@ -36,7 +36,7 @@ def record(machine: Machine, worker: str, name: str) -> Any:
     return json.loads(machine.run(("cat", f"/run/trialboot/{name}.json")))["value"]
 
 
-def test_checks_see_the_network_change_nothing_and_leave_nothing(
+def test_operator_check_sandbox_allows_ping_blocks_writes_and_kills_children(
     debian: Installed, machine: Machine
 ) -> None:
     debian.write(CONFIGURATION, "verify.check_seconds = 12\n")
@@ -61,7 +61,7 @@ def test_checks_see_the_network_change_nothing_and_leave_nothing(
     assert " sleep 700" not in machine.run(("ps", "-eo", "args"))
 
 
-def test_pods_of_any_user_are_entered_and_reach_what_they_must(
+def test_prove_service_probes_targets_from_pod_of_any_user(
     debian: Installed, machine: Machine
 ) -> None:
     settings = f"enabled = true\nseconds = 1\ntargets = {json.dumps(TARGETS)}"
@@ -86,7 +86,7 @@ def test_pods_of_any_user_are_entered_and_reach_what_they_must(
     }
 
 
-def test_the_node_pings_its_pods_with_the_rights_that_the_service_has(machine: Machine) -> None:
+def test_sandboxed_prove_service_can_ping_local_pods(machine: Machine) -> None:
     start_pod(machine)
     found = record(machine, "prove", "proof")
     assert (found["pods"], found["reaches"]) == (["lxc*"], [])
@@ -123,7 +123,9 @@ while True:
 """
 
 
-def test_each_kind_of_ping_passes_the_sandboxes(debian: Installed, machine: Machine) -> None:
+def test_every_ping_kind_works_inside_service_sandboxes(
+    debian: Installed, machine: Machine
+) -> None:
     start_pod(machine, route=True)
     debian.write("/srv/servers.py", SERVERS)
     outside = ("--unit=outside", "--service-type=notify", "--property=PrivateNetwork=yes")
@@ -162,7 +164,7 @@ PROGRAMS = {
 }
 
 
-def test_notified_programs_hear_speak_and_change_nothing(
+def test_notifier_sandbox_passes_event_allows_network_and_blocks_writes(
     debian: Installed, machine: Machine
 ) -> None:
     for name, script in PROGRAMS.items():

@@ -53,13 +53,15 @@ def lay_cluster(debian: Installed) -> None:
     debian.write(f"{units}/apiserver.service", unit)
 
 
-def test_a_node_of_gke_is_cordoned(debian: Installed, tmp_path: Path) -> None:
+def test_node_is_cordoned_using_gke_exec_credential_plugin(
+    debian: Installed, tmp_path: Path
+) -> None:
     lay_cluster(debian)
     with Machine(debian.place, tmp_path) as machine:
         machine.run(("systemctl", "stop", "trialbootd.service"))
         machine.run(("systemctl", "start", "apiserver.service"))
         machine.run(("bash", "-c", f"until : <>/dev/tcp/127.0.0.1/{PORT}; do sleep 0.1; done"))
-        store.save_desired(Host(root=debian.place), replace(TRIAL, boot=machine.boot_id()))
+        store.save_desired_state(Host(root=debian.place), replace(TRIAL, boot=machine.boot_id()))
         code, _ = machine.try_run(("systemctl", "start", "trialboot-node.service"), timeout=90)
         said = machine.run(("journalctl", "--output=cat", "--unit=trialboot-node.service"))
         assert code == 0, said

@@ -14,7 +14,7 @@ def row(machine: Machine, subject: str) -> dict[str, str]:
     return next(each for each in rows if each["subject"] == subject)
 
 
-def test_disabled_units_and_a_dead_metrics_socket_are_noticed(machine: Machine) -> None:
+def test_doctor_detects_disabled_unit_and_dead_metrics_socket(machine: Machine) -> None:
     machine.wait_for(("systemctl", "is-active", "trialbootd.service"), "active")
     assert row(machine, "units")["state"] == "fine"
     machine.run(("systemctl", "disable", "trialboot-take.service"))

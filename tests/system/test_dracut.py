@@ -13,7 +13,7 @@ import pytest
 from tests.system import roots, toys
 from tests.system.packages import Installed, apt
 from tests.unit.loaders.host_folder import make_node
-from trialboot.core.formats.newc import HEADER, Member, member_at, name_of
+from trialboot.core.formats.newc import HEADER, CpioMember, decode_member_name, parse_member_header
 from trialboot.writers.vault import boot_sets
 
 PACKAGES = ("dracut-core", "cpio", "kmod", "mount", "udev")
@@ -40,7 +40,7 @@ def second_initrd(folder: Path) -> bytes:
     """Return what the vault writes beside a kept initrd."""
     node = make_node(folder)
     boot_set = node.boot_set()
-    boot_sets.keep(node.host, boot_set, node.sources())
+    boot_sets.keep_boot_set(node.host, boot_set, node.sources())
     second = folder / "boot/trialboot" / boot_set.fingerprint / "firmware.cpio"
     return gzip.decompress(second.read_bytes())
 
@@ -48,8 +48,8 @@ def second_initrd(folder: Path) -> bytes:
 def unpack(raw: bytes, into: Path) -> None:
     """Unpack an archive over files that are there, as init/initramfs.c of the kernel does."""
     at = 0
-    while isinstance(member := member_at(raw[at : at + HEADER], at), Member):
-        path = into / name_of(raw[member.name_at : member.name_at + member.name_size])
+    while isinstance(member := parse_member_header(raw[at : at + HEADER], at), CpioMember):
+        path = into / decode_member_name(raw[member.name_at : member.name_at + member.name_size])
         mode = int(raw[at + 14 : at + 22], 16)
         if path.name == "TRAILER!!!":
             return
@@ -61,7 +61,7 @@ def unpack(raw: bytes, into: Path) -> None:
         elif path.parent.is_dir():
             path.write_bytes(raw[member.content_at : member.content_at + member.size])
             path.chmod(mode & 0o777)
-        at = member.next_at
+        at = member.next_offset
 
 
 @pytest.mark.parametrize(
@@ -75,7 +75,7 @@ def unpack(raw: bytes, into: Path) -> None:
         ("sid", "/var/lib/dracut/hooks"),
     ],
 )
-def test_the_initrd_of_dracut_runs_our_hook_and_its_own(
+def test_dracut_initrd_runs_trialboot_hook_and_its_own_hooks(
     tmp_path: Path, suite: str, folder: str
 ) -> None:
     archive = second_initrd(tmp_path / "host")
@@ -102,7 +102,7 @@ KEPT = "/boot/trialboot/aa/initrd.img"
     [apt("install", "toy-dracut"), ("dpkg", "--install", toys.file_name("toy-dracut", "1.0"))],
     ids=["apt", "dpkg"],
 )
-def test_a_dracut_that_is_new_does_not_write_into_the_kept_initrd(
+def test_installing_dracut_does_not_overwrite_kept_initrd(
     debian: Installed, install: Sequence[str]
 ) -> None:
     """It makes its first initrd in the run that installs it, on an armed host."""

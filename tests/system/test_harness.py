@@ -8,7 +8,7 @@ from tests.system import nspawn, roots
 from tests.vm.errors import CommandFailed
 
 
-def test_a_copy_is_private_and_the_root_stays_as_it_was(tmp_path: Path) -> None:
+def test_changes_to_rootfs_copy_affect_neither_original_nor_other_copies(tmp_path: Path) -> None:
     original = roots.root("bookworm")
     with (
         roots.copy(original, tmp_path / "one") as one,
@@ -20,7 +20,7 @@ def test_a_copy_is_private_and_the_root_stays_as_it_was(tmp_path: Path) -> None:
     assert "Debian" in (original / "etc/issue").read_text()
 
 
-def test_a_command_in_a_root_has_no_network_and_ends_with_all_that_it_started(
+def test_chroot_command_has_no_network_and_leaves_no_processes(
     tmp_path: Path,
 ) -> None:
     with roots.copy(roots.root("bookworm"), tmp_path / "one") as place:
@@ -33,7 +33,7 @@ def test_a_command_in_a_root_has_no_network_and_ends_with_all_that_it_started(
             roots.chroot_run(place, ("sh", "-c", "exit 7"))
 
 
-def test_a_container_may_have_an_uptime_of_its_own(tmp_path: Path) -> None:
+def test_container_uptime_can_be_set(tmp_path: Path) -> None:
     with (
         roots.copy(roots.root("bookworm"), tmp_path / "copy") as place,
         nspawn.Machine(place, tmp_path, uptime=7200) as machine,

@@ -11,15 +11,15 @@ from tests.system import toys
 from tests.system.conftest import on_each_suite
 from tests.system.packages import Installed, apt
 from trialboot.core.facts import BootId, Package
-from trialboot.core.packages.change import difference
-from trialboot.core.packages.note import Note
+from trialboot.core.packages.change import diff_packages
+from trialboot.core.packages.note import HookNote
 from trialboot.core.packages.transaction import (
     NO_REPORT,
     ClockReading,
     Journal,
     State,
     Transaction,
-    describe,
+    describe_transaction,
 )
 from trialboot.core.packages.transactions import add_notes, reconcile
 from trialboot.host.door import Host
@@ -75,7 +75,7 @@ class Daemon:
         self._journal = reconcile(
             journal,
             read_database(self._host).condition,
-            difference(before, self._packages),
+            diff_packages(before, self._packages),
             now=ClockReading(boot=boot, uptime=Host().uptime(), time=NOW),
             alive=frozenset(),
             locked=False,
@@ -83,7 +83,7 @@ class Daemon:
         assert all(each.state is not State.OPEN for each in self._journal)
         return list(self._journal[known:])
 
-    def _numbered(self, note: Note) -> Note:
+    def _numbered(self, note: HookNote) -> HookNote:
         """Give processes other numbers after each look: in a root they start at 1 each time."""
         first = 1000 * self._looks
         chain = tuple(replace(leader, pid=first + leader.pid) for leader in note.chain)
@@ -95,13 +95,13 @@ def changes(transaction: Transaction) -> dict[str, str]:
     return {each.name: f"{each.before}→{each.after}" for each in transaction.changes}
 
 
-def test_a_run_of_apt_is_told_with_its_command_and_what_it_changed(debian: Installed) -> None:
+def test_apt_run_is_recorded_with_command_and_changed_packages(debian: Installed) -> None:
     daemon = Daemon(debian)
     debian.apt("install", "toy-b=1.0", "toy-a=1.0")
     (one,) = daemon.look()
     assert (one.state, one.cycles, one.leader.name) == (State.CLOSED, 1, "apt-get")
     assert changes(one) == {"toy-a": "→1.0", "toy-b": "→1.0"}
-    assert describe(one) == (
+    assert describe_transaction(one) == (
         "apt (apt-get -q -y install toy-b=1.0 toy-a=1.0): 2 packages changed, closed"
     )
     debian.apt("dist-upgrade")
@@ -121,7 +121,9 @@ def test_a_run_of_apt_is_told_with_its_command_and_what_it_changed(debian: Insta
     ],
     ids=["dpkg", "aptitude"],
 )
-def test_a_run_is_one_transaction(debian: Installed, words: str, changed: dict[str, str]) -> None:
+def test_dpkg_or_aptitude_run_is_recorded_as_one_transaction(
+    debian: Installed, words: str, changed: dict[str, str]
+) -> None:
     daemon = Daemon(debian)
     debian.run(*words.split())
     (one,) = daemon.look()
@@ -149,7 +151,7 @@ def test_unattended_upgrades_are_one_transaction(
     assert changes(one) == dict.fromkeys(load, "1.0→2.0")
 
 
-def test_a_failing_package_makes_it_failed_and_its_repair_closed(debian: Installed) -> None:
+def test_failing_package_marks_transaction_failed_and_repair_run_closed(debian: Installed) -> None:
     daemon = Daemon(debian)
     debian.write(toys.FAIL, "")
     debian.try_run(*apt("install", "toy-fails"))
@@ -165,7 +167,9 @@ def test_a_failing_package_makes_it_failed_and_its_repair_closed(debian: Install
 
 
 @on_each_suite
-def test_a_killed_apt_is_interrupted_and_the_repair_by_dpkg_closed(debian: Installed) -> None:
+def test_killed_apt_is_recorded_as_interrupted_and_dpkg_repair_as_closed(
+    debian: Installed,
+) -> None:
     daemon = Daemon(debian)
     with debian.at_terminal("apt-get -q -y install toy-sleeps; sleep 600") as terminal:
         terminal.wait_for(toys.ASLEEP)
@@ -184,7 +188,7 @@ def test_a_killed_apt_is_interrupted_and_the_repair_by_dpkg_closed(debian: Insta
 
 
 @on_each_suite
-def test_a_dpkg_that_is_killed_below_apt_makes_it_failed(debian: Installed) -> None:
+def test_dpkg_killed_under_apt_marks_transaction_failed(debian: Installed) -> None:
     daemon = Daemon(debian)
     with debian.at_terminal("apt-get -q -y install toy-sleeps; echo code=$?") as terminal:
         terminal.wait_for(toys.ASLEEP)
@@ -197,7 +201,7 @@ def test_a_dpkg_that_is_killed_below_apt_makes_it_failed(debian: Installed) -> N
     assert daemon.events == RUN
 
 
-def test_a_killed_bare_dpkg_is_interrupted(debian: Installed) -> None:
+def test_killed_standalone_dpkg_is_recorded_as_interrupted(debian: Installed) -> None:
     daemon = Daemon(debian)
     package = toys.file_name("toy-sleeps", "2.0")
     with debian.at_terminal(f"dpkg -i {package}; echo code=$?") as terminal:
@@ -209,7 +213,7 @@ def test_a_killed_bare_dpkg_is_interrupted(debian: Installed) -> None:
     assert daemon.events == ["dpkg-begin"]
 
 
-def test_a_veto_of_another_hook_is_a_run_without_an_end_that_changed_nothing(
+def test_run_aborted_by_other_apt_hook_is_interrupted_with_no_changes(
     debian: Installed,
 ) -> None:
     daemon = Daemon(debian)
@@ -224,7 +228,7 @@ def test_a_veto_of_another_hook_is_a_run_without_an_end_that_changed_nothing(
     assert (closed.state, changes(closed)) == (State.CLOSED, {"toy-a": "→2.0"})
 
 
-def test_a_run_that_no_hook_told_of_is_found_all_the_same(debian: Installed) -> None:
+def test_run_without_hooks_is_detected_from_package_database(debian: Installed) -> None:
     daemon = Daemon(debian)
     debian.run("rm", "/etc/dpkg/dpkg.cfg.d/trialboot")
     debian.run("dpkg", "-i", toys.file_name("toy-a", "1.0"))

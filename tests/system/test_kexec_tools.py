@@ -26,7 +26,7 @@ AS_THE_DAEMON = (
 UNITS = ("kexec-load.service", "kexec.service")
 CALL = (
     "from trialboot.host.door import Host; from trialboot.writers.power import "
-    "go_through_boot_loader, reboot, reboot_without_logind; {0}(Host())"
+    "mask_kexec_units, reboot, reboot_without_logind; {0}(Host())"
 )
 
 # Newer versions of systemd start a staged kernel by themselves, if «systemctl reboot» asks for it.
@@ -82,7 +82,7 @@ def started(machine: Machine, how: tuple[str, ...], *, staged: int = 0) -> list[
     return log.read_text().splitlines() if log.exists() else []
 
 
-def test_somebodys_reboot_starts_the_newest_kernel(machine: Machine) -> None:
+def test_plain_reboot_with_kexec_tools_kexecs_into_newest_kernel(machine: Machine) -> None:
     assert started(machine, ("systemctl", "reboot")) == [
         "-l /boot/vmlinuz-of-the-candidate",
         "-e ",
@@ -92,14 +92,14 @@ def test_somebodys_reboot_starts_the_newest_kernel(machine: Machine) -> None:
 @pytest.mark.parametrize(
     ("way", "staged"), [("reboot", 0), ("reboot", 1), ("reboot_without_logind", 1)]
 )
-def test_a_rollback_goes_through_the_boot_loader(machine: Machine, way: str, staged: int) -> None:
+def test_rollback_reboot_bypasses_kexec_tools(machine: Machine, way: str, staged: int) -> None:
     assert started(machine, (*AS_THE_DAEMON, CALL.format(way)), staged=staged) == []
     states = machine.run(("systemctl", "show", "-PLoadState", *UNITS))
     assert states.split() == ["loaded", "loaded"], "the masks end with the boot"
 
 
-def test_so_does_somebodys_reboot_once_it_is_asked_for(machine: Machine) -> None:
-    machine.run(("python3", "-c", CALL.format("go_through_boot_loader")))
+def test_plain_reboot_bypasses_kexec_after_trialboot_masks_its_units(machine: Machine) -> None:
+    machine.run(("python3", "-c", CALL.format("mask_kexec_units")))
     assert started(machine, ("systemctl", "reboot")) == []
 
 
@@ -108,7 +108,7 @@ def test_so_does_somebodys_reboot_once_it_is_asked_for(machine: Machine) -> None
     ("how", "by_kexec"),
     [(("systemctl", "reboot"), True), ((*AS_THE_DAEMON, CALL.format("reboot")), False)],
 )
-def test_a_kernel_that_systemd_itself_would_start_does_not_undo_a_rollback(
+def test_rollback_reboot_does_not_let_systemd_kexec_staged_kernel(
     debian: Installed, tmp_path: Path, how: tuple[str, ...], *, by_kexec: bool
 ) -> None:
     for name, text in {"staged": STAGED_EARLY, "mark": MARK}.items():

@@ -26,7 +26,7 @@ from trialboot.features.load_test.rules.result import (
     LoadTest,
     Manifest,
     RefusedProgram,
-    load_check,
+    judge_load_test,
 )
 from trialboot.report import state as report
 from trialboot.report.state_file import write_state
@@ -51,7 +51,7 @@ HOLD = """
 import subprocess, time
 from pathlib import Path
 from trialboot.features.load_test import libbpf
-library = libbpf.find_library()
+library = libbpf.load_libbpf()
 def hold(_):
     subprocess.run(["systemd-notify", "--ready"], check=True)
     time.sleep(7002)
@@ -99,7 +99,7 @@ def comes_from_another_kernel(machine: Machine) -> None:
 
 
 @on_each_suite
-def test_objects_are_kept_after_a_sound_verdict_with_what_this_kernel_says(
+def test_objects_are_kept_with_load_results_only_after_sound_verdict(
     machine: Machine,
 ) -> None:
     compile_objects(machine)
@@ -130,15 +130,15 @@ def test_objects_are_kept_at_a_shutdown_only_if_the_next_boot_may_change_somethi
     compile_objects(machine)
     judge(machine, Outcome.SOUND)
     for next_boot, is_kept in ((outlook(changes=()), False), (outlook(), True)):
-        view = report.View(at=AT, mode="observe", trial=Trial(), outlook=next_boot)
-        write_state(host_of(machine), report.state_of(view))
+        view = report.StateSources(at=AT, mode="observe", trial=Trial(), outlook=next_boot)
+        write_state(host_of(machine), report.build_state_json(view))
         machine.run(("systemctl", "restart", "trialboot-before-reboot.service"))
         assert host_of(machine).exists(MANIFEST) is is_kept
     assert machine.run(("systemctl", "--failed", "--no-legend")) == ""
 
 
 @on_each_suite
-def test_another_kernel_is_asked_for_all_of_them_and_nothing_of_that_stays(
+def test_changed_kernel_loads_all_kept_objects_and_leaves_no_traces(
     machine: Machine,
 ) -> None:
     start(machine, "load-test")  # nothing is kept: it is not even run
@@ -156,7 +156,7 @@ def test_another_kernel_is_asked_for_all_of_them_and_nothing_of_that_stays(
     start(machine, "load-test")
     found = load(machine, RESULT, LoadTest)
     assert {Path(one.name).stem for one in found.objects} == set(COMPILED)
-    check = load_check(load(machine, MANIFEST, Manifest), found, machine.boot_id())
+    check = judge_load_test(load(machine, MANIFEST, Manifest), found, machine.boot_id())
     assert (check.answer, check.conclusive) == (CheckAnswer.FAIL, True)
     (reason,) = (line for line in check.reasons if "too_large.o" in line)
     assert "program cil_too_large is refused" in reason
@@ -167,7 +167,7 @@ def test_another_kernel_is_asked_for_all_of_them_and_nothing_of_that_stays(
     assert machine.run(("systemctl", "--failed", "--no-legend")) == ""
 
 
-def test_programs_in_the_image_of_an_agent_are_kept_where_it_has_loaded_them(
+def test_objects_in_agent_image_are_kept_only_if_loaded(
     machine: Machine,
 ) -> None:
     for name, content in {
@@ -185,7 +185,7 @@ def test_programs_in_the_image_of_an_agent_are_kept_where_it_has_loaded_them(
 
 
 @on_each_suite
-def test_a_boot_goes_on_after_the_load_test_whatever_becomes_of_it(machine: Machine) -> None:
+def test_kubelet_starts_after_load_test_even_on_refusal_or_timeout(machine: Machine) -> None:
     # The verifier refuses this at its first instructions, however slow the CPU is.
     keep_from_another_kernel(machine, {"bpf_xdp.o": build("iproute2")})
     write(machine.inside(), "/etc/systemd/system/kubelet.service", KUBELET)
@@ -216,7 +216,7 @@ def keep_from_another_kernel(machine: Machine, objects: dict[str, bytes]) -> Non
     host, kept = host_of(machine), []
     for name, raw in objects.items():
         about = {"name": name, "size": len(raw), "shipped": False, "control": Accepted()}
-        kept.append(KeptObject(digest=object_store.keep(host, raw), **about))
+        kept.append(KeptObject(digest=object_store.store_object(host, raw), **about))
     other = {"release": OTHER_KERNEL, "version": OTHER_KERNEL, "seen": ""}
     store.save(host, MANIFEST, Manifest(boot=BootId("before"), objects=tuple(kept), **other))
 

@@ -38,7 +38,7 @@ def kill_dpkg(debian: Installed, run: str) -> None:
 
 
 @pytest.mark.parametrize("fresh", roots.EACH, indirect=True)
-def test_an_installation_that_was_killed_is_finished_by_dpkg(fresh: Installed) -> None:
+def test_killed_installation_is_completed_by_dpkg_configure(fresh: Installed) -> None:
     stall(fresh, "/usr/bin/py3compile")
     kill_dpkg(fresh, f"apt-get -q -y install {PACKAGE}")
     assert fresh.state("trialboot") == f"half-configured {__version__}"
@@ -50,7 +50,7 @@ def test_an_installation_that_was_killed_is_finished_by_dpkg(fresh: Installed) -
     assert fresh.events() == ["begin", "end"]
 
 
-def test_an_upgrade_that_was_killed_is_finished_by_dpkg(fresh: Installed) -> None:
+def test_killed_upgrade_is_completed_by_dpkg_configure(fresh: Installed) -> None:
     fresh.apt("install", OLDER)
     stall(fresh, "/usr/bin/py3compile")
     kill_dpkg(fresh, f"apt-get -q -y install {PACKAGE}")
@@ -59,7 +59,7 @@ def test_an_upgrade_that_was_killed_is_finished_by_dpkg(fresh: Installed) -> Non
     assert fresh.audit() == ""
 
 
-def test_a_removal_that_was_killed_can_be_undone(debian: Installed) -> None:
+def test_package_can_be_reinstalled_after_killed_removal(debian: Installed) -> None:
     stall(debian, "/usr/bin/py3clean")
     kill_dpkg(debian, "apt-get -q -y remove trialboot")
     debian.run("dpkg", "--configure", "-a")
@@ -71,7 +71,7 @@ def test_a_removal_that_was_killed_can_be_undone(debian: Installed) -> None:
 @pytest.mark.parametrize(
     "program", ["/usr/bin/py3clean", "/usr/sbin/grub-mkconfig"], ids=["before", "within"]
 )
-def test_a_removal_killed_while_the_boot_loader_is_given_back_can_be_finished(
+def test_removal_killed_during_boot_loader_restore_can_be_completed(
     debian: Installed, program: str
 ) -> None:
     own = furnish(debian)
@@ -89,7 +89,7 @@ def test_a_removal_killed_while_the_boot_loader_is_given_back_can_be_finished(
 
 
 @on_each_suite
-def test_the_boot_starts_few_units_and_nothing_of_them_outlives_us(debian: Installed) -> None:
+def test_install_enables_expected_units_and_purge_removes_them(debian: Installed) -> None:
     assert units(debian) == {"enabled": STARTED_BY_BOOT, "static": STARTED_BY_OTHERS}
     debian.apt("remove", "trialboot")
     assert units(debian).keys() <= {"masked"}
@@ -99,7 +99,7 @@ def test_the_boot_starts_few_units_and_nothing_of_them_outlives_us(debian: Insta
     assert debian.traces() == []
 
 
-def test_a_service_that_the_operator_has_disabled_stays_so_over_an_upgrade(
+def test_upgrade_keeps_units_disabled_or_masked(
     fresh: Installed,
 ) -> None:
     fresh.apt("install", OLDER)
@@ -110,7 +110,7 @@ def test_a_service_that_the_operator_has_disabled_stays_so_over_an_upgrade(
     assert units(fresh)["masked"] == {"trialboot-keep-objects.service"}
 
 
-def test_the_operators_checks_are_theirs_even_after_a_purge(debian: Installed) -> None:
+def test_purge_keeps_operator_checks(debian: Installed) -> None:
     own = ["etc/trialboot/checks.d/required.d/10-own", "etc/trialboot/checks.d/wanted.d/10-own"]
     for path in own:
         debian.write(path, "#!/bin/sh\n", 0o755)
@@ -123,7 +123,7 @@ def test_the_operators_checks_are_theirs_even_after_a_purge(debian: Installed) -
 
 
 @on_each_suite
-def test_after_a_removal_the_host_boots_as_it_did_without_us(debian: Installed) -> None:
+def test_removal_restores_original_grub_menu_and_default(debian: Installed) -> None:
     own = furnish(debian)
     arm(debian)
     debian.apt("remove", "trialboot")
@@ -136,13 +136,13 @@ def test_after_a_removal_the_host_boots_as_it_did_without_us(debian: Installed) 
     assert debian.traces() == []
 
 
-def test_what_apt_was_told_of_the_known_good_goes_with_us(debian: Installed) -> None:
-    debian.write(apt_protection.FILE, apt_protection.configuration_for("9.9.9-toy").decode())
+def test_removal_deletes_apt_autoremove_protection(debian: Installed) -> None:
+    debian.write(apt_protection.FILE, apt_protection.format_apt_config("9.9.9-toy").decode())
     debian.apt("remove", "trialboot")
     assert not debian.exists(apt_protection.FILE)
 
 
-def test_what_doctor_has_set_goes_with_us_and_what_others_wrote_stays(debian: Installed) -> None:
+def test_removal_deletes_doctor_drop_ins_but_keeps_foreign_files(debian: Installed) -> None:
     own = furnish(debian)
     for drop_in in dropins.DROP_INS.values():
         debian.write(drop_in.path, f"{dropins.MARK} (doctor)\n{drop_in.lines}")
@@ -155,7 +155,7 @@ def test_what_doctor_has_set_goes_with_us_and_what_others_wrote_stays(debian: In
     boots_as_ever(debian, own)
 
 
-def test_a_removal_without_grub_tools_is_told_and_goes_through(debian: Installed) -> None:
+def test_removal_without_grub_mkconfig_warns_and_succeeds(debian: Installed) -> None:
     furnish(debian)
     arm(debian)
     debian.run("mv", "/usr/sbin/grub-mkconfig", "/srv/grub-mkconfig")
@@ -166,7 +166,7 @@ def test_a_removal_without_grub_tools_is_told_and_goes_through(debian: Installed
     assert environment(debian) == THEIRS
 
 
-def test_a_purge_takes_away_the_modules_that_were_put_back_and_no_others(
+def test_purge_deletes_only_restored_module_trees_of_removed_kernels(
     debian: Installed,
 ) -> None:
     for name, release in (("aa", "1-gone"), ("bb", "2-installed"), ("cc", "3-never-restored")):

@@ -73,7 +73,7 @@ def play(
     return done.returncode, done.stdout + done.stderr
 
 
-def test_plays_of_each_release_run_after_the_upgrade(node: Node, tmp_path: Path) -> None:
+def test_playbooks_of_older_releases_work_after_upgrade(node: Node, tmp_path: Path) -> None:
     machine = node.machine
     machine.run(("trialboot", "hold", "--yes", "freeze"))
     node.install(f"linux-image-{NEW}")

@@ -20,7 +20,7 @@ def test_lintian_has_no_error_and_no_warning(fresh: Installed) -> None:
     fresh.run("lintian", "--allow-root", "--fail-on=error,warning", PACKAGE)
 
 
-def test_to_install_it_builds_no_initrd_anew(package: Path) -> None:
+def test_installing_package_does_not_trigger_initrd_rebuild(package: Path) -> None:
     """What runs would no longer be what is on disk, and could not become the known-good."""
     assert "activate" not in command.output("dpkg-deb", "--info", package, "triggers")
 

@@ -51,7 +51,7 @@ def arm(machine):
     store.save_decision(host, Decision(trial=trials.WAITING))
 
 
-def test_a_reboot_asks_while_there_is_a_network_and_then_points_the_boot_loader(machine):
+def test_shutdown_queries_fleet_before_network_stops_then_sets_boot_entry(machine):
     machine.wait_for(("systemctl", "is-active", "trialbootd.service"), "active")
     arm(machine)
     machine.reboot()

@@ -24,9 +24,7 @@ def host(tmp_path):
 
 
 @pytest.mark.parametrize(("ours", "shutdowns"), [(False, "-r now\n"), (True, "")])
-def test_unattended_upgrades_reboots_without_asking_unless_it_is_told_not_to(
-    host, ours, shutdowns
-):
+def test_example_apt_config_disables_unattended_upgrades_reboot(host, ours, shutdowns):
     toys.lay(host.place)
     host.apt("update")
     host.apt("install", "toy-a=1.0")
@@ -56,7 +54,7 @@ def machine(host, tmp_path):
         yield made
 
 
-def test_the_units_reboot_only_for_a_change_that_nothing_speaks_against(machine):
+def test_example_unit_reboots_only_on_change_and_may_reboot_success(machine):
     machine.run(("systemctl", "enable", "--now", "reboot-when-safe.timer"))
     for following, may_reboot in ((0, 0), (2, 0), (74, 0), (1, 1), (1, 74)):
         write(machine.place, "srv/answers", f"next={following}\nmay={may_reboot}\n")

@@ -14,11 +14,11 @@ from tests.system.ours import judge, load, start
 from tests.vm import image as images
 from tests.vm.rehearsing import RehearsingNode, kernel_of, outlook_of
 from tests.vm.stories import BAD, GOOD
-from trialboot.core.nextboot.compare import objections
+from trialboot.core.nextboot.compare import list_objections
 from trialboot.core.words import Outcome
 from trialboot.features.rehearsal.last_result import RECORD
 from trialboot.features.rehearsal.rules.guest import FOLDER
-from trialboot.features.rehearsal.rules.result import Rehearsal, rows_of
+from trialboot.features.rehearsal.rules.result import Rehearsal, rehearsal_to_changes
 from trialboot.writers import store
 
 pytestmark = pytest.mark.long
@@ -59,7 +59,7 @@ def machine(package: Path, tmp_path: Path) -> Iterator[Machine]:
             yield booted
 
 
-def test_the_incident_with_an_old_cilium_is_refused_before_any_reboot(
+def test_rehearsal_service_rejects_kernel_that_refuses_old_cilium_program(
     machine: Machine, tmp_path: Path
 ) -> None:
     """Its objects are kept by the service that does so on a node, and tried on the next kernel."""
@@ -79,7 +79,7 @@ def test_the_incident_with_an_old_cilium_is_refused_before_any_reboot(
     assert [each.program for each in found.refused] == ["cil_set_retval"], found
     assert "R1 is not a scalar" in found.refused[0].why
     assert (found.taken, found.untried) == (1, "")
-    assert objections(rows_of(found))
+    assert list_objections(rehearsal_to_changes(found))
     assert (machine.inside() / "var/lib/trialboot/root.ext4").exists()
     assert not (machine.inside() / FOLDER[1:]).exists()
     assert machine.run(("systemctl", "--failed", "--no-legend")) == ""

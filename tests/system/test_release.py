@@ -99,7 +99,9 @@ def test_apt_installs_and_upgrades_from_the_repository(
 @pytest.mark.parametrize(
     "fault", ["passphrase", "expired", "exactly one secret", "not an OpenPGP"]
 )
-def test_unusable_key_is_refused(package: Path, key: Path, tmp_path: Path, fault: str) -> None:
+def test_unusable_signing_key_is_rejected(
+    package: Path, key: Path, tmp_path: Path, fault: str
+) -> None:
     file = tmp_path / "key.asc"
     if fault == "passphrase":
         make_key(file, passphrase="words")  # noqa: S106  of a key that this test makes
@@ -117,7 +119,9 @@ def test_unusable_key_is_refused(package: Path, key: Path, tmp_path: Path, fault
 
 
 @pytest.mark.long
-def test_source_archive_gives_the_same_release(release: Path, key: Path, tmp_path: Path) -> None:
+def test_release_is_reproducible_from_source_archive(
+    release: Path, key: Path, tmp_path: Path
+) -> None:
     unpack(release / f"{SOURCE}.tar.gz", tmp_path)
     other = ("env", "TZ=Asia/Tokyo", "LC_ALL=C", "sh", "-c", 'umask 077; exec "$@"', "sh")
     command.output(*other, "make", "-C", tmp_path / SOURCE, "dist", f"KEY={key}", timeout=900)

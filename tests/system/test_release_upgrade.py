@@ -45,7 +45,7 @@ def node(package: Path, tmp_path: Path) -> Iterator[Node]:
                     yield made
 
 
-def test_debian_13_comes_over_an_armed_node_and_is_blessed(node: Node) -> None:
+def test_armed_node_upgrades_to_debian_13_and_new_kernel_is_blessed(node: Node) -> None:
     machine = node.machine
     node.boot()
     machine.wait_for(("trialboot", "status"), "verdict     sound", timeout=120)

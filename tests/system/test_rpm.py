@@ -11,11 +11,11 @@ from tests.system.conftest import Lend, templates
 from tests.system.packages import SPOOL, STARTED_BY_BOOT, STARTED_BY_OTHERS, units
 from tests.system.rpms import FAIL, KILL, TRIGGERED, RpmHost, file_name
 from trialboot.core.facts import Package
-from trialboot.core.packages.half_installed import half_installed
-from trialboot.core.packages.note import leader_of
+from trialboot.core.packages.half_installed import list_half_installed
+from trialboot.core.packages.note import find_leader_process
 from trialboot.core.packages.transaction import Condition
 from trialboot.host.door import Host
-from trialboot.readers.rpmdb import read_rpm_packages, read_unfinished
+from trialboot.readers.rpmdb import read_rpm_packages, read_unfinished_transactions
 
 pytestmark = pytest.mark.parametrize("host", list(rpms.DNF), indirect=True)
 
@@ -79,14 +79,14 @@ def installed(host: RpmHost) -> set[Package]:
 # --- our own package ----------------------------------------------------------------------------
 
 
-def test_our_package_is_whole_and_enables_its_units_under_disable_all(host: RpmHost) -> None:
+def test_rpm_verifies_and_enables_units_despite_disable_all_preset(host: RpmHost) -> None:
     assert host.rpm("--verify", "trialboot") == ""
     assert host.run("trialboot", "--version").startswith("trialboot 0.")
     assert units(host) == {"enabled": STARTED_BY_BOOT, "static": STARTED_BY_OTHERS}
     assert (host.place / SPOOL).stat().st_mode & 0o777 == 0o700
 
 
-def test_our_package_goes_without_a_trace_but_its_state(host: RpmHost) -> None:
+def test_removal_leaves_only_state_files(host: RpmHost) -> None:
     host.dnf("remove", "trialboot")
     state = ("var/lib/trialboot", "var/lib/systemd")
     assert [path for path in host.traces() if not path.startswith(state)] == []
@@ -95,7 +95,7 @@ def test_our_package_goes_without_a_trace_but_its_state(host: RpmHost) -> None:
     assert host.notes() == []
 
 
-def test_our_package_is_reinstalled_over_itself(host: RpmHost) -> None:
+def test_reinstall_keeps_package_intact_and_daemon_enabled(host: RpmHost) -> None:
     host.dnf("reinstall", "trialboot")
     assert host.notes()[0].event == "begin"
     assert host.rpm("--verify", "trialboot") == ""
@@ -103,7 +103,7 @@ def test_our_package_is_reinstalled_over_itself(host: RpmHost) -> None:
     assert "enabled" in host.run("systemctl", "is-enabled", "trialbootd.service")
 
 
-def test_our_package_follows_the_preset_of_an_operator(bare: RpmHost, host: RpmHost) -> None:
+def test_install_honors_operator_systemd_preset(bare: RpmHost, host: RpmHost) -> None:
     bare.write("/etc/systemd/system-preset/50-own.preset", "disable trialboot-metrics.socket\n")
     bare.dnf("install", "trialboot")
     assert units(bare)["enabled"] == units(host)["enabled"] - {"trialboot-metrics.socket"}
@@ -112,7 +112,7 @@ def test_our_package_follows_the_preset_of_an_operator(bare: RpmHost, host: RpmH
 # --- dnf ----------------------------------------------------------------------------------------
 
 
-def test_an_installation_leaves_a_beginning_with_its_plan_and_an_end(host: RpmHost) -> None:
+def test_dnf_install_writes_begin_note_with_plan_and_end_note(host: RpmHost) -> None:
     host.dnf("install", "toy-app-1.0")
     assert plan(host) == {
         *("toy-app install 0:1.0-1.noarch", "linux-firmware install 2:1.0-1.noarch"),
@@ -120,7 +120,7 @@ def test_an_installation_leaves_a_beginning_with_its_plan_and_an_end(host: RpmHo
     }
 
 
-def test_an_upgrade_and_a_removal_tell_what_goes(host: RpmHost) -> None:
+def test_dnf_plan_lists_replaced_and_removed_packages(host: RpmHost) -> None:
     host.dnf("install", "linux-firmware-1.0", "toy-plain-1.0")
     host.notes()
     host.dnf("upgrade", "linux-firmware")
@@ -131,7 +131,7 @@ def test_an_upgrade_and_a_removal_tell_what_goes(host: RpmHost) -> None:
     assert plan(host) == {"toy-plain remove 0:1.0-1.noarch"}
 
 
-def test_the_limit_of_kernels_removes_the_oldest_and_tells_it(host: RpmHost) -> None:
+def test_dnf_plan_lists_kernel_removed_by_installonly_limit(host: RpmHost) -> None:
     for version in rpms.VERSIONS[:3]:
         host.dnf("install", f"kernel-core-{version}")
     host.notes()
@@ -142,7 +142,7 @@ def test_the_limit_of_kernels_removes_the_oldest_and_tells_it(host: RpmHost) -> 
     assert not host.exists("/boot/vmlinuz-1.0-toy")
 
 
-def test_what_changes_nothing_leaves_nothing(host: RpmHost) -> None:
+def test_dnf_run_without_changes_writes_no_notes(host: RpmHost) -> None:
     host.dnf("install", "toy-plain")
     host.notes()
     host.dnf("install", "toy-plain")
@@ -152,7 +152,7 @@ def test_what_changes_nothing_leaves_nothing(host: RpmHost) -> None:
     assert host.notes() == []
 
 
-def test_another_root_is_not_this_host(host: RpmHost) -> None:
+def test_dnf_installroot_writes_no_notes(host: RpmHost) -> None:
     host.dnf(
         "--installroot=/srv/image", "--setopt=reposdir=/etc/yum.repos.d", "install", "toy-app"
     )
@@ -160,13 +160,13 @@ def test_another_root_is_not_this_host(host: RpmHost) -> None:
     assert host.notes() == []
 
 
-def test_without_a_spool_nothing_is_left(host: RpmHost) -> None:
+def test_dnf_succeeds_without_spool_and_does_not_recreate_it(host: RpmHost) -> None:
     (host.place / SPOOL).rmdir()
     host.dnf("install", "toy-app")
     assert not host.exists(f"/{SPOOL}")
 
 
-def test_a_notice_stands_at_the_end_of_a_plan_that_touches_the_boot(host: RpmHost) -> None:
+def test_dnf_prints_notice_only_when_boot_packages_change(host: RpmHost) -> None:
     told = {}
     for name in ("toy-plain", "toy-app"):
         words = " ".join(host.words("install", name))
@@ -176,16 +176,16 @@ def test_a_notice_stands_at_the_end_of_a_plan_that_touches_the_boot(host: RpmHos
     assert told == {"toy-plain": False, "toy-app": True}
 
 
-def test_all_notes_of_a_transaction_have_one_leader(host: RpmHost) -> None:
+def test_all_notes_of_transaction_name_same_package_manager_process(host: RpmHost) -> None:
     host.dnf("install", "toy-app")
-    leaders = {leader_of(note) for note in host.notes()}
+    leaders = {find_leader_process(note) for note in host.notes()}
     assert [leader.name for leader in leaders] == [rpms.DNF[host.suite]]
     host.rpm("--erase", "toy-app", "kernel-core")
-    leaders = {leader_of(note) for note in host.notes()}
+    leaders = {find_leader_process(note) for note in host.notes()}
     assert [leader.name for leader in leaders] == ["rpm"]
 
 
-def test_a_transaction_that_failed_has_an_end_too(host: RpmHost, bare: RpmHost) -> None:
+def test_failed_dnf_transaction_still_writes_end_note(host: RpmHost, bare: RpmHost) -> None:
     codes = {}
     for each in (host, bare):
         each.write(FAIL, "")
@@ -196,26 +196,28 @@ def test_a_transaction_that_failed_has_an_end_too(host: RpmHost, bare: RpmHost) 
     }
 
 
-def test_a_dnf_that_was_killed_is_seen_until_the_next_one(host: RpmHost, bare: RpmHost) -> None:
+def test_killed_dnf_is_reported_unfinished_until_next_transaction(
+    host: RpmHost, bare: RpmHost
+) -> None:
     for each in (host, bare):
         each.write(KILL, "")
         assert each.try_dnf("install", "toy-kills")[0] == 137
     assert [note.event for note in host.notes()] == ["begin"]
     look = folder_host(host.place)
-    told = read_unfinished(look)
+    told = read_unfinished_transactions(look)
     assert isinstance(told, tuple)
     assert len(told) == 1
     assert "toy-kills" in told[0]
     assert told[0].endswith("has not ended")
     assert set(_packages(look)) == installed(host)
     host.dnf("install", "toy-plain")
-    assert read_unfinished(look) == ()
+    assert read_unfinished_transactions(look) == ()
     assert [note.event for note in host.notes()] == RUN
     # What the screens advise ends it, too.
     (bare.place / KILL[1:]).unlink()
-    (advice,) = half_installed(Condition(unfinished=told))
+    (advice,) = list_half_installed(Condition(unfinished=told))
     bare.dnf(*advice.command.replace("PACKAGE", "toy-kills").split()[1:])
-    assert read_unfinished(folder_host(bare.place)) == ()
+    assert read_unfinished_transactions(folder_host(bare.place)) == ()
 
 
 @pytest.mark.parametrize(
@@ -225,13 +227,15 @@ def test_a_dnf_that_was_killed_is_seen_until_the_next_one(host: RpmHost, bare: R
         *("upgrade", "downgrade toy-system", "reinstall toy-system", "check", "makecache"),
     ],
 )
-def test_dnf_ends_as_it_would_without_us(host: RpmHost, bare: RpmHost, words: str) -> None:
+def test_dnf_exit_code_is_same_with_and_without_trialboot(
+    host: RpmHost, bare: RpmHost, words: str
+) -> None:
     ours, theirs = (each.try_dnf(*words.split())[0] for each in (host, bare))
     assert ours == theirs
 
 
 @pytest.mark.parametrize("trouble", ["exit 1", "kill -9 $$", 'rm -f "$0"', "echo }; echo x >&2"])
-def test_dnf_takes_no_notice_of_a_hook_in_trouble(host: RpmHost, trouble: str) -> None:
+def test_failing_hook_does_not_affect_dnf(host: RpmHost, trouble: str) -> None:
     for program in ("package-hook", "package-notice"):
         host.write(f"/usr/lib/trialboot/{program}", f"#!/bin/sh\n{trouble}\n", 0o755)
     host.dnf("install", "toy-app")
@@ -244,7 +248,7 @@ def test_dnf_takes_no_notice_of_a_hook_in_trouble(host: RpmHost, trouble: str) -
 
 
 @pytest.mark.parametrize("name", ["kernel-core", "linux-firmware", "kmod-toy"])
-def test_bare_rpm_tells_by_triggers(host: RpmHost, name: str) -> None:
+def test_plain_rpm_writes_notes_via_file_triggers(host: RpmHost, name: str) -> None:
     host.rpm("--install", file_name(name, "1.0"))
     assert host.events() == ["dpkg-end"]
     host.rpm("--upgrade", file_name(name, "2.0"))
@@ -254,7 +258,7 @@ def test_bare_rpm_tells_by_triggers(host: RpmHost, name: str) -> None:
     assert set(host.actions()) == {"rpm-trigger"}
 
 
-def test_bare_rpm_installs_firmware_in_a_boot_of_the_known_good(host: RpmHost) -> None:
+def test_rpm_firmware_install_in_known_good_boot_leaves_kept_copy_intact(host: RpmHost) -> None:
     kept = "/usr/lib/trialboot/kept/0123/firmware"
     host.write(f"{kept}/toy/nic.bin", "kept\n")
     script = f"""
@@ -273,20 +277,20 @@ def test_bare_rpm_installs_firmware_in_a_boot_of_the_known_good(host: RpmHost) -
     assert host.read(f"{kept}/toy/nic.bin") == "kept\n"
 
 
-def test_bare_rpm_tells_nothing_of_other_files(host: RpmHost) -> None:
+def test_plain_rpm_writes_no_notes_for_non_boot_packages(host: RpmHost) -> None:
     host.rpm("--upgrade", file_name("toy-plain", "1.0"))
     host.rpm("--erase", "toy-plain")
     assert host.notes() == []
 
 
-def test_triggers_of_others_run_beside_ours(host: RpmHost) -> None:
+def test_file_triggers_of_other_packages_still_run(host: RpmHost) -> None:
     host.dnf("install", "toy-triggers-1.0")
     host.rpm("--install", file_name("linux-firmware", "1.0"))
     assert (host.place / TRIGGERED[1:]).read_text() == "1.0\n"
     assert host.events()[-1] == "dpkg-end"
 
 
-def test_a_trigger_that_cannot_write_fails_no_transaction(host: RpmHost) -> None:
+def test_failing_or_missing_hook_does_not_fail_rpm_transaction(host: RpmHost) -> None:
     host.write("/usr/lib/trialboot/package-hook", "#!/bin/sh\nexit 1\n", 0o755)
     host.rpm("--install", file_name("linux-firmware", "1.0"))
     host.run("rm", "/usr/lib/trialboot/package-hook")
@@ -295,7 +299,7 @@ def test_a_trigger_that_cannot_write_fails_no_transaction(host: RpmHost) -> None
 
 
 @pytest.mark.parametrize("verb", ["add", "remove"])
-def test_kernel_install_runs_our_plugin(host: RpmHost, verb: str) -> None:
+def test_kernel_install_runs_trialboot_plugin(host: RpmHost, verb: str) -> None:
     host.rpm("--install", file_name("kernel-core", "1.0"))
     host.notes()
     image = ["/boot/vmlinuz-1.0-toy"] if verb == "add" else []
@@ -303,7 +307,7 @@ def test_kernel_install_runs_our_plugin(host: RpmHost, verb: str) -> None:
     assert host.actions() == [f"kernel:kernel-install/{verb}:1.0-toy"]
 
 
-def test_the_database_is_read_as_rpm_reads_it(host: RpmHost) -> None:
+def test_rpmdb_reader_matches_rpm_query(host: RpmHost) -> None:
     host.dnf("install", "toy-app", "toy-plain-1.0", "kmod-toy")
     before = sorted(path.name for path in (host.place / rpms.DATABASE[host.suite][1:]).iterdir())
     found = _packages(folder_host(host.place))

@@ -70,14 +70,14 @@ def host(release: str, tmp_path: Path) -> Iterator[RpmHost]:
 
 
 @pytest.mark.parametrize("release", ["rhel-9-epel", "amazon-2023", "rhel-10"])
-def test_release_without_the_libraries_asks_for_trialboot_libs(host: RpmHost) -> None:
+def test_install_requires_trialboot_libs_on_distros_lacking_libraries(host: RpmHost) -> None:
     code, said = host.try_dnf("install", "system-release", "trialboot")
     assert code == 1
     assert "trialboot-libs" in said
 
 
 @pytest.mark.parametrize("release", ["fedora-43"])
-def test_upgrade_of_python_connects_the_modules_and_the_plugin_again(host: RpmHost) -> None:
+def test_python_upgrade_relinks_modules_and_dnf_plugin(host: RpmHost) -> None:
     host.dnf("install", "system-release", "trialboot")
     host.run("rm", "-r", "/usr/lib/trialboot/python/lib", PLUGIN)
     host.dnf("reinstall", "python3")
@@ -88,7 +88,7 @@ def test_upgrade_of_python_connects_the_modules_and_the_plugin_again(host: RpmHo
 
 @pytest.mark.parametrize("release", ["rhel-10-epel"])
 @pytest.mark.parametrize(("version", "keeps_answer"), [("0.2.0", True), ("0.3.0", False)])
-def test_upgrade_from_a_release_enables_all_units(
+def test_upgrade_from_older_release_enables_all_units(
     host: RpmHost, tmp_path: Path, version: str, keeps_answer: bool
 ) -> None:
     (tmp_path / "old.spec").write_text(OLD_SPEC.replace("VERSION", version))

@@ -26,7 +26,7 @@ def machine(fresh: Installed, tmp_path: Path) -> Iterator[Machine]:
 
 
 @pytest.mark.parametrize("fresh", roots.EACH, indirect=True)
-def test_it_runs_from_installation_over_a_reboot_to_its_purge(machine: Machine) -> None:
+def test_daemon_runs_after_install_and_reboot_and_purge_is_clean(machine: Machine) -> None:
     said = machine.run(apt("install", PACKAGE))
     # A newer Python compiles our modules, too, without a word.
     assert "arning" not in said
@@ -45,7 +45,9 @@ def test_it_runs_from_installation_over_a_reboot_to_its_purge(machine: Machine) 
 
 
 @pytest.mark.parametrize("fresh", roots.EACH, indirect=True)
-def test_the_first_day(machine: Machine) -> None:
+def test_install_broken_package_arm_disarm_and_reinstall_report_right_state(
+    machine: Machine,
+) -> None:
     observes = "trialboot only observes; next: trialboot doctor\n"
     assert observes in machine.run(apt("install", PACKAGE))
 
@@ -74,7 +76,7 @@ def test_the_first_day(machine: Machine) -> None:
     assert f"trialboot is armed, by {SITE}; " in machine.run(apt("install", PACKAGE))
 
 
-def test_doctor_looks_by_itself_and_a_host_without_a_boot_loader_is_not_armed(
+def test_doctor_works_without_daemon_and_arm_fails_without_boot_loader(
     machine: Machine,
 ) -> None:
     machine.run(apt("install", PACKAGE))
@@ -103,7 +105,7 @@ def rows(machine: Machine) -> dict[str, str]:
     return {row["subject"]: row["state"] for row in found["rows"]}
 
 
-def test_an_upgrade_of_ours_keeps_the_daemon_running_and_what_the_operator_wrote(
+def test_package_upgrade_keeps_daemon_running_and_config_edits(
     machine: Machine,
 ) -> None:
     machine.run(apt("install", OLDER))
@@ -117,7 +119,7 @@ def test_an_upgrade_of_ours_keeps_the_daemon_running_and_what_the_operator_wrote
     runs(machine)
 
 
-def test_a_run_that_touches_what_boots_ends_with_a_notice_and_reaches_the_journal(
+def test_boot_package_install_prints_notice_and_is_logged_to_journal(
     machine: Machine,
 ) -> None:
     machine.run(apt("install", PACKAGE))
@@ -158,7 +160,7 @@ def make_a_mistake(machine: Machine) -> Path:
     return write(machine.place, SITE, 'mode = "ARMED"\n')
 
 
-def test_a_reload_reads_drop_ins_and_refuses_a_mistake(machine: Machine) -> None:
+def test_reload_rejects_invalid_drop_in_and_applies_valid_drop_in(machine: Machine) -> None:
     drop_in = make_a_mistake(machine)
     assert "ended with 1" in machine.run(RELOAD)
     machine.wait_for(LOG, '50-site.toml:1: mode must be "observe" or "armed", not "ARMED"')
@@ -168,7 +170,7 @@ def test_a_reload_reads_drop_ins_and_refuses_a_mistake(machine: Machine) -> None
     machine.wait_for(STATUS, '"mode": "armed"')
 
 
-def test_a_repaired_configuration_starts_the_daemon_at_once(machine: Machine) -> None:
+def test_daemon_starts_after_config_fix_despite_repeated_failures(machine: Machine) -> None:
     """However often somebody has tried before: systemd stops what keeps dying for ten minutes."""
     drop_in = make_a_mistake(machine)
     for _ in range(7):
@@ -187,11 +189,11 @@ def test_a_repaired_configuration_starts_the_daemon_at_once(machine: Machine) ->
 ASK = """\
 [Service]
 ExecStartPre=/usr/bin/python3 -I -c "from trialboot.host.door import Host; \\
-    from trialboot.writers.reboot_flag import raise_flag; raise_flag(Host())"
+    from trialboot.writers.reboot_flag import set_reboot_required; set_reboot_required(Host())"
 """
 
 
-def test_the_daemons_sandbox_lets_it_ask_for_a_reboot(machine: Machine) -> None:
+def test_daemon_sandbox_allows_writing_reboot_required_file(machine: Machine) -> None:
     machine.run(apt("install", PACKAGE))
     runs(machine)
     write(machine.place, "/etc/systemd/system/trialbootd.service.d/ask.conf", ASK)

@@ -14,15 +14,15 @@ from tests.system import roots
 from tests.system.conftest import Lend
 from tests.system.nspawn import Machine
 from tests.unit.workers.standing import stand
-from trialboot.core.command_line import plain_command_line
+from trialboot.core.command_line import normalize_command_line
 from trialboot.core.facts import BootId
 from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.menu import KNOWN_GOOD
-from trialboot.core.trial.marks import needed_by
+from trialboot.core.trial.marks import other_work_needing_boot
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
-from trialboot.nextboot.boot_marks import FORETOLD, MARKS, read_foretold, read_marks
+from trialboot.nextboot.boot_marks import FORETOLD, MARKS, read_boot_prediction, read_marks
 from trialboot.readers import kernel
 from trialboot.workers.standstill import GRACE
 from trialboot.writers import store
@@ -96,14 +96,14 @@ def arm_what_runs(machine: Machine) -> None:
     boot_set = replace(
         trial.candidate.boot_set,
         release=runs.release,
-        command_line=plain_command_line(runs.command_line),
+        command_line=normalize_command_line(runs.command_line),
     )
     armed = replace(trial, candidate=replace(trial.candidate, boot_set=boot_set))
     store.save_decision(folder_host(machine.place), Decision(trial=armed))
 
 
 @pytest.mark.parametrize("machine", ["trixie", "sid"], indirect=True)
-def test_a_trial_in_emergency_mode_reboots_by_itself(machine: Machine) -> None:
+def test_trial_in_emergency_mode_reboots_automatically(machine: Machine) -> None:
     want(machine, "broken.service", BROKEN, by="local-fs.target", kind="requires")
     arm_what_runs(machine)
     before = record(machine)
@@ -113,7 +113,7 @@ def test_a_trial_in_emergency_mode_reboots_by_itself(machine: Machine) -> None:
     assert record(machine) == before
 
 
-def test_rescue_mode_that_somebody_asked_for_is_left_alone(machine: Machine) -> None:
+def test_manually_entered_rescue_mode_does_not_end_trial(machine: Machine) -> None:
     machine.start()
     on_trial = put_on_trial(machine)
     machine.run(("systemctl", "--no-block", "isolate", "rescue.target"))
@@ -122,7 +122,7 @@ def test_rescue_mode_that_somebody_asked_for_is_left_alone(machine: Machine) -> 
     assert replace(record(machine).trial, story=(), next_unknown="") == on_trial
 
 
-def test_a_daemon_that_waits_for_the_network_is_started_all_the_same(machine: Machine) -> None:
+def test_daemon_starts_even_if_network_online_is_never_reached(machine: Machine) -> None:
     want(machine, "never-online.service", NEVER_ONLINE, by="network-online.target")
     start_daemon_soon(machine)
     machine.begin()
@@ -134,7 +134,7 @@ def test_a_daemon_that_waits_for_the_network_is_started_all_the_same(machine: Ma
     assert "never-online.service" in machine.run(("systemctl", "list-jobs", "--no-legend"))
 
 
-def test_a_verification_in_the_midst_of_a_start_holds_up_nothing_but_the_word_for_it(
+def test_verification_during_startup_does_not_block_default_target(
     machine: Machine,
 ) -> None:
     want(machine, "slow.service", SLOW, by="multi-user.target")
@@ -148,7 +148,7 @@ def test_a_verification_in_the_midst_of_a_start_holds_up_nothing_but_the_word_fo
     assert machine.try_run(("systemctl", "is-system-running"))[1] == "starting\n"
 
 
-def test_a_soft_reboot_is_the_same_boot(machine: Machine) -> None:
+def test_soft_reboot_does_not_end_trial(machine: Machine) -> None:
     """The kernel stays, and with it the boot id: a trial neither ends nor begins."""
     machine.start()
     on_trial = put_on_trial(machine)
@@ -198,7 +198,7 @@ on_bookworm = pytest.mark.parametrize("machine", ["bookworm"], indirect=True)
 
 
 @on_bookworm
-def test_a_boot_leaves_a_mark_and_a_shutdown_says_what_is_to_boot(machine: Machine) -> None:
+def test_boot_writes_mark_and_shutdown_records_expected_entry(machine: Machine) -> None:
     host = folder_host(machine.place)
     machine.start()
     (mark,) = read_marks(host, NOBODY)
@@ -206,13 +206,13 @@ def test_a_boot_leaves_a_mark_and_a_shutdown_says_what_is_to_boot(machine: Machi
     assert mark.needed_by == ""
     assert machine.run(("systemctl", "show", "-PResult", "trialboot-mark.service")) == "success\n"
     machine.reboot()
-    foretold = read_foretold(host, NOBODY)
+    foretold = read_boot_prediction(host, NOBODY)
     assert foretold is not None
     assert (foretold.entry, foretold.once) == (KNOWN_GOOD, False)
 
 
 @on_bookworm
-def test_a_host_that_is_not_armed_leaves_none(machine: Machine) -> None:
+def test_unarmed_host_writes_no_boot_mark(machine: Machine) -> None:
     (machine.place / MARKS.lstrip("/")).rmdir()
     machine.start()
     assert not (machine.place / MARKS.lstrip("/")).exists()
@@ -238,7 +238,7 @@ ExecStart=/bin/systemctl reboot
 
 
 @on_bookworm
-def test_an_offline_update_is_neither_cut_off_nor_a_failed_trial(machine: Machine) -> None:
+def test_offline_update_is_not_interrupted_or_counted_as_failed_trial(machine: Machine) -> None:
     """A power cut had the candidate boot into it."""
     want(machine, "update.service", UPDATE, by="system-update.target")
     (machine.place / "system-update").symlink_to("var/lib/system-update")
@@ -250,4 +250,7 @@ def test_an_offline_update_is_neither_cut_off_nor_a_failed_trial(machine: Machin
     trial = record(machine).trial
     assert trial.phase is Phase.ARMED
     assert trial.condemned == ()
-    assert needed_by(read_marks(folder_host(machine.place), NOBODY)) == "an offline update"
+    assert (
+        other_work_needing_boot(read_marks(folder_host(machine.place), NOBODY))
+        == "an offline update"
+    )

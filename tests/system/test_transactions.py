@@ -26,7 +26,7 @@ RUNS = {
 
 
 @on_each_suite
-def test_each_run_leaves_a_beginning_with_its_plan_and_an_end(debian: Installed) -> None:
+def test_each_apt_run_writes_begin_note_with_plan_and_end_note(debian: Installed) -> None:
     for words, change in RUNS.items():
         debian.apt(*words.split())
         begin, end = debian.notes()
@@ -34,7 +34,7 @@ def test_each_run_leaves_a_beginning_with_its_plan_and_an_end(debian: Installed)
         assert steps(begin) == {"toy-a": change, "toy-b": change}
 
 
-def test_a_run_with_nothing_to_do_leaves_nothing(debian: Installed) -> None:
+def test_apt_run_without_changes_writes_no_notes(debian: Installed) -> None:
     debian.apt("install", "toy-a")
     debian.notes()
     debian.apt("install", "toy-a")
@@ -45,7 +45,7 @@ def test_a_run_with_nothing_to_do_leaves_nothing(debian: Installed) -> None:
 
 @on_each_suite
 @pytest.mark.parametrize("name", ["toy-firmware-usr", "toy-firmware-lib", "toy-module"])
-def test_firmware_and_modules_from_bare_dpkg_also_pull_the_trigger(
+def test_plain_dpkg_fires_trigger_for_firmware_and_module_packages(
     debian: Installed, name: str
 ) -> None:
     debian.run("dpkg", "-i", toys.file_name(name, "1.0"))
@@ -55,7 +55,7 @@ def test_firmware_and_modules_from_bare_dpkg_also_pull_the_trigger(
     assert debian.events() == ["dpkg-begin", "dpkg-end", "dpkg-end"]
 
 
-def test_an_image_built_below_another_root_is_no_matter_of_this_host(debian: Installed) -> None:
+def test_dpkg_with_other_root_writes_no_notes(debian: Installed) -> None:
     debian.run("mkdir", "-p", "/target/var/lib/dpkg/info", "/target/var/lib/dpkg/updates")
     debian.write("/target/var/lib/dpkg/status", "")
     debian.run("dpkg", "--root=/target", "-i", toys.file_name("toy-firmware-usr", "1.0"))
@@ -66,7 +66,7 @@ def test_an_image_built_below_another_root_is_no_matter_of_this_host(debian: Ins
 # --- what goes wrong ----------------------------------------------------------------------------
 
 
-def test_an_interrupt_at_the_terminal_does_not_end_the_hook_half_way(debian: Installed) -> None:
+def test_ctrl_c_during_apt_still_writes_begin_and_end_notes(debian: Installed) -> None:
     with debian.at_terminal("apt-get -q -y install toy-sleeps; echo code=$?") as terminal:
         terminal.wait_for(toys.ASLEEP)
         terminal.type("\x03")
@@ -76,14 +76,14 @@ def test_an_interrupt_at_the_terminal_does_not_end_the_hook_half_way(debian: Ins
     assert debian.events() == RUN
 
 
-def test_another_hook_that_fails_at_the_end_does_not_hide_ours(debian: Installed) -> None:
+def test_end_note_is_written_when_other_post_invoke_hook_fails(debian: Installed) -> None:
     debian.write(FOREIGN, 'DPkg::Post-Invoke { "false"; };\n')
     assert debian.try_run(*apt("install", "toy-a"))[0] == 100
     assert debian.state("toy-a") == "installed 2.0"
     assert debian.events() == RUN
 
 
-def test_a_full_disk_fails_no_run_and_leaves_no_torn_note(debian: Installed) -> None:
+def test_full_spool_disk_does_not_fail_apt_or_leave_partial_note(debian: Installed) -> None:
     script = f"""
         mount -t tmpfs -o size=64k tmpfs /{SPOOL}
         head -c 65536 /dev/zero >/{SPOOL}/filler || true
@@ -109,7 +109,7 @@ def work_with_packages(debian: Installed) -> None:
 
 
 @on_each_suite
-def test_apt_and_dpkg_work_without_us_and_we_can_come_back(debian: Installed) -> None:
+def test_apt_and_dpkg_work_after_removal_and_hooks_resume_on_reinstall(debian: Installed) -> None:
     debian.apt("remove", "trialboot")
     assert debian.state("trialboot") == f"config-files {__version__}"
     assert debian.exists("/etc/apt/apt.conf.d/02trialboot")
@@ -122,7 +122,7 @@ def test_apt_and_dpkg_work_without_us_and_we_can_come_back(debian: Installed) ->
 
 
 @on_each_suite
-def test_a_purge_leaves_nothing_of_ours(debian: Installed) -> None:
+def test_purge_leaves_no_trialboot_files(debian: Installed) -> None:
     debian.apt("install", "toy-load")
     assert list((debian.place / SPOOL).iterdir())
     debian.apt("purge", "trialboot")
@@ -130,7 +130,7 @@ def test_a_purge_leaves_nothing_of_ours(debian: Installed) -> None:
     work_with_packages(debian)
 
 
-def test_an_operator_who_deleted_the_spool_is_not_punished(debian: Installed) -> None:
+def test_apt_and_dpkg_work_when_spool_was_deleted(debian: Installed) -> None:
     shutil.rmtree(debian.place / SPOOL)
     work_with_packages(debian)
     assert not debian.exists(SPOOL)

@@ -21,12 +21,12 @@ from tests.system.toys import Toy
 from tests.unit.features.doctor.rules.hosts import WELL
 from tests.vm import command
 from trialboot.core.facts import Package, Unknown
-from trialboot.core.packages.change import difference
-from trialboot.core.packages.origin import Brought, brought_by
+from trialboot.core.packages.change import diff_packages
+from trialboot.core.packages.origin import BootSetOrigin, find_boot_set_origin
 from trialboot.core.packages.transaction import Transaction
-from trialboot.features.doctor.kernel_updates import parse_status
+from trialboot.features.doctor.kernel_updates import parse_dpkg_status
 from trialboot.features.doctor.rules.facts import DoctorRow, Severity
-from trialboot.features.doctor.rules.updates import kernel_updates
+from trialboot.features.doctor.rules.updates import check_kernel_updates
 from trialboot.readers.packages import read_database
 from trialboot.readers.rpmdb import read_rpm_packages
 
@@ -35,16 +35,18 @@ FIRMWARE: Final = Toy("linux-firmware")
 
 def advice_for(
     read: Callable[[], tuple[Package, ...] | Unknown], update: Callable[[], object], kernel: str
-) -> Brought:
+) -> BootSetOrigin:
     """Run an update, and return the advice after its failure; `kernel` is the new one, if any."""
     before = read()
     update()
     after = read()
     assert isinstance(before, tuple)
     assert isinstance(after, tuple)
-    changes = difference(before, after)
+    changes = diff_packages(before, after)
     run = Transaction(key="1", manager="m", boot="b", opened_at=1, time="1", changes=changes)
-    found = brought_by((run,), kernel or "the known-good's", "2", new_kernel=bool(kernel))
+    found = find_boot_set_origin(
+        (run,), kernel or "the known-good's", "2", new_kernel=bool(kernel)
+    )
     assert found
     return found
 
@@ -92,7 +94,7 @@ class AptHost(Installed):
         toys.write_index(folder)
         self.run("sh", "-c", "rm -rf /var/lib/apt/lists/*; apt-get -q update")
 
-    def advice(self, *words: str, kernel: str = "") -> Brought:
+    def advice(self, *words: str, kernel: str = "") -> BootSetOrigin:
         host = folder_host(self.place)
         return advice_for(lambda: read_database(host).packages, lambda: self.apt(*words), kernel)
 
@@ -107,8 +109,8 @@ class AptHost(Installed):
         return self.state(f"linux-image-{release}").startswith("installed ")
 
     def doctor(self) -> DoctorRow:
-        kernels = parse_status(self.read("/var/lib/dpkg/status"), self.running)
-        row = kernel_updates(replace(WELL, kernels=kernels))
+        kernels = parse_dpkg_status(self.read("/var/lib/dpkg/status"), self.running)
+        row = check_kernel_updates(replace(WELL, kernels=kernels))
         assert row
         return row
 
@@ -119,7 +121,7 @@ def apt_host(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[AptHost
         yield AptHost(place, request.param)
 
 
-def test_apt_gets_the_next_kernel_after_each_advice(apt_host: AptHost) -> None:
+def test_following_apt_undo_advice_does_not_block_kernel_updates(apt_host: AptHost) -> None:
     host = apt_host
     release, packages = host.kernel(2)
     host.publish(2, *packages)
@@ -147,7 +149,7 @@ def test_apt_gets_the_next_kernel_after_each_advice(apt_host: AptHost) -> None:
 
 
 @pytest.mark.parametrize("harm", ["apt-get remove {kernel}", "apt-mark hold {metapackage}"])
-def test_doctor_restores_kernel_updates_after_the_advice_of_earlier_releases(
+def test_doctor_remedy_restores_kernel_updates_after_remove_or_hold(
     apt_host: AptHost, harm: str
 ) -> None:
     host = apt_host
@@ -229,7 +231,7 @@ def dnf_host(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[RpmHost
         yield host
 
 
-def test_dnf_gets_the_next_kernel_after_each_advice(dnf_host: RpmHost) -> None:
+def test_following_dnf_undo_advice_does_not_block_kernel_updates(dnf_host: RpmHost) -> None:
     host = dnf_host
 
     def undo(*words: str, kernel: str = "") -> None:

@@ -12,7 +12,7 @@ from tests.system.one_pod import start_pod
 from tests.system.ours import host_of, load, start
 from tests.system.packages import Installed
 from trialboot.core.trial.events import Judgement
-from trialboot.core.verify.contract import Contract, lines_of
+from trialboot.core.verify.contract import Contract, promise_subjects_and_lines
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
 from trialboot.writers import store
@@ -153,10 +153,10 @@ def learned(machine: Machine) -> list[str]:
     found = store.load(host_of(machine), CONTRACTS, tuple[Contract, ...])
     assert isinstance(found, tuple), found
     assert found[0].cni.images == (("cilium-agent", IMAGE),)
-    return [line for _, line in lines_of(found[0])]
+    return [line for _, line in promise_subjects_and_lines(found[0])]
 
 
-def test_a_sound_node_is_learned_with_all_that_its_sandbox_may_see(
+def test_sandboxed_verify_learns_full_contract_from_healthy_node(
     debian: Installed, node: Machine
 ) -> None:
     debian.add_check("required.d/10-fine", "exit 0")
@@ -176,7 +176,7 @@ def test_a_sound_node_is_learned_with_all_that_its_sandbox_may_see(
     assert node.run(("systemctl", "--failed", "--no-legend")) == ""
 
 
-def test_what_a_node_lost_is_told_at_the_deadline(node: Machine) -> None:
+def test_lost_routes_programs_and_services_give_worse_verdict_at_deadline(node: Machine) -> None:
     assert judged(node).outcome is Outcome.SOUND
     node.run(("sh", "-exc", BREAK))
     verdict = judged(node)
@@ -188,7 +188,7 @@ def test_what_a_node_lost_is_told_at_the_deadline(node: Machine) -> None:
     assert all(reason in said for reason in LOST)
 
 
-def test_what_the_kernel_refused_is_found_in_logs_and_proves_it_at_once(node: Machine) -> None:
+def test_verifier_refusal_in_logs_gives_worse_verdict_immediately(node: Machine) -> None:
     node.run(("sh", "-exc", ONE_BOOT))
     assert judged(node).outcome is Outcome.SOUND
     node.run(("sh", "-exc", REFUSE))
@@ -202,7 +202,7 @@ def test_what_the_kernel_refused_is_found_in_logs_and_proves_it_at_once(node: Ma
     assert "the kernel refused it: BPF program is too large. Processed 1000001 insn" in said
 
 
-def test_a_required_check_that_lasts_makes_the_boot_worse_and_is_named(
+def test_persistently_failing_required_check_is_named_in_worse_verdict(
     debian: Installed, node: Machine
 ) -> None:
     debian.add_check("required.d/10-gateway", "echo no answer from 10.9.9.1; exit 2")

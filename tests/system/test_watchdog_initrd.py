@@ -54,7 +54,7 @@ def build(place: Path) -> Path:
     return whole / "main" if (whole / "main").exists() else whole
 
 
-def test_the_watchdog_is_in_the_initrd_only_where_it_is_asked_for(place: Path) -> None:
+def test_watchdog_is_added_to_initrd_only_when_enabled(place: Path) -> None:
     before = build(place)
     assert not (before / "bin/trialboot-watchdog").exists()
     assert not (before / "etc/trialboot-watchdog").exists()

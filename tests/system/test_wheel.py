@@ -53,7 +53,9 @@ def host(package: Path, tmp_path: Path) -> Iterator[Installed]:
         yield host
 
 
-def test_a_wheel_brings_the_daemon_and_takes_it_away(host: Installed, tmp_path: Path) -> None:
+def test_wheel_install_starts_daemon_and_uninstall_cleans_up(
+    host: Installed, tmp_path: Path
+) -> None:
     host.run(*PIP, "wheel", *OFFLINE, "--no-deps", "--wheel-dir=/srv/wheels", CHECKOUT)
     shutil.rmtree(host.place / CHECKOUT[1:])
     (wheel,) = (host.place / "srv/wheels").iterdir()
@@ -85,9 +87,7 @@ def test_a_wheel_brings_the_daemon_and_takes_it_away(host: Installed, tmp_path: 
     assert not host.exists(LIST)
 
 
-def test_a_package_takes_the_place_of_what_came_from_a_git_url(
-    host: Installed, tmp_path: Path
-) -> None:
+def test_deb_replaces_pip_installation_from_git_url(host: Installed, tmp_path: Path) -> None:
     host.run(*PIP, "install", *OFFLINE, f"git+file://{CHECKOUT}")
     shutil.rmtree(host.place / CHECKOUT[1:])
     # As in the making of an image: no systemd runs, and the next boot starts all.
@@ -115,14 +115,14 @@ def test_a_package_takes_the_place_of_what_came_from_a_git_url(
     assert traces == []
 
 
-def test_an_armed_host_boots_as_it_did_before(host: Installed) -> None:
+def test_uninstall_on_armed_host_restores_original_grub_menu(host: Installed) -> None:
     own = armed(host)
     host.run(COMMAND, "uninstall")
     boots_as_ever(host, own)
     assert not host.exists("/etc/grub.d/09_trialboot")
 
 
-def test_a_package_leaves_the_known_good_the_default(host: Installed) -> None:
+def test_deb_over_pip_installation_keeps_known_good_as_default(host: Installed) -> None:
     armed(host)
     menu = host.read(CFG)
     host.apt("install", PACKAGE)
@@ -143,7 +143,7 @@ def armed(host: Installed) -> str:
     return own
 
 
-def test_an_environment_that_services_cannot_see_is_refused(host: Installed) -> None:
+def test_install_rejects_venv_inaccessible_to_services(host: Installed) -> None:
     host.run("python3", "-m", "venv", "--system-site-packages", "/root/trialboot")
     host.run("/root/trialboot/bin/pip", "install", *OFFLINE, CHECKOUT)
     code, said = host.try_run("/root/trialboot/bin/trialboot", "install")

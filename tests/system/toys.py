@@ -12,7 +12,7 @@ from tests.system.made_once import made_once
 from tests.unit.workers.debian_host import kernel_image
 from tests.vm import command
 from tests.vm.image import cache
-from trialboot.core.formats.newc import archive
+from trialboot.core.formats.newc import build_archive
 
 VERSIONS: Final = ("1.0", "2.0")
 # Where a root finds the repository, and the name that unattended-upgrades is told to trust.
@@ -76,7 +76,7 @@ def kernel(release: str) -> Toy:
         f"linux-image-{release}",
         files={
             f"boot/vmlinuz-{release}": kernel_image(release).decode("ascii"),
-            f"boot/initrd.img-{release}": archive({}).decode("ascii"),
+            f"boot/initrd.img-{release}": build_archive({}).decode("ascii"),
             f"usr/lib/modules/{release}/modules.dep": "",
             f"usr/lib/modules/{release}/modules.builtin": "",
         },

@@ -75,7 +75,7 @@ def exists(name: str) -> bool:
     return True
 
 
-def test_every_import_keeps_to_its_floor() -> None:
+def test_import_linter_contracts_hold() -> None:
     lint = Path(sysconfig.get_path("scripts")) / "lint-imports"
     if not lint.exists():
         pytest.skip("import-linter is not installed beside this Python")
@@ -91,17 +91,17 @@ def test_every_import_keeps_to_its_floor() -> None:
 
 
 @pytest.mark.parametrize("module", MODULES, ids=lambda path: str(path.relative_to(AGENT)))
-def test_a_module_imports_the_program_itself_python_and_known_libraries(module: Path) -> None:
+def test_module_imports_only_trialboot_stdlib_and_approved_libraries(module: Path) -> None:
     roots = {name.partition(".")[0] for name in imported(module)}
     assert roots <= {"trialboot", *sys.stdlib_module_names, *LIBRARIES}
 
 
 @pytest.mark.parametrize("module", MODULES, ids=lambda path: str(path.relative_to(AGENT)))
-def test_no_module_is_called_after_nothing(module: Path) -> None:
+def test_no_module_has_generic_name_like_utils(module: Path) -> None:
     assert module.stem not in FORBIDDEN_NAMES
 
 
-def test_each_public_class_has_a_name_of_its_own() -> None:
+def test_public_class_names_are_unique() -> None:
     found = Counter(
         node.name
         for module in MODULES
@@ -146,7 +146,7 @@ def test_imports_in_a_script_are_found(script: str, names: set[str]) -> None:
     assert found == {f"trialboot.{name}" for name in names}
 
 
-def test_the_daemon_keeps_no_boot_loader_in_memory() -> None:
+def test_daemon_does_not_import_worker_modules_or_heavy_libraries() -> None:
     program = "import sys, trialboot.daemon.process; print(*sys.modules)"
     environment = {**os.environ, "PYTHONPATH": str(AGENT)}
     done = subprocess.run(
@@ -157,7 +157,7 @@ def test_the_daemon_keeps_no_boot_loader_in_memory() -> None:
     assert [name for name in (*for_workers, *unused) if name in done.stdout] == []
 
 
-def test_the_diagram_in_the_documentation_is_the_table() -> None:
+def test_documented_phase_diagram_matches_transition_table() -> None:
     moves = "".join(f"    {one} --> {other}: {word}\n" for (one, other), word in LEGAL.items())
     drawn = f"```mermaid\nstateDiagram-v2\n    [*] --> steady\n{moves}```\n"
     compare_block(ROOT / "docs/architecture.md", "phases", drawn)

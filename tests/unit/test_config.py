@@ -14,24 +14,24 @@ from tests.unit.screens.reader import as_nobody
 from trialboot.config import (
     DROP_INS,
     PATH,
-    Boot,
+    BootConfig,
     Config,
-    Fleet,
-    Least,
-    MayReboot,
+    FleetConfig,
+    MayRebootConfig,
+    MinimumProtection,
     Mode,
-    Node,
-    Prove,
-    Rehearse,
-    Unsure,
-    Verify,
+    NodeConfig,
+    ProveConfig,
+    RehearsalConfig,
+    UnsureAction,
+    VerifyConfig,
     is_armed,
     parse_config,
-    parse_files,
+    parse_config_files,
     read_config,
-    read_files,
+    read_config_files,
+    read_config_ignoring_errors,
     read_mode,
-    read_right_part,
 )
 from trialboot.core.errors import ConfigError
 from trialboot.core.facts import Unknown
@@ -42,23 +42,23 @@ from trialboot.writers import store
 
 DEFAULTS = Config(
     mode=Mode.OBSERVE,
-    boot=Boot(least_protection=Least.USERSPACE_ONLY),
-    verify=Verify(
+    boot=BootConfig(least_protection=MinimumProtection.USERSPACE_ONLY),
+    verify=VerifyConfig(
         minimum_settle_seconds=40.0,
         settle_seconds=20.0,
         deadline_seconds=600.0,
         interval_seconds=5.0,
         repeat_seconds=600.0,
-        unsure=Unsure.STAY,
+        unsure=UnsureAction.STAY,
         cordon_at_rest=False,
         units=(),
         processes=(),
         check_seconds=30.0,
     ),
-    prove=Prove(enabled=False, targets=("gateway", "service"), seconds=5.0),
-    rehearsal=Rehearse(enabled=True),
-    node=Node(enabled=True, kubeconfig="", name=""),
-    fleet=Fleet(like="", late_seconds=0.0, lock="", group="default"),
+    prove=ProveConfig(enabled=False, targets=("gateway", "service"), seconds=5.0),
+    rehearsal=RehearsalConfig(enabled=True),
+    node=NodeConfig(enabled=True, kubeconfig="", name=""),
+    fleet=FleetConfig(like="", late_seconds=0.0, lock="", group="default"),
 )
 
 WHOLE = """
@@ -123,44 +123,46 @@ def refused(text: str) -> str:
     return str(error.value)
 
 
-def test_a_missing_file_is_all_defaults(tmp_path: Path) -> None:
+def test_missing_file_yields_defaults(tmp_path: Path) -> None:
     assert read_config(Host(root=tmp_path)) == DEFAULTS
 
 
-def test_an_empty_file_is_all_defaults(tmp_path: Path) -> None:
+def test_empty_file_yields_defaults(tmp_path: Path) -> None:
     assert read_config(file_in(tmp_path, "")) == DEFAULTS
 
 
-def test_a_section_without_keys_is_all_defaults() -> None:
+def test_empty_sections_yield_defaults() -> None:
     assert parse_config("[verify]\n[prove]\n[node]\n") == DEFAULTS
 
 
 def test_every_key_is_read() -> None:
     assert parse_config(WHOLE) == Config(
         mode=Mode.ARMED,
-        boot=Boot(least_protection=Least.PANIC_ONLY, by_kexec=True, probation_days=2.0),
-        verify=Verify(
+        boot=BootConfig(
+            least_protection=MinimumProtection.PANIC_ONLY, by_kexec=True, probation_days=2.0
+        ),
+        verify=VerifyConfig(
             minimum_settle_seconds=1.0,
             settle_seconds=2.5,
             deadline_seconds=3.0,
             interval_seconds=4.0,
             repeat_seconds=5.0,
-            unsure=Unsure.ROLL_BACK,
+            unsure=UnsureAction.ROLL_BACK,
             cordon_at_rest=True,
             units=("kubelet.service", "containerd.service"),
             processes=("cilium-agent",),
             check_seconds=6.0,
         ),
-        prove=Prove(
+        prove=ProveConfig(
             enabled=True,
             targets=("tcp://10.0.0.1:4240 tcp://10.0.0.2:4240", "gateway"),
             seconds=7.0,
             pings=False,
         ),
-        rehearsal=Rehearse(enabled=False),
-        may_reboot=MayReboot(without_change=True),
-        node=Node(enabled=False, kubeconfig="/etc/kubernetes/kubelet.conf", name="node-1"),
-        fleet=Fleet(
+        rehearsal=RehearsalConfig(enabled=False),
+        may_reboot=MayRebootConfig(without_change=True),
+        node=NodeConfig(enabled=False, kubeconfig="/etc/kubernetes/kubelet.conf", name="node-1"),
+        fleet=FleetConfig(
             like="gpu",
             late_seconds=604800.0,
             lock="https://locks.example.com/base/",
@@ -169,24 +171,34 @@ def test_every_key_is_read() -> None:
     )
 
 
-def test_the_whole_file_above_has_every_key() -> None:
-    for section in (Config, Boot, Verify, Prove, Rehearse, Node, Fleet):
+def test_full_config_fixture_contains_every_key() -> None:
+    for section in (
+        Config,
+        BootConfig,
+        VerifyConfig,
+        ProveConfig,
+        RehearsalConfig,
+        NodeConfig,
+        FleetConfig,
+    ):
         assert [f.name for f in fields(section) if f.name not in WHOLE] == []
 
 
 @pytest.mark.parametrize("word", ['"none"', '"all"', "1"])
-def test_the_least_protection_is_a_level_that_protects(word: str) -> None:
+def test_least_protection_rejects_none_and_invalid_values(word: str) -> None:
     assert refused(f"[boot]\nleast_protection = {word}\n") == (
         f'{PATH}:2: boot.least_protection must be "full" or "panic-only" or "userspace-only", '
         f"not {word}"
     )
 
 
-def test_each_least_protection_is_a_level() -> None:
-    assert [str(least.level) for least in Least] == [str(least) for least in Least]
+def test_each_least_protection_value_maps_to_level_of_same_name() -> None:
+    assert [str(least.level) for least in MinimumProtection] == [
+        str(least) for least in MinimumProtection
+    ]
 
 
-def test_seconds_are_numbers_of_one_kind() -> None:
+def test_integer_seconds_are_converted_to_float() -> None:
     seconds = parse_config("[verify]\ndeadline_seconds = 7\n").verify.deadline_seconds
     assert (seconds, type(seconds)) == (7.0, float)
 
@@ -212,11 +224,11 @@ def test_seconds_are_numbers_of_one_kind() -> None:
         ("[verify.more]\na = 1\n", "1: unknown key: verify.more; known here: "),
     ],
 )
-def test_an_unknown_key_is_told_with_what_to_write(text: str, told: str) -> None:
+def test_unknown_key_error_includes_suggestion(text: str, told: str) -> None:
     assert refused(text).startswith(f"{PATH}:{told}")
 
 
-def test_the_first_mistake_is_told_and_the_others_are_counted() -> None:
+def test_first_error_is_shown_and_rest_are_counted() -> None:
     told = refused("[verify]\nb = 1\na = 1\n")
     assert told.startswith(f"{PATH}:2: unknown key: verify.b; known here: ")
     assert told.endswith(" (1 more: «trialboot config --check»)")
@@ -275,29 +287,31 @@ def test_the_first_mistake_is_told_and_the_others_are_counted() -> None:
         ('fleet.group = "a b"', "fleet.group must be letters, digits, points and hyphens"),
     ],
 )
-def test_a_wrong_value_is_named_with_what_it_may_be(text: str, told: str) -> None:
+def test_invalid_value_error_names_key_and_allowed_values(text: str, told: str) -> None:
     assert refused(text).startswith(f"{PATH}:1: {told}")
 
 
-def test_a_wrong_target_is_told_with_its_own_line() -> None:
+def test_invalid_prove_target_error_has_line_of_list_item() -> None:
     told = refused('[prove]\ntargets = [\n  "gateway",\n  "gate",\n]\n')
     assert told.startswith(f"{PATH}:4: prove.targets: 'gate' is not «gateway»")
 
 
-def test_broken_toml_is_told_with_its_line() -> None:
+def test_toml_syntax_error_has_line_number() -> None:
     assert refused('mode = "armed"\nunits = [\n') == f"{PATH}:2: Invalid value"
 
 
-def test_a_byte_order_mark_is_no_mistake() -> None:
-    assert parse_files({PATH: b'\xef\xbb\xbfmode = "armed"\r\n'}).config == Config(mode=Mode.ARMED)
+def test_byte_order_mark_is_accepted() -> None:
+    assert parse_config_files({PATH: b'\xef\xbb\xbfmode = "armed"\r\n'}).config == Config(
+        mode=Mode.ARMED
+    )
 
 
 @pytest.mark.parametrize("key", ["units", "processes"])
-def test_an_empty_name_is_none(key: str) -> None:
+def test_blank_unit_and_process_names_are_dropped(key: str) -> None:
     assert getattr(parse_config(f'verify.{key} = ["", " "]').verify, key) == ()
 
 
-def test_a_service_may_stand_without_its_suffix() -> None:
+def test_unit_name_without_suffix_gets_service_suffix() -> None:
     units = parse_config('verify.units = [" frr", "wg-quick@wg0.1 ", "a.timer"]').verify.units
     assert units == ("frr.service", "wg-quick@wg0.1.service", "a.timer")
 
@@ -315,9 +329,9 @@ def test_a_later_file_wins_key_by_key_and_replaces_lists(tmp_path: Path) -> None
             "10-first": '[verify]\ndeadline_seconds = 10\nunits = ["d.service"]\n',
         },
     )
-    verify = Verify(settle_seconds=1.0, deadline_seconds=9.0, units=("c.service",))
+    verify = VerifyConfig(settle_seconds=1.0, deadline_seconds=9.0, units=("c.service",))
     assert read_config(host) == Config(mode=Mode.ARMED, verify=verify)
-    assert parse_files(read_files(host)).origins == {
+    assert parse_config_files(read_config_files(host)).origins == {
         "mode": f"{DROP_INS}/50-site.toml",
         "verify.units": f"{DROP_INS}/50-site.toml",
         "verify.settle_seconds": PATH,
@@ -335,14 +349,14 @@ def test_a_drop_in_needs_no_main_file_and_can_be_masked(tmp_path: Path) -> None:
     assert is_armed(host) == Unknown(f"{PATH} has no mode")
 
 
-def test_drafts_and_other_files_are_no_drop_ins(tmp_path: Path) -> None:
+def test_hidden_and_non_toml_files_in_drop_in_folder_are_ignored(tmp_path: Path) -> None:
     host = file_in(tmp_path, 'mode = "observe"', **{".x": "broken", "x.toml.bak": ""})
     host.path(f"{DROP_INS}/x.toml.bak.toml").rename(host.path(f"{DROP_INS}/x.toml.bak"))
-    assert list(read_files(host)) == [PATH]
+    assert list(read_config_files(host)) == [PATH]
     assert is_armed(host) is False
 
 
-def test_a_drop_in_that_cannot_be_read_or_parsed_is_named(tmp_path: Path) -> None:
+def test_unreadable_or_invalid_drop_in_is_named_in_error(tmp_path: Path) -> None:
     host = file_in(tmp_path, 'mode = "armed"', **{"5": "x = 1"})
     with pytest.raises(
         ConfigError, match=r"^/etc/trialboot/trialboot\.d/5\.toml:1: unknown key: x"
@@ -367,7 +381,7 @@ def test_a_drop_in_that_cannot_be_read_or_parsed_is_named(tmp_path: Path) -> Non
         ('mode = "observe"', 'mode = "on"', None),
     ],
 )
-def test_the_mode_is_known_in_spite_of_mistakes_elsewhere(
+def test_observe_mode_is_read_despite_errors_unrelated_to_mode(
     tmp_path: Path, main: str, drop_in: str, mode: Mode | None
 ) -> None:
     host = file_in(tmp_path, main, site=drop_in)
@@ -380,9 +394,7 @@ def test_the_mode_is_known_in_spite_of_mistakes_elsewhere(
 
 
 @pytest.mark.parametrize("wrong", ["[verify]\nunit = []", "moed = 'observe'"])
-def test_no_mistake_ends_the_daemon_of_a_host_that_may_be_on_trial(
-    tmp_path: Path, wrong: str
-) -> None:
+def test_config_error_does_not_stop_daemon_on_pinned_host(tmp_path: Path, wrong: str) -> None:
     host = file_in(tmp_path, f"{wrong}\n[node]\nenabled = false", site="mode = 'armed'")
     if "moed" in wrong:
         host.path(f"{DROP_INS}/site.toml").unlink()
@@ -393,24 +405,24 @@ def test_no_mistake_ends_the_daemon_of_a_host_that_may_be_on_trial(
     assert current.config.node.enabled is False
 
 
-def test_what_is_right_counts_where_a_trial_is_judged_in_spite_of_a_mistake(
+def test_lenient_read_keeps_valid_keys_of_invalid_config(
     tmp_path: Path,
 ) -> None:
     wrong = "settle_seconds = 5\ndeadline_seconds = 901\nrepeat_seconds = '7'\n[node\nname = 'a'"
     host = file_in(tmp_path, f"mode = 'armed'\n[verify]\n{wrong}", b="[fleet]\nlike = 'b'")
     host.path(f"{DROP_INS}/a.toml").symlink_to("nowhere")
-    assert read_right_part(host) == Config(
+    assert read_config_ignoring_errors(host) == Config(
         mode=Mode.ARMED,
-        verify=Verify(settle_seconds=5.0),
-        node=Node(name="a"),
-        fleet=Fleet(like="b"),
+        verify=VerifyConfig(settle_seconds=5.0),
+        node=NodeConfig(name="a"),
+        fleet=FleetConfig(like="b"),
     )
     shutil.rmtree(host.path(DROP_INS))
     host.path(DROP_INS).write_text("")
-    assert read_right_part(host) == Config()
+    assert read_config_ignoring_errors(host) == Config()
 
 
-def test_a_file_instead_of_the_folder_is_named(tmp_path: Path) -> None:
+def test_file_in_place_of_drop_in_folder_raises_config_error(tmp_path: Path) -> None:
     host = file_in(tmp_path, "")
     host.path(DROP_INS).write_text("")
     with pytest.raises(ConfigError, match=r"^/etc/trialboot/trialboot\.d: Not a directory"):
@@ -420,14 +432,14 @@ def test_a_file_instead_of_the_folder_is_named(tmp_path: Path) -> None:
 # --- the whole ----------------------------------------------------------------------------------
 
 
-def test_a_file_that_cannot_be_read_is_a_wrong_configuration(tmp_path: Path) -> None:
+def test_unreadable_file_raises_config_error(tmp_path: Path) -> None:
     (tmp_path / PATH.lstrip("/")).mkdir(parents=True)
     with pytest.raises(ConfigError, match=r"trialboot\.toml: Is a directory"):
         read_config(Host(root=tmp_path))
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can become somebody else")
-def test_a_link_to_where_only_root_may_look_is_a_wrong_configuration_to_others() -> None:
+def test_symlink_into_root_only_folder_raises_config_error_for_non_root() -> None:
     with TemporaryDirectory() as name:  # those of pytest are closed to others
         root = Path(name)
         root.chmod(0o755)
@@ -439,7 +451,7 @@ def test_a_link_to_where_only_root_may_look_is_a_wrong_configuration_to_others()
 
 
 @given(st.text())
-def test_any_text_is_a_configuration_or_refused_by_name(text: str) -> None:
+def test_arbitrary_text_parses_or_raises_config_error_with_path(text: str) -> None:
     try:
         parse_config(text)
     except ConfigError as error:
@@ -464,5 +476,7 @@ def test_any_text_is_a_configuration_or_refused_by_name(text: str) -> None:
         ),
     ],
 )
-def test_mode_unsure_and_the_cordon_at_rest_make_the_policy(text: str, policy: Policy) -> None:
+def test_policy_is_derived_from_mode_unsure_and_cordon_at_rest_keys(
+    text: str, policy: Policy
+) -> None:
     assert parse_config(text).policy == replace(policy, probation_seconds=7 * 86400.0)

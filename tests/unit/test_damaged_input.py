@@ -8,7 +8,7 @@ import pytest
 
 from tests.fakes.folder import folder_host
 from trialboot.cluster.kubeconfig import parse_kubeconfig
-from trialboot.cluster.node import _check_node
+from trialboot.cluster.node import _validate_node
 from trialboot.config import parse_config
 from trialboot.core.errors import ClusterAwayError, ClusterError, ConfigError, HostError
 from trialboot.core.facts import Unknown
@@ -16,7 +16,7 @@ from trialboot.core.formats.elf import read_sections
 from trialboot.core.formats.toml_file import parse_document
 from trialboot.core.loaders.uki import ImageSection, UnifiedImage, parse_image
 from trialboot.host.door import Host
-from trialboot.host.kmod import _is_index
+from trialboot.host.kmod import _is_valid_index
 from trialboot.host.netlink import parse_dump
 from trialboot.verify.amendments import parse_amendments
 from trialboot.workers import service
@@ -27,7 +27,7 @@ LONG = "1" * 5_000
 
 
 @pytest.mark.parametrize("text", [f"a = {DEEP}", f"a = {LONG}"])
-def test_a_setting_that_python_cannot_hold_is_refused_with_its_file(text: str) -> None:
+def test_deeply_nested_or_huge_toml_value_raises_config_error(text: str) -> None:
     with pytest.raises(ConfigError, match=r"trialboot\.toml:1: .{20,200}$"):
         parse_config(text)
     _, mistakes = parse_amendments(parse_document(text.encode()))
@@ -35,7 +35,7 @@ def test_a_setting_that_python_cannot_hold_is_refused_with_its_file(text: str) -
 
 
 @pytest.mark.parametrize("text", ["2000-00-00", "0b_", "!!timestamp", DEEP[:900]])
-def test_a_kubeconfig_with_odd_values_is_refused(text: str) -> None:
+def test_kubeconfig_with_malformed_yaml_values_is_rejected(text: str) -> None:
     with pytest.raises(ClusterError, match="the kubeconfig"):
         parse_kubeconfig(text, PurePosixPath("/etc"))
 
@@ -51,20 +51,20 @@ def test_a_kubeconfig_with_odd_values_is_refused(text: str) -> None:
         {"status": {"conditions": ["x"]}},
     ],
 )
-def test_an_answer_with_other_types_is_no_node(change: dict[str, Any]) -> None:
+def test_node_response_with_wrong_field_types_is_rejected(change: dict[str, Any]) -> None:
     node = {"kind": "Node", "metadata": {"resourceVersion": "1"}}
-    assert _check_node(node) is node
+    assert _validate_node(node) is node
     with pytest.raises(ClusterAwayError, match="sent no Node"):
-        _check_node({**node, **change})
+        _validate_node({**node, **change})
 
 
-def test_blanks_in_an_image_take_no_time() -> None:
+def test_uki_os_release_with_long_whitespace_run_does_not_hang_parser() -> None:
     image = parse_image({".linux": ImageSection(1, 1)}, b"ro", b" " * 65_000 + b"x\n ID=a \n", b"")
     assert isinstance(image, UnifiedImage)
     assert image.sort_key == "a"
 
 
-def test_sections_that_share_a_name_of_millions_of_bytes_take_no_time() -> None:
+def test_elf_sections_sharing_huge_name_do_not_hang_parser() -> None:
     count, names = 60_000, b"a" * (4 << 20)
     names_at = 64 + 64 * count
     row = struct.pack("<IIQQQQIIQQ", 0, 1, 0, 0, names_at, len(names), 0, 0, 0, 0)
@@ -79,22 +79,22 @@ def test_sections_that_share_a_name_of_millions_of_bytes_take_no_time() -> None:
     assert read_sections(piece, len(raw), (".modinfo",)) == {}
 
 
-def test_an_index_whose_nodes_lie_in_one_another_is_damaged() -> None:
+def test_module_index_with_overlapping_nodes_is_rejected() -> None:
     texts = b"\0\0\0\1a\0" * 100_000
     values = struct.pack(">I", 100_000) + texts
     children = [(0x4000_0000 | 12 + 2 + 4 * 200) for _ in range(200)]
     nested = struct.pack(">200I", *(child + 6 * n for n, child in enumerate(children)))
     root = struct.pack(">III", 0xB007F457, 0x00020001, 0x2000_0000 | 12)
-    assert not _is_index(root + bytes([0, 199]) + nested + values * 2)
+    assert not _is_valid_index(root + bytes([0, 199]) + nested + values * 2)
 
 
-def test_the_largest_error_of_netlink_is_an_error() -> None:
+def test_netlink_error_code_int_min_raises_oserror() -> None:
     message = struct.pack("=IHH8xi", 20, 2, 0, -(2**31))
     with pytest.raises(OSError, match="netlink"):
         parse_dump([message])
 
 
-def test_a_fault_of_a_worker_is_told_with_its_words(
+def test_unexpected_worker_exception_is_recorded_and_reraised(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     host = folder_host(tmp_path)
@@ -105,12 +105,12 @@ def test_a_fault_of_a_worker_is_told_with_its_words(
 
     with pytest.raises(KeyError):
         service.run("node", work)
-    trouble = store.load(host, store.trouble_of("node"), store.Trouble)
+    trouble = store.load(host, store.trouble_record("node"), store.Trouble)
     assert not isinstance(trouble, Unknown)
     assert trouble == store.Trouble(kind="KeyError", why="a fault in trialboot: KeyError('spec')")
 
 
-def test_an_error_of_the_disk_is_told_with_its_file(
+def test_worker_io_error_is_recorded_with_file_name(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     host = folder_host(tmp_path)
@@ -120,6 +120,6 @@ def test_an_error_of_the_disk_is_told_with_its_file(
         raise OSError(5, "Input/output error", "/boot/grub/grub.cfg")
 
     assert service.run("pin", work) == HostError.exit_code
-    trouble = store.load(host, store.trouble_of("pin"), store.Trouble)
+    trouble = store.load(host, store.trouble_record("pin"), store.Trouble)
     assert isinstance(trouble, store.Trouble)
     assert trouble.why == "[Errno 5] Input/output error: '/boot/grub/grub.cfg'"

@@ -76,7 +76,7 @@ def as_toml(value: Any) -> str:
 
 
 @pytest.mark.parametrize("manual", MANUALS, ids=lambda path: path.name)
-def test_a_manual_page_builds_and_has_all_its_parts(manual: Path) -> None:
+def test_man_page_builds_and_has_required_sections(manual: Path) -> None:
     pandoc = shutil.which("pandoc")
     assert pandoc, "pandoc is missing: apt-get install pandoc"
     words = ("--standalone", "--fail-if-warnings", "--from=markdown", "--to=man")
@@ -91,7 +91,7 @@ def test_a_manual_page_builds_and_has_all_its_parts(manual: Path) -> None:
 
 
 @pytest.mark.parametrize("manual", MANUALS, ids=lambda path: path.name)
-def test_a_manual_page_shows_no_backslash(manual: Path) -> None:
+def test_man_page_has_no_backslash_in_code_spans(manual: Path) -> None:
     """In literal text Markdown's own escapes are shown, and copied."""
     assert re.findall(r"`[^`\n]*\\[^`\n]*`", manual.read_text(encoding="utf-8")) == []
 
@@ -127,7 +127,7 @@ def test_the_manual_names_every_command_and_option() -> None:
                 assert f"\\{option}**" in text, option
 
 
-def test_the_tick_list_has_every_row_of_doctor_and_no_other() -> None:
+def test_arming_checklist_matches_doctor_rows_and_protection_levels() -> None:
     text = page("docs/operations/arming.md")
     ticks = [
         line
@@ -141,19 +141,21 @@ def test_the_tick_list_has_every_row_of_doctor_and_no_other() -> None:
     assert levels == [str(level) for level in Level]
 
 
-def test_every_exit_code_is_told() -> None:
+def test_every_exit_code_is_documented() -> None:
     told = named(section(page("docs/man/trialboot.1.md"), "EXIT STATUS"))
     told |= named(section(page("docs/man/trialbootd.8.md"), "EXIT STATUS"))
     made = [e for e in vars(errors).values() if isinstance(e, type)]
     assert {str(e.exit_code) for e in made if issubclass(e, TrialbootError)} <= told
 
 
-def test_every_key_of_the_state_is_told() -> None:
-    state = report.state_of(report.View(at="", mode="observe", trial=Trial(), outlook=None))
+def test_every_state_key_is_documented() -> None:
+    state = report.build_state_json(
+        report.StateSources(at="", mode="observe", trial=Trial(), outlook=None)
+    )
     assert named(section(page("docs/man/trialboot.1.md"), "STATE")) == set(state)
 
 
-def test_the_table_of_metrics_is_that_of_the_program() -> None:
+def test_documented_metrics_table_matches_code() -> None:
     rows = "".join(
         f"| `{one.name}` | {', '.join(f'`{label}`' for label in one.labels)} | {one.says} |\n"
         for one in metrics.METRICS
@@ -162,20 +164,20 @@ def test_the_table_of_metrics_is_that_of_the_program() -> None:
     compare_block(ROOT / "docs/operations/metrics.md", "metrics", table)
 
 
-def test_every_message_id_is_told() -> None:
+def test_every_journal_message_id_is_documented() -> None:
     told = named(section(page("docs/operations/metrics.md"), "Journal"))
     assert told == {journal.STEPPED, journal.JUDGED, journal.TROUBLE, journal.TRANSACTED}
 
 
 @pytest.mark.parametrize("document", ["README.md", "docs/life-of-a-trial.svg"])
-def test_the_picture_has_every_phase(document: str) -> None:
+def test_lifecycle_svg_and_readme_mention_trial_phases(document: str) -> None:
     text = page(document)
     shown = set(Phase) if document.endswith(".svg") else {Phase.STEADY, Phase.ARMED, Phase.TRIAL}
     assert [phase for phase in shown if str(phase) not in text] == []
 
 
 @pytest.mark.parametrize("document", PAGES, ids=lambda path: str(path.relative_to(ROOT)))
-def test_what_a_page_links_to_is_there(document: Path) -> None:
+def test_relative_links_and_anchors_resolve(document: Path) -> None:
     text = document.read_text(encoding="utf-8")
     for target, anchor in LINK.findall(text):
         there = document.parent / target if target else document
@@ -255,7 +257,7 @@ def test_architecture_lists_every_feature() -> None:
     assert re.findall(r"(?m)^    (\w+)/", tree) == features
 
 
-def test_decisions_are_numbered_and_dated() -> None:
+def test_adrs_are_numbered_dated_and_have_standard_sections() -> None:
     decisions = sorted((ROOT / "docs/adr").glob("*.md"))
     for number, path in enumerate(decisions, 1):
         text = path.read_text(encoding="utf-8")
@@ -266,7 +268,7 @@ def test_decisions_are_numbered_and_dated() -> None:
         assert titles == ["Context", "Decision", "Consequence"]
 
 
-def test_the_changelog_knows_this_version() -> None:
+def test_changelog_has_section_for_current_version() -> None:
     assert f"\n## {__version__} / " in page("CHANGELOG.md")
 
 
@@ -309,7 +311,7 @@ def example(document: str, words: str) -> str:
 
 @pytest.mark.parametrize("may_reboot", [0, 1, 74])
 @pytest.mark.parametrize("following", [0, 1, 2, 74, 127])
-def test_the_examples_reboot_only_for_a_change_that_nothing_speaks_against(
+def test_man_page_example_reboots_only_on_change_and_may_reboot_success(
     tmp_path: Path, following: int, may_reboot: int
 ) -> None:
     shell = Shell(tmp_path, **{"next": following, "may-reboot": may_reboot})
@@ -318,14 +320,14 @@ def test_the_examples_reboot_only_for_a_change_that_nothing_speaks_against(
     assert shell.told("systemctl") == ("reboot\n" if wanted else "")
 
 
-def test_the_story_that_explains_stories_is_true() -> None:
+def test_python_example_in_testing_md_runs() -> None:
     _, _, after = page("docs/testing.md").partition("```python\n")
     story, _, _ = after.partition("```")
     assert "assert " in story
     exec(story, {})  # noqa: S102  our own page
 
 
-def test_every_story_of_a_machine_is_played_by_a_target() -> None:
+def test_every_vm_test_file_is_listed_in_makefile() -> None:
     played = page("Makefile")
     stories = [f"tests/vm/{path.name}" for path in (ROOT / "tests/vm").glob("test_*.py")]
     assert stories

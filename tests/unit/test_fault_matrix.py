@@ -19,16 +19,16 @@ Loading Linux 7.2 ...
 """
 
 
-def test_each_start_of_a_kernel_is_told_with_its_entry() -> None:
+def test_serial_log_yields_each_kernel_start_with_its_boot_entry() -> None:
     assert kernel_starts(_SERIAL) == ["7.2 candidate", "6.12 known-good"]
 
 
-def test_a_kernel_that_dies_before_its_command_line_counts() -> None:
+def test_kernel_dying_before_logging_command_line_counts_as_start() -> None:
     died = "[    0.0] Linux version 7.2 (builder)\n"
     assert kernel_starts(died + _SERIAL) == ["7.2 candidate", "7.2 candidate", "6.12 known-good"]
 
 
-def test_the_table_has_a_line_for_each_cell(tmp_path: Path) -> None:
+def test_result_table_has_one_row_per_host_and_fault(tmp_path: Path) -> None:
     Seen(host="lvm", fault="panic-early", starts=["7.2 candidate"], why="it hangs").keep(tmp_path)
     Seen(host="grub-bios", fault="nothing", phase="steady", fine=True, why="").keep(tmp_path)
     first, second = matrix.table(tmp_path).splitlines()[2:]
@@ -37,7 +37,7 @@ def test_the_table_has_a_line_for_each_cell(tmp_path: Path) -> None:
     assert "**it hangs**" in second
 
 
-def test_every_host_has_a_layout_and_cells_and_every_fault_is_played() -> None:
+def test_matrix_covers_every_host_and_fault_and_layout_scripts_exist() -> None:
     cells = {(cell.host.name, cell.fault.name) for cell in CELLS}
     assert {host for host, _ in cells} == set(HOSTS)
     assert {fault for _, fault in cells} == set(FAULTS)

@@ -244,13 +244,13 @@ ANY_HARM: Final = st.one_of(
 
 
 @pytest.mark.parametrize("story", TARGETS)
-def test_the_hosts_that_are_spoiled_below_are_good_before(story: str) -> None:
+def test_uncorrupted_fixture_hosts_exit_zero(story: str) -> None:
     with spoiled(story) as host:
         assert look(host) == 0
 
 
 @pytest.mark.parametrize("name", HARMS)
-def test_a_host_of_which_all_files_are_spoiled_in_one_way_is_told_in_words(name: str) -> None:
+def test_each_kind_of_file_corruption_gives_documented_exit_code(name: str) -> None:
     for story, paths in TARGETS.items():
         for path in paths[:: 1 + len(paths) // 5]:
             with spoiled(story, (path, HARMS[name])) as host:
@@ -261,7 +261,7 @@ def test_a_host_of_which_all_files_are_spoiled_in_one_way_is_told_in_words(name:
     max_examples=60, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture]
 )
 @given(place=st.sampled_from(PLACES), harm=ANY_HARM, data=st.data())
-def test_one_or_two_spoiled_files_give_an_answer_or_a_typed_error(
+def test_one_or_two_randomly_corrupted_files_give_documented_exit_code(
     place: tuple[str, str], harm: Harm, data: st.DataObject
 ) -> None:
     story, path = place
@@ -309,7 +309,7 @@ def least() -> int:
 
 
 @pytest.mark.parametrize("path", WORST)
-def test_five_mebibytes_in_any_file_cost_less_than_64(path: str, least: int) -> None:
+def test_5_mib_input_file_costs_less_than_64_mib_of_memory(path: str, least: int) -> None:
     for name in ("huge", "huge text"):
         with spoiled("armed_for_a_trial", (path, HARMS[name])) as host:
             used = memory(host) - least

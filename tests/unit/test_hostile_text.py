@@ -24,7 +24,7 @@ from tests.fakes.folder import folder_host
 from tests.unit.released import samples
 from tests.unit.report.states import WISH, trial
 from trialboot.cli.terminal import log, print_json, print_lines, print_screen
-from trialboot.cluster.node import decide_condition, event_body
+from trialboot.cluster.node import decide_condition_patch, event_body
 from trialboot.core.language import Word
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.plain_text import one_line
@@ -34,13 +34,13 @@ from trialboot.core.words import Outcome, Phase
 from trialboot.daemon import journal
 from trialboot.features.doctor.screen import doctor_screen
 from trialboot.features.fleet.screen import fleet_screen
-from trialboot.features.history.page import trial_page
-from trialboot.features.history.rules.past_trial import last_trial, trial_at
-from trialboot.features.notify.rules.notification import document_of, line_of
+from trialboot.features.history.page import render_trial_page
+from trialboot.features.history.rules.past_trial import index_of_latest_trial, trial_at_index
+from trialboot.features.notify.rules.notification import document_of, format_notification_line
 from trialboot.report import state_file
 from trialboot.report.metrics import render
 from trialboot.report.next_screen import next_screen
-from trialboot.report.screens import reboot_lines
+from trialboot.report.screens import format_may_reboot_answer
 from trialboot.report.state_file import FORMAT
 from trialboot.report.status_screen import status_screen
 from trialboot.report.why_screen import why_screen
@@ -111,7 +111,7 @@ def printed(show: Callable[[], None]) -> str:
 
 @leaving
 def screens(text: str) -> str:
-    lines = [line for state in states(text) for line in reboot_lines(state)]
+    lines = [line for state in states(text) for line in format_may_reboot_answer(state)]
     return printed(lambda: print_lines(lines))
 
 
@@ -156,21 +156,26 @@ def metrics(text: str) -> str:
 @leaving
 def page_for_a_ticket(text: str) -> str:
     history = spoiled(samples.HISTORY, text)
-    page = trial_page(trial_at(history, last_trial(history)), f"node{text}", samples.AT)
+    page = render_trial_page(
+        trial_at_index(history, index_of_latest_trial(history)), f"node{text}", samples.AT
+    )
     return " ".join(page.split())  # a line break is a blank there
 
 
 @leaving
 def programs_of_the_operator(text: str) -> str:
     notice = spoiled(samples.NOTICE, text)
-    return f"{line_of(notice, f'host{text}')}\n{_texts(document_of(notice, f'host{text}'))}"
+    return (
+        f"{format_notification_line(notice, f'host{text}')}\n"
+        f"{_texts(document_of(notice, f'host{text}'))}"
+    )
 
 
 @leaving
 def api_server(text: str) -> str:
     desired = spoiled(WISH, text)
     notice = Notice(key="k", reason="R", message=f"m{text}", kind="Warning", at=samples.AT)
-    return f"{_texts(decide_condition({}, desired))}\n{_texts(event_body('node', notice))}"
+    return f"{_texts(decide_condition_patch({}, desired))}\n{_texts(event_body('node', notice))}"
 
 
 @leaving
@@ -205,13 +210,15 @@ def _texts(value: Any) -> str:
 @pytest.mark.parametrize("name", EXITS)
 @settings(max_examples=15, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 @given(text=HOSTILE)
-def test_no_text_of_others_does_anything_where_it_is_shown(name: str, text: str) -> None:
+def test_untrusted_text_cannot_inject_control_characters_into_any_output(
+    name: str, text: str
+) -> None:
     shown = EXITS[name](text)
     assert re.sub("[\n\u200c\u200d]", "", shown).isprintable()
     assert shown.count("\n") == EXITS[name](one_line(text)).count("\n")
 
 
-def test_files_for_the_login_are_text(tmp_path: Path) -> None:
+def test_state_motd_and_notice_files_contain_only_printable_text(tmp_path: Path) -> None:
     host = folder_host(tmp_path)
     for state in states("".join(NASTY)):
         state_file.write_state(host, state)
@@ -220,7 +227,7 @@ def test_files_for_the_login_are_text(tmp_path: Path) -> None:
             assert host.path(path).read_text("utf-8").replace("\n", "").isprintable()
 
 
-def test_each_stream_is_written_in_one_place() -> None:
+def test_no_module_writes_directly_to_stdout_or_stderr() -> None:
     """What writes to standard output or standard error by itself would pass the guard."""
     streams = {"stdout", "stderr", "__stdout__", "__stderr__"}
     found = {

@@ -55,11 +55,11 @@ def shell_scripts() -> list[Path]:
     return sorted(path for path in found if path.is_file() and is_shell(path))
 
 
-def test_ruff_has_nothing_to_say() -> None:
+def test_ruff_check_passes() -> None:
     run(beside_python("ruff"), "check", "--quiet", ".")
 
 
-def test_ruff_sees_every_python_program() -> None:
+def test_ruff_covers_every_python_script() -> None:
     argv = [str(beside_python("ruff")), "check", "--show-files", "."]
     seen = subprocess.run(argv, cwd=ROOT, capture_output=True, text=True, check=True).stdout
     files = (path for folder in _FOLDERS_WITH_SHELL for path in (ROOT / folder).rglob("*"))
@@ -68,19 +68,19 @@ def test_ruff_sees_every_python_program() -> None:
     assert [path for path in programs if str(path) not in seen.splitlines()] == []
 
 
-def test_the_formatter_has_nothing_to_change() -> None:
+def test_ruff_format_check_passes() -> None:
     run(beside_python("ruff"), "format", "--check", "--quiet", ".")
 
 
-def test_mypy_has_nothing_to_say() -> None:
+def test_mypy_passes() -> None:
     run(beside_python("mypy"), "--no-error-summary")
 
 
-def test_the_import_contracts_are_kept() -> None:
+def test_import_linter_passes() -> None:
     run(beside_python("lint-imports"), "--no-cache")
 
 
-def test_codespell_has_nothing_to_say() -> None:
+def test_codespell_passes() -> None:
     pages = sorted(path.name for path in ROOT.glob("*.md"))
     there = [name for name in (*SPELLED, *pages) if (ROOT / name).exists()]
     words = (f"--ignore-words-list={NO_MISTAKES}", "--skip=*.pyc,*.json")
@@ -88,7 +88,7 @@ def test_codespell_has_nothing_to_say() -> None:
 
 
 @pytest.mark.parametrize("script", shell_scripts(), ids=lambda path: str(path.relative_to(ROOT)))
-def test_shellcheck_has_nothing_to_say(script: Path) -> None:
+def test_shellcheck_passes(script: Path) -> None:
     shellcheck = shutil.which("shellcheck")
     assert shellcheck, "shellcheck is missing: apt-get install shellcheck"
     run(shellcheck, "--external-sources", f"--exclude={UNHEEDED}", script)

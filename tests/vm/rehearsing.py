@@ -16,13 +16,19 @@ from tests.vm import image as images
 from tests.vm.image import Image
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import BootId, EntryId, Unknown
-from trialboot.core.formats.newc import HEADER, Member, member_at, name_of
+from trialboot.core.formats.newc import HEADER, CpioMember, decode_member_name, parse_member_header
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice
 from trialboot.features.load_test import object_store
 from trialboot.features.load_test.rules.result import Accepted, KeptObject, Manifest
-from trialboot.features.rehearsal.guest.image import Contents, write_image
-from trialboot.features.rehearsal.rules.guest import FOLDER, Guest, Needs, Plan, qemu_command
+from trialboot.features.rehearsal.guest.image import GuestContents, write_initramfs
+from trialboot.features.rehearsal.rules.guest import (
+    FOLDER,
+    Guest,
+    NetworkNeeds,
+    Plan,
+    qemu_command,
+)
 from trialboot.features.rehearsal.rules.result import Rehearsal
 from trialboot.features.rehearsal.run import rehearse
 from trialboot.host.door import Host
@@ -120,7 +126,7 @@ class RehearsingNode:
         """Rehearse the kernel that this node wants, on this machine."""
         outlook = outlook_of(self.runs, self.wants, BootId("b" * 32))
         found = rehearse(
-            self.host, outlook, lambda guest: self._run(guest, seconds), lambda _: Needs()
+            self.host, outlook, lambda guest: self._run(guest, seconds), lambda _: NetworkNeeds()
         )
         assert found is not None, "there is a change"
         return found
@@ -180,11 +186,11 @@ def _unpack_python(root: Path) -> None:
     """Lay down what this machine would put into a guest: its Python, and trialboot."""
     place = f"{root}/made"
     root.mkdir(parents=True, exist_ok=True)
-    write_image(Host(), place, Contents(plan=Plan(nonce="", seconds=0), files={}))
+    write_initramfs(Host(), place, GuestContents(plan=Plan(nonce="", seconds=0), files={}))
     content, at = Path(place).read_bytes(), 0
-    while isinstance(member := member_at(content[at : at + HEADER], at), Member):
+    while isinstance(member := parse_member_header(content[at : at + HEADER], at), CpioMember):
         mode = int(content[at + 14 : at + 22], 16)
-        name = name_of(content[member.name_at : member.name_at + member.name_size])
+        name = decode_member_name(content[member.name_at : member.name_at + member.name_size])
         target = root / name
         body = content[member.content_at : member.content_at + member.size]
         if mode >> 12 == 0o12:
@@ -198,5 +204,5 @@ def _unpack_python(root: Path) -> None:
                 target.parent.mkdir(exist_ok=True)
             target.write_bytes(body)
             target.chmod(mode & 0o777)
-        at = member.next_at
+        at = member.next_offset
     Path(place).unlink()

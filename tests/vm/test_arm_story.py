@@ -14,11 +14,11 @@ from tests.vm.image import Image
 from tests.vm.machine import Extra
 from tests.vm.node import Node, Say, steady_disk
 from tests.vm.releases import TRIXIE_ARM64, USUAL
-from trialboot.core.architecture import architecture_of
+from trialboot.core.architecture import lookup_architecture
 from trialboot.features.rehearsal.rules.guest import (
     Guest,
     Report,
-    failed,
+    errors_by_name,
     parse_report,
     qemu_command,
 )
@@ -37,7 +37,7 @@ def image() -> Image:
     return images.build(TRIXIE_ARM64)
 
 
-def test_a_good_upgrade_is_blessed_and_a_panic_goes_back(node: Node) -> None:
+def test_arm64_good_upgrade_is_blessed_and_panic_is_rolled_back(node: Node) -> None:
     stories.boot_known_good(node)
     node.assert_runs(node.good)
     stories.repair_cni(node)
@@ -61,7 +61,7 @@ def test_a_good_upgrade_is_blessed_and_a_panic_goes_back(node: Node) -> None:
     node.wait_uncordoned()
 
 
-def test_its_kernel_makes_the_nodes_network_again_in_a_rehearsal(
+def test_arm64_rehearsal_recreates_node_network_in_guest(
     image: Image, package: Path, tmp_path: Path, say: Say
 ) -> None:
     """The node prepares the machine, which runs beside it: in it, it would be emulated twice."""
@@ -77,9 +77,9 @@ def test_its_kernel_makes_the_nodes_network_again_in_a_rehearsal(
         node.power_off()
     say("the node has prepared the machine")
     guest = Guest(kernel=str(image.kernel(USUAL)), initrd=str(initramfs.path))
-    words = qemu_command(guest, str(tmp_path), architecture_of("aarch64"))
+    words = qemu_command(guest, str(tmp_path), lookup_architecture("aarch64"))
     run_check(words, seconds=900, most_bytes=4096, environment={})
     report = parse_report((tmp_path / "result").read_text(), "7")
     assert isinstance(report, Report), (tmp_path / "console").read_text()[-3000:]
     assert any("vxlan" in step.name for step in report.steps), report
-    assert not failed([*report.modules, *report.steps])
+    assert not errors_by_name([*report.modules, *report.steps])

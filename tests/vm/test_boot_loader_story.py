@@ -32,7 +32,7 @@ def wait_changes(node: Node, *rows: tuple[str, str, str]) -> None:
     node.wait_state(f"the next boot changes {rows}", are_told)
 
 
-def test_a_grub_that_stays_behind_its_modules_is_told(node: Node) -> None:
+def test_grub_core_and_module_mismatch_is_reported_until_grub_install(node: Node) -> None:
     stories.boot_known_good(node)
     wait_changes(node)
     node.say("GRUB on the disk and its modules are of one build")

@@ -34,7 +34,7 @@ libc.syscall(169, 0xfee1dead, 672274793, 0x45584543, None)
 """
 
 
-def test_a_trial_that_ends_in_emergency_mode_is_left(node: Node) -> None:
+def test_trial_stuck_in_emergency_mode_is_rolled_back(node: Node) -> None:
     """S8: local-fs.target fails on the candidate; trialbootd never starts."""
     stories.boot_known_good(node)
     # What a mandatory file system that the candidate cannot mount does to a boot.
@@ -56,7 +56,7 @@ def test_a_trial_that_ends_in_emergency_mode_is_left(node: Node) -> None:
     stories.assert_left_once(node)
 
 
-def test_a_network_that_never_comes_up_keeps_no_trial_from_its_verdict(node: Node) -> None:
+def test_trial_is_rolled_back_even_if_network_online_is_never_reached(node: Node) -> None:
     """S9: network-online.target, which trialbootd is ordered after, is never reached."""
     stories.boot_known_good(node)
     # As a wait-online without a limit, on a candidate whose network does not come up.
@@ -91,7 +91,7 @@ WantedBy=multi-user.target
 """
 
 
-def test_a_candidate_that_no_packet_reaches_is_left(node: Node) -> None:
+def test_candidate_that_drops_all_incoming_packets_is_rolled_back(node: Node) -> None:
     """S9: bond and cards say «up», the CNI has made everything, and nothing passes."""
     stories.boot_known_good(node)
     stories.repair_cni(node)
@@ -107,7 +107,7 @@ def test_a_candidate_that_no_packet_reaches_is_left(node: Node) -> None:
     assert not any("tcni" in reason for reason in told), told
 
 
-def test_a_boot_by_kexec_is_no_trial(node: Node) -> None:
+def test_manual_kexec_into_candidate_does_not_count_as_trial(node: Node) -> None:
     """S10: under an armed trial the very candidate is started by kexec, with its entry's line."""
     stories.boot_known_good(node)
     stories.upgrade(node)
@@ -142,7 +142,7 @@ def _kexec(node: Node, release: str) -> None:
     assert node.command_line() == line
 
 
-def test_who_picks_the_known_good_in_the_menu_condemns_nothing(armed: Node) -> None:
+def test_choosing_known_good_in_boot_menu_does_not_fail_candidate(armed: Node) -> None:
     """S12: somebody at the console takes our entry while the candidate is to boot once."""
     armed.start()
     _take_the_first_entry(armed)
@@ -170,7 +170,7 @@ def _take_the_first_entry(node: Node) -> None:
         time.sleep(0.05)
 
 
-def test_a_hang_in_the_initrd_is_answered_by_the_watchdog(
+def test_watchdog_resets_candidate_hanging_in_initrd(
     image: Image, package: Path, tmp_path: Path, say: Say
 ) -> None:
     """S11: a healthy boot hands the watchdog over to systemd; a candidate that hangs is reset."""

@@ -88,7 +88,7 @@ def defaults(
     return re.findall(r"\+default=([a-z]*)\+", console.read_text(errors="replace"))
 
 
-def test_only_the_copy_of_grub_takes_the_one_shot_of_boot_next(
+def test_bootnext_one_shot_is_consumed_only_by_trialboot_copy_of_grub(
     signed: Path, tmp_path: Path
 ) -> None:
     script, block = own_block("boot-next:/boot/efi"), f"EFI/{COPY}/trial.env"
@@ -96,7 +96,7 @@ def test_only_the_copy_of_grub_takes_the_one_shot_of_boot_next(
     assert booted == ["good", "candidate", "good"]
 
 
-def test_a_one_shot_in_our_block_on_the_esp_boots_once(signed: Path, tmp_path: Path) -> None:
+def test_one_shot_in_env_block_on_esp_boots_once(signed: Path, tmp_path: Path) -> None:
     script = own_block("own-block:/boot/efi", CARRIER_UUID=ESP_SERIAL)
     booted = defaults(signed, tmp_path, script, [INSTALLED, INSTALLED], "trialboot/trial.env")
     assert booted == ["candidate", "good"]

@@ -29,7 +29,7 @@ def dracut(image: Image, tmp_path_factory: pytest.TempPathFactory) -> list[Path]
     return packages.download(folder, *PACKAGES[image.release.suite], release=image.release)
 
 
-def test_dracut_takes_nothing_that_is_kept_with_it(node: Node, dracut: list[Path]) -> None:
+def test_dracut_rebuilds_never_overwrite_kept_initrd(node: Node, dracut: list[Path]) -> None:
     """S16: a kept initrd becomes a copy, one of dracut's is proven and kept, a bad one left."""
     initrd = f"/boot/initrd.img-{node.good}"
     stories.boot_known_good(node)

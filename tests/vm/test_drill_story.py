@@ -18,7 +18,7 @@ pytestmark = [pytest.mark.vm, pytest.mark.long]
 
 
 @pytest.mark.parametrize("failure", ["panic", "hang", "network"])
-def test_a_host_that_fails_in_a_drill_comes_back(
+def test_host_returns_to_known_good_after_drill(
     image: Image, package: Path, tmp_path: Path, say: Say, failure: str
 ) -> None:
     """The kernel panics, all processes stop, or the node has no network and sees that."""

@@ -65,7 +65,7 @@ def node(image: Image, package: Path, tmp_path: Path, say: Say, form: str) -> It
 
 
 @pytest.mark.long
-def test_bad_firmware_is_taken_back_with_its_initrd(node: Node) -> None:
+def test_bad_firmware_is_rolled_back_together_with_initrd(node: Node) -> None:
     """S4: the same kernel; a firmware file that a driver uses changes, and the initrd with it."""
     initrd = f"/boot/initrd.img-{node.good}"
     stories.boot_known_good(node)
@@ -94,7 +94,7 @@ def test_bad_firmware_is_taken_back_with_its_initrd(node: Node) -> None:
 
 
 @pytest.mark.parametrize("form", PACK)
-def test_the_known_good_gets_its_own_firmware_and_modules_back(node: Node, form: str) -> None:
+def test_rollback_loads_kept_firmware_and_modules_early_and_late(node: Node, form: str) -> None:
     """S4b: a packed file is followed by a plain one, one is added, a module rebuilt in place."""
     module = f"/lib/modules/{node.good}/updates/toynic.ko"
     stories.boot_known_good(node)

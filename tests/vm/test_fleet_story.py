@@ -67,7 +67,7 @@ def _wait_said(node: Node, word: str) -> None:
     node.wait_cluster(f"«{word}» on the board", says)
 
 
-def test_a_bad_update_never_takes_a_second_node(nodes: tuple[Node, Node]) -> None:
+def test_bad_update_is_never_booted_on_second_node(nodes: tuple[Node, Node]) -> None:
     """S16: the first fails and goes back; the second stays, and both follow a newer package."""
     first, second = nodes
     good, bad = first.good, first.newer

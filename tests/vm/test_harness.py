@@ -11,7 +11,7 @@ from tests.vm.image import Image, build
 from tests.vm.machine import Machine
 from tests.vm.releases import NEXT, OLD, USUAL
 from trialboot.core.loaders.grub import parse_menu
-from trialboot.core.loaders.grub_lexer import as_script
+from trialboot.core.loaders.grub_lexer import quote_command_line
 from trialboot.core.loaders.menu import Menu, MenuEntry
 
 pytestmark = pytest.mark.vm
@@ -31,19 +31,19 @@ def machine(image: Image, tmp_path_factory: pytest.TempPathFactory) -> Iterator[
         yield machine
 
 
-def test_the_console_tells_what_the_kernel_says(machine: Machine) -> None:
+def test_kernel_messages_appear_on_serial_console(machine: Machine) -> None:
     machine.exec("echo '<3>a word on the console' > /dev/kmsg; sleep 1")
     assert "a word on the console" in machine.serial()
 
 
-def test_files_travel_both_ways(machine: Machine) -> None:
+def test_guest_files_can_be_written_and_read_back(machine: Machine) -> None:
     machine.write("/root/a folder/a file", "über\n", mode=0o600)
     assert machine.read("/root/a folder/a file") == "über\n"
     assert machine.exec("stat -c %a '/root/a folder/a file'").stdout == "600\n"
     assert not machine.exists("/root/another")
 
 
-def test_the_toy_driver_runs_its_good_firmware(machine: Machine) -> None:
+def test_toy_driver_loads_good_firmware(machine: Machine) -> None:
     machine.exec("modprobe toynic")
     loaded = machine.read("/sys/module/toynic/parameters/firmware_loaded")
     assert loaded == "GOOD 1.0\n"
@@ -62,27 +62,29 @@ def test_the_toy_driver_refuses_broken_firmware(machine: Machine) -> None:
     assert not machine.exists("/sys/class/net/toynic0")
 
 
-def test_the_next_kernel_resolves_and_removes_nothing(machine: Machine, image: Image) -> None:
+def test_next_kernel_is_installable_without_removing_packages(
+    machine: Machine, image: Image
+) -> None:
     said = machine.exec(f"apt-get install -s linux-image-{image.kernels[NEXT]}").stdout
     assert " 0 to remove " in said
     assert f"Inst linux-modules-{image.kernels[NEXT]} " in said
 
 
-def test_autoremove_takes_no_kernel(machine: Machine) -> None:
+def test_apt_autoremove_removes_nothing_from_image(machine: Machine) -> None:
     assert "Remv" not in machine.exec("apt-get autoremove -s").stdout
 
 
-def test_the_node_has_the_kubelets_files(machine: Machine) -> None:
+def test_image_has_kubelet_config_and_client_certificate(machine: Machine) -> None:
     assert machine.exec("stat -c %a /etc/kubernetes/kubelet.conf").stdout == "600\n"
     assert "BEGIN CERTIFICATE" in machine.read("/var/lib/kubelet/pki/kubelet-client-current.pem")
 
 
-def test_a_reboot_is_known_by_its_boot_id(machine: Machine) -> None:
+def test_reboot_is_detected_by_new_boot_id(machine: Machine) -> None:
     before = machine.boot_id()
     assert machine.reboot() != before
 
 
-def test_a_reset_is_known_by_its_boot_id(machine: Machine) -> None:
+def test_hard_reset_is_detected_by_new_boot_id(machine: Machine) -> None:
     before = machine.boot_id()
     machine.exec("sync")
     machine.qmp("system_reset")
@@ -98,7 +100,9 @@ b" x.j='#no' x.k=\\x2 $nobody
 ENTRY = "menuentry 'Odd' --id odd {{\n{}\n\tinitrd INITRD\n}}\n"
 
 
-def test_grub_hands_over_the_words_that_we_say_it_does(image: Image, tmp_path: Path) -> None:
+def test_predicted_kernel_command_line_matches_real_grub_quoting(
+    image: Image, tmp_path: Path
+) -> None:
     """And what we write for it comes back as the very same command line."""
     with Machine(image, tmp_path) as machine:
         machine.boot()
@@ -121,7 +125,7 @@ def test_grub_hands_over_the_words_that_we_say_it_does(image: Image, tmp_path: P
 
         ran, told = boots(ODD_WORDS)
         assert ran == told
-        script = as_script(ran)
+        script = quote_command_line(ran)
         assert isinstance(script, str)
         ran_again, _ = boots(f"\tlinux KERNEL {script}")
         assert ran_again == ran
@@ -133,7 +137,7 @@ def _entries(text: str) -> tuple[MenuEntry, ...]:
     return menu.entries
 
 
-def test_a_saved_disk_remembers(image: Image, tmp_path: Path) -> None:
+def test_saved_disk_keeps_files_for_next_machine(image: Image, tmp_path: Path) -> None:
     with Machine(image, tmp_path / "first") as first:
         first.boot(kernel=OLD)
         assert first.release() == image.kernels[OLD]

@@ -57,13 +57,13 @@ AFTER_IT = (
 EVERY_PAIR = {(before, after) for before in (OLD, GOOD, NEW) for after in (OLD, GOOD, NEW)}
 
 
-def test_the_reboots_cross_every_pair_of_kernels() -> None:
+def test_reboot_sequence_covers_every_pair_of_kernels() -> None:
     path = [GOOD, *(reboot.into for reboot in (*BEFORE_THE_UPGRADE, *AFTER_IT))]
     assert len(path) == 13
     assert set(itertools.pairwise(path)) == EVERY_PAIR
 
 
-def test_all_twelve_are_sound(node: Node) -> None:
+def test_twelve_healthy_reboots_all_get_sound_verdict(node: Node) -> None:
     stories.boot_known_good(node)
     # Small and as large as any: every kernel takes them.
     stories.write_objects(node, {"bpf_host.o": "cilium", "bpf_lxc.o": "large"})

@@ -28,7 +28,7 @@ _BOOT = {
 
 
 @pytest.mark.parametrize("host", HOSTS.values(), ids=lambda host: host.name)
-def test_a_host_boots_by_its_own_loader_after_a_change_at_rest(
+def test_each_host_layout_boots_via_its_loader_after_offline_disk_edit(
     image: Image, tmp_path: Path, host: Host
 ) -> None:
     machine = Machine(image, tmp_path, backing=hosts.disks(host, image), hardware=host.hardware())

@@ -44,7 +44,7 @@ done >/root/watched
 """
 
 
-def test_the_known_good_is_the_default_again(node: Node) -> None:
+def test_known_good_becomes_default_again_after_reinstall(node: Node) -> None:
     """It is the default once status says so."""
     node.boot()
     node.assert_runs(node.good)

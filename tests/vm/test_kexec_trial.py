@@ -64,7 +64,7 @@ def test_a_good_candidate_is_blessed(node: Node) -> None:
     node.say("and it boots by GRUB from the known-good entry")
 
 
-def test_a_candidate_without_a_network_goes_back(node: Node) -> None:
+def test_candidate_without_network_is_rolled_back(node: Node) -> None:
     """S14: the incident, on a host that could not try anything."""
     arm(node)
     trial = stories.reboot_into_trial(node)
@@ -75,7 +75,7 @@ def test_a_candidate_without_a_network_goes_back(node: Node) -> None:
     node.say("and a reboot boots the known-good again")
 
 
-def test_a_candidate_that_panics_is_left(node: Node) -> None:
+def test_panicking_candidate_falls_back_to_known_good(node: Node) -> None:
     """S15: it dies in its initrd; the reset leads to GRUB, whose default never was another."""
     stories.break_initrd(node, stories.PANIC)
     arm(node)

@@ -74,7 +74,7 @@ def titles(node: Node) -> list[str]:
     return [item.split("'")[1] for item in items]
 
 
-def test_a_menu_in_german_is_given_back_in_german(
+def test_german_grub_menu_stays_german_through_arm_trial_and_disarm(
     fresh: Node, package: Path, tmp_path: Path
 ) -> None:
     archive, gettext = german(tmp_path)

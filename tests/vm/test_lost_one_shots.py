@@ -42,7 +42,7 @@ def reboot_and_forget(node: Node, before: bytes) -> None:
 
 
 @pytest.mark.parametrize("host", [HOST, HOSTS["lvm"]], ids=lambda host: host.name)
-def test_a_one_shot_that_was_lost_is_set_once_more(node: Node) -> None:
+def test_one_shot_lost_by_firmware_is_set_again(node: Node) -> None:
     """S18: the candidate was not started, so nothing is held against it."""
     reboot_and_forget(node, arm_a_good_one(node))
     assert node.wait_judged("armed")["condemned"] == []
@@ -53,7 +53,7 @@ def test_a_one_shot_that_was_lost_is_set_once_more(node: Node) -> None:
     node.say("the firmware kept it this time: tried and blessed")
 
 
-def test_who_loses_each_one_shot_is_told(node: Node) -> None:
+def test_host_that_loses_one_shot_twice_stops_arming_and_reports_why(node: Node) -> None:
     """S19: the host stays on the known-good, and says why it tries nothing."""
     before = arm_a_good_one(node)
     reboot_and_forget(node, before)

@@ -18,7 +18,7 @@ pytestmark = [pytest.mark.vm, pytest.mark.long]
 
 
 @pytest.mark.parametrize("cell", CELLS, ids=lambda cell: f"{cell.host.name}-{cell.fault.name}")
-def test_a_fault_ends_on_the_known_good(
+def test_host_ends_up_on_known_good_after_each_fault(
     image: Image, package: Path, tmp_path: Path, say: Say, cell: Cell
 ) -> None:
     cell.play(image, package, tmp_path / "node", say)

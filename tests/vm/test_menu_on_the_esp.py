@@ -28,7 +28,7 @@ def rows(node: Node) -> dict[str, str]:
     return {row["subject"]: row["state"] for row in found["rows"]}
 
 
-def test_what_boots_by_another_menu_is_not_promised(fresh: Node, package: Path) -> None:
+def test_arm_is_refused_when_grub_reads_separate_menu_on_esp(fresh: Node, package: Path) -> None:
     """S22: next, doctor and arm, before any reboot; then a reboot shows who is right."""
     good, new = fresh.good, fresh.newer
     assert len(fresh.read(MENU).splitlines()) == 3

@@ -41,7 +41,9 @@ dpkg -i /root/toy.deb
 """
 
 
-def test_the_known_good_survives_the_package_manager(fresh: Node, package: Path) -> None:
+def test_known_good_survives_autoremove_unattended_upgrades_and_purge(
+    fresh: Node, package: Path
+) -> None:
     """S7: autoremove, unattended-upgrades, and a purge by hand with a reboot straight after it."""
     old = fresh.image.kernels[OLD]
     _boot_by_default(fresh, old)

@@ -36,9 +36,7 @@ def holds_nothing(node: Node, device: str) -> bool:
 
 
 @pytest.mark.parametrize("host", [HOSTS["mdraid"], HOSTS["mdraid-uefi"]], ids=lambda h: h.name)
-def test_a_worse_candidate_goes_back_and_a_lost_disk_is_replaced_by_the_other(
-    node: Node, host: Host
-) -> None:
+def test_raid1_rollback_works_and_one_shot_moves_to_surviving_disk(node: Node, host: Host) -> None:
     stories.boot_known_good(node)
     assert node.state()["next"]["protection"]["level"] == host.level
     order = loaderfiles.boot_order(node)
@@ -80,7 +78,7 @@ def given_back(node: Node) -> str:
 
 @pytest.mark.long
 @pytest.mark.parametrize("host", [HOSTS["mdraid-uefi-end"]], ids=lambda host: host.name)
-def test_boot_next_starts_from_the_other_disk_when_its_own_is_lost(node: Node) -> None:
+def test_bootnext_moves_to_surviving_disk_when_raid_member_fails(node: Node) -> None:
     stories.boot_known_good(node)
     before = given_back(node)
     stories.upgrade(node)

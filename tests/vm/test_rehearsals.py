@@ -15,9 +15,15 @@ from tests.vm.releases import OLD
 from tests.vm.stories import BAD, GOOD
 from trialboot.features.load_test import object_store
 from trialboot.features.load_test.rules.result import Accepted, Manifest, RefusedProgram
-from trialboot.features.rehearsal.rules.guest import FOLDER, Needs, Report, Step, failed
-from trialboot.features.rehearsal.rules.result import has_taken_all
-from trialboot.features.rehearsal.virtual_machines import EntryFiles, Machines
+from trialboot.features.rehearsal.rules.guest import (
+    FOLDER,
+    NetworkNeeds,
+    Report,
+    Step,
+    errors_by_name,
+)
+from trialboot.features.rehearsal.rules.result import has_accepted_all_programs
+from trialboot.features.rehearsal.virtual_machines import EntryFiles, GuestRunner
 from trialboot.writers import store
 
 pytestmark = pytest.mark.vm
@@ -37,7 +43,7 @@ def node(image: Image, tmp_path: Path, kernels: tuple[Path, Path]) -> Rehearsing
     return make_node(tmp_path / "node", *kernels, image.initrd(GOOD).read_bytes())
 
 
-def test_the_kernel_of_the_incident_is_refused_before_any_reboot(node: RehearsingNode) -> None:
+def test_rehearsal_detects_bpf_programs_refused_by_next_kernel(node: RehearsingNode) -> None:
     """Its verifier refuses one program, and says why; the running one takes it in the guest.
 
     So it does in the form in which Cilium up to 1.17 compiles its programs.
@@ -53,10 +59,10 @@ def test_the_kernel_of_the_incident_is_refused_before_any_reboot(node: Rehearsin
         assert (each.program, each.shipped) == ("cil_set_retval", False)
         assert "R1 is not a scalar" in each.why
     assert (found.taken, found.initrd, found.unknown, found.untried) == (2, "", "", "")
-    assert not has_taken_all(found)
+    assert not has_accepted_all_programs(found)
 
 
-def test_a_newer_cni_is_taken_and_a_cut_initrd_is_told(node: RehearsingNode) -> None:
+def test_compatible_cni_is_accepted_and_truncated_initrd_is_reported(node: RehearsingNode) -> None:
     """One guest is enough where nothing is refused; the kernel says what its initrd lacks."""
     whole = (node.root / f"boot/initrd.img-{node.runs}").read_bytes()
     node.write(f"/boot/initrd.img-{node.wants}", whole[: len(whole) * 6 // 10])
@@ -66,7 +72,7 @@ def test_a_newer_cni_is_taken_and_a_cut_initrd_is_told(node: RehearsingNode) -> 
     assert "truncated" in found.initrd
 
 
-def test_an_initrd_finds_a_root_like_that_of_the_host(
+def test_good_initrd_finds_simulated_root_disk(
     image: Image, tmp_path: Path, kernels: tuple[Path, Path]
 ) -> None:
     """A node that runs 7.2 wants 6.12."""
@@ -87,7 +93,7 @@ def test_an_initrd_without_the_modules_of_its_kernel_does_not_find_the_root(
     assert found.initrd == f"its root was not found: {ROOT.partition('=')[2]} does not exist"
 
 
-def test_a_guest_that_never_ends_is_no_refusal(node: RehearsingNode) -> None:
+def test_guest_timeout_is_unknown_not_refusal(node: RehearsingNode) -> None:
     node.keep(set_retval=build("set_retval"))
     found = node.rehearse(seconds=1)
     assert "did not finish" in found.unknown
@@ -106,7 +112,9 @@ def _ask(node: RehearsingNode) -> Report:
     manifest = store.load(host, object_store.MANIFEST, Manifest)
     assert isinstance(manifest, Manifest)
     host.path(FOLDER).mkdir(parents=True)
-    machines = Machines(host, lambda guest: node._run(guest, 300.0), manifest, lambda _: Needs())
+    machines = GuestRunner(
+        host, lambda guest: node._run(guest, 300.0), manifest, lambda _: NetworkNeeds()
+    )
     report = machines.ask(EntryFiles(release=node.runs, kernel=f"/boot/vmlinuz-{node.runs}"))
     assert isinstance(report, Report), report
     return report
@@ -114,7 +122,7 @@ def _ask(node: RehearsingNode) -> Report:
 
 @pytest.mark.long  # a million steps take a while there
 @pytest.mark.parametrize("series", [OLD, GOOD, BAD])
-def test_each_kernel_is_asked_about_both_forms_of_ciliums_programs(
+def test_both_cilium_object_formats_get_expected_result_on_each_kernel(
     image: Image, tmp_path: Path, series: str
 ) -> None:
     kernel = kernel_of(image, series, tmp_path)
@@ -139,7 +147,7 @@ def test_each_kernel_is_asked_about_both_forms_of_ciliums_programs(
 class Network:
     """What a node that runs 6.12 needs, the kernel that it wants, and the tools for both."""
 
-    needs: Needs
+    needs: NetworkNeeds
     wanted: Kernel
     tools: dict[str, bytes]
 
@@ -160,7 +168,7 @@ def _needs_mark(step: Step) -> bool:
     return "-j MARK" in step.text or ("legacy" in step.name and "-m mark" in step.text)
 
 
-def test_a_kernel_that_has_lost_mark_refuses_the_rules_that_need_it_and_nothing_else(
+def test_kernel_without_xt_mark_fails_only_rules_that_need_it(
     network: Network, tmp_path: Path
 ) -> None:
     """Without it no Service is reached by IPv6. All else is made again: nothing cries wolf."""
@@ -169,7 +177,7 @@ def test_a_kernel_that_has_lost_mark_refuses_the_rules_that_need_it_and_nothing_
     report = replay(network.wanted, tmp_path, network.tools, network.needs)
     steps = network.needs.steps
     assert [step.name for step in report.steps] == [step.name for step in steps]
-    lost = failed([*report.modules, *report.steps])
+    lost = errors_by_name([*report.modules, *report.steps])
     assert set(lost) == {
         "module xt_mark",
         *(step.name for step in steps if _needs_mark(step)),

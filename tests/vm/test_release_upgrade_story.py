@@ -25,7 +25,9 @@ systemd-run --quiet --unit=upgrade --setenv=DEBIAN_FRONTEND=noninteractive \\
 """A unit of its own, for the guest's agent is upgraded too, and restarted."""
 
 
-def test_debian_13_comes_over_an_armed_machine(package: Path, tmp_path: Path, say: Say) -> None:
+def test_armed_host_upgrades_to_debian_13_and_new_kernel_is_blessed(
+    package: Path, tmp_path: Path, say: Say
+) -> None:
     """Its kernel, its GRUB, its systemd and the Python below the daemon change in one run."""
     image = images.build(BOOKWORM)
     begin = steady_disk(image, package, say)

@@ -37,7 +37,9 @@ def signed(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder / "tree"
 
 
-def test_the_incident_under_secure_boot(node: Node, signed: Path) -> None:
+def test_cni_failure_and_broken_signature_end_on_known_good_with_secure_boot(
+    node: Node, signed: Path
+) -> None:
     """S12: known-good, candidate, way back and a kernel whose signature is broken."""
     _install_chain(node, signed)
     node.say("shim and GRUB as Debian signed them are on the ESP; Secure Boot is switched on")

@@ -51,7 +51,7 @@ def test_a_good_upgrade_is_blessed(node: Node) -> None:
     node.say(f"{old} is still bootable")
 
 
-def test_the_incident_goes_back_by_itself(node: Node) -> None:
+def test_kernel_that_breaks_cni_is_rolled_back_automatically(node: Node) -> None:
     """S2: 7.x refuses the CNI's programs; the node goes back, and does not try 7.x again."""
     stories.incident(node)
 
@@ -74,7 +74,7 @@ def test_the_incident_goes_back_by_itself(node: Node) -> None:
 
 
 @pytest.mark.long
-def test_a_candidate_that_panics_is_answered_by_the_loader(node: Node) -> None:
+def test_boot_loader_falls_back_to_known_good_after_candidate_panics(node: Node) -> None:
     """S3: it dies before userspace; none of our code runs."""
     stories.boot_known_good(node)
     stories.break_initrd(node, stories.PANIC)
@@ -87,7 +87,7 @@ def test_a_candidate_that_panics_is_answered_by_the_loader(node: Node) -> None:
 
 
 @pytest.mark.long
-def test_the_api_server_may_be_away(armed: Node) -> None:
+def test_rollback_works_with_api_server_down_and_cordon_is_delivered_later(armed: Node) -> None:
     """S5: it refuses connections until after the rollback."""
     armed.api.refuse_connections()
     trial = armed.boot()
@@ -112,7 +112,9 @@ def test_the_api_server_may_be_away(armed: Node) -> None:
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(20))
-def test_a_power_cut_at_any_instant_ends_well(armed: Node, seed: int) -> None:
+def test_host_recovers_after_power_cut_at_random_point_of_failing_trial(
+    armed: Node, seed: int
+) -> None:
     """S6: QEMU is killed at a random instant of S2, from the trial's power-on to the recovery."""
     # From GRUB to the proven known-good takes about this long here; the cut falls anywhere in it.
     instant = random.Random(seed).uniform(1.0, 150.0)  # noqa: S311  a test's dice

@@ -45,7 +45,7 @@ def test_a_good_kernel_is_blessed(node: Node) -> None:
     node.say("and the blessed one boots, from the known-good entry")
 
 
-def test_the_incident_goes_back_by_itself(node: Node) -> None:
+def test_kernel_that_breaks_cni_is_rolled_back_automatically(node: Node) -> None:
     """S17: 7.x refuses the CNI's programs; the node goes back, and does not try 7.x again."""
     stories.boot_known_good(node)
     trial = try_next(node)

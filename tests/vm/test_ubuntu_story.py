@@ -63,7 +63,7 @@ def retry_without_panic(node: Node) -> str:
     return on_trial
 
 
-def test_a_candidate_without_an_initrd_panics_and_a_better_one_is_blessed(
+def test_initrdless_boot_rolls_back_after_panic_and_blesses_retry(
     fresh: Node, package: Path
 ) -> None:
     """The menu would repeat a failed one-shot, but has forgotten by then which one it was."""
@@ -78,7 +78,7 @@ def test_a_candidate_without_an_initrd_panics_and_a_better_one_is_blessed(
     fresh.say("blessed, and the known-good entry boots without an initrd")
 
 
-def test_a_menu_in_the_forms_of_the_zfs_layout_is_armed_and_given_back(
+def test_zfs_style_grub_menu_supports_trials_and_is_restored_on_disarm(
     fresh: Node, package: Path
 ) -> None:
     fresh.exec(ZFS_FORMS, timeout=300)
@@ -99,7 +99,7 @@ def test_a_menu_in_the_forms_of_the_zfs_layout_is_armed_and_given_back(
     fresh.say("disarmed, and started by the menu's own entry")
 
 
-def test_a_host_that_needs_grubs_second_try_is_told_and_armed_once_it_does_not(
+def test_host_needing_initrd_fallback_is_not_armed_until_setting_is_removed(
     image: Image, package: Path, tmp_path: Path, say: Say
 ) -> None:
     """The driver of a virtio disk is a module, which is in the initrd."""

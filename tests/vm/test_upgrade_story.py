@@ -22,7 +22,7 @@ MENU = "sha256sum /boot/grub/grubenv /boot/grub/grub.cfg /boot/trialboot/known-g
 
 
 @pytest.mark.parametrize("release", RELEASES.values(), ids=RELEASES)
-def test_an_upgrade_keeps_what_a_released_version_knew(
+def test_upgrade_from_older_release_keeps_state_vault_and_contract(
     image: Image, package: Path, tmp_path: Path, say: Say, release: Release
 ) -> None:
     """One candidate was blessed and 7.x condemned; neither is forgotten, nor tried again."""

@@ -4,8 +4,8 @@ import traceback
 from typing import Final
 
 from trialboot.cli.commands import main as run
-from trialboot.host.garbage_collector import collect_rarely
-from trialboot.host.output import complain
+from trialboot.host.garbage_collector import reduce_garbage_collection
+from trialboot.host.output import print_error
 
 FAULT: Final = 70
 """EX_SOFTWARE of sysexits.h(3). Python's own 1 would be an answer: «worse», or «no»."""
@@ -13,10 +13,10 @@ FAULT: Final = 70
 
 def main() -> int:
     """Run the command of this process. A fault in trialboot has an exit code of its own."""
-    collect_rarely()
+    reduce_garbage_collection()
     try:
         return run()
     except Exception:  # noqa: BLE001  whatever it is, 1 would be an answer
         for line in traceback.format_exc().splitlines():
-            complain(line)
+            print_error(line)
         return FAULT

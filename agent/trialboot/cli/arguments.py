@@ -24,7 +24,7 @@ def flag(name: str, text: str, **how: Any) -> Option:
     return option(name, action="store_true", help=text, **how)
 
 
-def one_of(*options: Option) -> Option:
+def exclusive_group(*options: Option) -> Option:
     """Return a group of mutually exclusive options."""
 
     def add(parser: ArgumentParser) -> None:
@@ -42,14 +42,14 @@ REASON: Final = option("reason", nargs="+", metavar="REASON", help="recorded for
 """Several words, which become one text."""
 
 
-def port(text: str) -> int:
+def parse_port(text: str) -> int:
     """Parse a TCP port number; 0 lets the system choose."""
     if text.isascii() and text.isdigit() and len(text) <= len("65535") and int(text) <= 65535:  # noqa: PLR2004  the last port
         return int(text)
     raise ArgumentTypeError(f"{text} is not a port from 0 to 65535")
 
 
-def seconds(text: str) -> float:
+def parse_seconds(text: str) -> float:
     """Parse a duration, such as 1h30m."""
     length = parse_duration(text)
     if length is None:
@@ -57,7 +57,7 @@ def seconds(text: str) -> float:
     return length
 
 
-def end(text: str) -> timedelta | datetime | None:
+def parse_hold_end(text: str) -> timedelta | datetime | None:
     """Parse the end of a hold: a duration or a local time. Return None for an empty text."""
     if not text:
         return None

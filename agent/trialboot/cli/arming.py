@@ -11,38 +11,38 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Final
 
-from trialboot.cli.configuration import why_closed
-from trialboot.cli.daemon import FOR_ROOT, MANAGER, why_no_answer
-from trialboot.cli.terminal import ask, log, style_for
+from trialboot.cli.configuration import why_daemon_cannot_read
+from trialboot.cli.daemon import FOR_ROOT, MANAGER, explain_call_failure
+from trialboot.cli.terminal import log, prompt_yes_no, style_with_sudo_hints
 from trialboot.config import (
     DISARMED,
     PATH,
-    Least,
+    MinimumProtection,
     Mode,
     parse_config,
-    parse_files,
+    parse_config_files,
     read_config,
-    read_files,
+    read_config_files,
     read_mode,
 )
 from trialboot.core.errors import ConfigError, HostError, LoaderError, TrialbootError
-from trialboot.core.formats.settings import flat
+from trialboot.core.formats.settings import flatten_settings
 from trialboot.core.formats.toml_file import decode, encode
 from trialboot.core.protection import is_below
 from trialboot.core.words import Level
-from trialboot.features.doctor.examination import examine
-from trialboot.features.doctor.rules.diagnosis import Diagnosis, against_arming, diagnose
-from trialboot.features.doctor.rules.facts import SeenBoard
+from trialboot.features.doctor.examination import read_host_facts
+from trialboot.features.doctor.rules.diagnosis import Diagnosis, arming_obstacles, diagnose
+from trialboot.features.doctor.rules.facts import BoardStatus
 from trialboot.features.doctor.screen import (
-    accept_command,
+    accept_protection_command,
     armed_headline,
-    findings,
+    finding_blocks,
 )
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as, write_durably
+from trialboot.host.files import reraise_oserror_as, write_durably
 from trialboot.host.output import write
-from trialboot.host.systemd import start_ours
-from trialboot.report.daemon_down import is_daemon_away, is_shutting_down
+from trialboot.host.systemd import start_trialboot_units
+from trialboot.report.daemon_down import is_daemon_down, is_shutting_down
 from trialboot.report.layout import Block, Command, Headline, Tone, render
 from trialboot.writers import dropins
 
@@ -57,44 +57,55 @@ def arm(host: Host, *, accepted: str | None) -> int:
     """Set the mode to armed, unless this host could not undo a trial."""
     _require_root()
     # Parse the files with the new mode, so that an invalid old mode does not matter.
-    files = _armed(_read_accessible_files(host), None)
-    examined = examine(host)
+    files = _with_armed_mode(_read_accessible_files(host), None)
+    examined = read_host_facts(host)
     diagnosis = diagnose(replace(examined, is_armed=True))
     level = diagnosis.level
-    if not isinstance(level, Level) or against_arming(diagnosis):
+    if not isinstance(level, Level) or arming_obstacles(diagnosis):
         headline = Headline(Tone.BAD, "NOT ARMED", "a failed trial could not be undone")
-        _report([headline, "", *findings(diagnosis)])
+        _print_to_stderr([headline, "", *finding_blocks(diagnosis)])
         return LoaderError.exit_code
-    least, wanted = None, parse_files(files).config.boot.least_protection
+    least, wanted = None, parse_config_files(files).config.boot.least_protection
     if is_below(level, wanted.level):
-        least = _accepted_least(diagnosis, level, wanted, accepted)
+        least = _confirm_lower_protection(diagnosis, level, wanted, accepted)
         if least is None:
             return LoaderError.exit_code
-    _write_armed(host, least)
-    if isinstance(examined.board, SeenBoard) and examined.board.seen:
+    _write_armed_mode(host, least)
+    if isinstance(examined.board, BoardStatus) and examined.board.seen:
         with suppress(HostError):  # the board may be newer than the daemon's last poll
             host.call(*MANAGER, "LookAtBoard")
-    _report([armed_headline(diagnosis), "", *findings(diagnosis), "", Command("trialboot status")])
+    _print_to_stderr(
+        [
+            armed_headline(diagnosis),
+            "",
+            *finding_blocks(diagnosis),
+            "",
+            Command("trialboot status"),
+        ]
+    )
     return 0
 
 
-def _accepted_least(
-    diagnosis: Diagnosis, level: Level, wanted: Least, accepted: str | None
-) -> Least | None:
+def _confirm_lower_protection(
+    diagnosis: Diagnosis, level: Level, wanted: MinimumProtection, accepted: str | None
+) -> MinimumProtection | None:
     """Return the lower `boot.least_protection` that the operator accepts; None after a refusal."""
-    if accepted and not is_below(level, Least(accepted).level):
-        return Least(accepted)
+    if accepted and not is_below(level, MinimumProtection(accepted).level):
+        return MinimumProtection(accepted)
     below = f"protection {level} is below boot.least_protection «{wanted}»"
-    _report([Headline(Tone.BAD, "NOT ARMED", below), "", *findings(diagnosis)])
-    if not accepted and ask(f"Arm anyway, and lower it to «{level}»?"):
-        return Least(str(level))
-    _report([accept_command(level)])
+    _print_to_stderr([Headline(Tone.BAD, "NOT ARMED", below), "", *finding_blocks(diagnosis)])
+    if not accepted and prompt_yes_no(f"Arm anyway, and lower it to «{level}»?"):
+        return MinimumProtection(str(level))
+    _print_to_stderr([accept_protection_command(level)])
     return None
 
 
-def _report(blocks: Sequence[Block]) -> None:
+def _print_to_stderr(blocks: Sequence[Block]) -> None:
     """Print a screen to standard error, where the commands that change something report."""
-    write(sys.stderr, "".join(f"{line}\n" for line in render(blocks, style_for(sys.stderr))))
+    write(
+        sys.stderr,
+        "".join(f"{line}\n" for line in render(blocks, style_with_sudo_hints(sys.stderr))),
+    )
 
 
 def disarm(host: Host) -> int:
@@ -103,11 +114,11 @@ def disarm(host: Host) -> int:
     The settings of `doctor --set` stay.
     """
     _require_root()
-    _write_observe(host)
+    _write_observe_mode(host)
     try:
         _reload_or_start_daemon(host)
     except HostError as error:
-        why = why_no_answer(host, error)
+        why = explain_call_failure(host, error)
         raise HostError(
             f"the mode is observe, but the loader is not given back yet: {why}"
         ) from error
@@ -135,16 +146,16 @@ def _require_root() -> None:
 
 def _read_accessible_files(host: Host) -> dict[str, bytes]:
     """Return the configuration files. Raises `ConfigError` if the daemon cannot read one."""
-    files = read_files(host)
+    files = read_config_files(host)
     for path in files:
-        if why := why_closed(host, path):
+        if why := why_daemon_cannot_read(host, path):
             raise ConfigError(f"{path}: {why}")
     return files
 
 
-def _write_observe(host: Host) -> None:
+def _write_observe_mode(host: Host) -> None:
     """Write the mode to the operator's file, and if that is not enough, to `DISARMED`."""
-    with suppress(TrialbootError), errors_as(HostError, PATH):
+    with suppress(TrialbootError), reraise_oserror_as(HostError, PATH):
         before = host.path(PATH).read_bytes() if host.exists(PATH) else b""
         _write_file(host, PATH, encode(with_setting(decode(before), "mode", Mode.OBSERVE), before))
     if read_mode(host) is not Mode.OBSERVE:
@@ -156,17 +167,17 @@ def _reload_or_start_daemon(host: Host) -> None:
     try:
         host.call(*MANAGER, "Reload")
     except HostError:
-        if not is_daemon_away(host) or is_shutting_down(host):
+        if not is_daemon_down(host) or is_shutting_down(host):
             raise
         with suppress(HostError):  # it may have hit its start limit, or not be loaded
             host.run(("systemctl", "reset-failed", "trialbootd.service"))
-        start_ours(host, "start", "trialbootd.service")
+        start_trialboot_units(host, "start", "trialbootd.service")
 
 
-def _write_armed(host: Host, least: Least | None) -> None:
+def _write_armed_mode(host: Host, least: MinimumProtection | None) -> None:
     """Write mode and least protection to the operator's file; make the daemon read it."""
-    before = read_files(host)
-    after = _armed(before, least)
+    before = read_config_files(host)
+    after = _with_armed_mode(before, least)
     changed = [path for path in (PATH, DISARMED) if before.get(path) != after.get(path)]
     for path in changed:
         _write_file(host, path, after.get(path))
@@ -176,18 +187,20 @@ def _write_armed(host: Host, least: Least | None) -> None:
         # Undo, or the daemon's next start would arm the host long after this command failed.
         for path in changed:
             _write_file(host, path, before.get(path))
-        raise HostError(f"nothing was changed: {why_no_answer(host, error)}") from error
+        raise HostError(f"nothing was changed: {explain_call_failure(host, error)}") from error
 
 
-def _armed(files: Mapping[str, bytes], least: Least | None) -> dict[str, bytes]:
+def _with_armed_mode(
+    files: Mapping[str, bytes], least: MinimumProtection | None
+) -> dict[str, bytes]:
     """Return the configuration files with the mode armed in the main one, and without `DISARMED`.
 
     Raises `HostError` if a drop-in has another value, because that would stay in force.
     """
     before = files.get(PATH, b"")
     drop_ins = {path: raw for path, raw in files.items() if path not in {PATH, DISARMED}}
-    above = parse_files(drop_ins)
-    text, in_force = decode(before), dict(flat(above.config))
+    above = parse_config_files(drop_ins)
+    text, in_force = decode(before), dict(flatten_settings(above.config))
     for key, value in (("mode", Mode.ARMED), ("boot.least_protection", least)):
         if value and key not in above.origins:
             text = with_setting(text, key, value)
@@ -242,7 +255,7 @@ def with_setting(text: str, key: str, value: str) -> str:
         header = "" if found else f"[{section}]\n"
         changed = f"{above}{header}{line}\n{text[end:]}"
     with suppress(ConfigError):
-        if dict(flat(parse_config(changed)))[key] == value:
+        if dict(flatten_settings(parse_config(changed)))[key] == value:
             return changed
     where = f"into its section [{section}]" if section else "above the first section"
     raise ConfigError(f"{PATH}: write {line} {where} by hand")

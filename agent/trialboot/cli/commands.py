@@ -17,17 +17,17 @@ from trialboot.cli.arguments import (
     REASON,
     VERBOSE,
     YES,
-    end,
+    exclusive_group,
     flag,
-    one_of,
     option,
-    port,
-    seconds,
+    parse_hold_end,
+    parse_port,
+    parse_seconds,
 )
-from trialboot.cli.parser import Subcommand, build_parser, parse
+from trialboot.cli.parser import Subcommand, build_parser, parse_command_line
 from trialboot.cli.terminal import log
 from trialboot.core.errors import HostError, TrialbootError
-from trialboot.core.plain_text import typed
+from trialboot.core.plain_text import sanitize_user_reason
 from trialboot.core.words import Level
 from trialboot.host.door import Host
 from trialboot.writers.dropins import DoctorSetting
@@ -95,7 +95,7 @@ GROUPS: Final = {
                 "--exit-code",
                 "exit with 1 if no change would be tried here, 2 if that is not known",
             ),
-            one_of(
+            exclusive_group(
                 option(
                     "--set",
                     dest="to_set",
@@ -128,7 +128,7 @@ GROUPS: Final = {
             "show the configuration in force, or its mistakes",
             "trialboot config --check new.toml",
             JSON,
-            one_of(
+            exclusive_group(
                 option(
                     "--show",
                     dest="check",
@@ -166,7 +166,7 @@ GROUPS: Final = {
             JSON,
             option(
                 "--wait",
-                type=seconds,
+                type=parse_seconds,
                 default=0.0,
                 metavar="TIME",
                 help="wait for a yes, as in 1h30m",
@@ -217,7 +217,7 @@ GROUPS: Final = {
             "cli.standalone.run",
             "run in the foreground, in observe mode",
             "trialboot run --once",
-            option("--port", type=port, default=9477, help="for the metrics (default 9477)"),
+            option("--port", type=parse_port, default=9477, help="for the metrics (default 9477)"),
             flag("--once", "exit instead of serving the metrics"),
         ),
     ),
@@ -230,7 +230,7 @@ GROUPS: Final = {
             YES,
             option(
                 "--until",
-                type=end,
+                type=parse_hold_end,
                 metavar="TIME",
                 help="2d, 12h, or a time like 2026-12-24T06:00",
             ),
@@ -278,9 +278,9 @@ def main(argv: Sequence[str] | None = None, host: Host | None = None) -> int:
     if isinstance(sys.stdout, io.TextIOWrapper):
         # Without this, a terminal or a file name that is not UTF-8 would end the command.
         sys.stdout.reconfigure(errors="backslashreplace")
-    options = parse(GROUPS, sys.argv[1:] if argv is None else argv)
+    options = parse_command_line(GROUPS, sys.argv[1:] if argv is None else argv)
     if "reason" in options:
-        options["reason"] = typed(" ".join(options["reason"]))
+        options["reason"] = sanitize_user_reason(" ".join(options["reason"]))
     module, _, name = options.pop("function").rpartition(".")
     try:
         carry_out = getattr(import_module(f"trialboot.{module}"), name)

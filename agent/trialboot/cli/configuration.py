@@ -7,14 +7,20 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.cli.terminal import log, print_answer, print_json, print_lines
-from trialboot.config import PATH, drop_ins, parse_files, parse_settings, read_files
+from trialboot.config import (
+    PATH,
+    list_drop_ins,
+    parse_config_files,
+    parse_settings,
+    read_config_files,
+)
 from trialboot.core.errors import ConfigError, HostError
-from trialboot.core.formats.settings import flat
+from trialboot.core.formats.settings import flatten_settings
 from trialboot.core.formats.suggestions import as_toml
 from trialboot.core.formats.toml_file import Mistake, parse_document
 from trialboot.host.door import Host
 from trialboot.readers.operator_programs import CHECKS, NOTIFIERS, read_checks, read_notifiers
-from trialboot.report.state_file import without_names
+from trialboot.report.state_file import to_untagged_json
 from trialboot.verify import amendments
 
 _HIDDEN: Final = ("/home", "/root", "/run/user")
@@ -27,28 +33,30 @@ def show_or_check(host: Host, *, check: str | bool | None, as_json: bool) -> int
     Returns 0, or the exit code of `ConfigError` if there is a mistake.
     """
     if check is None:
-        _show(host, as_json=as_json)
+        _show_config(host, as_json=as_json)
         return 0
     if check is True:
         # This includes dangling symlinks.
         single = [path for path in (PATH, amendments.PATH) if os.path.lexists(host.path(path))]
-        found = {path: _installed_mistakes(host, path) for path in (*single, *drop_ins(host))}
-        found |= _programs(host)
+        found = {
+            path: _check_installed_file(host, path) for path in (*single, *list_drop_ins(host))
+        }
+        found |= _check_operator_programs(host)
     else:
         path = str(check)
-        found = {path: _mistakes(host.path(str(Path(path).absolute())), path)}
+        found = {path: _find_mistakes(host.path(str(Path(path).absolute())), path)}
     if as_json:
-        print_json({"files": without_names(found)})
+        print_json({"files": to_untagged_json(found)})
     else:
         _print_mistakes(found)
     return ConfigError.exit_code if any(found.values()) else 0
 
 
-def _show(host: Host, *, as_json: bool) -> None:
-    settings = parse_files(read_files(host))
+def _show_config(host: Host, *, as_json: bool) -> None:
+    settings = parse_config_files(read_config_files(host))
     values = {
         key: {"value": value, "from": settings.origins.get(key, "default")}
-        for key, value in flat(settings.config)
+        for key, value in flatten_settings(settings.config)
     }
     lines = {f"{key} = {as_toml(each['value'])}": each["from"] for key, each in values.items()}
     width = max(map(len, lines))
@@ -60,13 +68,13 @@ def _print_mistakes(found: Mapping[str, Sequence[Mistake]]) -> None:
     # On standard error, like any other error: some callers show only that (Ansible's lineinfile).
     for path, mistakes in found.items():
         for mistake in mistakes:
-            log(mistake.in_file(path))
+            log(mistake.format_with_path(path))
     if not any(found.values()):
         files = ", ".join(found)
         print_lines([f"no mistake in {files}" if files else "no file: each key has its default"])
 
 
-def _programs(host: Host) -> dict[str, list[Mistake]]:
+def _check_operator_programs(host: Host) -> dict[str, list[Mistake]]:
     """Return the operator's checks and notifiers, each with the reason why it is not run."""
     try:
         refusals = {
@@ -78,13 +86,13 @@ def _programs(host: Host) -> dict[str, list[Mistake]]:
     return {path: [Mistake(1, why)] if why else [] for path, why in refusals.items()}
 
 
-def _installed_mistakes(host: Host, path: str) -> list[Mistake]:
+def _check_installed_file(host: Host, path: str) -> list[Mistake]:
     """Return the mistakes of a file, or why the daemon cannot read it although root can."""
-    why = why_closed(host, path)
-    return [*([Mistake(1, why)] if why else []), *_mistakes(host.path(path), path)]
+    why = why_daemon_cannot_read(host, path)
+    return [*([Mistake(1, why)] if why else []), *_find_mistakes(host.path(path), path)]
 
 
-def why_closed(host: Host, path: str) -> str:
+def why_daemon_cannot_read(host: Host, path: str) -> str:
     """Return why the services cannot read a file that root can read; empty if they can."""
     real = host.path(path).resolve()
     if any(real.is_relative_to(host.path(folder)) for folder in _HIDDEN):
@@ -101,7 +109,7 @@ def _is_readable_by_daemon(status: os.stat_result) -> bool:
     return bool(status.st_mode & (stat.S_IROTH if status.st_gid else stat.S_IRGRP))
 
 
-def _mistakes(place: Path, path: str) -> list[Mistake]:
+def _find_mistakes(place: Path, path: str) -> list[Mistake]:
     """Return the mistakes of a configuration file, or of a file of contract amendments."""
     try:
         document = parse_document(place.read_bytes())

@@ -4,7 +4,7 @@ from typing import Any, Final
 
 from trialboot.core.errors import HostError
 from trialboot.host.door import Host
-from trialboot.report.daemon_down import is_daemon_away, why_away
+from trialboot.report.daemon_down import describe_daemon_down, is_daemon_down
 
 MANAGER: Final = ("org.trialboot1", "/org/trialboot1", "org.trialboot1.Manager")
 FOR_ROOT: Final = "only root may do that: run it with sudo"
@@ -17,20 +17,20 @@ def call_daemon(host: Host, member: str, *arguments: Any) -> Any:
     try:
         return host.call(*MANAGER, member, *arguments)
     except HostError as error:
-        why = why_no_answer(host, error)
+        why = explain_call_failure(host, error)
         raise HostError(why.removeprefix(f"{MANAGER[0]} {member}: ")) from error
 
 
-def refuse_early(host: Host, *request: str) -> None:
+def raise_if_daemon_refuses(host: Host, *request: str) -> None:
     """Raise `HostError` if the daemon would refuse a request: call it before announcing one."""
     if why := call_daemon(host, "WhyNot", list(request)):
         raise HostError(str(why))
 
 
-def why_no_answer(host: Host, error: HostError) -> str:
+def explain_call_failure(host: Host, error: HostError) -> str:
     """Return why a call has failed, and what to do if it is known."""
     if any(words in str(error) for words in _REFUSED):
         return FOR_ROOT
-    if is_daemon_away(host):
-        return why_away(host)
+    if is_daemon_down(host):
+        return describe_daemon_down(host)
     return str(error)

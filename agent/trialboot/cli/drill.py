@@ -3,13 +3,13 @@
 from collections.abc import Mapping
 from typing import Any, Final
 
-from trialboot.cli.daemon import call_daemon, refuse_early
+from trialboot.cli.daemon import call_daemon, raise_if_daemon_refuses
 from trialboot.cli.terminal import confirm, log
 from trialboot.config import read_config
 from trialboot.core.errors import HostError
 from trialboot.core.loaders.menu import KEXEC, Menu
 from trialboot.core.trial.drill import why_not_steady
-from trialboot.core.trial.drill_boot import against_failure
+from trialboot.core.trial.drill_boot import drill_failure_obstacles
 from trialboot.core.trial.values import Failure
 from trialboot.core.words import Level, Phase
 from trialboot.host.door import Host
@@ -33,13 +33,13 @@ _DEFAULT_BOOT_SECONDS: Final = 60.0
 def drill(host: Host, *, failure: str, yes: bool, call_off: bool) -> int:
     """Prepare a drill, and reboot for it. Raises `HostError` with the reason if that fails."""
     if call_off:
-        return _call_off(host)
+        return _cancel_drill(host)
     kind = Failure(failure)
     state = state_file.read_state(host)
     if against := _why_no_drill(host, kind, state):
         raise HostError(f"no drill was started: {against}")
-    refuse_early(host, "drill", failure)
-    _announce(host, kind, state)
+    raise_if_daemon_refuses(host, "drill", failure)
+    _announce_drill(host, kind, state)
     confirm(yes=yes)
     call_daemon(host, "Drill", failure)
     try:
@@ -53,7 +53,7 @@ def drill(host: Host, *, failure: str, yes: bool, call_off: bool) -> int:
     return 0
 
 
-def _call_off(host: Host) -> int:
+def _cancel_drill(host: Host) -> int:
     """Cancel a pending drill, or end the boot in which a drill has cut off the network."""
     drill = state_file.read_state(host)["drill"]
     call_daemon(host, "CallOffDrill", "by the operator")
@@ -78,11 +78,11 @@ def _why_no_drill(host: Host, failure: Failure, state: Mapping[str, Any]) -> str
     menu = read_menu(host)
     if isinstance(menu, Menu) and menu.carrier and menu.carrier.kind == KEXEC:
         return "trials are started by kexec here, and no boot loader would start the drill"
-    reset = safety_facts.read_reset(host, host.read_text("/proc/cmdline").strip())
-    return "; ".join(against_failure(failure, reset))
+    reset = safety_facts.read_reset_facts(host, host.read_text("/proc/cmdline").strip())
+    return "; ".join(drill_failure_obstacles(failure, reset))
 
 
-def _announce(host: Host, failure: Failure, state: Mapping[str, Any]) -> None:
+def _announce_drill(host: Host, failure: Failure, state: Mapping[str, Any]) -> None:
     """Print what will happen, and for how long the node is away."""
     good = state["known_good"]["release"]
     seconds = 2 * (state["boot_duration_seconds"] or _DEFAULT_BOOT_SECONDS)

@@ -15,7 +15,7 @@ from trialboot.config import read_config
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.words import Outcome, Phase
 from trialboot.host.door import Host
-from trialboot.report.next_boot import only_tries_nothing
+from trialboot.report.next_boot import is_reboot_safe_but_useless
 
 PAUSE: Final = 3.0
 """Seconds between two queries of the daemon. The node is out of service meanwhile."""
@@ -27,7 +27,7 @@ def kured(host: Host, *, step: str, uncordon: bool) -> int:
         return 0 if _wants_reboot(host) else 1
     state, was_trial = _wait_for_end_of_trial(host)
     log("no trial runs: kured may start")
-    if uncordon and was_trial and _is_proven(state):
+    if uncordon and was_trial and _is_boot_proven(state):
         _uncordon(host)
     return 0
 
@@ -52,7 +52,7 @@ def _wait_for_end_of_trial(host: Host) -> tuple[dict[str, Any], bool]:
         except HostError as error:
             why = str(error)
         else:
-            if _is_at_rest(state):
+            if _is_reboot_safe(state):
                 return state, was_trial
             was_trial |= state["phase"] in {Phase.TRIAL, Phase.CONDEMNED}
             why = "; ".join(state["may_reboot"]["reasons"])
@@ -62,13 +62,15 @@ def _wait_for_end_of_trial(host: Host) -> tuple[dict[str, Any], bool]:
         host.sleep(PAUSE)
 
 
-def _is_at_rest(state: Mapping[str, Any]) -> bool:
+def _is_reboot_safe(state: Mapping[str, Any]) -> bool:
     """Return whether a reboot is safe. It need not be this node's turn, and none is reserved."""
     return_waits = (state.get("fleet") or {}).get("return_waits")
-    return state["may_reboot"]["reasons"] in ([], [return_waits]) or only_tries_nothing(state)
+    return state["may_reboot"]["reasons"] in ([], [return_waits]) or is_reboot_safe_but_useless(
+        state
+    )
 
 
-def _is_proven(state: Mapping[str, Any]) -> bool:
+def _is_boot_proven(state: Mapping[str, Any]) -> bool:
     is_sound = (state["verdict"] or {}).get("outcome") == Outcome.SOUND
     return is_sound and not state["cluster"]["cordon_wished"]
 

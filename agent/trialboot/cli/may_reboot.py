@@ -8,13 +8,13 @@ import os
 from typing import Any, Final
 
 from trialboot.cli.daemon import call_daemon
-from trialboot.cli.refresh import with_fleet
+from trialboot.cli.refresh import read_after_board_poll
 from trialboot.cli.terminal import log, print_answer
 from trialboot.core.errors import HostError, StoreError
 from trialboot.core.timestamp import seconds_since
 from trialboot.host.door import Host
 from trialboot.report import screens
-from trialboot.report.next_boot import only_tries_nothing
+from trialboot.report.next_boot import is_reboot_safe_but_useless
 from trialboot.writers.store import REBOOT_INTENT
 
 PAUSE: Final = 10.0
@@ -33,19 +33,19 @@ def may_reboot(host: Host, *, as_json: bool, wait: float) -> int:
 
     With `wait`, use the first yes within that many seconds, or otherwise the last answer.
     """
-    state = _wait_for_yes(host, wait) if wait else _ask(host)
-    print_answer(screens.reboot_lines(state), state["may_reboot"], for_tools=as_json)
+    state = _wait_for_yes(host, wait) if wait else _query_state_and_reserve(host)
+    print_answer(screens.format_may_reboot_answer(state), state["may_reboot"], for_tools=as_json)
     if state["may_reboot"]["answer"]:
         return 0
     return_waits = (state.get("fleet") or {}).get("return_waits")
-    is_idle = only_tries_nothing(state) or state["may_reboot"]["reasons"] == [return_waits]
+    is_idle = is_reboot_safe_but_useless(state) or state["may_reboot"]["reasons"] == [return_waits]
     return IDLE if is_idle else NO
 
 
-def _ask(host: Host) -> dict[str, Any]:
+def _query_state_and_reserve(host: Host) -> dict[str, Any]:
     """Return the daemon's state, with the fleet's current answer if a candidate waits."""
-    state = with_fleet(host, lambda: _read_status(host))
-    return _reserve(host, state) if _lacks_reservation(host, state) else state
+    state = read_after_board_poll(host, lambda: _read_status(host))
+    return _reserve_turn(host, state) if _lacks_reservation(host, state) else state
 
 
 def _lacks_reservation(host: Host, state: dict[str, Any]) -> bool:
@@ -57,7 +57,7 @@ def _lacks_reservation(host: Host, state: dict[str, Any]) -> bool:
     return not since or seconds_since(since, host.moment()) >= RENEW_AFTER
 
 
-def _reserve(host: Host, state: dict[str, Any]) -> dict[str, Any]:
+def _reserve_turn(host: Host, state: dict[str, Any]) -> dict[str, Any]:
     """Reserve the node's turn, and return the state after that: a no if it fails."""
     try:
         REBOOT_INTENT.save(host, host.moment())
@@ -93,7 +93,7 @@ def _wait_for_yes(host: Host, seconds: float) -> dict[str, Any]:
     while True:
         left = end - host.monotonic()
         try:
-            state = _ask(host)
+            state = _query_state_and_reserve(host)
         except HostError as error:
             if left <= 0:
                 raise

@@ -7,10 +7,10 @@ from typing import Any, Final, NoReturn
 
 from trialboot import __version__
 from trialboot.cli.arguments import Option
-from trialboot.core.plain_text import visible
+from trialboot.core.plain_text import escape_unprintable
 from trialboot.core.regex import regex
 from trialboot.host.output import write
-from trialboot.report.layout import Block, Table, Tone, Toned, render, style_of
+from trialboot.report.layout import Block, ColoredText, Table, Tone, detect_terminal_style, render
 
 _DEFAULT: Final = "status"
 _OWN_OPTIONS: Final = ("-h", "--help", "--version")
@@ -48,7 +48,7 @@ class _Parser(argparse.ArgumentParser):
     groups: Groups | None = None
 
     def _print_message(self, message: str, file: Any = None) -> None:
-        write(file or sys.stderr, visible(message, kept="\n"))
+        write(file or sys.stderr, escape_unprintable(message, kept="\n"))
 
     def format_help(self) -> str:
         """Return the help of one command with its example, or the list of all commands."""
@@ -58,10 +58,10 @@ class _Parser(argparse.ArgumentParser):
         width = max(len(each.names[0]) for group in self.groups.values() for each in group)
         for title, group in self.groups.items():
             rows = [(one.names[0].ljust(width), one.text.partition(";")[0]) for one in group]
-            blocks += ["", Toned(Tone.STRONG, f"{title}:"), Table(rows)]
+            blocks += ["", ColoredText(Tone.STRONG, f"{title}:"), Table(rows)]
         blocks += ["", "«trialboot COMMAND --help» shows options and an example."]
         blocks += ["«trialboot --version» shows the version."]
-        style = style_of(sys.stdout)._replace(color=False)
+        style = detect_terminal_style(sys.stdout)._replace(color=False)
         return "".join(f"{line}\n" for line in render(blocks, style))
 
 
@@ -82,20 +82,22 @@ def build_parser(groups: Groups, word: str) -> tuple[_Parser, Mapping[str, _Pars
     return parser, adding.choices
 
 
-def parse(groups: Groups, words: Sequence[str]) -> dict[str, Any]:
+def parse_command_line(groups: Groups, words: Sequence[str]) -> dict[str, Any]:
     """Return the function and the options of a command line. Exits with 2 if it is wrong."""
-    words = _with_command(words)
+    words = _normalize_argv(words)
     parser, commands = build_parser(groups, words[0])
     if words[0] not in commands and not words[0].startswith("-"):
-        _refuse(parser, "no such command:", words[0], [*commands, "help", "version"])
+        _exit_with_suggestion(parser, "no such command:", words[0], [*commands, "help", "version"])
     options, unknown = parser.parse_known_args(words)
     if unknown:
         one = commands.get(words[0], parser)
-        _refuse(one, "unrecognized arguments:", unknown[0], _OPTION.findall(one.format_usage()))
+        _exit_with_suggestion(
+            one, "unrecognized arguments:", unknown[0], _OPTION.findall(one.format_usage())
+        )
     return vars(options)
 
 
-def _with_command(words: Sequence[str]) -> list[str]:
+def _normalize_argv(words: Sequence[str]) -> list[str]:
     """Return the words with the default command, and with `help` and `version` as options."""
     first, *others = words or [_DEFAULT]
     if first == "help":
@@ -106,7 +108,7 @@ def _with_command(words: Sequence[str]) -> list[str]:
     return [_DEFAULT, *words] if first.startswith("-") and not is_own else [first, *others]
 
 
-def _refuse(parser: _Parser, what: str, word: str, known: Iterable[str]) -> NoReturn:
+def _exit_with_suggestion(parser: _Parser, what: str, word: str, known: Iterable[str]) -> NoReturn:
     from difflib import get_close_matches  # noqa: PLC0415  rarely needed
 
     similar = " or ".join(f"'{each}'" for each in get_close_matches(word, [*known], 2, 0.7))

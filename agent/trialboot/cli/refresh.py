@@ -13,7 +13,7 @@ from trialboot.core.trial.may_reboot import NOT_LOOKED_AT
 from trialboot.core.words import Answer, Phase
 from trialboot.host.door import Host
 from trialboot.report import state_file
-from trialboot.report.daemon_down import is_daemon_away
+from trialboot.report.daemon_down import is_daemon_down
 
 FRESH: Final = 60.0
 """Seconds for which a poll of the cluster is not repeated."""
@@ -26,24 +26,24 @@ SNAPSHOT_PATIENCE: Final = 60.0
 _PAUSE: Final = 0.1
 
 
-def read_seen_state(host: Host) -> dict[str, Any]:
+def read_state_after_cluster_poll(host: Host) -> dict[str, Any]:
     """Return the state after a poll of the Node object and the board, if that is possible."""
     read = partial(state_file.read_state, host)
-    _read_after_poll(host, "LookAtNode", read, _node_seen_at)
-    return with_fleet(host, read)
+    _read_after_poll(host, "LookAtNode", read, _node_polled_at)
+    return read_after_board_poll(host, read)
 
 
 def read_latest_state(host: Host) -> dict[str, Any]:
     """Return the state with the latest change, so that `next` is right just after `apt-get`."""
-    return with_fleet(host, partial(_read_after_snapshot, host))
+    return read_after_board_poll(host, partial(_read_after_snapshot, host))
 
 
-def with_fleet(host: Host, read: Callable[[], dict[str, Any]]) -> dict[str, Any]:
+def read_after_board_poll(host: Host, read: Callable[[], dict[str, Any]]) -> dict[str, Any]:
     """Return the state with the fleet's current answer for a waiting candidate."""
-    return _read_after_poll(host, "LookAtBoard", read, _fleet_asked_at)
+    return _read_after_poll(host, "LookAtBoard", read, _fleet_polled_at)
 
 
-def look_at_board(host: Host) -> None:
+def force_board_poll(host: Host) -> None:
     """Make the daemon read the rollout board now, even if it has seen none, and wait for that.
 
     It never raises. Without root, a daemon or an answer in time, the records stay as they were.
@@ -60,9 +60,9 @@ def _has_read_board(host: Host, since: Timestamp) -> bool:
     """Return whether the board was read at or after a time, and the state file has the result."""
     if fleet := state_file.read_state(host).get("fleet"):
         return bool((fleet["at"] or "") >= since)
-    from trialboot.features.fleet.stored_state import read_answer  # noqa: PLC0415  it slows `status`
+    from trialboot.features.fleet.stored_state import read_last_fleet_answer  # noqa: PLC0415  it slows `status`
 
-    asked = read_answer(host)
+    asked = read_last_fleet_answer(host)
     return asked is not None and asked.at >= since and asked.permission.answer is Answer.OFF
 
 
@@ -91,14 +91,14 @@ def _read_after_poll(
     return state
 
 
-def _fleet_asked_at(state: Mapping[str, Any]) -> Timestamp | None:
+def _fleet_polled_at(state: Mapping[str, Any]) -> Timestamp | None:
     """Return when the fleet was asked about the waiting candidate; None if there is none."""
     fleet = state.get("fleet")
     waits = fleet and (state["phase"] == Phase.ARMED or fleet.get("return_waits"))
     return fleet["at"] if fleet and waits else None
 
 
-def _node_seen_at(state: Mapping[str, Any]) -> Timestamp | None:
+def _node_polled_at(state: Mapping[str, Any]) -> Timestamp | None:
     cluster = state["cluster"]
     # Missing in older states and without a cluster. While a delivery is pending, the daemon
     # retries by itself.
@@ -115,7 +115,7 @@ def _read_after_snapshot(host: Host) -> dict[str, Any]:
         state = state_file.read_state(host)
         outlook = state["next"]  # none while the daemon has just started
         is_awaited = not outlook or outlook.get("outdated") == NOT_LOOKED_AT
-        if not is_awaited or host.monotonic() >= until or is_daemon_away(host):
+        if not is_awaited or host.monotonic() >= until or is_daemon_down(host):
             return state
         if not is_announced:
             log("waiting: the next boot is being looked at")

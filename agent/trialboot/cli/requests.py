@@ -9,14 +9,14 @@ from collections.abc import Mapping
 from datetime import datetime, timedelta, timezone
 from typing import Any
 
-from trialboot.cli.daemon import call_daemon, refuse_early
+from trialboot.cli.daemon import call_daemon, raise_if_daemon_refuses
 from trialboot.cli.terminal import confirm, log
 from trialboot.core.errors import HostError
-from trialboot.core.timestamp import timestamp_of
+from trialboot.core.timestamp import to_timestamp
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
 from trialboot.report import state_file
-from trialboot.report.blame import is_blamed
+from trialboot.report.blame import is_change_to_blame
 
 
 def retry(host: Host) -> int:
@@ -25,7 +25,7 @@ def retry(host: Host) -> int:
     call_daemon(host, "Retry")
     if state["condemned"]:
         for failed in state["condemned"]:
-            what = "has failed" if is_blamed(failed) else "is not proven"
+            what = "has failed" if is_change_to_blame(failed) else "is not proven"
             log(f"may be tried again: {failed['release']}, which {what} here: {failed['why']}")
         log("«trialboot next» shows the next boot")
     elif state["report_only"] or state["phase"] in {Phase.RECOVERED, Phase.STRANDED}:
@@ -49,15 +49,15 @@ def allow(host: Host) -> int:
 
 def hold(host: Host, *, reason: str, until: timedelta | datetime | None, yes: bool) -> int:
     """Ask the daemon to try no change until `release`, or until a time."""
-    end = end_of(host, until) if until else ""
+    end = hold_end_timestamp(host, until) if until else ""
     ends = f"until {end}" if end else "until «trialboot release»"
     announcement = f"No change will be tried on this host {ends}; it boots what it boots now."
-    _carry_out(host, "hold", reason, end, announcement=announcement, yes=yes)
+    _confirm_and_send(host, "hold", reason, end, announcement=announcement, yes=yes)
     log(f"held {ends}; «trialboot next» shows what the next boot does")
     return 0
 
 
-def end_of(host: Host, end: timedelta | datetime) -> str:
+def hold_end_timestamp(host: Host, end: timedelta | datetime) -> str:
     """Return when a hold ends, in UTC. Raises `HostError` if that time has passed."""
     try:
         time = (host.now() + end if isinstance(end, timedelta) else end).astimezone(timezone.utc)
@@ -67,13 +67,13 @@ def end_of(host: Host, end: timedelta | datetime) -> str:
         ) from error
     if time <= host.now():
         raise HostError(f"--until: {end:%Y-%m-%dT%H:%M} has passed")
-    return timestamp_of(time)
+    return to_timestamp(time)
 
 
 def release(host: Host, *, yes: bool) -> int:
     """Ask the daemon to try changes again."""
     announcement = "Changes will be tried again: the next boot may be a trial."
-    _carry_out(host, "release", announcement=announcement, yes=yes)
+    _confirm_and_send(host, "release", announcement=announcement, yes=yes)
     log("released; «trialboot next» shows what the next boot does")
     return 0
 
@@ -83,11 +83,11 @@ def go_alone(host: Host, *, reason: str, yes: bool) -> int:
     state = state_file.read_state(host)
     if state["phase"] != Phase.ARMED:
         raise HostError("no change waits for a reboot here: there is nothing to try")
-    new = _release(state["candidate"])
+    new = _kernel_release(state["candidate"])
     held_back = (state["next"] or {}).get("held_back")
     although = f", although {held_back}" if held_back else ""
     announcement = f"The next reboot will try {new} on this host{although}."
-    _carry_out(host, "go-alone", reason, announcement=announcement, yes=yes)
+    _confirm_and_send(host, "go-alone", reason, announcement=announcement, yes=yes)
     log(f"the next reboot tries {new}; «trialboot why» shows how it went")
     return 0
 
@@ -95,12 +95,12 @@ def go_alone(host: Host, *, reason: str, yes: bool) -> int:
 def roll_back(host: Host, *, reason: str, yes: bool) -> int:
     """Mark the running boot set as failed, and reboot into the one before it."""
     state = state_file.read_state(host)
-    running = _release(state["running"])
+    running = _kernel_release(state["running"])
     # An older version's state file has no `previous`. The daemon knows whether there is one.
     before = state.get("known_good" if state["phase"] == Phase.TRIAL else "previous")
-    target = _release(before) if before else "the boot set before it"
+    target = _kernel_release(before) if before else "the boot set before it"
     announcement = f"{running} will count as failed, and this host reboots into {target} now."
-    _carry_out(host, "roll-back", reason, announcement=announcement, yes=yes)
+    _confirm_and_send(host, "roll-back", reason, announcement=announcement, yes=yes)
     log(f"going back to {target}; «trialboot why» shows the story after the reboot")
     return 0
 
@@ -108,21 +108,23 @@ def roll_back(host: Host, *, reason: str, yes: bool) -> int:
 def bless(host: Host, *, reason: str, yes: bool) -> int:
     """Make the running boot set the known-good, whatever the verdict."""
     state = state_file.read_state(host)
-    running, verdict = _release(state["running"]), state["verdict"]
+    running, verdict = _kernel_release(state["running"]), state["verdict"]
     judged = f"its verdict is {verdict['outcome']}" if verdict else "it has no verdict yet"
     announcement = f"{running} will be the known-good by your decision; {judged}."
-    _carry_out(host, "bless", reason, announcement=announcement, yes=yes)
+    _confirm_and_send(host, "bless", reason, announcement=announcement, yes=yes)
     log(f"{running} is made the known-good; «trialboot status» shows when it is kept")
     return 0
 
 
-def _carry_out(host: Host, command: str, *arguments: str, announcement: str, yes: bool) -> None:
+def _confirm_and_send(
+    host: Host, command: str, *arguments: str, announcement: str, yes: bool
+) -> None:
     """Ask the daemon to carry out a command, once the operator agrees to what it will do."""
-    refuse_early(host, command, *arguments)
+    raise_if_daemon_refuses(host, command, *arguments)
     log(announcement)
     confirm(yes=yes)
     call_daemon(host, command.title().replace("-", ""), *arguments)  # «go-alone» becomes GoAlone
 
 
-def _release(boot_set: Mapping[str, Any] | None) -> str:
+def _kernel_release(boot_set: Mapping[str, Any] | None) -> str:
     return str(boot_set["release"]) if boot_set else "what runs"

@@ -7,7 +7,7 @@ import socket
 from collections.abc import Mapping
 from typing import Final
 
-from trialboot.cli.state_now import state_of_now
+from trialboot.cli.state_now import build_current_state
 from trialboot.cli.terminal import log, print_json, print_lines, print_screen, progress_line
 from trialboot.cli.verdict_report import NO_PERMISSION, contract_lines, verdict_screen
 from trialboot.config import Mode, read_config
@@ -22,12 +22,12 @@ from trialboot.core.words import Outcome
 from trialboot.host import record_repair
 from trialboot.host.door import Host
 from trialboot.nextboot.outlook import read_outlook_now
-from trialboot.readers.ebpf_objects import read_objects
+from trialboot.readers.ebpf_objects import read_bpf_objects
 from trialboot.report.metrics import render
 from trialboot.report.metrics_server import serve
 from trialboot.report.next_screen import next_screen
-from trialboot.report.rows import minutes
-from trialboot.report.state_file import without_names
+from trialboot.report.rows import format_minutes
+from trialboot.report.state_file import to_untagged_json
 from trialboot.verify import contract_store, proof, verification
 from trialboot.verify.amendments import read_amendments
 from trialboot.writers.contracts import CONTRACTS
@@ -44,7 +44,7 @@ def verify(host: Host, *, as_json: bool, verbose: bool = False) -> int:
     """Verify this boot now, and store nothing. Raises `TrialbootError`."""
     judgement = _judge_now(host)
     if as_json:
-        print_json(without_names(judgement))
+        print_json(to_untagged_json(judgement))
     else:
         print_screen(verdict_screen(judgement.verdict, verbose=verbose))
     return OUTCOME_CODES[judgement.verdict.outcome]
@@ -58,41 +58,44 @@ def _judge_now(host: Host) -> Judgement:
         return Judgement(boot=host.boot_id(), at=host.moment(), verdict=verdict)
     with progress_line() as show:
 
-        def report(pending: verification.Pending) -> None:
-            show(f"{minutes(pending.sample.at)} of {minutes(pending.deadline)}", pending.awaited)
+        def report(pending: verification.PendingVerdict) -> None:
+            show(
+                f"{format_minutes(pending.sample.at)} of {format_minutes(pending.deadline)}",
+                pending.awaited,
+            )
 
         judgement, _ = verification.verify(host, config, report)
-    return verification.with_headroom(judgement, read_objects(host))
+    return verification.with_verifier_limit_notes(judgement, read_bpf_objects(host))
 
 
 def contract(host: Host, *, as_json: bool, forget: bool) -> int:
     """Print what this node's network promises, with the operator's amendments; or forget it."""
     if forget:
-        return _forget(host)
+        return _set_contract_aside(host)
     newest = contract_store.newest_contract(host)
-    reached = proof.reached_before(host)
+    reached = proof.load_reached_targets(host)
     if as_json:
         known = None if isinstance(newest, Unknown) else newest
         why = newest.why if isinstance(newest, Unknown) else ""
         pings = [line for _, line in promised_pings(or_empty(reached or ()))]
-        print_json({"why": why, "contract": without_names(known), "reach": pings})
+        print_json({"why": why, "contract": to_untagged_json(known), "reach": pings})
     else:
         print_lines(contract_lines(newest, read_amendments(host), reached))
     return UNKNOWN_CONTRACT if isinstance(newest, Unknown) else 0
 
 
-def _forget(host: Host) -> int:
+def _set_contract_aside(host: Host) -> int:
     """Move the contract aside, for example if this node's network has changed on purpose.
 
     The record of which targets answered this node's packets is forgotten with it.
     """
-    if not contract_store.contracts(host):
+    if not contract_store.load_contracts(host):
         raise HostError("nothing was learned yet: there is nothing to forget")
     aside = CONTRACTS.set_aside(host)
     # An empty record shows that this is intended: a missing one would be restored from its copy.
     CONTRACTS.save(host, ())
-    record_repair.forget(host, CONTRACTS)
-    proof.forget(host)
+    record_repair.delete_loss_note(host, CONTRACTS)
+    proof.clear_reached_targets(host)
     log(f"set aside as {aside}; the next sound verdict outside a trial learns a new contract")
     return 0
 
@@ -108,12 +111,12 @@ def run(host: Host, *, port: int, once: bool) -> int:
         outlook = read_outlook_now(host, Trial())
     except TrialbootError as error:
         log(f"what the next boot changes is not known: {error}")
-    print_screen(next_screen(state_of_now(host, Mode.OBSERVE, Trial(), outlook)).blocks())
+    print_screen(next_screen(build_current_state(host, Mode.OBSERVE, Trial(), outlook)).blocks())
     judgement = _judge_now(host)
     print_lines(["", "verdict on this boot:"])
     print_screen(verdict_screen(judgement.verdict))
     trial = Trial(boot=judgement.boot, judged=judgement.verdict)
-    state = state_of_now(host, Mode.OBSERVE, trial, outlook)
+    state = build_current_state(host, Mode.OBSERVE, trial, outlook)
     if not once:
         try:
             listener = socket.create_server(("127.0.0.1", port))

@@ -5,8 +5,8 @@ It has a file of its own because `next --now` verifies nothing, and saves those 
 
 from typing import Any
 
-from trialboot.config import read_config, read_right_part
-from trialboot.core.trial.may_reboot import against_reboot
+from trialboot.config import read_config, read_config_ignoring_errors
+from trialboot.core.trial.may_reboot import reboot_obstacles
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Trial
 from trialboot.features.fleet.stored_state import read_why_no_permission
@@ -23,27 +23,27 @@ def read_state_now(host: Host) -> dict[str, Any]:
     config = read_config(host)
     # A FleetLock server is only asked at shutdown.
     no_permission = "" if config.fleet.lock else read_why_no_permission(host, trial)
-    return state_of_now(host, str(config.mode), trial, outlook, no_permission)
+    return build_current_state(host, str(config.mode), trial, outlook, no_permission)
 
 
-def state_of_now(
+def build_current_state(
     host: Host, mode: str, trial: Trial, outlook: Outlook | None, no_permission: str = ""
 ) -> dict[str, Any]:
     """Return the state with this outlook, as if no package manager ran."""
-    return report.state_of(
-        report.View(
+    return report.build_state_json(
+        report.StateSources(
             at=host.moment(),
             mode=mode,
             trial=trial,
             outlook=outlook,
-            against_reboot=against_reboot(
+            against_reboot=reboot_obstacles(
                 trial,
                 outlook,
                 package_run="",
                 unfinished=False,
                 stale=False,
                 no_permission=no_permission,
-                without_change=read_right_part(host).may_reboot.without_change,
+                without_change=read_config_ignoring_errors(host).may_reboot.without_change,
             ),
             no_permission=no_permission,
         )

@@ -12,10 +12,10 @@ from trialboot.report import daemon_down, state_file
 from trialboot.report.layout import Block, Command, Headline, Tone
 from trialboot.report.next_screen import next_screen
 from trialboot.report.progress import read_progress
-from trialboot.report.rows import last_failure
+from trialboot.report.rows import last_failed_boot_set
 from trialboot.report.situation import NEEDS_YOU, WAITING, WATCH, Situation
 from trialboot.report.status_screen import status_screen
-from trialboot.report.summary import NOT_KNOWN, level_of, short_line
+from trialboot.report.summary import NOT_KNOWN, format_one_line_status, monitoring_exit_code
 
 _UNKNOWN_CHANGE: Final = 2
 _HINT: Final = Command(WATCH, "More:")
@@ -33,21 +33,29 @@ def status(
         if watch:
             _wait_for_verdict(host, display if is_for_people else None, verbose=verbose)
         polls = is_for_people and not exit_code
-        state = refresh.read_seen_state(host) if polls else state_file.read_state(host)
+        state = (
+            refresh.read_state_after_cluster_poll(host) if polls else state_file.read_state(host)
+        )
     except HostError as error:
         if exit_code:
-            return _not_known(error, NOT_KNOWN, as_json=as_json)
+            return _report_unknown_state(error, NOT_KNOWN, as_json=as_json)
         raise
-    age = state_file.age_lines(host, state)
+    age = state_file.stale_state_warning_lines(host, state)
     if as_json:
         print_json(state)
     elif short:
-        print_lines([f"{age[0].rstrip('.')}; {short_line(state)}" if age else short_line(state)])
+        print_lines(
+            [
+                f"{age[0].rstrip('.')}; {format_one_line_status(state)}"
+                if age
+                else format_one_line_status(state)
+            ]
+        )
     else:
         display.show(_status_blocks(host, state, verbose=verbose), is_last=True)
     if not exit_code:
         return 0
-    return NOT_KNOWN if age else level_of(state)
+    return NOT_KNOWN if age else monitoring_exit_code(state)
 
 
 def _status_blocks(host: Host, state: Mapping[str, Any], *, verbose: bool) -> list[Block]:
@@ -58,11 +66,11 @@ def _status_blocks(host: Host, state: Mapping[str, Any], *, verbose: bool) -> li
 
 def _wait_for_verdict(host: Host, display: Display | None, *, verbose: bool) -> None:
     """Show the status until this boot has a verdict, or the daemon will not give one."""
-    while not daemon_down.is_daemon_away(host) or daemon_down.is_starting(host):
+    while not daemon_down.is_daemon_down(host) or daemon_down.is_daemon_starting(host):
         blocks: list[Block] = [Headline(Tone.WARNING, WAITING, "trialbootd is starting")]
         if host.exists(STATE_FILE):
             state = state_file.read_state(host)
-            if state["verdict"] and not state_file.age_lines(host, state):
+            if state["verdict"] and not state_file.stale_state_warning_lines(host, state):
                 return
             blocks = _status_blocks(host, state, verbose=verbose)
         if display:
@@ -83,14 +91,14 @@ def following(
             state = refresh.read_latest_state(host)
         except HostError as error:
             if exit_code:
-                return _not_known(error, _UNKNOWN_CHANGE, as_json=as_json)
+                return _report_unknown_state(error, _UNKNOWN_CHANGE, as_json=as_json)
             raise
     if as_json:
         print_json({key: state[key] for key in ("phase", "refused", "next")})
     else:
         stale = None if now else _why_stale(host, state)
         print_screen(next_screen(state, verbose=verbose).blocks(stale))
-    return _change_code(state["next"]) if exit_code else 0
+    return _exit_code_for_change(state["next"]) if exit_code else 0
 
 
 def why(host: Host, *, as_json: bool, verbose: bool = False) -> int:
@@ -102,7 +110,7 @@ def why(host: Host, *, as_json: bool, verbose: bool = False) -> int:
         keys = ("phase", "story", "condemned", "verdict")
         newer = ("other_packages", "brought", "crashes", "probation")  # not in older states
         answer = {key: state.get(key) for key in (*keys, *newer)}
-        print_json({**answer, "failure": last_failure(state)})
+        print_json({**answer, "failure": last_failed_boot_set(state)})
     else:
         stale = _why_stale(host, state)
         progress = None if stale else read_progress(host, state)
@@ -110,7 +118,7 @@ def why(host: Host, *, as_json: bool, verbose: bool = False) -> int:
     return 0
 
 
-def _not_known(error: HostError, code: int, *, as_json: bool) -> int:
+def _report_unknown_state(error: HostError, code: int, *, as_json: bool) -> int:
     """Print an error for a caller that has asked for an exit code, and return that code.
 
     Monitoring shows standard output; a JSON consumer wants nothing but JSON there.
@@ -124,13 +132,13 @@ def _not_known(error: HostError, code: int, *, as_json: bool) -> int:
 
 def _why_stale(host: Host, state: Mapping[str, Any]) -> Situation | None:
     """Return why the state is out of date; None if the daemon keeps it current."""
-    age = state_file.age_lines(host, state)
+    age = state_file.stale_state_warning_lines(host, state)
     if not age:
         return None
     text = age[0].removesuffix(".")
-    if not daemon_down.is_daemon_away(host) or daemon_down.is_shutting_down(host):
+    if not daemon_down.is_daemon_down(host) or daemon_down.is_shutting_down(host):
         return Situation(WAITING, text)
-    if daemon_down.is_starting(host):
+    if daemon_down.is_daemon_starting(host):
         return Situation(WAITING, "trialbootd is starting")
     todo = "start it; «journalctl -u trialbootd» says why it stopped"
     if mistake := daemon_down.mistake_in_configuration(host):
@@ -138,7 +146,7 @@ def _why_stale(host: Host, state: Mapping[str, Any]) -> Situation | None:
     return Situation(NEEDS_YOU, text, todo, daemon_down.START)
 
 
-def _change_code(outlook: Mapping[str, Any] | None) -> int:
+def _exit_code_for_change(outlook: Mapping[str, Any] | None) -> int:
     """Return whether the next boot changes what runs: 0 no, 1 yes (as git-diff(1)), 2 unknown."""
     if not outlook or outlook.get("outdated"):
         return _UNKNOWN_CHANGE

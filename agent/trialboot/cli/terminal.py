@@ -14,7 +14,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.plain_text import as_json, one_line
 from trialboot.core.regex import regex
 from trialboot.host.output import write
-from trialboot.report.layout import Block, Style, render, style_of
+from trialboot.report.layout import Block, Style, detect_terminal_style, render
 from trialboot.report.state_file import FORMAT
 
 _FOR_ROOT: Final = regex(
@@ -64,7 +64,7 @@ def progress_line() -> Iterator[Callable[[str, str], None]]:
 
     def show(clock: str, text: str) -> None:
         if _can_redraw(sys.stderr):
-            line = one_line(f"{clock}  {text}")[: width_of(sys.stderr) - 1]
+            line = one_line(f"{clock}  {text}")[: terminal_width(sys.stderr) - 1]
             write(sys.stderr, f"{_ERASE_LINE}{line}")
         elif text != texts[0]:
             log(f"{clock}  {text}")
@@ -83,12 +83,15 @@ def _can_redraw(stream: TextIO) -> bool:
 
 def print_screen(blocks: Sequence[Block]) -> None:
     """Print a screen of `report.layout`."""
-    write(sys.stdout, "".join(f"{line}\n" for line in render(blocks, style_for(sys.stdout))))
+    write(
+        sys.stdout,
+        "".join(f"{line}\n" for line in render(blocks, style_with_sudo_hints(sys.stdout))),
+    )
 
 
 def print_lines(lines: Sequence[str]) -> None:
     """Print an answer for people."""
-    _write(sys.stdout, lines)
+    _write_lines(sys.stdout, lines)
 
 
 def print_json(answer: Mapping[str, Any]) -> None:
@@ -103,19 +106,19 @@ def print_answer(lines: Sequence[str], answer: Mapping[str, Any], *, for_tools: 
 
 def log(text: str) -> None:
     """Print a message that is not part of the answer."""
-    _write(sys.stderr, [text])
+    _write_lines(sys.stderr, [text])
 
 
-def style_for(stream: TextIO) -> Style:
+def style_with_sudo_hints(stream: TextIO) -> Style:
     """Return the style of a stream, which adds sudo to commands unless the reader is root."""
-    style = style_of(stream)
+    style = detect_terminal_style(stream)
     if os.geteuid() == 0:
         return style
     return style._replace(edit=lambda text: _FOR_ROOT.sub("sudo ", text))
 
 
-def _write(stream: TextIO, lines: Sequence[str]) -> None:
-    style = style_for(stream)
+def _write_lines(stream: TextIO, lines: Sequence[str]) -> None:
+    style = style_with_sudo_hints(stream)
     if stream.isatty():
         lines = [part for line in lines for part in render([line], style) or [""]]
     else:
@@ -125,18 +128,18 @@ def _write(stream: TextIO, lines: Sequence[str]) -> None:
     write(stream, "".join(f"{line}\n" for line in lines))
 
 
-def width_of(stream: TextIO) -> int:
+def terminal_width(stream: TextIO) -> int:
     """Return the columns of a terminal; `sys.maxsize` for any other stream."""
-    return style_of(stream).width
+    return detect_terminal_style(stream).width
 
 
 def confirm(*, yes: bool) -> None:
     """Ask whether to do what was announced, unless `yes`. Raises `HostError` if not."""
-    if not yes and not ask("Go on?"):
+    if not yes and not prompt_yes_no("Go on?"):
         raise HostError("nothing was done; --yes skips the question")
 
 
-def ask(question: str) -> bool:
+def prompt_yes_no(question: str) -> bool:
     """Ask a yes-or-no question. Without a terminal the answer is no."""
     if not (sys.stdin.isatty() and sys.stderr.isatty()):
         return False

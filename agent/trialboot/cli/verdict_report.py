@@ -6,20 +6,20 @@ from collections.abc import Iterator
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.nextboot.sentence import counted
+from trialboot.core.nextboot.sentence import format_count
 from trialboot.core.verify.contract import (
     Amendments,
     Contract,
-    amended,
-    is_line_named,
-    lines_of,
-    promises_of,
+    apply_amendments,
+    iter_promises,
+    line_matches,
+    promise_subjects_and_lines,
 )
 from trialboot.core.verify.pings import promised_pings
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, is_idle
 from trialboot.core.words import Outcome
 from trialboot.report.layout import Block, Headline, Table, Tone, faint
-from trialboot.report.rows import ANSWERS, Row, causes_first, first_of, labeled
+from trialboot.report.rows import ANSWERS, Row, abridge, labeled_rows, sort_kernel_refusals_first
 
 NO_PERMISSION: Final = os.strerror(errno.EACCES)
 _OUTCOMES: Final = {
@@ -35,9 +35,9 @@ def verdict_screen(verdict: Verdict, *, verbose: bool = False) -> list[Block]:
     active = [check for check in verdict.checks if not is_idle(check)]
     failed = sum(check.answer is CheckAnswer.FAIL for check in active)
     passed = sum(check.answer is CheckAnswer.PASS for check in active)
-    count = f"{counted(passed, 'check')} passed"
+    count = f"{format_count(passed, 'check')} passed"
     if failed:
-        count = f"{failed} of {counted(len(active), 'check')} failed"
+        count = f"{failed} of {format_count(len(active), 'check')} failed"
     checked = {text for check in verdict.checks for text in (*check.reasons, *check.notes)}
     reasons = () if verdict.outcome is Outcome.SOUND else verdict.reasons
     notes = [note for note in verdict.notes if note not in checked]
@@ -46,18 +46,20 @@ def verdict_screen(verdict: Verdict, *, verbose: bool = False) -> list[Block]:
     if verbose:
         ranked += filter(is_idle, verdict.checks)
     rows = [
-        *labeled("reason", (reason for reason in reasons if reason not in checked)),
-        *(row for check in ranked for row in _check_rows(check, verbose=verbose)),
-        *labeled("idle", [faint(", ".join(idle))] if idle else ()),
-        *labeled("evidence", first_of(verdict.evidence, _MAX_REASONS, verbose=verbose)),
-        *labeled("note", notes),
+        *labeled_rows("reason", (reason for reason in reasons if reason not in checked)),
+        *(row for check in ranked for row in _rows_for_check(check, verbose=verbose)),
+        *labeled_rows("idle", [faint(", ".join(idle))] if idle else ()),
+        *labeled_rows("evidence", abridge(verdict.evidence, _MAX_REASONS, verbose=verbose)),
+        *labeled_rows("note", notes),
     ]
     return [Headline(*_OUTCOMES[verdict.outcome], count if active else ""), "", Table(rows)]
 
 
-def _check_rows(check: Check, *, verbose: bool) -> Iterator[Row]:
+def _rows_for_check(check: Check, *, verbose: bool) -> Iterator[Row]:
     notes = [faint(f"note: {note}") for note in check.notes] if verbose else []
-    reasons = first_of(causes_first(check.reasons), _MAX_REASONS, verbose=verbose, lines=0)
+    reasons = abridge(
+        sort_kernel_refusals_first(check.reasons), _MAX_REASONS, verbose=verbose, lines=0
+    )
     first, *others = [*reasons, *notes] or [""]
     yield check.name, faint("idle") if is_idle(check) else ANSWERS[check.answer], first
     yield from (("", "", other) for other in others)
@@ -82,29 +84,36 @@ def contract_lines(
             "«trialboot contract --forget» sets it aside; the next sound verdict learns another.",
         ]
     cni = contract.cni
-    known = {promise.subject for promise in promises_of(contract)}
-    added = [p for p in promises_of(amended(contract, amendments)) if p.subject not in known]
+    known = {promise.subject for promise in iter_promises(contract)}
+    added = [
+        p for p in iter_promises(apply_amendments(contract, amendments)) if p.subject not in known
+    ]
     return [
         f"learned {contract.learned_at} in boot {contract.boot}, kernel {contract.kernel}",
         f"CNI: {', '.join(cni.plugins) or 'no configuration seen'}",
         *(f"image: {agent} {image}" for agent, image in cni.images),
-        *(f"{line}{_amendment(subject, amendments)}" for subject, line in lines_of(contract)),
-        *_reach_lines(reached, amendments),
+        *(
+            f"{line}{_amendment_suffix(subject, amendments)}"
+            for subject, line in promise_subjects_and_lines(contract)
+        ),
+        *_format_ping_promises(reached, amendments),
         *(f"{promise.line}  (added)" for promise in added),
     ]
 
 
-def _reach_lines(reached: tuple[str, ...] | Unknown | None, amendments: Amendments) -> list[str]:
+def _format_ping_promises(
+    reached: tuple[str, ...] | Unknown | None, amendments: Amendments
+) -> list[str]:
     if isinstance(reached, Unknown):
         return [f"What answered this node's pings cannot be read: {reached.why}."]
     return [
-        f"{line}  (ignored)" if is_line_named(subject, amendments.ignore) else line
+        f"{line}  (ignored)" if line_matches(subject, amendments.ignore) else line
         for subject, line in promised_pings(reached or ())
     ]
 
 
-def _amendment(subject: str, amendments: Amendments) -> str:
+def _amendment_suffix(subject: str, amendments: Amendments) -> str:
     """Return what the operator's file changes about one promise."""
-    if is_line_named(subject, amendments.ignore):
+    if line_matches(subject, amendments.ignore):
         return "  (ignored)"
-    return "  (pinned)" if is_line_named(subject, amendments.pin) else ""
+    return "  (pinned)" if line_matches(subject, amendments.pin) else ""

@@ -28,7 +28,7 @@ from trialboot.cluster.credential import (
 from trialboot.cluster.kubeconfig import Kubeconfig, Source
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError, RefusedError
-from trialboot.core.timestamp import Timestamp, timestamp_of
+from trialboot.core.timestamp import Timestamp, to_timestamp
 from trialboot.host.door import Host
 
 Body: TypeAlias = dict[str, Any]
@@ -100,7 +100,7 @@ class Api:
         wrong after a boot.
         """
         try:
-            return timestamp_of(parsedate_to_datetime(self._date))
+            return to_timestamp(parsedate_to_datetime(self._date))
         except (TypeError, ValueError):  # TypeError is for Python 3.10
             return self._host.moment()
 
@@ -125,15 +125,15 @@ class Api:
 
     def get(self, path: str) -> Body:
         """Return an object."""
-        return check_answer(self.request("GET", path)).body
+        return raise_for_status(self.request("GET", path)).body
 
     def watch(self, path: str) -> Iterator[Body]:
         """Yield the events of a watch that ends by itself: each is a line of the answer."""
-        return map(parse_body, check_answer(self.request("GET", path)).raw.splitlines())
+        return map(parse_body, raise_for_status(self.request("GET", path)).raw.splitlines())
 
     def patch(self, path: str, body: Body, kind: str) -> Body:
         """Change an object, and return it; `kind` is the content type of the patch."""
-        return check_answer(self.request("PATCH", path, body, kind)).body
+        return raise_for_status(self.request("PATCH", path, body, kind)).body
 
     def request(
         self, method: str, path: str, body: Body | None = None, kind: str = JSON
@@ -143,12 +143,12 @@ class Api:
         An overloaded server is asked again after its Retry-After, as long as there is time.
         """
         self._renew_if_due()
-        answer = self._exchange(method, path, body, kind)
+        answer = self._send_and_wrap_errors(method, path, body, kind)
         if answer.status == http.client.UNAUTHORIZED:
-            self._renew(is_refused=True)
-            answer = self._exchange(method, path, body, kind)
+            self._renew_credential(is_refused=True)
+            answer = self._send_and_wrap_errors(method, path, body, kind)
         while answer.again_in and self.wait(answer.again_in):
-            answer = self._exchange(method, path, body, kind)
+            answer = self._send_and_wrap_errors(method, path, body, kind)
         return answer
 
     def common_name(self) -> str | None:
@@ -169,19 +169,21 @@ class Api:
         until = self._credential.until
         has_ended = until < inf and until <= self._host.now().timestamp()
         if has_ended or is_rotated(self._host, self._credential):
-            self._renew()
+            self._renew_credential()
         return self._credential.kubeconfig
 
-    def _renew(self, *, is_refused: bool = False) -> None:
+    def _renew_credential(self, *, is_refused: bool = False) -> None:
         self.close()
         credential = read_credential(self._host, self._credential.path)
         if credential.kubeconfig.plugin:
-            from trialboot.cluster.plugin import with_identity  # noqa: PLC0415  only clouds use it
+            from trialboot.cluster.plugin import with_issued_credential  # noqa: PLC0415  only clouds use it
 
-            credential = with_identity(self._host, credential, refresh=is_refused)
+            credential = with_issued_credential(self._host, credential, refresh=is_refused)
         self._credential = credential
 
-    def _exchange(self, method: str, path: str, body: Body | None, kind: str) -> Response:
+    def _send_and_wrap_errors(
+        self, method: str, path: str, body: Body | None, kind: str
+    ) -> Response:
         try:
             answer = self._send(method, path, body, kind)
         except ssl.SSLCertVerificationError as error:
@@ -204,7 +206,7 @@ class Api:
         headers = _headers(self._host, kubeconfig)
         if data is not None:
             headers["Content-Type"] = kind
-        url = urlsplit(kubeconfig.server).path + _with_query(method, path)
+        url = urlsplit(kubeconfig.server).path + _add_query_parameters(method, path)
         self._connection.request(method, url, body=data, headers=headers)
         response = self._connection.getresponse()
         self._date = response.getheader("Date") or ""
@@ -214,11 +216,11 @@ class Api:
             raise ClusterError(f"the answer to {method} {path} is larger than {_BODY_CAP} bytes")
         if response.length:  # with a limit, `read` does not raise for a truncated answer
             raise http.client.IncompleteRead(raw, response.length)
-        again_in = _again_in(response.status, response.getheader("Retry-After") or "")
+        again_in = _parse_retry_after(response.status, response.getheader("Retry-After") or "")
         return Response(response.status, parse_body(raw), raw, again_in)
 
 
-def check_answer(answer: Response) -> Response:
+def raise_for_status(answer: Response) -> Response:
     """Return the answer to a request that succeeded; else raise an error that says what to do."""
     status = answer.status
     if status < http.client.MULTIPLE_CHOICES:
@@ -237,7 +239,7 @@ def check_answer(answer: Response) -> Response:
     raise RefusedError(why)
 
 
-def _again_in(status: int, retry_after: str) -> float:
+def _parse_retry_after(status: int, retry_after: str) -> float:
     """Return `Response.again_in`, for a server that is overloaded, starting or shutting down."""
     if status not in {http.client.TOO_MANY_REQUESTS, http.client.SERVICE_UNAVAILABLE}:
         return 0.0
@@ -259,14 +261,14 @@ def parse_body(raw: bytes) -> Body:
     return {"message": raw[:_MESSAGE_CAP].decode("utf-8", "replace").strip()}
 
 
-def table_of(value: object) -> Body:
+def dict_or_empty(value: object) -> Body:
     """Return a part of an answer if it is a JSON object; otherwise an empty dict."""
     return value if isinstance(value, dict) else {}
 
 
-def tables_of(value: object) -> list[Body]:
+def dicts_or_empty(value: object) -> list[Body]:
     """Return a part of an answer if it is a list of JSON objects; otherwise an empty list."""
-    return [table_of(item) for item in value] if isinstance(value, list) else []
+    return [dict_or_empty(item) for item in value] if isinstance(value, list) else []
 
 
 def tls_context(host: Host, kubeconfig: Kubeconfig) -> ssl.SSLContext:
@@ -326,7 +328,7 @@ def _headers(host: Host, kubeconfig: Kubeconfig) -> dict[str, str]:
     return headers
 
 
-def _with_query(method: str, path: str) -> str:
+def _add_query_parameters(method: str, path: str) -> str:
     query = {"timeout": _SERVER_TIMEOUT}
     if method != "GET":
         query["fieldManager"] = MANAGER

@@ -18,14 +18,14 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from trialboot.cluster.api import MANAGER, Body
-from trialboot.core.trial.node import DesiredState, began
+from trialboot.core.trial.node import DesiredState, cordon_start_time
 
 OWNERSHIP: Final = "trialboot.io/cordoned"
 REPAIRS: Final = 2
 """How often a cordon that others remove is set again in one boot."""
 
 
-def decide_cordon(
+def decide_cordon_patch(
     node: Body, desired: DesiredState, boot: str, *, drained: bool = False
 ) -> Body | None:
     """Return the merge patch for cordon and annotation, or None if they need no change.
@@ -33,31 +33,31 @@ def decide_cordon(
     `boot` is the running boot. `drained` means that somebody has drained the node while it had our
     cordon.
     """
-    if drained and is_ours(node):
-        return _patch(node, None)
+    if drained and is_cordoned_by_us(node):
+        return _build_patch(node, None)
     if desired.cordoned:
-        return _decide_to_cordon(node, desired, boot)
+        return _decide_patch_to_cordon(node, desired, boot)
     if OWNERSHIP not in _annotations(node):
         return None
-    if is_ours(node):
-        return _patch(node, None, {"unschedulable": None})
-    return _patch(node, None)
+    if is_cordoned_by_us(node):
+        return _build_patch(node, None, {"unschedulable": None})
+    return _build_patch(node, None)
 
 
-def _decide_to_cordon(node: Body, desired: DesiredState, boot: str) -> Body | None:
-    ownership = _ownership(node)
-    is_same = ownership.get("at") == began(desired)
-    removals = _removals(ownership, boot) if is_same else 0
+def _decide_patch_to_cordon(node: Body, desired: DesiredState, boot: str) -> Body | None:
+    ownership = _parse_ownership_annotation(node)
+    is_same = ownership.get("at") == cordon_start_time(desired)
+    removals = _cordon_removal_count(ownership, boot) if is_same else 0
     if is_cordoned(node):
-        if not is_ours(node) or (is_same and ownership.get("reason") == desired.reason):
+        if not is_cordoned_by_us(node) or (is_same and ownership.get("reason") == desired.reason):
             return None
-        return _patch(node, _new_ownership(desired, boot, removals))
+        return _build_patch(node, _format_ownership_annotation(desired, boot, removals))
     if removals > REPAIRS:
         return None
     if is_same:
         removals += 1
     spec = {"unschedulable": True} if removals <= REPAIRS else None
-    return _patch(node, _new_ownership(desired, boot, removals), spec)
+    return _build_patch(node, _format_ownership_annotation(desired, boot, removals), spec)
 
 
 def is_cordoned(node: Body) -> bool:
@@ -65,20 +65,24 @@ def is_cordoned(node: Body) -> bool:
     return bool((node.get("spec") or {}).get("unschedulable"))
 
 
-def is_ours(node: Body) -> bool:
+def is_cordoned_by_us(node: Body) -> bool:
     """Return whether the cordon has our annotation, and nobody else has set it since."""
-    return is_cordoned(node) and OWNERSHIP in _annotations(node) and _managers(node) <= {MANAGER}
+    return (
+        is_cordoned(node)
+        and OWNERSHIP in _annotations(node)
+        and _cordon_field_managers(node) <= {MANAGER}
+    )
 
 
-def whose(node: Body) -> str:
+def describe_foreign_cordon(node: Body) -> str:
     """Return by whom or for whom the node is cordoned; empty if it is not, or only by us."""
-    if not is_cordoned(node) or is_ours(node):
+    if not is_cordoned(node) or is_cordoned_by_us(node):
         return ""
-    others = " and ".join(sorted(_managers(node) - {MANAGER}))
+    others = " and ".join(sorted(_cordon_field_managers(node) - {MANAGER}))
     return f"by {others}" if others else f"for whoever drained it or took {OWNERSHIP} off"
 
 
-def _managers(node: Body) -> set[str]:
+def _cordon_field_managers(node: Body) -> set[str]:
     """Return the field managers of `spec.unschedulable`, which are deleted with the field."""
     return {
         str(entry.get("manager"))
@@ -87,7 +91,7 @@ def _managers(node: Body) -> set[str]:
     }
 
 
-def _patch(node: Body, ownership: str | None, spec: Body | None = None) -> Body:
+def _build_patch(node: Body, ownership: str | None, spec: Body | None = None) -> Body:
     body: Body = {
         "metadata": {
             "resourceVersion": node["metadata"]["resourceVersion"],
@@ -97,14 +101,19 @@ def _patch(node: Body, ownership: str | None, spec: Body | None = None) -> Body:
     return body if spec is None else {**body, "spec": spec}
 
 
-def _new_ownership(desired: DesiredState, boot: str, removals: int) -> str:
-    ownership: Body = {"by": MANAGER, "boot": boot, "at": began(desired), "reason": desired.reason}
+def _format_ownership_annotation(desired: DesiredState, boot: str, removals: int) -> str:
+    ownership: Body = {
+        "by": MANAGER,
+        "boot": boot,
+        "at": cordon_start_time(desired),
+        "reason": desired.reason,
+    }
     if removals:
         ownership["again"] = removals
     return json.dumps(ownership, separators=(",", ":"))
 
 
-def _ownership(node: Body) -> Body:
+def _parse_ownership_annotation(node: Body) -> Body:
     """Return the content of our annotation; empty if it is missing or not a JSON object."""
     try:
         ownership = json.loads(_annotations(node).get(OWNERSHIP, "{}"))
@@ -113,7 +122,7 @@ def _ownership(node: Body) -> Body:
     return ownership if isinstance(ownership, dict) else {}
 
 
-def _removals(ownership: Body, boot: str) -> int:
+def _cordon_removal_count(ownership: Body, boot: str) -> int:
     """Return how often the cordon was removed in this boot. A count above `REPAIRS` persists."""
     removals = ownership.get("again", 0)
     if not isinstance(removals, int):

@@ -17,7 +17,7 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterError, HostError
 from trialboot.core.formats.certificate import Certificate, parse_certificate
 from trialboot.host.door import Host
-from trialboot.host.trusted import find_unsafe
+from trialboot.host.trusted import find_untrusted_path_part
 
 _K0S, _K0S_DIRECT = "/var/lib/k0s/kubelet.conf", "/run/k0s/kubelet-direct.conf"
 """A k0s controller that is also a worker has both files.
@@ -68,7 +68,7 @@ def find_kubeconfig(host: Host, configured: str | None = None) -> PurePosixPath:
     Two known paths that link to the same file count as one.
     """
     path = PurePosixPath(_find_known_path(host) if configured is None else configured)
-    check_kubelet_file(host, path)
+    require_root_only_writable(host, path)
     return path
 
 
@@ -91,7 +91,7 @@ def _find_known_path(host: Host) -> str:
 def _is_kubeconfig(host: Host, path: PurePosixPath) -> bool:
     """Return False if a file declares another kind. `read_credential` reports any other error."""
     try:
-        parse_kubeconfig(_read(host, path), path.parent)
+        parse_kubeconfig(_read_kubeconfig_text(host, path), path.parent)
     except ClusterError as error:
         return not isinstance(error, NoKubeconfigError)
     return True
@@ -102,23 +102,23 @@ def read_credential(host: Host, path: PurePosixPath) -> Credential:
 
     Raises `ClusterError` if anyone but root can write its files.
     """
-    version = _version_of(host, path)
-    check_kubelet_file(host, path)
-    text = _read(host, path)
+    version = _file_version(host, path)
+    require_root_only_writable(host, path)
+    text = _read_kubeconfig_text(host, path)
     try:
         kubeconfig = parse_kubeconfig(text, path.parent)
     except ClusterError as error:
         raise ClusterError(f"{path}: {error}") from error
     if kubeconfig.plugin:
-        check_kubelet_file(host, path, by_root_alone=True)
-    if kubeconfig.certificate and _is_renewed(host, kubeconfig.certificate):
+        require_root_only_writable(host, path, by_root_alone=True)
+    if kubeconfig.certificate and _has_newer_certificate(host, kubeconfig.certificate):
         kubeconfig = replace(kubeconfig, certificate=CURRENT, key=CURRENT)
     for file in kubeconfig.files():
-        check_kubelet_file(host, file)
+        require_root_only_writable(host, file)
     return Credential(
         path=path,
         kubeconfig=kubeconfig,
-        versions=(version, *(_version_of(host, file) for file in kubeconfig.files())),
+        versions=(version, *(_file_version(host, file) for file in kubeconfig.files())),
         until=0.0 if kubeconfig.plugin else inf,
     )
 
@@ -126,10 +126,10 @@ def read_credential(host: Host, path: PurePosixPath) -> Credential:
 def is_rotated(host: Host, credential: Credential) -> bool:
     """Return whether a file of the credential has changed since it was read."""
     files = (credential.path, *credential.kubeconfig.files())
-    return tuple(_version_of(host, file) for file in files) != credential.versions
+    return tuple(_file_version(host, file) for file in files) != credential.versions
 
 
-def _is_renewed(host: Host, certificate: Source) -> bool:
+def _has_newer_certificate(host: Host, certificate: Source) -> bool:
     """Return whether the kubelet itself has a newer certificate for the same node.
 
     The kubelet stores renewed certificates in its own folder. It never rewrites a kubeconfig that
@@ -139,7 +139,7 @@ def _is_renewed(host: Host, certificate: Source) -> bool:
     with suppress(OSError, ValueError, ClusterError):
         named, current = read_certificate(host, certificate), read_certificate(host, CURRENT)
         if current.common_name == named.common_name and current.until > named.until:
-            check_kubelet_file(host, CURRENT)
+            require_root_only_writable(host, CURRENT)
             return True
     return False
 
@@ -150,7 +150,7 @@ def read_certificate(host: Host, source: Source) -> Certificate:
     return parse_certificate(text)
 
 
-def _read(host: Host, path: PurePosixPath) -> str:
+def _read_kubeconfig_text(host: Host, path: PurePosixPath) -> str:
     try:
         with host.path(str(path)).open("rb") as file:
             raw = file.read(_MAX_BYTES + 1)
@@ -162,7 +162,7 @@ def _read(host: Host, path: PurePosixPath) -> str:
     return text
 
 
-def _version_of(host: Host, path: PurePosixPath) -> _Version:
+def _file_version(host: Host, path: PurePosixPath) -> _Version:
     real_path = os.path.realpath(host.path(str(path)))
     try:
         status = os.stat(real_path)  # noqa: PTH116  the same string is stored
@@ -174,7 +174,9 @@ def _version_of(host: Host, path: PurePosixPath) -> _Version:
 # --- who could have written it -------------------------------------------------------------------
 
 
-def check_kubelet_file(host: Host, path: PurePosixPath, *, by_root_alone: bool = False) -> None:
+def require_root_only_writable(
+    host: Host, path: PurePosixPath, *, by_root_alone: bool = False
+) -> None:
     """Raise `ClusterError` if anyone but root can write the file, or anything on the path to it.
 
     The group of MicroK8s is an exception in its own folder, unless `by_root_alone`.
@@ -184,7 +186,9 @@ def check_kubelet_file(host: Host, path: PurePosixPath, *, by_root_alone: bool =
     file = host.path(str(path))
     is_shared = _MICROK8S in path.parents and not by_root_alone
     try:
-        unsafe = find_unsafe(host.root, file, _microk8s_group(host) if is_shared else ())
+        unsafe = find_untrusted_path_part(
+            host.root, file, _microk8s_group_ids(host) if is_shared else ()
+        )
     except OSError as error:
         raise ClusterError(f"{path} cannot be read: {error.filename}: {error.strerror}") from error
     if unsafe is not None:
@@ -196,7 +200,7 @@ def check_kubelet_file(host: Host, path: PurePosixPath, *, by_root_alone: bool =
         raise ClusterError(f"{path} is not a file")
 
 
-def _microk8s_group(host: Host) -> tuple[int, ...]:
+def _microk8s_group_ids(host: Host) -> tuple[int, ...]:
     """Return the ids of the groups of classic and of strictly confined MicroK8s on this host."""
     try:
         rows = [row.split(":") for row in host.read_text("/etc/group").splitlines()]

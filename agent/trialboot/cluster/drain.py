@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping
 from enum import Enum, auto
 from typing import Any, Final, TypeAlias
 
-from trialboot.cluster.api import Api, table_of, tables_of
+from trialboot.cluster.api import Api, dict_or_empty, dicts_or_empty
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterError, RefusedError
 from trialboot.core.timestamp import Timestamp
@@ -24,7 +24,7 @@ _MIRROR: Final = "kubernetes.io/config.mirror"
 _Table: TypeAlias = Mapping[str, Any]
 
 
-class Drain(Enum):
+class DrainProgress(Enum):
     """How far a drain has come."""
 
     NONE = auto()
@@ -50,7 +50,9 @@ class PodsSeen:
     """Pods were evicted and no evictable pod is left. One eviction may only have made room."""
 
 
-def look_at_pods(api: Api, node: str, before: PodsSeen | None, since: Timestamp) -> PodsSeen:
+def poll_pods_for_drain(
+    api: Api, node: str, before: PodsSeen | None, since: Timestamp
+) -> PodsSeen:
     """Check the pods of this node for signs of a drain. Raises `ClusterError`.
 
     `since` is used only for the first check, when `before` is None.
@@ -58,13 +60,13 @@ def look_at_pods(api: Api, node: str, before: PodsSeen | None, since: Timestamp)
     since = before.since if before else since
     path = f"/api/v1/pods?fieldSelector=spec.nodeName%3D{node}"
     listed = api.get(f"{path}&resourceVersion=0")
-    pods = tables_of(listed.get("items"))
-    version = table_of(listed.get("metadata")).get("resourceVersion")
+    pods = dicts_or_empty(listed.get("items"))
+    version = dict_or_empty(listed.get("metadata")).get("resourceVersion")
     if not isinstance(version, str):
         raise ClusterError("what answered under the API server's address sent no list of pods")
     evicted = (before is not None and before.evicted) or any(is_evicted(p, since) for p in pods)
     if before is not None and not evicted:
-        changed = _changed(
+        changed = _watch_pod_changes(
             api, f"{path}&watch=1&timeoutSeconds=1&resourceVersion={before.version}"
         )
         evicted = any(is_evicted(pod, since) for pod in changed)
@@ -72,10 +74,10 @@ def look_at_pods(api: Api, node: str, before: PodsSeen | None, since: Timestamp)
     return PodsSeen(since=since, version=version, evicted=evicted, drained=drained)
 
 
-def _changed(api: Api, path: str) -> Iterator[_Table]:
+def _watch_pod_changes(api: Api, path: str) -> Iterator[_Table]:
     """Yield the state of a pod after each change; for a deleted pod, its last state."""
     for event in api.watch(path):
-        what = table_of(event.get("object"))
+        what = dict_or_empty(event.get("object"))
         if event.get("type") == "ERROR":
             raise RefusedError(f"the API server forgot what became of pods: {what.get('message')}")
         yield what
@@ -83,7 +85,7 @@ def _changed(api: Api, path: str) -> Iterator[_Table]:
 
 def is_evicted(pod: _Table, since: Timestamp) -> bool:
     """Return whether the pod was evicted through the API, as in a drain, at or after `since`."""
-    conditions = tables_of(table_of(pod.get("status")).get("conditions"))
+    conditions = dicts_or_empty(dict_or_empty(pod.get("status")).get("conditions"))
     return any(
         condition.get("reason") == _EVICTION
         and str(condition.get("lastTransitionTime") or "") >= since
@@ -93,8 +95,8 @@ def is_evicted(pod: _Table, since: Timestamp) -> bool:
 
 def would_be_evicted(pod: _Table) -> bool:
     """Return whether a drain still has to evict the pod."""
-    metadata = table_of(pod.get("metadata"))
-    owners = [owner.get("kind") for owner in tables_of(metadata.get("ownerReferences"))]
-    is_fixed = "DaemonSet" in owners or _MIRROR in table_of(metadata.get("annotations"))
-    is_over = table_of(pod.get("status")).get("phase") in {"Succeeded", "Failed"}
+    metadata = dict_or_empty(pod.get("metadata"))
+    owners = [owner.get("kind") for owner in dicts_or_empty(metadata.get("ownerReferences"))]
+    is_fixed = "DaemonSet" in owners or _MIRROR in dict_or_empty(metadata.get("annotations"))
+    is_over = dict_or_empty(pod.get("status")).get("phase") in {"Succeeded", "Failed"}
     return not (is_fixed or is_over or metadata.get("deletionTimestamp"))

@@ -32,7 +32,7 @@ _Table: TypeAlias = Mapping[str, Any]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Plugin:
+class ExecPlugin:
     """An `exec` stanza: the program that issues the credential, and its input."""
 
     api_version: str
@@ -55,7 +55,7 @@ class Kubeconfig:
     key: Source | None
     token: str | None
     token_file: PurePosixPath | None
-    plugin: Plugin | None = None
+    plugin: ExecPlugin | None = None
     """The program that issues a token or certificate, if the kubeconfig has neither."""
 
     def files(self) -> tuple[PurePosixPath, ...]:
@@ -69,33 +69,35 @@ def parse_kubeconfig(text: str, base: PurePosixPath) -> Kubeconfig:
 
     Raises `ClusterError`, whose message never contains a secret.
     """
-    config = _load(text)
-    kind = _optional(config, "kind") or "Config"
+    config = _load_yaml(text)
+    kind = _optional_string(config, "kind") or "Config"
     if kind != "Config":  # OpenShift keeps the kubelet's settings at kubeadm's kubeconfig path
         raise NoKubeconfigError(
             f"this is a {kind:.100} and not the kubeconfig; set `kubeconfig` in the "
             "configuration to the file that the kubelet's option --kubeconfig names"
         )
-    context = _named(config, "context", _text(config, "current-context"))
-    cluster = _named(config, "cluster", _text(context, "cluster"))
-    user = _named(config, "user", _text(context, "user"))
+    context = _find_named_entry(config, "context", _required_string(config, "current-context"))
+    cluster = _find_named_entry(config, "cluster", _required_string(context, "cluster"))
+    user = _find_named_entry(config, "user", _required_string(context, "user"))
     _refuse_unsupported(cluster, user)
-    ca = _source(cluster, "certificate-authority", base)
+    ca = _parse_pem_source(cluster, "certificate-authority", base)
     if ca is None:
         raise ClusterError("the kubeconfig names no certificate authority for its cluster")
-    certificate, key = (_source(user, f"client-{half}", base) for half in ("certificate", "key"))
+    certificate, key = (
+        _parse_pem_source(user, f"client-{half}", base) for half in ("certificate", "key")
+    )
     if (certificate is None) != (key is None):
         raise ClusterError("the kubeconfig's user has only one half of a client certificate pair")
-    token, token_file = _optional(user, "token"), _optional(user, "tokenFile")
+    token, token_file = _optional_string(user, "token"), _optional_string(user, "tokenFile")
     return Kubeconfig(
-        server=_server(cluster),
-        tls_server_name=_server_name(cluster),
+        server=_parse_server_url(cluster),
+        tls_server_name=_parse_tls_server_name(cluster),
         ca=ca,
         certificate=certificate,
         key=key,
         token=token,
         token_file=base / token_file if token_file else None,
-        plugin=None if certificate or token or token_file else _plugin(user, base),
+        plugin=None if certificate or token or token_file else _parse_exec_plugin(user, base),
     )
 
 
@@ -103,11 +105,13 @@ class NoKubeconfigError(ClusterError):
     """The file declares a kind other than a kubeconfig."""
 
 
-def _load(text: str) -> _Table:
+def _load_yaml(text: str) -> _Table:
     try:
         values = yaml.load(text, Loader=_LOADER)  # noqa: S506  both are safe
     except yaml.YAMLError as error:
-        raise ClusterError(f"the kubeconfig is not YAML: {_yaml_fault(error, text)}") from error
+        raise ClusterError(
+            f"the kubeconfig is not YAML: {_describe_yaml_error(error, text)}"
+        ) from error
     except _CONVERSION_ERRORS as error:
         raise ClusterError(
             "the kubeconfig has an invalid date or number, or is nested too deeply"
@@ -119,7 +123,7 @@ def _load(text: str) -> _Table:
     return values
 
 
-def _yaml_fault(error: yaml.YAMLError, text: str) -> str:
+def _describe_yaml_error(error: yaml.YAMLError, text: str) -> str:
     """Return the line and the cause of a syntax error, without quoting the file's secrets."""
     if not isinstance(error, yaml.MarkedYAMLError) or error.problem_mark is None:
         return str(error).partition("\n")[0]
@@ -151,22 +155,22 @@ def _refuse_unsupported(cluster: _Table, user: _Table) -> None:
 # --- the server ---------------------------------------------------------------------------------
 
 
-def _server(cluster: _Table) -> str:
-    server = _text(cluster, "server")
-    if not _is_address(server):
+def _parse_server_url(cluster: _Table) -> str:
+    server = _required_string(cluster, "server")
+    if not _is_valid_https_url(server):
         raise ClusterError(f"the kubeconfig's server is not an https address: {server:.100}")
     return server.rstrip("/")
 
 
-def _server_name(cluster: _Table) -> str | None:
-    name = _optional(cluster, "tls-server-name")
-    if name and not _is_host(name):
+def _parse_tls_server_name(cluster: _Table) -> str | None:
+    name = _optional_string(cluster, "tls-server-name")
+    if name and not _is_valid_host(name):
         why = "the kubeconfig's tls-server-name is not the name of a host"
         raise ClusterError(f"{why}: {name:.100}")
     return name
 
 
-def _is_address(server: str) -> bool:
+def _is_valid_https_url(server: str) -> bool:
     """Return whether this is an https address with a host, and with a port that exists."""
     if not server.isascii() or " " in server:
         return False
@@ -176,10 +180,15 @@ def _is_address(server: str) -> bool:
     except ValueError:
         return False
     is_plain = not (address.query or address.fragment or address.username)
-    return address.scheme == "https" and has_port and is_plain and _is_host(address.hostname or "")
+    return (
+        address.scheme == "https"
+        and has_port
+        and is_plain
+        and _is_valid_host(address.hostname or "")
+    )
 
 
-def _is_host(name: str) -> bool:
+def _is_valid_host(name: str) -> bool:
     """Return whether this is an IP address or a valid DNS name."""
     try:
         ip_address(name.partition("%")[0])
@@ -192,69 +201,74 @@ def _is_host(name: str) -> bool:
 # --- a program that issues the credential -------------------------------------------------------
 
 
-def _plugin(user: _Table, base: PurePosixPath) -> Plugin:
+def _parse_exec_plugin(user: _Table, base: PurePosixPath) -> ExecPlugin:
     if not user.get("exec"):
         raise ClusterError(
             "the kubeconfig's user holds neither client certificate nor token, and names no "
             "program that issues them"
         )
-    stanza = _table(user["exec"], "exec")
-    api_version, command = _text(stanza, "apiVersion"), _text(stanza, "command")
+    stanza = _require_mapping(user["exec"], "exec")
+    api_version, command = (
+        _required_string(stanza, "apiVersion"),
+        _required_string(stanza, "command"),
+    )
     if not api_version.startswith(f"{_PLUGIN_API_GROUP}/"):
         raise ClusterError(
             f"the kubeconfig's exec has an apiVersion other than {_PLUGIN_API_GROUP}"
         )
     if stanza.get("interactiveMode") == "Always":
         raise ClusterError(f"the kubeconfig's program {command} needs an interactive terminal")
-    return Plugin(
+    return ExecPlugin(
         api_version=api_version,
         command=str(base / command) if "/" in command else command,
-        arguments=tuple(_argument(each, "args") for each in _items(stanza, "args")),
-        environment=tuple(map(_variable, _items(stanza, "env"))),
+        arguments=tuple(
+            _require_exec_string(each, "args") for each in _optional_list(stanza, "args")
+        ),
+        environment=tuple(map(_parse_env_variable, _optional_list(stanza, "env"))),
         tells_cluster=stanza.get("provideClusterInfo") is True,
     )
 
 
-def _items(stanza: _Table, key: str) -> list[Any]:
+def _optional_list(stanza: _Table, key: str) -> list[Any]:
     value = stanza.get(key) or []
     if not isinstance(value, list):
         raise ClusterError(f"the kubeconfig's exec has {key} that are not a list")
     return value
 
 
-def _argument(value: object, key: str) -> str:
+def _require_exec_string(value: object, key: str) -> str:
     """Return a value as a string that can be passed to a program."""
     if not isinstance(value, str) or _NOT_IN_ARGUMENT.search(value):
         raise ClusterError(f"the kubeconfig's exec has a value in {key} that is not a string")
     return value
 
 
-def _variable(value: object) -> tuple[str, str]:
-    table = _table(value, "exec: env")
-    name = _text(table, "name")
+def _parse_env_variable(value: object) -> tuple[str, str]:
+    table = _require_mapping(value, "exec: env")
+    name = _required_string(table, "name")
     if "=" in name:
         raise ClusterError(f"the kubeconfig's exec has a variable named {name!r}")
-    return name, _argument(table.get("value") or "", "env")
+    return name, _require_exec_string(table.get("value") or "", "env")
 
 
 # --- values of the right type -------------------------------------------------------------------
 
 
-def _table(value: object, what: str) -> _Table:
+def _require_mapping(value: object, what: str) -> _Table:
     if not isinstance(value, Mapping):
         raise ClusterError(f"{what} is not a table of keys in the kubeconfig")
     return value
 
 
-def _text(table: _Table, key: str) -> str:
+def _required_string(table: _Table, key: str) -> str:
     """Return a required string."""
-    value = _optional(table, key)
+    value = _optional_string(table, key)
     if not value:
         raise ClusterError(f"the kubeconfig has no {key}")
     return value
 
 
-def _optional(table: _Table, key: str) -> str | None:
+def _optional_string(table: _Table, key: str) -> str | None:
     """Return a string of printable characters; None if it is missing or empty."""
     value = table.get(key)
     if value is None:
@@ -266,16 +280,16 @@ def _optional(table: _Table, key: str) -> str | None:
     return value or None
 
 
-def _named(config: _Table, kind: str, name: str) -> _Table:
+def _find_named_entry(config: _Table, kind: str, name: str) -> _Table:
     """Return the context, cluster or user of this name."""
     entries = config.get(f"{kind}s")
     for entry in entries if isinstance(entries, list) else ():
         if isinstance(entry, Mapping) and entry.get("name") == name:
-            return _table(entry.get(kind), f"{kind} {name}")
+            return _require_mapping(entry.get(kind), f"{kind} {name}")
     raise ClusterError(f"the kubeconfig has no {kind} named {name!r}")
 
 
-def _source(table: _Table, key: str, base: PurePosixPath) -> Source | None:
+def _parse_pem_source(table: _Table, key: str, base: PurePosixPath) -> Source | None:
     inline = table.get(f"{key}-data")
     if inline:  # like client-go, prefer the data to the path
         if not isinstance(inline, str):
@@ -284,5 +298,5 @@ def _source(table: _Table, key: str, base: PurePosixPath) -> Source | None:
             return base64.b64decode("".join(inline.split()), validate=True)
         except ValueError as error:  # binascii.Error is a ValueError
             raise ClusterError(f"the kubeconfig's {key}-data is not base64") from error
-    path = _optional(table, key)
+    path = _optional_string(table, key)
     return base / path if path else None

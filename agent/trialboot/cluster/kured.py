@@ -6,7 +6,7 @@ node that is cordoned already sends no request, and so changes no manager.
 
 from typing import Final
 
-from trialboot.cluster.api import MERGE, Api, Body, table_of, tables_of
+from trialboot.cluster.api import MERGE, Api, Body, dict_or_empty, dicts_or_empty
 from trialboot.core.timestamp import Timestamp, parse_time, seconds_since
 
 _MANAGER: Final = "kured"
@@ -20,7 +20,7 @@ def uncordon(api: Api, name: str) -> bool:
     node = api.get(path)
     if not has_recent_cordon(node, api.moment()):
         return False
-    version = table_of(node.get("metadata")).get("resourceVersion")
+    version = dict_or_empty(node.get("metadata")).get("resourceVersion")
     patch: Body = {"metadata": {"resourceVersion": version}, "spec": {"unschedulable": None}}
     api.patch(path, patch, MERGE)
     return True
@@ -30,8 +30,8 @@ def has_recent_cordon(node: Body, now: Timestamp) -> bool:
     """Return whether kured alone has cordoned a Node, and not long ago."""
     managers = [
         entry
-        for entry in tables_of(table_of(node.get("metadata")).get("managedFields"))
-        if "f:unschedulable" in table_of(table_of(entry.get("fieldsV1")).get("f:spec"))
+        for entry in dicts_or_empty(dict_or_empty(node.get("metadata")).get("managedFields"))
+        if "f:unschedulable" in dict_or_empty(dict_or_empty(entry.get("fieldsV1")).get("f:spec"))
     ]
     if [entry.get("manager") for entry in managers] != [_MANAGER]:
         return False

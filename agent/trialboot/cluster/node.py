@@ -17,15 +17,15 @@ from trialboot.cluster.api import (
     Api,
     Body,
     ConflictError,
-    check_answer,
-    table_of,
+    dict_or_empty,
+    raise_for_status,
 )
-from trialboot.cluster.drain import Drain
+from trialboot.cluster.drain import DrainProgress
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
 from trialboot.core.plain_text import one_line
 from trialboot.core.trial.node import CONDITION, DesiredState, Notice
-from trialboot.features.fleet.node_labels import decide_labels, is_retry_requested
+from trialboot.features.fleet.node_labels import decide_labels_patch, is_retry_requested
 from trialboot.features.fleet.rules.summary import NodeSummary
 
 OWNERSHIP: Final = cordon.OWNERSHIP
@@ -85,14 +85,14 @@ def node_name(api: Api, configured: str | None = None) -> str:
     return name
 
 
-def deliver(
+def reconcile_node(
     api: Api,
     name: str,
     desired: DesiredState,
     *,
     boot: str,
     done: frozenset[str],
-    drain: Callable[[], Drain] = lambda: Drain.NONE,
+    drain: Callable[[], DrainProgress] = lambda: DrainProgress.NONE,
     summary: NodeSummary | None = None,
     has_left: bool = False,
 ) -> NodeUpdate:
@@ -103,11 +103,11 @@ def deliver(
     `ClusterError` if the cordon fails. Later errors are returned as `trouble`.
     """
     node = _write_cordon(api, name, desired, boot, drain)
-    awaits_drain = cordon.is_ours(node) and not desired.cordoned
-    who = _FOR_A_DRAIN if awaits_drain else cordon.whose(node)
+    awaits_drain = cordon.is_cordoned_by_us(node) and not desired.cordoned
+    who = _FOR_A_DRAIN if awaits_drain else cordon.describe_foreign_cordon(node)
     whose = f"cordoned {who}; «kubectl uncordon {name}» ends that" if who else ""
     if whose and not desired.cordoned:
-        desired = _with_suffix(desired, f"; the node stays {whose}")
+        desired = _with_message_suffix(desired, f"; the node stays {whose}")
     trouble: list[ClusterError] = []
     try:
         _write_condition(api, name, node, None if has_left else desired)
@@ -133,29 +133,29 @@ def deliver(
     )
 
 
-def withdraw(api: Api, name: str) -> bool:
+def remove_condition_and_labels(api: Api, name: str) -> bool:
     """Remove our condition and labels; return whether the Node has our cordon, which stays."""
-    node = _check_node(api.get(f"/api/v1/nodes/{name}"))
+    node = _validate_node(api.get(f"/api/v1/nodes/{name}"))
     _write_condition(api, name, node, None)
     _write_labels(api, name, node, None)
-    return cordon.is_ours(node)
+    return cordon.is_cordoned_by_us(node)
 
 
 def _write_condition(api: Api, name: str, node: Body, desired: DesiredState | None) -> None:
     """Write the condition of a desired state; without one, remove it."""
     removal = {"status": {"conditions": [{"type": CONDITION, "$patch": "delete"}]}}
-    stale = removal if _condition(node, CONDITION) else None
-    if patch := decide_condition(node, desired) if desired else stale:
+    stale = removal if _find_condition(node, CONDITION) else None
+    if patch := decide_condition_patch(node, desired) if desired else stale:
         api.patch(f"/api/v1/nodes/{name}/status", patch, STRATEGIC)
 
 
 def _write_labels(api: Api, name: str, node: Body, summary: NodeSummary | None) -> None:
     """Write the labels apart from the cordon, which a policy on labels must not block."""
-    if patch := decide_labels(node, summary):
+    if patch := decide_labels_patch(node, summary):
         api.patch(f"/api/v1/nodes/{name}", patch, MERGE)
 
 
-def _with_suffix(desired: DesiredState, suffix: str) -> DesiredState:
+def _with_message_suffix(desired: DesiredState, suffix: str) -> DesiredState:
     """Append text to the message of a desired state, and to each Event with the same message."""
     notices = tuple(
         replace(notice, message=notice.message + suffix)
@@ -166,9 +166,9 @@ def _with_suffix(desired: DesiredState, suffix: str) -> DesiredState:
     return replace(desired, message=desired.message + suffix, notices=notices)
 
 
-def decide_condition(node: Body, desired: DesiredState) -> Body | None:
+def decide_condition_patch(node: Body, desired: DesiredState) -> Body | None:
     """Return the strategic merge patch for our condition, or None if it needs no change."""
-    old = _condition(node, CONDITION)
+    old = _find_condition(node, CONDITION)
     values = {
         "status": desired.condition,
         "reason": desired.reason,
@@ -192,11 +192,11 @@ def is_ready(node: Body) -> bool | None:
 
     If its kubelet is silent, the condition is `Unknown`, and the node is not ready.
     """
-    condition = _condition(node, "Ready")
+    condition = _find_condition(node, "Ready")
     return condition.get("status") == "True" if condition else None
 
 
-def _condition(node: Body, kind: str) -> Mapping[str, Any]:
+def _find_condition(node: Body, kind: str) -> Mapping[str, Any]:
     """Return a condition of the node, or an empty one."""
     conditions = (node.get("status") or {}).get("conditions") or ()
     return next((condition for condition in conditions if condition.get("type") == kind), {})
@@ -238,7 +238,9 @@ def _user_name(api: Api) -> str:
     review = {"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"}
     answer = api.request("POST", _REVIEWS, review)
     if answer.status not in {403, 404}:
-        info = table_of(table_of(check_answer(answer).body.get("status")).get("userInfo"))
+        info = dict_or_empty(
+            dict_or_empty(raise_for_status(answer).body.get("status")).get("userInfo")
+        )
         return str(info.get("username") or "")
     raise RefusedError(  # Kubernetes before 1.28 has no such reviews
         f"the API server does not say who we are ({answer.status}: {answer.message}), and "
@@ -247,7 +249,7 @@ def _user_name(api: Api) -> str:
 
 
 def _write_cordon(
-    api: Api, name: str, desired: DesiredState, boot: str, drain: Callable[[], Drain]
+    api: Api, name: str, desired: DesiredState, boot: str, drain: Callable[[], DrainProgress]
 ) -> Body:
     """Write cordon and annotation; return the Node.
 
@@ -257,15 +259,17 @@ def _write_cordon(
     path = f"/api/v1/nodes/{name}"
     has_failed = False
     for _ in range(_ROUNDS):
-        node = _check_node(api.get(path))
-        progress = drain() if cordon.is_ours(node) else Drain.NONE
-        if progress is Drain.BEGUN and not desired.cordoned:
+        node = _validate_node(api.get(path))
+        progress = drain() if cordon.is_cordoned_by_us(node) else DrainProgress.NONE
+        if progress is DrainProgress.BEGUN and not desired.cordoned:
             return node
-        patch = cordon.decide_cordon(node, desired, boot, drained=progress is Drain.DONE)
+        patch = cordon.decide_cordon_patch(
+            node, desired, boot, drained=progress is DrainProgress.DONE
+        )
         if patch is None:
             return node
         try:
-            return _check_node(api.patch(path, patch, MERGE))
+            return _validate_node(api.patch(path, patch, MERGE))
         except ConflictError:
             continue
         except ClusterAwayError:
@@ -275,8 +279,8 @@ def _write_cordon(
     raise ClusterAwayError(f"node {name} was changed by others {_ROUNDS} times while we cordoned")
 
 
-def _check_node(node: Body) -> Body:
-    has_version = "resourceVersion" in table_of(node.get("metadata"))
+def _validate_node(node: Body) -> Body:
+    has_version = "resourceVersion" in dict_or_empty(node.get("metadata"))
     if node.get("kind") != "Node" or not has_version or not _has_shape(node, _NODE_SHAPE):
         raise ClusterAwayError("what answered under the API server's address sent no Node")
     return node
@@ -303,7 +307,7 @@ def _write_events(
         try:
             answer = api.request("POST", _EVENTS, event_body(name, notice))
             if answer.body.get("reason") != "AlreadyExists":  # an earlier attempt has created it
-                check_answer(answer)
+                raise_for_status(answer)
             created.add(notice.key)
         except ClusterError as error:
             trouble.append(type(error)(f"event {notice.reason}: {error}"))

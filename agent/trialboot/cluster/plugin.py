@@ -16,12 +16,12 @@ from datetime import datetime
 from pathlib import PurePosixPath
 from typing import Any, Final
 
-from trialboot.cluster.credential import Credential, check_kubelet_file
-from trialboot.cluster.kubeconfig import Kubeconfig, Plugin
+from trialboot.cluster.credential import Credential, require_root_only_writable
+from trialboot.cluster.kubeconfig import ExecPlugin, Kubeconfig
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
 from trialboot.core.formats.environment_file import parse_environment_file
-from trialboot.core.record import parse, plain
+from trialboot.core.record import parse_record, plain
 from trialboot.core.regex import regex
 from trialboot.host.door import Host
 from trialboot.host.files import write_durably
@@ -65,7 +65,9 @@ class Issued:
     """A hash of the server and the `exec` stanza. The credential is reused only if they match."""
 
 
-def with_identity(host: Host, credential: Credential, *, refresh: bool = False) -> Credential:
+def with_issued_credential(
+    host: Host, credential: Credential, *, refresh: bool = False
+) -> Credential:
     """Return the credential, completed by the token or certificate that its plugin issues.
 
     A cached one is used until it expires. Set `refresh` if the API server has refused it.
@@ -74,12 +76,12 @@ def with_identity(host: Host, credential: Credential, *, refresh: bool = False) 
     if kubeconfig.plugin is None:
         return credential
     asked = hashlib.sha256(repr((kubeconfig.server, kubeconfig.plugin)).encode()).hexdigest()
-    issued = None if refresh else _load(host, asked)
+    issued = None if refresh else _load_cached_credential(host, asked)
     if issued is None:
-        cluster = _cluster(host, kubeconfig) if kubeconfig.plugin.tells_cluster else {}
+        cluster = _build_cluster_info(host, kubeconfig) if kubeconfig.plugin.tells_cluster else {}
         output = run_plugin(host, kubeconfig.plugin, cluster)
         now = host.now().timestamp()
-        issued = parse_issued(output, kubeconfig.plugin.api_version, now=now, asked=asked)
+        issued = parse_exec_credential(output, kubeconfig.plugin.api_version, now=now, asked=asked)
         with suppress(OSError):  # if caching fails, the next worker runs the plugin again
             content = json.dumps(plain(issued)).encode()
             write_durably(host.path(KEPT), content, mode=0o600)
@@ -92,7 +94,7 @@ def with_identity(host: Host, credential: Credential, *, refresh: bool = False) 
     return replace(credential, kubeconfig=complete, until=issued.until)
 
 
-def _cluster(host: Host, kubeconfig: Kubeconfig) -> dict[str, Any]:
+def _build_cluster_info(host: Host, kubeconfig: Kubeconfig) -> dict[str, Any]:
     """Return the cluster in the format of `spec.cluster` of an `ExecCredential`."""
     authority = kubeconfig.ca
     if isinstance(authority, PurePosixPath):
@@ -108,7 +110,9 @@ def _cluster(host: Host, kubeconfig: Kubeconfig) -> dict[str, Any]:
     }
 
 
-def parse_issued(output: bytes, api_version: str, *, now: float, asked: str = "") -> Issued:
+def parse_exec_credential(
+    output: bytes, api_version: str, *, now: float, asked: str = ""
+) -> Issued:
     """Parse an `ExecCredential`. Raises `ClusterError`, which never quotes the secret."""
     try:
         answer = json.loads(output)
@@ -122,24 +126,24 @@ def parse_issued(output: bytes, api_version: str, *, now: float, asked: str = ""
     if not isinstance(status, dict):
         raise ClusterError("the kubeconfig's program has answered without a status")
     names = ("token", "clientCertificateData", "clientKeyData")
-    token, certificate, key = (_text(status, name) for name in names)
+    token, certificate, key = (_ascii_field(status, name) for name in names)
     if bool(certificate) != bool(key) or not (token or key):
         raise ClusterError("the kubeconfig's program has issued neither a token nor a key pair")
-    end = _text(status, "expirationTimestamp")
+    end = _ascii_field(status, "expirationTimestamp")
     until = _parse_expiry(end) - _EXPIRY_MARGIN if end else now + _DEFAULT_LIFETIME
     return Issued(until=until, token=token, certificate=certificate, key=key, asked=asked)
 
 
-def _load(host: Host, asked: str) -> Issued | None:
+def _load_cached_credential(host: Host, asked: str) -> Issued | None:
     """Return the cached credential, if it was issued for the same request and has not expired."""
     try:
-        kept = parse(Issued, json.loads(host.path(KEPT).read_bytes()))
+        kept = parse_record(Issued, json.loads(host.path(KEPT).read_bytes()))
     except (OSError, ValueError, RecursionError):
         return None
     return kept if kept.asked == asked and kept.until > host.now().timestamp() else None
 
 
-def _text(status: dict[str, Any], name: str) -> str:
+def _ascii_field(status: dict[str, Any], name: str) -> str:
     value = status.get(name) or ""
     if not isinstance(value, str) or not value.isascii():
         raise ClusterError(f"the kubeconfig's program has issued a {name} that is not a string")
@@ -160,21 +164,21 @@ def _parse_expiry(moment: str) -> float:
 # --- the program --------------------------------------------------------------------------------
 
 
-def run_plugin(host: Host, plugin: Plugin, cluster: Mapping[str, Any]) -> bytes:
+def run_plugin(host: Host, plugin: ExecPlugin, cluster: Mapping[str, Any]) -> bytes:
     """Run the program; return its standard output, which is secret.
 
     Raises `ClusterAwayError` if it fails, as it does while its identity provider is unreachable,
     and `ClusterError` if it cannot or must not be run.
     """
     kubelet_environment = read_kubelet_environment(host)
-    program = _find(host, plugin.command, kubelet_environment.get("PATH", _SEARCH_PATH))
-    check_kubelet_file(host, program, by_root_alone=True)
+    program = _find_executable(host, plugin.command, kubelet_environment.get("PATH", _SEARCH_PATH))
+    require_root_only_writable(host, program, by_root_alone=True)
     command = (str(host.path(str(program))), *plugin.arguments)
     environment = {
-        "HOME": _home(host),
+        "HOME": _create_plugin_home(host),
         **kubelet_environment,
         **dict(plugin.environment),
-        "KUBERNETES_EXEC_INFO": _exec_info(plugin, cluster),
+        "KUBERNETES_EXEC_INFO": _format_exec_info(plugin, cluster),
     }
     ran = host.run_check(
         ("/bin/sh", "-c", _SEPARATE_STREAMS, str(_MAX_STDERR_BYTES), *command),
@@ -194,7 +198,7 @@ def run_plugin(host: Host, plugin: Plugin, cluster: Mapping[str, Any]) -> bytes:
     return output
 
 
-def _exec_info(plugin: Plugin, cluster: Mapping[str, Any]) -> str:
+def _format_exec_info(plugin: ExecPlugin, cluster: Mapping[str, Any]) -> str:
     """Return the `ExecCredential` that is passed to the program as its request."""
     spec: dict[str, Any] = {"interactive": False}
     if plugin.tells_cluster:
@@ -207,7 +211,7 @@ def _last_line(stderr: str) -> str:
     return "".join(filter(str.isprintable, last))
 
 
-def _find(host: Host, command: str, search_path: str) -> PurePosixPath:
+def _find_executable(host: Host, command: str, search_path: str) -> PurePosixPath:
     """Return the path of the program. Raises `ClusterError` if it is not there."""
     folders = [""] if "/" in command else search_path.split(":")
     for folder in folders:
@@ -222,7 +226,7 @@ def _find(host: Host, command: str, search_path: str) -> PurePosixPath:
     )
 
 
-def _home(host: Host) -> str:
+def _create_plugin_home(host: Host) -> str:
     folder = host.path(HOME)
     with suppress(OSError):  # without it the program has no cache, and may still answer
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -237,26 +241,28 @@ def read_kubelet_environment(host: Host) -> dict[str, str]:
     """
     manager, interface = "/org/freedesktop/systemd1", f"{_SYSTEMD}.Manager"
     try:
-        found = _pairs(host.call(_SYSTEMD, manager, _PROPERTIES, "Get", interface, "Environment"))
+        found = _parse_assignments(
+            host.call(_SYSTEMD, manager, _PROPERTIES, "Get", interface, "Environment")
+        )
         for unit in _UNITS:
             path = host.call(_SYSTEMD, manager, interface, "LoadUnit", unit)
             service = host.call(_SYSTEMD, path, _PROPERTIES, "GetAll", f"{_SYSTEMD}.Service")
-            found |= _pairs(service.get("Environment", ()))
+            found |= _parse_assignments(service.get("Environment", ()))
             for file, _ in service.get("EnvironmentFiles", ()):
-                found |= _read_file(host, PurePosixPath(str(file)))
+                found |= _read_environment_file(host, PurePosixPath(str(file)))
     except HostError:
         return {}
     return found
 
 
-def _pairs(settings: Iterable[Any]) -> dict[str, str]:
+def _parse_assignments(settings: Iterable[Any]) -> dict[str, str]:
     """Return `NAME=VALUE` strings as a dict."""
     rows = (str(setting).partition("=") for setting in settings)
     return {name: value for name, _, value in rows}
 
 
-def _read_file(host: Host, path: PurePosixPath) -> dict[str, str]:
+def _read_environment_file(host: Host, path: PurePosixPath) -> dict[str, str]:
     if not host.exists(str(path)):
         return {}  # its service does not start without it, unless it is optional
-    check_kubelet_file(host, path, by_root_alone=True)
+    require_root_only_writable(host, path, by_root_alone=True)
     return parse_environment_file(host.read_text(str(path)))

@@ -9,7 +9,7 @@ from dataclasses import replace
 from ipaddress import ip_address
 from typing import Final
 
-from trialboot.cluster.api import Api, Body, check_answer, table_of, tables_of
+from trialboot.cluster.api import Api, Body, dict_or_empty, dicts_or_empty, raise_for_status
 from trialboot.core.errors import ClusterError
 from trialboot.core.plain_text import one_line
 from trialboot.core.regex import regex
@@ -40,7 +40,7 @@ _MULTIPLES: Final = {
 _TEXT_CAP: Final = 300
 
 
-def read_view(api: Api, name: str, boot: str, before: ClusterView | None) -> ClusterView:
+def read_cluster_view(api: Api, name: str, boot: str, before: ClusterView | None) -> ClusterView:
     """Poll the API server. `before` is this boot's last result. Raises `ClusterError`."""
     view = read_node_and_pods(api, name, boot)
     if not view.is_of_this_boot:
@@ -65,20 +65,20 @@ def read_node_and_pods(api: Api, name: str, boot: str) -> ClusterView:
 
 def has_control_plane_role(api: Api, name: str) -> bool | None:
     """Return whether a Node has the role of the control plane; None if there is no such Node."""
-    node = _get_if_there(api, f"/api/v1/nodes/{name}")
-    labels = table_of(table_of(node.get("metadata")).get("labels"))
+    node = _get_or_empty(api, f"/api/v1/nodes/{name}")
+    labels = dict_or_empty(dict_or_empty(node.get("metadata")).get("labels"))
     return not CONTROL_PLANE_ROLES.isdisjoint(labels) if node else None
 
 
-def _get_if_there(api: Api, path: str) -> Body:
+def _get_or_empty(api: Api, path: str) -> Body:
     """Return an object; an empty one if it does not exist, or if this node may not read it."""
     answer = api.request("GET", path)
-    return {} if answer.status in {403, 404} else check_answer(answer).body
+    return {} if answer.status in {403, 404} else raise_for_status(answer).body
 
 
 def _read_api_service(api: Api) -> Service | None:
-    service = parse_service(_get_if_there(api, _API_SERVICE.format("services")))
-    return service and with_backends(service, _get_if_there(api, _API_SERVICE.format("endpoints")))
+    service = parse_service(_get_or_empty(api, _API_SERVICE.format("services")))
+    return service and with_backends(service, _get_or_empty(api, _API_SERVICE.format("endpoints")))
 
 
 def _read_dns_service(api: Api, before: Service | None) -> Service | None:
@@ -87,14 +87,14 @@ def _read_dns_service(api: Api, before: Service | None) -> Service | None:
         now = _read_dns_backends(api, before)
         if now.version == before.version:
             return now
-    listed = tables_of(_get_if_there(api, _DNS_SERVICES).get("items"))
+    listed = dicts_or_empty(_get_or_empty(api, _DNS_SERVICES).get("items"))
     services = [service for item in listed if (service := parse_service(item, _DNS_PORT))]
     return _read_dns_backends(api, services[0]) if services else None
 
 
 def _read_dns_backends(api: Api, service: Service) -> Service:
     path = _DNS_SERVICE.format("endpoints", service.name)
-    return with_backends(service, _get_if_there(api, path))
+    return with_backends(service, _get_or_empty(api, path))
 
 
 # --- parsing ------------------------------------------------------------------------------------
@@ -102,20 +102,20 @@ def _read_dns_backends(api: Api, service: Service) -> Service:
 
 def parse_node(node: Body, boot: str) -> ClusterView:
     """Return what a Node object says: whether it is Ready, and its extended resources."""
-    status = table_of(node.get("status"))
-    ready = _condition(status, "Ready")
-    unready = _text(ready.get("message") or ready.get("reason") or "no reason is given")
+    status = dict_or_empty(node.get("status"))
+    ready = _find_condition(status, "Ready")
+    unready = _to_short_line(ready.get("message") or ready.get("reason") or "no reason is given")
     unready = "" if ready.get("status") == "True" else unready
-    if table_of(status.get("nodeInfo")).get("bootID") != boot:
+    if dict_or_empty(status.get("nodeInfo")).get("bootID") != boot:
         return ClusterView(is_of_this_boot=False, unready=unready)
-    resources = tuple(sorted(_extended(table_of(status.get("allocatable")))))
-    is_cordoned = table_of(node.get("spec")).get("unschedulable") is True
+    resources = tuple(sorted(_parse_extended_resources(dict_or_empty(status.get("allocatable")))))
+    is_cordoned = dict_or_empty(node.get("spec")).get("unschedulable") is True
     return ClusterView(
         is_of_this_boot=True, unready=unready, is_cordoned=is_cordoned, resources=resources
     )
 
 
-def _extended(allocatable: Body) -> Iterator[tuple[str, int]]:
+def _parse_extended_resources(allocatable: Body) -> Iterator[tuple[str, int]]:
     """Yield the resources with a domain, except those whose amount follows the node's load."""
     for name, amount in allocatable.items():
         domain, slash, _ = name.partition("/")
@@ -123,13 +123,15 @@ def _extended(allocatable: Body) -> Iterator[tuple[str, int]]:
         multiple = _MULTIPLES.get(str(amount).removeprefix(digits))
         is_extended = slash and not domain.endswith("kubernetes.io")
         if is_extended and multiple and digits.isascii() and digits.isdecimal():
-            yield _text(name), int(digits[:18]) * multiple
+            yield _to_short_line(name), int(digits[:18]) * multiple
 
 
 def parse_pods(listed: Body, node: str) -> tuple[NodePod, ...]:
     """Return the pods of a list that are meant to run."""
     return tuple(
-        _pod(pod, node) for pod in tables_of(listed.get("items")) if _is_meant_to_run(pod)
+        _parse_pod(pod, node)
+        for pod in dicts_or_empty(listed.get("items"))
+        if _is_meant_to_run(pod)
     )
 
 
@@ -138,91 +140,109 @@ def _is_meant_to_run(pod: Body) -> bool:
 
     A DaemonSet's pod that has ended still counts until its controller has replaced it.
     """
-    metadata = table_of(pod.get("metadata"))
+    metadata = dict_or_empty(pod.get("metadata"))
     if metadata.get("deletionTimestamp"):
         return False
-    is_over = table_of(pod.get("status")).get("phase") in ("Succeeded", "Failed")
-    restarts = table_of(pod.get("spec")).get("restartPolicy", "Always") == "Always"
-    return restarts and (not is_over or bool(_workload(metadata, "")))
+    is_over = dict_or_empty(pod.get("status")).get("phase") in ("Succeeded", "Failed")
+    restarts = dict_or_empty(pod.get("spec")).get("restartPolicy", "Always") == "Always"
+    return restarts and (not is_over or bool(_workload_name(metadata, "")))
 
 
-def _pod(pod: Body, node: str) -> NodePod:
-    metadata, spec, status = (table_of(pod.get(part)) for part in ("metadata", "spec", "status"))
-    static = table_of(metadata.get("annotations")).get(_STATIC)
-    template = static or table_of(metadata.get("labels")).get("controller-revision-hash")
-    declared = (*tables_of(spec.get("initContainers")), *tables_of(spec.get("containers")))
+def _parse_pod(pod: Body, node: str) -> NodePod:
+    metadata, spec, status = (
+        dict_or_empty(pod.get(part)) for part in ("metadata", "spec", "status")
+    )
+    static = dict_or_empty(metadata.get("annotations")).get(_STATIC)
+    template = static or dict_or_empty(metadata.get("labels")).get("controller-revision-hash")
+    declared = (
+        *dicts_or_empty(spec.get("initContainers")),
+        *dicts_or_empty(spec.get("containers")),
+    )
     revision = repr((template, [container.get("image") for container in declared]))
-    init = tables_of(status.get("initContainerStatuses"))
-    gates = [one.get("name") for one in tables_of(spec.get("initContainers")) if _is_gate(one)]
+    init = dicts_or_empty(status.get("initContainerStatuses"))
+    gates = [
+        one.get("name")
+        for one in dicts_or_empty(spec.get("initContainers"))
+        if _waits_for_trialboot(one)
+    ]
     return NodePod(
-        uid=_text(static or metadata.get("uid")),
-        name=_text(f"{metadata.get('namespace')}/{metadata.get('name')}"),
-        workload=_workload(metadata, node),
+        uid=_to_short_line(static or metadata.get("uid")),
+        name=_to_short_line(f"{metadata.get('namespace')}/{metadata.get('name')}"),
+        workload=_workload_name(metadata, node),
         revision=sha256(revision.encode(errors="replace"))[:16],
-        is_ready=_condition(status, "Ready").get("status") == "True",
+        is_ready=_find_condition(status, "Ready").get("status") == "True",
         in_host_network=spec.get("hostNetwork") is True,
         containers=(
             *(
-                replace(_container(one, is_lasting=False), is_gate=one.get("name") in gates)
+                replace(
+                    _parse_container_status(one, is_lasting=False),
+                    is_gate=one.get("name") in gates,
+                )
                 for one in init
             ),
             *(
-                _container(one, is_lasting=True)
-                for one in tables_of(status.get("containerStatuses"))
+                _parse_container_status(one, is_lasting=True)
+                for one in dicts_or_empty(status.get("containerStatuses"))
             ),
         ),
-        application=_application(metadata),
-        has_volumes=any(_STORAGE.intersection(one) for one in tables_of(spec.get("volumes"))),
+        application=_application_name(metadata),
+        has_volumes=any(_STORAGE.intersection(one) for one in dicts_or_empty(spec.get("volumes"))),
         bound_at=parse_time(str(status.get("startTime"))),
     )
 
 
-def _is_gate(container: Body) -> bool:
+def _waits_for_trialboot(container: Body) -> bool:
     """Return whether a container's command waits for trialboot, directly or in a shell."""
     return bool(_GATE.search(f"{container.get('command')} {container.get('args')}"))
 
 
-def _application(metadata: Body) -> str:
+def _application_name(metadata: Body) -> str:
     """Return the name of a pod's owner. The ReplicaSets of one Deployment count as one."""
-    owner = next(iter(tables_of(metadata.get("ownerReferences"))), metadata)
-    template = table_of(metadata.get("labels")).get("pod-template-hash")
-    return _text(f"{metadata.get('namespace')}/{owner.get('name')}".removesuffix(f"-{template}"))
+    owner = next(iter(dicts_or_empty(metadata.get("ownerReferences"))), metadata)
+    template = dict_or_empty(metadata.get("labels")).get("pod-template-hash")
+    return _to_short_line(
+        f"{metadata.get('namespace')}/{owner.get('name')}".removesuffix(f"-{template}")
+    )
 
 
-def _workload(metadata: Body, node: str) -> str:
+def _workload_name(metadata: Body, node: str) -> str:
     """Return the name of a pod that stays the same when the pod is created again."""
     namespace = metadata.get("namespace")
-    if _STATIC in table_of(metadata.get("annotations")):
-        return _text(f"static {namespace}/{metadata.get('name')}".removesuffix(f"-{node}"))
-    owners = tables_of(metadata.get("ownerReferences"))
+    if _STATIC in dict_or_empty(metadata.get("annotations")):
+        return _to_short_line(
+            f"static {namespace}/{metadata.get('name')}".removesuffix(f"-{node}")
+        )
+    owners = dicts_or_empty(metadata.get("ownerReferences"))
     names = [owner.get("name") for owner in owners if owner.get("kind") == "DaemonSet"]
-    return _text(f"daemonset {namespace}/{names[0]}") if names else ""
+    return _to_short_line(f"daemonset {namespace}/{names[0]}") if names else ""
 
 
-def _container(status: Body, *, is_lasting: bool) -> PodContainer:
-    state = table_of(status.get("state"))
-    ended = table_of(state.get("terminated"))
-    down = table_of(state.get("waiting")) or (ended if is_lasting or ended.get("exitCode") else {})
-    last = ended or table_of(table_of(status.get("lastState")).get("terminated"))
+def _parse_container_status(status: Body, *, is_lasting: bool) -> PodContainer:
+    state = dict_or_empty(status.get("state"))
+    ended = dict_or_empty(state.get("terminated"))
+    down = dict_or_empty(state.get("waiting")) or (
+        ended if is_lasting or ended.get("exitCode") else {}
+    )
+    last = ended or dict_or_empty(dict_or_empty(status.get("lastState")).get("terminated"))
     # The message of a back-off only says how long it lasts.
     is_backoff = down.get("reason") == "CrashLoopBackOff"
     return PodContainer(
-        name=_text(status.get("name")),
-        identity=_text(status.get("containerID")).rpartition("/")[2],
+        name=_to_short_line(status.get("name")),
+        identity=_to_short_line(status.get("containerID")).rpartition("/")[2],
         is_lasting=is_lasting,
-        trouble=_text(down.get("reason")),
-        last_end=_text(last.get("reason")),
-        message=_text((last if is_backoff else down).get("message")),
+        trouble=_to_short_line(down.get("reason")),
+        last_end=_to_short_line(last.get("reason")),
+        message=_to_short_line((last if is_backoff else down).get("message")),
     )
 
 
 def parse_service(service: Body, wanted_port: int = 0) -> Service | None:
     """Return a Service with the wanted port, or with its first one; None if it has no address."""
-    spec = table_of(service.get("spec"))
-    ports = [port.get("port") for port in tables_of(spec.get("ports"))]
+    spec = dict_or_empty(service.get("spec"))
+    ports = [port.get("port") for port in dicts_or_empty(spec.get("ports"))]
     usable = [port for port in ports if isinstance(port, int) and wanted_port in (0, port)]
-    address = _address(spec.get("clusterIP"))
-    name = str(table_of(service.get("metadata")).get("name"))
+    address = _parse_ip_or_empty(spec.get("clusterIP"))
+    name = str(dict_or_empty(service.get("metadata")).get("name"))
     is_name = name.isascii() and name.replace("-", "").isalnum()  # it becomes part of a URL
     if not (address and usable and is_name):
         return None
@@ -232,26 +252,26 @@ def parse_service(service: Body, wanted_port: int = 0) -> Service | None:
 def with_backends(service: Service, endpoints: Body) -> Service:
     """Return a Service with the ready addresses of its Endpoints."""
     backends = {
-        Backend(address=address, node=_text(one.get("nodeName")))
-        for subset in tables_of(endpoints.get("subsets"))
-        for one in tables_of(subset.get("addresses"))
-        if (address := _address(one.get("ip")))
+        Backend(address=address, node=_to_short_line(one.get("nodeName")))
+        for subset in dicts_or_empty(endpoints.get("subsets"))
+        for one in dicts_or_empty(subset.get("addresses"))
+        if (address := _parse_ip_or_empty(one.get("ip")))
     }
-    version = _text(table_of(endpoints.get("metadata")).get("uid"))
+    version = _to_short_line(dict_or_empty(endpoints.get("metadata")).get("uid"))
     return replace(service, backends=tuple(sorted(backends)), version=version)
 
 
-def _address(value: object) -> str:
+def _parse_ip_or_empty(value: object) -> str:
     try:
         return str(ip_address(str(value)))
     except ValueError:
         return ""
 
 
-def _condition(status: Body, kind: str) -> Body:
-    conditions = tables_of(status.get("conditions"))
+def _find_condition(status: Body, kind: str) -> Body:
+    conditions = dicts_or_empty(status.get("conditions"))
     return next((condition for condition in conditions if condition.get("type") == kind), {})
 
 
-def _text(value: object) -> str:
+def _to_short_line(value: object) -> str:
     return one_line(str(value or ""))[:_TEXT_CAP]

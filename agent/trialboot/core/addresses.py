@@ -49,23 +49,23 @@ def parse_lock_server(url: str) -> LockServer:
     )
 
 
-def is_group(name: str) -> bool:
+def is_valid_group_name(name: str) -> bool:
     """Return whether the protocol allows this name of a group."""
     return _GROUP.fullmatch(name) is not None
 
 
-def against_address(key: str, value: Any) -> Iterator[tuple[str | None, str]]:
+def address_errors(key: str, value: Any) -> Iterator[tuple[str | None, str]]:
     """Yield each error in a value, with the offending list item or None."""
     if key == "prove.targets":
-        yield from _against_targets(value)
-    if key == "fleet.lock" and value and (why := _parse_error(parse_lock_server, value)):
+        yield from _target_errors(value)
+    if key == "fleet.lock" and value and (why := _why_unparsable(parse_lock_server, value)):
         yield None, f"{key}: {why}"
-    if key == "fleet.group" and not is_group(value):
+    if key == "fleet.group" and not is_valid_group_name(value):
         yield None, f"{key} must be letters, digits, points and hyphens"
 
 
-def _against_targets(targets: tuple[str, ...]) -> Iterator[tuple[str | None, str]]:
-    reasons = {text: _parse_error(parse_target, text) for text in targets}
+def _target_errors(targets: tuple[str, ...]) -> Iterator[tuple[str | None, str]]:
+    reasons = {text: _why_unparsable(parse_target, text) for text in targets}
     yield from ((text, f"prove.targets: {why}") for text, why in reasons.items() if why)
     if any(reasons.values()):
         return
@@ -73,7 +73,7 @@ def _against_targets(targets: tuple[str, ...]) -> Iterator[tuple[str | None, str
         yield None, f"prove.targets: {_MAX_TARGETS} addresses are the maximum"
 
 
-def _parse_error(parse: Callable[[str], object], text: str) -> str:
+def _why_unparsable(parse: Callable[[str], object], text: str) -> str:
     """Return why a text cannot be parsed; empty if it can."""
     try:
         parse(text)

@@ -11,7 +11,7 @@ from trialboot.core.dataclass import dataclass
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Machine:
+class GuestMachine:
     """The virtual machine of a rehearsal: QEMU's options, and those of the guest kernel."""
 
     qemu: str = ""
@@ -34,7 +34,7 @@ class Machine:
     """Additional kernel arguments."""
 
 
-_NO_GUEST: Final = Machine()
+_NO_GUEST: Final = GuestMachine()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -59,7 +59,7 @@ class Architecture:
     """Returns machine code that exits a program with the given exit code."""
     watchdogs: str = "ipmi_watchdog ..."
     """Modules of hardware watchdogs, as examples for people."""
-    guest: Machine = _NO_GUEST
+    guest: GuestMachine = _NO_GUEST
 
     def program(self, name: str) -> str:
         """Return the name of a UEFI program in lower case: `grub` becomes `grubx64.efi`."""
@@ -82,7 +82,7 @@ X86_64: Final = Architecture(
     # mov edi, code; mov eax, exit; syscall
     exit=lambda code: struct.pack("<BiBiH", 0xBF, code, 0xB8, 60, 0x050F),
     watchdogs="iTCO_wdt, ipmi_watchdog, i6300esb ...",
-    guest=Machine(
+    guest=GuestMachine(
         qemu="qemu-system-x86_64",
         package="qemu-system-x86",
         kind="q35",
@@ -105,7 +105,7 @@ _ARM64: Final = Architecture(
     # mov x0, code; mov x8, exit; svc
     exit=lambda code: struct.pack("<III", 0xD2800000 | code << 5, 0xD2800BA8, 0xD4000001),
     watchdogs="sbsa_gwdt, ipmi_watchdog ...",
-    guest=Machine(
+    guest=GuestMachine(
         qemu="qemu-system-aarch64",
         package="qemu-system-arm",
         kind="virt,gic-version=max",
@@ -126,6 +126,6 @@ KEXEC_FILE_LOAD: Final[Mapping[str, int]] = {"x86_64": 320}
 """The syscall number of kexec_file_load(2). Debian's kernels for arm64 lack this call."""
 
 
-def architecture_of(name: str) -> Architecture:
+def lookup_architecture(name: str) -> Architecture:
     """Return the row of an architecture; for an unknown one, a row of defaults."""
     return ARCHITECTURES.get(name) or Architecture(name=name)

@@ -29,7 +29,7 @@ class BootSet:
     firmware: str
     """The `tree_identity` of the firmware tree."""
     command_line: str
-    """The kernel's command line without arguments that only name places (`plain_command_line`)."""
+    """The command line without arguments that only name places (`normalize_command_line`)."""
     devicetree: str = ""
     """SHA-256 of the device tree that the entry loads; empty if the kernel gets the firmware's."""
 

@@ -15,7 +15,7 @@ EVEN: Final = 6 * 3600.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ClockRun:
+class ClockState:
     """How the clock has run since a process first read it."""
 
     ahead: float
@@ -26,14 +26,14 @@ class ClockRun:
     """It was synchronised, and has not jumped since."""
 
 
-def follow(before: ClockRun | None, *, clock: float, monotonic: float) -> ClockRun:
+def update_clock_state(before: ClockState | None, *, clock: float, monotonic: float) -> ClockState:
     """Return the state of the clock after one more reading."""
     ahead = clock - monotonic
     if before is None or abs(ahead - before.ahead) > JUMP:
-        return ClockRun(ahead=ahead, since=monotonic)
+        return ClockState(ahead=ahead, since=monotonic)
     return replace(before, ahead=ahead)
 
 
-def is_right(run: ClockRun, *, monotonic: float) -> bool:
+def is_clock_trusted(run: ClockState, *, monotonic: float) -> bool:
     """Return whether the clock can be trusted to expire something."""
     return run.synchronised or monotonic - run.since >= EVEN

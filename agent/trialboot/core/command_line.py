@@ -11,7 +11,7 @@ _ARGUMENT: Final = regex(r"""(?:\\["'\\]|"(?:\\.|[^"\\])*"|\S)+""")
 """Matches one argument of a command line, including spaces inside quotes."""
 
 
-def plain_command_line(command_line: str) -> str:
+def normalize_command_line(command_line: str) -> str:
     """Return a command line without the arguments by which boot loader and trialboot name places.
 
     `BOOT_IMAGE=` and `initrd=` name files, `trialboot.*` a kept boot set, `vt.handoff=` a screen.
@@ -21,18 +21,18 @@ def plain_command_line(command_line: str) -> str:
     return " ".join(word for word in words if not word.startswith(_IGNORED_PREFIXES))
 
 
-def lost_words(before: str, after: str) -> tuple[str, ...]:
+def removed_arguments(before: str, after: str) -> tuple[str, ...]:
     """Return the arguments of `before` that `after` lacks."""
     kept = _ARGUMENT.findall(after)
     return tuple(word for word in _ARGUMENT.findall(before) if word not in kept)
 
 
-def without_word(command_line: str, key: str) -> str:
+def without_argument(command_line: str, key: str) -> str:
     """Return a command line without its `key=` arguments."""
     return " ".join(w for w in command_line.split() if not w.startswith(f"{key}="))
 
 
-def word_of(command_line: str, key: str) -> str | Unknown:
+def argument_value(command_line: str, key: str) -> str | Unknown:
     """Return the value of `key=` on a command line. The last one counts, as in the kernel."""
     values = [w.partition("=")[2] for w in command_line.split() if w.startswith(f"{key}=")]
     return values[-1] if values else Unknown(f"{key}= is not on the command line")

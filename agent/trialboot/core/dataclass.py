@@ -27,17 +27,17 @@ else:
                 kind, init=False, repr=False, eq=False, slots=True, kw_only=kw_only
             )
             for name in (*_METHODS, *(_COMPARISONS if order else ())):
-                setattr(made, name, _Method(made, name))
-            made.__hash__ = _Method(made, "__hash__") if frozen else None
+                setattr(made, name, _LazyMethod(made, name))
+            made.__hash__ = _LazyMethod(made, "__hash__") if frozen else None
             if frozen:
-                made.__setattr__ = made.__delattr__ = _refuse
-                made.__setstate__ = _restore
+                made.__setattr__ = made.__delattr__ = _raise_frozen
+                made.__setstate__ = _set_state
             return made
 
         return decorate
 
 
-class _Method:
+class _LazyMethod:
     """A method of a dataclass: compiled and stored when it is first looked up."""
 
     __slots__ = ("_kind", "_name")  # a process has hundreds of them
@@ -47,16 +47,16 @@ class _Method:
         self._name = name
 
     def __get__(self, value: object, owner: type | None = None) -> Any:
-        make = _make_init if self._name == "__init__" else _make_other
+        make = _make_init if self._name == "__init__" else _make_stdlib_method
         method = make(self._kind, self._name)
         setattr(self._kind, self._name, method)
         return method.__get__(value, owner)
 
 
 def _make_init(kind: Any, name: str) -> Any:
-    """Compile `__init__`, which sets the fields without going through `_refuse`.
+    """Compile `__init__`, which sets the fields without going through `_raise_frozen`.
 
-    For a frozen class the standard library would compile two more methods, which `_refuse`
+    For a frozen class the standard library would compile two more methods, which `_raise_frozen`
     replaces. Each field is a parameter: none of ours has `init=False`.
     """
     fields = dataclasses.fields(kind)
@@ -78,14 +78,14 @@ def _make_init(kind: Any, name: str) -> Any:
     text = f"def {name}({', '.join(parameters)}): {'; '.join(lines) or 'pass'}"
     exec(text, names)  # noqa: S102  only names of our own fields are in it
     method: Any = names[name]
-    method.__defaults__ = tuple(_defaults(by_place).values())
-    method.__kwdefaults__ = _defaults(by_name)
+    method.__defaults__ = tuple(_parameter_defaults(by_place).values())
+    method.__kwdefaults__ = _parameter_defaults(by_name)
     method.__annotations__ = {**{field.name: field.type for field in fields}, "return": None}
     method.__qualname__ = f"{kind.__qualname__}.{name}"
     return method
 
 
-def _defaults(fields: Iterable[dataclasses.Field[Any]]) -> dict[str, Any]:
+def _parameter_defaults(fields: Iterable[dataclasses.Field[Any]]) -> dict[str, Any]:
     """Return the defaults of parameters; `MISSING` for a field with a default factory."""
     return {
         field.name: field.default
@@ -94,7 +94,7 @@ def _defaults(fields: Iterable[dataclasses.Field[Any]]) -> dict[str, Any]:
     }
 
 
-def _make_other(kind: Any, name: str) -> Any:
+def _make_stdlib_method(kind: Any, name: str) -> Any:
     """Compile a method with the standard library."""
     made = dataclasses.make_dataclass(
         kind.__name__,
@@ -109,11 +109,11 @@ def _make_other(kind: Any, name: str) -> Any:
     return vars(made)[name]
 
 
-def _refuse(_value: object, name: str, *_new: object) -> None:
+def _raise_frozen(_value: object, name: str, *_new: object) -> None:
     raise dataclasses.FrozenInstanceError(f"cannot change field {name!r}")
 
 
-def _restore(value: object, state: tuple[None, dict[str, Any]]) -> None:
+def _set_state(value: object, state: tuple[None, dict[str, Any]]) -> None:
     """Set the fields of a copy: copy and pickle create it without `__init__`."""
     for name, content in state[1].items():
         object.__setattr__(value, name, content)

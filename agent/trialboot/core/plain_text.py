@@ -22,10 +22,10 @@ _ESCAPED_BYTES: Final = range(0xDC80, 0xDD00)
 
 def one_line(text: str) -> str:
     """Return a text as one line, with an escape for each character that cannot be shown."""
-    return visible("".join(" " if c.isspace() else c for c in text))
+    return escape_unprintable("".join(" " if c.isspace() else c for c in text))
 
 
-def visible(text: str, kept: str = "") -> str:
+def escape_unprintable(text: str, kept: str = "") -> str:
     """Return a text with an escape for each unprintable character that is not in `kept`.
 
     This covers control characters, lone surrogates, and marks that change the writing direction.
@@ -33,15 +33,15 @@ def visible(text: str, kept: str = "") -> str:
     if text.isprintable():
         return text
     kept += _JOINERS
-    return "".join(c if c.isprintable() or c in kept else _escaped(c) for c in text)
+    return "".join(c if c.isprintable() or c in kept else _escape_character(c) for c in text)
 
 
 def with_plain_quotes(line: str) -> str:
     """Return a line with ASCII quotes instead of «these», because people copy the quoted text."""
-    return _QUOTED.sub(_in_plain_quotes, line)
+    return _QUOTED.sub(_requote_match, line)
 
 
-def _in_plain_quotes(found: re.Match[str]) -> str:
+def _requote_match(found: re.Match[str]) -> str:
     quote = '"' if "'" in found[1] else "'"
     return f"{quote}{found[1]}{quote}"
 
@@ -54,13 +54,13 @@ def as_json(value: Any, indent: int | None = None) -> str:
     return "".join(c if c.isprintable() or c == "\n" else json.dumps(c)[1:-1] for c in text)
 
 
-def typed(text: str) -> str:
+def sanitize_user_reason(text: str) -> str:
     """Return a reason that a person typed as one line, truncated if it is too long."""
     line = one_line(text[:_MAX_REASON_LENGTH])
     return line if len(text) <= _MAX_REASON_LENGTH else f"{line} ..."
 
 
-def _escaped(character: str) -> str:
+def _escape_character(character: str) -> str:
     code = ord(character)
     if code in _ESCAPED_BYTES:
         return f"\\x{code & 0xFF:02x}"

@@ -31,7 +31,7 @@ class Protection:
     """What holds the one-shot, and is cleared before the kernel starts; or empty."""
 
 
-def against_least(protection: Protection | Unknown, least: Level) -> tuple[str, ...]:
+def minimum_protection_errors(protection: Protection | Unknown, least: Level) -> tuple[str, ...]:
     """Return why a host does not reach the minimum protection that its operator requires."""
     if isinstance(protection, Unknown):
         return (f"what this host can survive is not known: {protection.why}",)

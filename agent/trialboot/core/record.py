@@ -29,7 +29,7 @@ _IS: Final = "is"
 _PLAIN: Final = (str, int, float, bool, type(None))
 
 
-class _MisfitError(ValueError):
+class _TypeMismatchError(ValueError):
     """A value does not fit its type. Each caller adds its part of the path to `place`."""
 
     def __init__(self, why: str, place: str = "") -> None:
@@ -37,16 +37,16 @@ class _MisfitError(ValueError):
         self.why = why
         self.place = place
 
-    def below(self, step: str) -> "_MisfitError":
-        return _MisfitError(self.why, f"{step}{self.place}")
+    def below(self, step: str) -> "_TypeMismatchError":
+        return _TypeMismatchError(self.why, f"{step}{self.place}")
 
 
 def plain(value: object) -> Any:
     """Return a value as plain JSON values."""
-    return json.loads(json.dumps(value, default=shallow))
+    return json.loads(json.dumps(value, default=to_shallow_json))
 
 
-def shallow(value: Any) -> Any:
+def to_shallow_json(value: Any) -> Any:
     """Convert a dataclass or a set to a JSON value, without converting the values inside it.
 
     It is meant for `json.dumps(value, default=shallow)`, which is fast enough for a record with
@@ -75,33 +75,37 @@ def stored_name(kind: type) -> str:
     return name
 
 
-def parse(kind: type[_T], value: object, where: str = "record") -> _T:
+def parse_record(kind: type[_T], value: object, where: str = "record") -> _T:
     """Return a JSON value as a `kind`. Raises `ValueError` with the path of the wrong value."""
     hashable: Any = kind  # mypy does not know that a type is hashable
     try:
-        made: _T = _reader_of(hashable)(value)
-    except _MisfitError as error:
+        made: _T = _reader_for_type(hashable)(value)
+    except _TypeMismatchError as error:
         raise ValueError(f"{where}{error.place}: {error.why}") from error
     return made
 
 
 @cache
-def _reader_of(kind: Any) -> _Reader:
-    kind = _underlying(kind)
+def _reader_for_type(kind: Any) -> _Reader:
+    kind = _unwrap_newtype(kind)
     origin = get_origin(kind)
     if origin in (Union, types.UnionType):
         return _union_reader(get_args(kind))
     if origin is tuple:
         kinds = get_args(kind)
-        return _series_reader(kinds[0]) if kinds[1:] == (Ellipsis,) else _row_reader(kinds)
+        return (
+            _variadic_tuple_reader(kinds[0])
+            if kinds[1:] == (Ellipsis,)
+            else _fixed_tuple_reader(kinds)
+        )
     if is_dataclass(kind):
         return _dataclass_reader(kind)
     if isinstance(kind, type) and issubclass(kind, Enum):
         return _enum_reader(kind)
-    return _plain_reader(kind)
+    return _primitive_reader(kind)
 
 
-def _underlying(kind: Any) -> Any:
+def _unwrap_newtype(kind: Any) -> Any:
     return getattr(kind, "__supertype__", kind)  # the base type of a NewType
 
 
@@ -110,31 +114,31 @@ def _enum_reader(kind: type[Enum]) -> _Reader:
         try:
             return kind(value)
         except ValueError as error:
-            raise _MisfitError(str(error)) from error
+            raise _TypeMismatchError(str(error)) from error
 
     return read
 
 
-def _plain_reader(kind: Any) -> _Reader:
+def _primitive_reader(kind: Any) -> _Reader:
     def read(value: Any) -> Any:
         if kind is float and type(value) is int:
             try:
                 return float(value)
             except OverflowError as error:
-                raise _MisfitError("a number is too large") from error
+                raise _TypeMismatchError("a number is too large") from error
         if type(value) is not kind:
-            raise _expected(kind.__name__, value)
+            raise _wrong_type_error(kind.__name__, value)
         return value
 
     return read
 
 
 def _union_reader(kinds: tuple[Any, ...]) -> _Reader:
-    bare: list[Any] = [_underlying(kind) for kind in kinds]
+    bare: list[Any] = [_unwrap_newtype(kind) for kind in kinds]
     exact = frozenset(kind for kind in bare if kind in _PLAIN)
     classes: list[Any] = [kind for kind in bare if is_dataclass(kind)]
-    named = {stored_name(kind): _reader_of(kind) for kind in classes}
-    listed = next((_reader_of(kind) for kind in bare if get_origin(kind) is tuple), None)
+    named = {stored_name(kind): _reader_for_type(kind) for kind in classes}
+    listed = next((_reader_for_type(kind) for kind in bare if get_origin(kind) is tuple), None)
 
     def read(value: Any) -> Any:
         if type(value) in exact:
@@ -145,50 +149,53 @@ def _union_reader(kinds: tuple[Any, ...]) -> _Reader:
         else:
             reader = listed if isinstance(value, list) else None
         if reader is None:
-            raise _MisfitError(f"fits none of {', '.join(map(str, kinds))}")
+            raise _TypeMismatchError(f"fits none of {', '.join(map(str, kinds))}")
         return reader(value)
 
     return read
 
 
-def _series_reader(kind: Any) -> _Reader:
-    inner, bare = _reader_of(kind), _underlying(kind)
+def _variadic_tuple_reader(kind: Any) -> _Reader:
+    inner, bare = _reader_for_type(kind), _unwrap_newtype(kind)
     exact = {bare} if bare in _PLAIN else set()
 
     def read(value: Any) -> tuple[Any, ...]:
         if not isinstance(value, list):
-            raise _expected("list", value)
+            raise _wrong_type_error("list", value)
         if exact.issuperset(map(type, value)):
             return tuple(value)
         rest = iter(value)
         try:
             return tuple(map(inner, rest))
-        except _MisfitError as error:
-            raise error.below(_index(value, rest)) from error
+        except _TypeMismatchError as error:
+            raise error.below(_format_current_index(value, rest)) from error
 
     return read
 
 
-def _row_reader(kinds: tuple[Any, ...]) -> _Reader:
-    inner, exact = [_reader_of(kind) for kind in kinds], [_underlying(kind) for kind in kinds]
+def _fixed_tuple_reader(kinds: tuple[Any, ...]) -> _Reader:
+    inner, exact = (
+        [_reader_for_type(kind) for kind in kinds],
+        [_unwrap_newtype(kind) for kind in kinds],
+    )
 
     def read(value: Any) -> tuple[Any, ...]:
         if not isinstance(value, list):
-            raise _expected("list", value)
+            raise _wrong_type_error("list", value)
         if list(map(type, value)) == exact:
             return tuple(value)
         if len(value) != len(inner):
-            raise _MisfitError(f"{len(inner)} items expected, found {len(value)}")
+            raise _TypeMismatchError(f"{len(inner)} items expected, found {len(value)}")
         rest = iter(value)
         try:
             return tuple(reader(item) for reader, item in zip(inner, rest, strict=True))
-        except _MisfitError as error:
-            raise error.below(_index(value, rest)) from error
+        except _TypeMismatchError as error:
+            raise error.below(_format_current_index(value, rest)) from error
 
     return read
 
 
-def _index(whole: list[Any], rest: Any) -> str:
+def _format_current_index(whole: list[Any], rest: Any) -> str:
     """Return the index of the item that the iterator `rest` over a list returned last."""
     return f"[{len(whole) - length_hint(rest) - 1}]"
 
@@ -199,35 +206,37 @@ def _dataclass_reader(kind: Any) -> _Reader:
 
     def read(value: Any) -> Any:
         if not isinstance(value, Mapping):
-            raise _expected("object", value)
+            raise _wrong_type_error("object", value)
         if value.get(_IS, name) != name:
-            raise _MisfitError(f"{name} expected, found {value[_IS]}")
-        readers, required = _fields_of(kind)
+            raise _TypeMismatchError(f"{name} expected, found {value[_IS]}")
+        readers, required = _field_readers(kind)
         unknown = [key for key in value if key not in readers and key != _IS]
         if unknown and not skips_unknown:
-            raise _MisfitError(f"unknown key: {', '.join(sorted(unknown))}")
+            raise _TypeMismatchError(f"unknown key: {', '.join(sorted(unknown))}")
         missing = [key for key in required if key not in value]
         if missing:
-            raise _MisfitError(f"missing key: {', '.join(missing)}")
-        return kind(**{names[key]: _field(key, readers, value) for key in readers if key in value})
+            raise _TypeMismatchError(f"missing key: {', '.join(missing)}")
+        return kind(
+            **{names[key]: _read_field(key, readers, value) for key in readers if key in value}
+        )
 
     return read
 
 
 @cache
-def _fields_of(kind: Any) -> tuple[Mapping[str, _Reader], Sequence[str]]:
+def _field_readers(kind: Any) -> tuple[Mapping[str, _Reader], Sequence[str]]:
     """Return a reader for each key of a class, and which keys have no default."""
     hints, by_key = get_type_hints(kind), dict(zip(stored_keys(kind), fields(kind), strict=True))
     required = [key for key, f in by_key.items() if f.default is f.default_factory is MISSING]
-    return {key: _reader_of(hints[f.name]) for key, f in by_key.items()}, required
+    return {key: _reader_for_type(hints[f.name]) for key, f in by_key.items()}, required
 
 
-def _field(key: str, readers: Mapping[str, _Reader], value: Mapping[str, Any]) -> Any:
+def _read_field(key: str, readers: Mapping[str, _Reader], value: Mapping[str, Any]) -> Any:
     try:
         return readers[key](value[key])
-    except _MisfitError as error:
+    except _TypeMismatchError as error:
         raise error.below(f".{key}") from error
 
 
-def _expected(what: str, found: object) -> _MisfitError:
-    return _MisfitError(f"{what} expected, found {type(found).__name__}")
+def _wrong_type_error(what: str, found: object) -> _TypeMismatchError:
+    return _TypeMismatchError(f"{what} expected, found {type(found).__name__}")

@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from trialboot.core.command_line import word_of
+from trialboot.core.command_line import argument_value
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.protection import Protection
@@ -34,17 +34,17 @@ class SafetyFacts:
     """The initrd of the next boot starts the watchdog, so an early hang ends in a reset."""
 
 
-def protection(facts: SafetyFacts, notes: tuple[str, ...] = ()) -> Protection:
+def assess_protection(facts: SafetyFacts, notes: tuple[str, ...] = ()) -> Protection:
     """Judge the level of protection. A safeguard that is not known counts as absent."""
     once = facts.against_once
     panic = (
-        *against_panic("running", facts.running),
-        *against_panic("next", facts.following),
+        *panic_reset_obstacles("running", facts.running),
+        *panic_reset_obstacles("next", facts.following),
     )
     hang = (
-        *against_watchdog(facts.watchdogs),
-        *against_runtime(facts.watchdog_seconds),
-        *against_early(facts.early_watchdog),
+        *hardware_watchdog_obstacles(facts.watchdogs),
+        *runtime_watchdog_obstacles(facts.watchdog_seconds),
+        *initrd_watchdog_obstacles(facts.early_watchdog),
     )
     if once:
         level = Level.NONE
@@ -61,9 +61,7 @@ def protection(facts: SafetyFacts, notes: tuple[str, ...] = ()) -> Protection:
     )
 
 
-def against_environment_block(
-    file_system: str | Unknown, device: str | Unknown
-) -> tuple[str, ...]:
+def grubenv_write_obstacles(file_system: str | Unknown, device: str | Unknown) -> tuple[str, ...]:
     """Return why GRUB cannot clear a one-shot in its own environment block; empty if it can."""
     against = []
     if isinstance(file_system, Unknown):
@@ -77,11 +75,11 @@ def against_environment_block(
     return tuple(against)
 
 
-def against_panic(which: str, command_line: str | Unknown) -> tuple[str, ...]:
+def panic_reset_obstacles(which: str, command_line: str | Unknown) -> tuple[str, ...]:
     """Return why a kernel panic does not end in a reset; `which` is `running` or `next`."""
     if isinstance(command_line, Unknown):
         return (f"the {which} command line is not known: {command_line.why}",)
-    seconds = word_of(command_line, "panic")
+    seconds = argument_value(command_line, "panic")
     if isinstance(seconds, Unknown):
         return (f"panic= is not on the {which} command line: a panic waits for somebody",)
     if not _NUMBER.fullmatch(seconds) or int(seconds) == 0:
@@ -89,7 +87,7 @@ def against_panic(which: str, command_line: str | Unknown) -> tuple[str, ...]:
     return ()
 
 
-def against_watchdog(identities: tuple[str, ...] | Unknown) -> tuple[str, ...]:
+def hardware_watchdog_obstacles(identities: tuple[str, ...] | Unknown) -> tuple[str, ...]:
     """Return why no hardware ends a hang, by the identities of the watchdog devices."""
     if isinstance(identities, Unknown):
         return (f"the watchdogs are not known: {identities.why}",)
@@ -98,14 +96,14 @@ def against_watchdog(identities: tuple[str, ...] | Unknown) -> tuple[str, ...]:
     return ()
 
 
-def against_runtime(seconds: float | Unknown) -> tuple[str, ...]:
+def runtime_watchdog_obstacles(seconds: float | Unknown) -> tuple[str, ...]:
     """Return why systemd starts no watchdog, by its RuntimeWatchdogSec."""
     if isinstance(seconds, Unknown):
         return (f"RuntimeWatchdogSec of systemd is not known: {seconds.why}",)
     return () if seconds else ("RuntimeWatchdogSec of systemd is off: no watchdog runs",)
 
 
-def against_early(armed: bool | Unknown) -> tuple[str, ...]:  # noqa: FBT001  a fact, not a flag
+def initrd_watchdog_obstacles(armed: bool | Unknown) -> tuple[str, ...]:  # noqa: FBT001  a fact, not a flag
     """Return why a hang before systemd runs does not end in a reset."""
     if isinstance(armed, Unknown):
         return (f"whether the initrd starts a watchdog is not known: {armed.why}",)

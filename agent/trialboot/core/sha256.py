@@ -9,7 +9,7 @@ from types import ModuleType
 from typing import Final
 
 
-def _implementation() -> ModuleType:
+def _import_sha256_module() -> ModuleType:
     """Return Python's own implementation, or `hashlib` where a distribution has not built it."""
     for name in ("_sha2", "_sha256"):  # since Python 3.12, and before
         with suppress(ImportError):
@@ -17,7 +17,7 @@ def _implementation() -> ModuleType:
     return import_module("hashlib")
 
 
-_MODULE: Final = _implementation()
+_MODULE: Final = _import_sha256_module()
 
 
 def sha256(raw: bytes) -> str:

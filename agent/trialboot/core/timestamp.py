@@ -8,7 +8,7 @@ NEVER: Final = Timestamp("")
 """The placeholder for an event that has not happened, or whose time is unknown."""
 
 
-def timestamp_of(moment: datetime) -> Timestamp:
+def to_timestamp(moment: datetime) -> Timestamp:
     """Return a moment in the format of records. A moment without a time zone is read as UTC."""
     aware = moment if moment.tzinfo else moment.replace(tzinfo=timezone.utc)
     utc = aware.astimezone(timezone.utc).replace(microsecond=0, tzinfo=None)
@@ -23,15 +23,15 @@ def seconds_since(at: Timestamp, now: Timestamp) -> float:
     return (today - then).total_seconds()
 
 
-def later(at: Timestamp, seconds: float) -> Timestamp:
+def add_seconds(at: Timestamp, seconds: float) -> Timestamp:
     """Return a time plus some seconds, at most the last time there is; empty if it is empty."""
     try:
-        return at and timestamp_of(datetime.fromisoformat(at[:-1]) + timedelta(seconds=seconds))
+        return at and to_timestamp(datetime.fromisoformat(at[:-1]) + timedelta(seconds=seconds))
     except OverflowError:
-        return timestamp_of(datetime.max)  # noqa: DTZ901  it is read as UTC
+        return to_timestamp(datetime.max)  # noqa: DTZ901  it is read as UTC
 
 
-def to_the_minute(at: str) -> str:
+def format_short_time(at: str) -> str:
     """Format a record's timestamp for people, in UTC and without the year."""
     day, _, time = at.partition("T")
     return f"{day[5:]} {time[:5]}Z" if time else day
@@ -40,6 +40,6 @@ def to_the_minute(at: str) -> str:
 def parse_time(text: str) -> Timestamp:
     """Return a time of RFC 3339, in any time zone, in the format of records; empty if invalid."""
     try:
-        return timestamp_of(datetime.fromisoformat(text.strip().replace("Z", "+00:00")))
+        return to_timestamp(datetime.fromisoformat(text.strip().replace("Z", "+00:00")))
     except (ValueError, OverflowError):
         return NEVER

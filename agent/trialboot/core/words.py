@@ -124,7 +124,7 @@ class Said(Word):
     """A rehearsal refused it, without a boot. A `sound` from the same cohort outweighs this."""
 
 
-def read_as(name: str) -> str:
+def phase_display_name(name: str) -> str:
     """Return the name of a phase, or of the end of a boot, for display to people.
 
     JSON, metrics and records keep the released name.
@@ -132,6 +132,6 @@ def read_as(name: str) -> str:
     return "failed" if name == Phase.CONDEMNED else str(name)
 
 
-def shown(fingerprint: str) -> str:
+def short_fingerprint(fingerprint: str) -> str:
     """Return the first digits of a fingerprint, as screens show it."""
     return fingerprint[:SHOWN_DIGITS]

@@ -74,7 +74,7 @@ class Manager(dbus.service.Object):
 
         A request is a command's name, followed by the arguments of the method that carries it out.
         """
-        self._refuse_others(sender)
+        self._require_root(sender)
         return one_line(self._why_not(tuple(map(str, request))))
 
     @dbus.service.method(INTERFACE, sender_keyword="sender")
@@ -125,34 +125,34 @@ class Manager(dbus.service.Object):
     @dbus.service.method(INTERFACE, sender_keyword="sender")
     def Verify(self, sender: str | None = None) -> None:
         """Verify this boot once more."""
-        self._refuse_others(sender)
+        self._require_root(sender)
         self._triggers.verify()
 
     @dbus.service.method(INTERFACE, sender_keyword="sender")
     def Look(self, sender: str | None = None) -> None:
         """Take a new snapshot of the next boot."""
-        self._refuse_others(sender)
+        self._require_root(sender)
         self._triggers.snapshot()
 
     @dbus.service.method(INTERFACE, sender_keyword="sender")
     def LookAtNode(self, sender: str | None = None) -> None:
         """Check whether the Node object in the cluster matches the desired state."""
-        self._refuse_others(sender)
+        self._require_root(sender)
         self._triggers.node()
 
     @dbus.service.method(INTERFACE, sender_keyword="sender")
     def LookAtBoard(self, sender: str | None = None) -> None:
         """Read the rollout board again: the waiting candidate may have permission by now."""
-        self._refuse_others(sender)
+        self._require_root(sender)
         self._triggers.fleet()
 
     @dbus.service.method(INTERFACE, sender_keyword="sender")
     def Reload(self, sender: str | None = None) -> None:
         """Read the configuration again."""
-        self._refuse_others(sender)
+        self._require_root(sender)
         self._triggers.reload()
 
-    def _refuse_others(self, sender: str | None) -> None:
+    def _require_root(self, sender: str | None) -> None:
         """Raise a D-Bus error unless the caller is root."""
         # The bus policy requires root already, but an operator can edit that file.
         if self._connection.get_unix_user(sender) != 0:
@@ -161,7 +161,7 @@ class Manager(dbus.service.Object):
             )
 
     def _request_as_root(self, request: str, sender: str | None, *arguments: str) -> None:
-        self._refuse_others(sender)
+        self._require_root(sender)
         try:
             self._request((request, *map(str, arguments)))
         except TrialbootError as error:
@@ -195,7 +195,7 @@ class Bus:
         while self._glib.g_main_context_iteration(None, 0):
             pass
 
-    def own_name(self) -> None:
+    def acquire_name(self) -> None:
         """Request our name on the bus. Raises `HostError` if another daemon has it."""
         reply = self.connection.request_name(NAME, dbus.bus.NAME_FLAG_DO_NOT_QUEUE)
         if reply != dbus.bus.REQUEST_NAME_REPLY_PRIMARY_OWNER:
@@ -231,7 +231,7 @@ class Bus:
             signal_name=signal,
             dbus_interface=f"{service}.Manager",
             bus_name=service,
-            path=_path_of(service),
+            path=_object_path(service),
         )
 
     def has_started(self) -> bool:
@@ -239,14 +239,14 @@ class Bus:
 
         See `manager_check_finished` in systemd's src/core/manager.c. Raises `HostError`.
         """
-        return bool(_property(SYSTEMD, "FinishTimestampMonotonic") != 0)
+        return bool(_get_manager_property(SYSTEMD, "FinishTimestampMonotonic") != 0)
 
     def seconds_before_kernel(self) -> float:
         """Return how long firmware and boot loader took; 0 if the firmware does not report it.
 
         UEFI hosts report it, through ACPI or systemd-boot. Raises `HostError`.
         """
-        return float(_property(SYSTEMD, "FirmwareTimestampMonotonic")) / 1e6
+        return float(_get_manager_property(SYSTEMD, "FirmwareTimestampMonotonic")) / 1e6
 
     def start_unit(self, unit: str) -> str:
         """Queue the start of a unit; return the path of the job. `watch_jobs` reports its end."""
@@ -272,13 +272,13 @@ class Bus:
         units = call_bus(*MANAGER, "ListUnitsByNames", dbus.Array(_END_TARGETS, signature="s"))
         if any(str(unit[_ACTIVE_STATE]) in _UP or unit[_JOB_TYPE] == "start" for unit in units):
             return True
-        return bool(_property(_LOGIND, "PreparingForShutdown"))
+        return bool(_get_manager_property(_LOGIND, "PreparingForShutdown"))
 
 
-def _property(service: str, name: str) -> Any:
+def _get_manager_property(service: str, name: str) -> Any:
     manager = f"{service}.Manager"
-    return call_bus(service, _path_of(service), dbus.PROPERTIES_IFACE, "Get", manager, name)
+    return call_bus(service, _object_path(service), dbus.PROPERTIES_IFACE, "Get", manager, name)
 
 
-def _path_of(service: str) -> str:
+def _object_path(service: str) -> str:
     return f"/{service.replace('.', '/')}"

@@ -4,11 +4,11 @@ from contextlib import suppress
 from dataclasses import replace
 from datetime import datetime, timedelta
 
-from trialboot.core.clock import ClockRun, follow, is_right
+from trialboot.core.clock import ClockState, is_clock_trusted, update_clock_state
 from trialboot.core.errors import StoreError
-from trialboot.core.timestamp import timestamp_of
+from trialboot.core.timestamp import to_timestamp
 from trialboot.host.door import Host
-from trialboot.readers.clock import read_synchronised
+from trialboot.readers.clock import is_ntp_synchronised
 from trialboot.writers import store
 
 
@@ -17,19 +17,19 @@ class ClockWatch:
 
     def __init__(self, host: Host) -> None:
         self._host = host
-        self._run: ClockRun | None = None
+        self._run: ClockState | None = None
 
     def is_right(self) -> bool:
         """Return whether the clock is synchronised, or has run evenly for hours."""
         now = self._host.monotonic()
-        run = follow(self._run, clock=self._host.now().timestamp(), monotonic=now)
+        run = update_clock_state(self._run, clock=self._host.now().timestamp(), monotonic=now)
         if not run.synchronised:  # otherwise it has not jumped since it was seen synchronised
-            run = replace(run, synchronised=read_synchronised(self._host) is True)
+            run = replace(run, synchronised=is_ntp_synchronised(self._host) is True)
         self._run = run
-        return is_right(run, monotonic=now)
+        return is_clock_trusted(run, monotonic=now)
 
 
-class UnknownTime:
+class UnknownBootSetTimer:
     """Measures for how long the wanted boot set has been unknown, across restarts of the daemon.
 
     Time before this process started counts only while the clock is correct. Otherwise a node that
@@ -57,7 +57,7 @@ class UnknownTime:
         if passed < 0:  # or it was stored by a clock that was ahead
             began = self._host.now() - timedelta(seconds=in_process)
             with suppress(StoreError):  # on a full disk the next process counts from zero
-                store.UNKNOWN_SINCE.save(self._host, timestamp_of(began))
+                store.UNKNOWN_SINCE.save(self._host, to_timestamp(began))
         return max(in_process, passed)
 
     def end(self) -> None:

@@ -82,23 +82,27 @@ class Jobs:
 
     def is_running(self, unit: str) -> bool:
         """Return whether a unit has a job, ours or not. True if systemd does not answer."""
-        return _ask_systemd(lambda: bool(self._bus.job_of(unit)), f"{unit} runs", otherwise=True)
+        return _query_systemd_or_default(
+            lambda: bool(self._bus.job_of(unit)), f"{unit} runs", otherwise=True
+        )
 
     def is_system_leaving(self) -> bool:
         """Return whether the system shuts down or enters rescue mode, which ends all jobs.
 
         False if systemd does not answer: then results count as usual, so no verdict is lost.
         """
-        return _ask_systemd(self._bus.is_leaving, "the system goes down", otherwise=False)
+        return _query_systemd_or_default(
+            self._bus.is_leaving, "the system goes down", otherwise=False
+        )
 
     def is_system_starting(self) -> bool:
         """Return whether the system is still starting. False if systemd does not answer."""
-        return _ask_systemd(
+        return _query_systemd_or_default(
             lambda: not self._bus.has_started(), "the system has started", otherwise=False
         )
 
 
-def _ask_systemd(question: Callable[[], bool], what: str, *, otherwise: bool) -> bool:
+def _query_systemd_or_default(question: Callable[[], bool], what: str, *, otherwise: bool) -> bool:
     try:
         return question()
     except HostError as error:
@@ -106,7 +110,7 @@ def _ask_systemd(question: Callable[[], bool], what: str, *, otherwise: bool) ->
         return otherwise
 
 
-class Tools(NamedTuple):
+class DaemonContext(NamedTuple):
     """The objects that all parts of the daemon share."""
 
     host: Host

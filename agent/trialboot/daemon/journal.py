@@ -9,7 +9,7 @@ import sys
 from contextlib import suppress
 from typing import Final
 
-from trialboot.core.packages.transaction import Transaction, describe
+from trialboot.core.packages.transaction import Transaction, describe_transaction
 from trialboot.core.plain_text import one_line
 from trialboot.core.trial.values import Trial
 from trialboot.core.verify.verdict import Verdict
@@ -36,7 +36,7 @@ def open_journal() -> None:
 def log_phase(before: Trial, after: Trial) -> None:
     """Log that a trial has moved from one phase to another."""
     sentence = after.story[-1].text if after.story else ""
-    _write(
+    _write_record(
         logging.WARNING,
         sentence or f"{before.phase} → {after.phase}",
         MESSAGE_ID=STEPPED,
@@ -49,14 +49,14 @@ def log_phase(before: Trial, after: Trial) -> None:
 def log_verdict(verdict: Verdict) -> None:
     """Log the verdict on this boot with its reasons."""
     text = f"verdict {verdict.outcome}: {'; '.join(verdict.reasons)}"
-    _write(logging.INFO, text, MESSAGE_ID=JUDGED, TRIALBOOT_OUTCOME=verdict.outcome)
+    _write_record(logging.INFO, text, MESSAGE_ID=JUDGED, TRIALBOOT_OUTCOME=verdict.outcome)
 
 
 def log_transaction(transaction: Transaction, sentence: str) -> None:
     """Log a package transaction that has ended, and what the next boot will change now."""
-    _write(
+    _write_record(
         logging.INFO,
-        f"{describe(transaction)}. {sentence}",
+        f"{describe_transaction(transaction)}. {sentence}",
         MESSAGE_ID=TRANSACTED,
         TRIALBOOT_TRANSACTION=transaction.key,
         TRIALBOOT_STATE=transaction.state,
@@ -65,15 +65,15 @@ def log_transaction(transaction: Transaction, sentence: str) -> None:
 
 def log(text: str) -> None:
     """Log a step that an operator may want to follow."""
-    _write(logging.INFO, text)
+    _write_record(logging.INFO, text)
 
 
 def log_trouble(text: str) -> None:
     """Log an error; the text should say what to do."""
-    _write(logging.ERROR, text, MESSAGE_ID=TROUBLE)
+    _write_record(logging.ERROR, text, MESSAGE_ID=TROUBLE)
 
 
-def _write(level: int, text: str, **fields: str) -> None:
+def _write_record(level: int, text: str, **fields: str) -> None:
     """Write one record on one line: journalctl shows control characters as «blob data»."""
     extra = {name: one_line(str(value)) for name, value in fields.items()}
     _log.log(level, "%s", one_line(text), extra=extra)

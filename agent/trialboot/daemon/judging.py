@@ -18,11 +18,11 @@ from trialboot.core.trial.judging import (
 from trialboot.core.words import Outcome
 from trialboot.daemon import journal
 from trialboot.daemon.bus import Bus
-from trialboot.daemon.jobs import CANCELED, Tools
+from trialboot.daemon.jobs import CANCELED, DaemonContext
 from trialboot.daemon.settings import CurrentConfig
-from trialboot.daemon.snapshots import Snapshots
+from trialboot.daemon.snapshots import SnapshotScheduler
 from trialboot.daemon.trial import TrialRunner
-from trialboot.daemon.verifications import Verifications
+from trialboot.daemon.verifications import VerificationScheduler
 from trialboot.writers import store
 
 BOOT_CHECK: Final = "trialboot-boot-check.service"
@@ -31,14 +31,14 @@ KEEP_OBJECTS: Final = "trialboot-keep-objects.service"
 """Keeps the CNI's compiled programs for the load test of the next boot; its result is not used."""
 
 
-class Judging:
+class VerdictHandler:
     """Handles the result of a verification; `verifications` schedules the next one."""
 
     def __init__(
         self,
-        tools: Tools,
+        tools: DaemonContext,
         bus: Bus,
-        snapshots: Snapshots,
+        snapshots: SnapshotScheduler,
         runner: TrialRunner,
         settings: CurrentConfig,
     ) -> None:
@@ -47,14 +47,14 @@ class Judging:
         self._snapshots = snapshots
         self._runner = runner
         self._settings = settings
-        self.verifications = Verifications(
+        self.verifications = VerificationScheduler(
             self._host,
             loop,
-            start=self._start,
+            start=self._start_verification,
             # A package run changes the network. But the first verdict on a boot, and any that can
             # end a trial, do not wait for the run to end, because the node has no pods until then.
             must_wait=lambda: runner.verdict_can_wait and snapshots.is_changing,
-            first_delay=self._first_delay,
+            first_delay=self._first_verification_delay,
         )
         self.is_running = False
         """A verification is running, so the current verdict is from an earlier one."""
@@ -70,13 +70,13 @@ class Judging:
         self.is_running = False
         judgement = self._read_judgement(result)
         if judgement is None:
-            self._repeat(SHORTEST_PAUSE)
+            self._discard_and_verify_again(SHORTEST_PAUSE)
             return
         self._cancellations = 0
         trial = self._runner.decision.trial
         if began_too_early(trial, self._runner.boot, began_unknown=self._began_unknown):
             journal.log("what runs was not known when this verification began: once more")
-            self._repeat(0)
+            self._discard_and_verify_again(0)
             return
         journal.log_verdict(judgement.verdict)
         if not self._host.exists(store.BOOT_DURATION):
@@ -96,7 +96,7 @@ class Judging:
             # malloc holds on to freed memory (malloc_trim(3)), most of it left from startup.
             ctypes.CDLL(None).malloc_trim(0)
 
-    def follow_api_server(self, *, answered: bool) -> None:
+    def on_api_server_result(self, *, answered: bool) -> None:
         """Verify again if the API server is back, and this boot was not sound without it."""
         is_back, self._was_cut_off = answered and self._was_cut_off, not answered
         trial = self._runner.decision.trial
@@ -132,12 +132,12 @@ class Judging:
         except TrialbootError as error:
             journal.log(f"not known how long this boot took: {error}")
 
-    def _repeat(self, pause: float) -> None:
+    def _discard_and_verify_again(self, pause: float) -> None:
         """Delete the stored judgement, for which boot-check waits, and verify after a pause."""
-        store.forget_judgement(self._host)
+        store.delete_judgement(self._host)
         self.verifications.end(pause)
 
-    def _start(self) -> bool:
+    def _start_verification(self) -> bool:
         # A verification started by an earlier daemon continues, and may not know what runs.
         knows_what_runs = self._runner.knows_what_runs
         self._began_unknown = not knows_what_runs or self._jobs.is_running(VERIFY)
@@ -145,7 +145,7 @@ class Judging:
         self._publisher.write()
         return self.is_running
 
-    def _first_delay(self) -> float:
+    def _first_verification_delay(self) -> float:
         """Return how many seconds the first verification may wait for system startup to finish.
 
         It waits only as long as that delays no verdict: there is none before

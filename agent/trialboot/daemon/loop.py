@@ -25,7 +25,7 @@ class Timer:
 
     @property
     def is_set(self) -> bool:
-        """Whether it is set, and `Loop.take_due` has not returned its task yet."""
+        """Whether it is set, and `Loop.pop_due_timers` has not returned its task yet."""
         return self in self._pending
 
     def set(self, seconds: float) -> None:
@@ -100,7 +100,7 @@ class Loop:
         """Return a new timer for a task. It is not set yet."""
         return Timer(self._host, self._pending, task)
 
-    def take_due(self) -> list[Task]:
+    def pop_due_timers(self) -> list[Task]:
         """Unset the timers that are due; return their tasks, in the order in which they were set.
 
         A timer that is reset before it is due keeps its place.

@@ -11,11 +11,11 @@ from typing import Final
 
 from trialboot.core.errors import HostError, StoreError
 from trialboot.core.timestamp import NEVER, Timestamp
-from trialboot.core.trial.node import DesiredState, following
+from trialboot.core.trial.node import DesiredState, next_desired_state
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.reboot_cordon import AFTER_BOOT, first_desired
+from trialboot.core.trial.reboot_cordon import AFTER_BOOT, desired_state_after_boot
 from trialboot.core.trial.values import Trial
-from trialboot.daemon.jobs import Tools
+from trialboot.daemon.jobs import DaemonContext
 from trialboot.writers import store
 from trialboot.writers.store import RETRY_REQUEST
 
@@ -36,10 +36,10 @@ DAILY: Final = 86400.0
 """Seconds between two checks of a node that is ready for pods."""
 
 
-class NodeObject:
+class NodeReconciler:
     """Stores the desired state, and schedules the node worker."""
 
-    def __init__(self, tools: Tools, is_enabled: Callable[[], bool]) -> None:
+    def __init__(self, tools: DaemonContext, is_enabled: Callable[[], bool]) -> None:
         self._host, loop, self._publisher, self._jobs = tools
         self._next = loop.timer(self.start)
         self._is_enabled = is_enabled
@@ -56,20 +56,20 @@ class NodeObject:
     @property
     def is_behind(self) -> bool:
         """Whether the desired state has not reached the Node object yet."""
-        return self._is_enabled() and not store.is_delivered(self._host)
+        return self._is_enabled() and not store.is_desired_state_delivered(self._host)
 
-    def _desired(self) -> DesiredState | None:
-        desired = store.load_desired(self._host)
+    def _load_desired_state(self) -> DesiredState | None:
+        desired = store.load_desired_state(self._host)
         return desired if isinstance(desired, DesiredState) else None
 
     @property
     def _wants_cordon(self) -> bool:
-        desired = self._desired()
+        desired = self._load_desired_state()
         return desired is not None and desired.cordoned
 
     def begin(self, trial: Trial, at: Timestamp) -> None:
         """Replace the desired state of another boot, once it is known what runs in this one."""
-        desired = first_desired(trial, self._desired(), at)
+        desired = desired_state_after_boot(trial, self._load_desired_state(), at)
         if desired is None:
             return
         try:
@@ -79,8 +79,8 @@ class NodeObject:
 
     def tell(self, desired: DesiredState) -> None:
         """Store a desired state, and deliver it as soon as possible."""
-        before = self._desired()
-        store.save_desired(self._host, following(before, desired))
+        before = self._load_desired_state()
+        store.save_desired_state(self._host, next_desired_state(before, desired))
         if not self._is_refused:
             self._pause = FIRST_PAUSE
         elif before and (before.reason, before.cordoned) == (desired.reason, desired.cordoned):
@@ -91,12 +91,12 @@ class NodeObject:
         """Start the worker if the Node's labels may be outdated. A new verdict changes none."""
         change = outlook and (outlook.parts, outlook.like)
         present = (replace(trial, judged=None, story=()), change)
-        if present != self._labelled and self._desired():
+        if present != self._labelled and self._load_desired_state():
             self._has_news = True
             self.request()
         self._labelled = present
 
-    def take_retry_request(self) -> bool:
+    def consume_retry_request(self) -> bool:
         """Return whether the worker has found a request for a retry, and delete its note."""
         if not self._host.exists(RETRY_REQUEST):
             return False
@@ -112,7 +112,7 @@ class NodeObject:
 
         The desired state of another boot is not delivered.
         """
-        desired = self._desired()
+        desired = self._load_desired_state()
         if not self._is_enabled() or not desired or desired.boot != self._host.boot_id():
             self.seen_at = NEVER
             self._publisher.clear_trouble("node")
@@ -136,13 +136,13 @@ class NodeObject:
             self._publisher.add_worker_trouble("node", result, None)
         if result != "done" or self.is_behind or self._has_news:  # or it has changed meanwhile
             self._next.set(self._pause)
-            self._pause = min(2 * self._pause, self._longest_pause())
+            self._pause = min(2 * self._pause, self._max_retry_pause())
         else:
             self._pause = FIRST_PAUSE
-            self._next.set(self._until_next_check())
+            self._next.set(self._seconds_to_next_check())
         self._publisher.write()
 
-    def _longest_pause(self) -> float:
+    def _max_retry_pause(self) -> float:
         if self._is_refused:
             # An existing cordon is still checked often, even if other requests are refused.
             return SOON if self._wants_cordon and not self.is_behind else RARELY
@@ -150,15 +150,15 @@ class NodeObject:
         is_urgent = self._wants_cordon and self._host.uptime() < AFTER_BOOT
         return FIRST_PAUSE if is_urgent else LONGEST_PAUSE
 
-    def _until_next_check(self) -> float:
+    def _seconds_to_next_check(self) -> float:
         if self._wants_cordon:
             return SOON  # somebody may drain the node, especially if it waits for an operator
-        seen = store.load_delivered(self._host)
+        seen = store.load_delivered_state(self._host)
         if isinstance(seen, store.Delivered) and (seen.cordoned or seen.ready is False):
             return SOON if self._host.uptime() < AFTER_BOOT else RARELY
         return DAILY
 
-    def hurry(self) -> None:
+    def deliver_before_reboot(self) -> None:
         """Deliver a pending desired state before a reboot, within `LIMIT`. Never raises."""
         if not self.is_behind:
             return

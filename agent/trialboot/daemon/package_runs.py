@@ -10,9 +10,14 @@ from typing import Final
 
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.packages.change import touches_boot
-from trialboot.core.packages.note import Note
-from trialboot.core.packages.transaction import ClockReading, Journal, Transaction, under_way
+from trialboot.core.packages.change import has_boot_package
+from trialboot.core.packages.note import HookNote
+from trialboot.core.packages.transaction import (
+    ClockReading,
+    Journal,
+    Transaction,
+    find_open_transaction,
+)
 from trialboot.core.packages.transactions import add_notes, leaders_to_check, reconcile
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.outlook import Outlook
@@ -33,9 +38,9 @@ class PackageRuns:
     def __init__(self, host: Host, boot: BootId) -> None:
         self._host = host
         self._boot = boot
-        self.journal: Journal = self._load()
+        self.journal: Journal = self._load_journal()
 
-    def _load(self) -> Journal:
+    def _load_journal(self) -> Journal:
         size = 0
         with suppress(OSError):  # `store.load` returns what is wrong with the file
             size = self._host.path(JOURNAL).stat().st_size
@@ -57,7 +62,7 @@ class PackageRuns:
     @property
     def manager(self) -> str:
         """The name of the package manager that is running, or an empty string."""
-        run = under_way(self.journal)
+        run = find_open_transaction(self.journal)
         return run.manager if run else ""
 
     @property
@@ -67,9 +72,9 @@ class PackageRuns:
             return False
         run = self.journal[-1]
         changes = () if isinstance(run.changes, Unknown) else run.changes
-        return touches_boot((*run.planned, *(row.name for row in changes)))
+        return has_boot_package((*run.planned, *(row.name for row in changes)))
 
-    def add_notes(self) -> tuple[Note, ...]:
+    def add_notes(self) -> tuple[HookNote, ...]:
         """Move the hooks' notes into the journal, and return them. Close a run that has died.
 
         On `StoreError` the notes stay in the spool.
@@ -80,10 +85,10 @@ class PackageRuns:
             spooled.notes,
             boot=self._boot,
             uptime=self._host.uptime(),
-            alive=spool.read_alive(self._host, leaders_to_check(self.journal, spooled.notes)),
-            locked=spool.is_locked(self._host),
+            alive=spool.find_live_pids(self._host, leaders_to_check(self.journal, spooled.notes)),
+            locked=spool.is_package_database_locked(self._host),
         )
-        self._store(journal)
+        self._save_journal(journal)
         spool.remove_notes(self._host, spooled.files)
         return spooled.notes
 
@@ -95,20 +100,20 @@ class PackageRuns:
             outlook.condition,
             outlook.packages,
             now=ClockReading(boot=self._boot, uptime=self._host.uptime(), time=time),
-            alive=spool.read_alive(self._host, leaders_to_check(self.journal)),
-            locked=spool.is_locked(self._host),
+            alive=spool.find_live_pids(self._host, leaders_to_check(self.journal)),
+            locked=spool.is_package_database_locked(self._host),
         )
-        self._store(journal)
+        self._save_journal(journal)
         # A list replaces the older one only once the journal has their difference. Without an
         # older list there is no difference, and the new list becomes the first.
         if isinstance(outlook.packages, tuple) or not isinstance(
             store.PACKAGES.load(self._host), tuple
         ):
-            store.accept_packages(self._host)
+            store.commit_package_baseline(self._host)
         last = self.journal[-1] if self.journal else None
         return last if last and last.settled and last.key not in settled else None
 
-    def _store(self, journal: Journal) -> None:
+    def _save_journal(self, journal: Journal) -> None:
         if journal != self.journal:
             JOURNAL.save(self._host, journal)
             self.journal = journal

@@ -13,7 +13,7 @@ from trialboot.core.trial.execution import (
     next_batch,
     without_failed,
 )
-from trialboot.core.trial.loader_release import after
+from trialboot.core.trial.loader_release import remaining_decision
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.values import Decision, Policy, Trial
@@ -48,7 +48,7 @@ class Effects(Protocol):
         """
 
 
-def advance(trial: Trial, event: Event, policy: Policy, effects: Effects) -> Decision:
+def decide_and_perform(trial: Trial, event: Event, policy: Policy, effects: Effects) -> Decision:
     """Decide what an event changes, store the decision, and perform it.
 
     Return the decision with the actions that are left: none. If an action fails, the error is
@@ -60,7 +60,7 @@ def advance(trial: Trial, event: Event, policy: Policy, effects: Effects) -> Dec
     return _perform_all(decision, effects, store_first=True)
 
 
-def finish(decision: Decision, effects: Effects) -> Decision:
+def perform_remaining_actions(decision: Decision, effects: Effects) -> Decision:
     """Perform the remaining actions of a stored decision. Each may be performed twice."""
     return _perform_all(decision, effects, store_first=must_be_stored_again(decision))
 
@@ -69,20 +69,20 @@ def _perform_all(decision: Decision, effects: Effects, *, store_first: bool) -> 
     """Perform the actions of a decision, and store what is left after each."""
     needs_disk = not may_be_forgotten(decision)
     if store_first:
-        _store(decision, effects, needs_disk=needs_disk)
+        _save_decision(decision, effects, needs_disk=needs_disk)
     while decision.todo:
         try:
-            decision = after(decision, _perform_next(decision, effects))
+            decision = remaining_decision(decision, _perform_next(decision, effects))
         except TrialbootError as error:
             rest = without_failed(decision, error)
             if rest is None:
                 raise
             decision = rest
-        _store(decision, effects, needs_disk=needs_disk)
+        _save_decision(decision, effects, needs_disk=needs_disk)
     return decision
 
 
-def _store(decision: Decision, effects: Effects, *, needs_disk: bool) -> None:
+def _save_decision(decision: Decision, effects: Effects, *, needs_disk: bool) -> None:
     try:
         effects.save(decision)
     except StoreError:

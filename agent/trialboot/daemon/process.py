@@ -13,29 +13,29 @@ from trialboot.config import Mode
 from trialboot.core.errors import HostError, StoreError, TrialbootError
 from trialboot.core.trial.actions import Keep, Repair
 from trialboot.core.trial.events import Event
-from trialboot.core.trial.may_reboot import against_reboot, why_outdated
+from trialboot.core.trial.may_reboot import reboot_obstacles, why_outlook_outdated
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Decision
 from trialboot.daemon import journal
 from trialboot.daemon.bus import Bus, Manager, Triggers
-from trialboot.daemon.jobs import Jobs, Tools
-from trialboot.daemon.judging import VERIFY, Judging
+from trialboot.daemon.jobs import DaemonContext, Jobs
+from trialboot.daemon.judging import VERIFY, VerdictHandler
 from trialboot.daemon.loop import Loop, Task
 from trialboot.daemon.node_object import NODE
-from trialboot.daemon.requests import Request, event_of
+from trialboot.daemon.requests import Request, request_to_event
 from trialboot.daemon.settings import CurrentConfig
-from trialboot.daemon.snapshots import SNAPSHOT, Snapshots
+from trialboot.daemon.snapshots import SNAPSHOT, SnapshotScheduler
 from trialboot.daemon.state import StatePublisher
 from trialboot.daemon.trial import TRY_AGAIN, TrialRunner
-from trialboot.features.fleet.scheduler import FLEET, FleetLooks
+from trialboot.features.fleet.scheduler import FLEET, FleetPollScheduler
 from trialboot.features.history.history_file import read_last_sound_start
-from trialboot.features.history.recorder import Historian
-from trialboot.features.notify.scheduler import NOTIFY, Notices
-from trialboot.features.rehearsal.scheduler import REHEARSE, Rehearsals
+from trialboot.features.history.recorder import HistoryRecorder
+from trialboot.features.notify.scheduler import NOTIFY, NotificationScheduler
+from trialboot.features.rehearsal.scheduler import REHEARSE, RehearsalScheduler
 from trialboot.host.door import Host
-from trialboot.host.record_repair import losses
-from trialboot.report.state import View
+from trialboot.host.record_repair import read_loss_messages
+from trialboot.report.state import StateSources
 from trialboot.writers import store
 
 RENDER: Final = "trialboot-render.service"
@@ -46,10 +46,10 @@ AGAIN: Final = 60.0
 """Seconds after which the daemon retries a task that failed with a host error."""
 
 
-class _HistoryAndNotices:
+class _HistoryAndNoticeObserver:
     """The features that follow the trial, as its `Observer`."""
 
-    def __init__(self, history: Historian, notices: Notices) -> None:
+    def __init__(self, history: HistoryRecorder, notices: NotificationScheduler) -> None:
         self._history, self._notices = history, notices
 
     def record(self, decision: Decision, outlook: Outlook | None) -> None:
@@ -57,7 +57,7 @@ class _HistoryAndNotices:
         self._notices.learn(decision, outlook.damage if outlook else None)
 
     def flush(self) -> None:
-        self._notices.hurry()
+        self._notices.deliver_before_reboot()
 
 
 class Daemon:
@@ -72,19 +72,21 @@ class Daemon:
         self._failed: dict[str, Task] = {}
         """The tasks that failed with a host error, by the name in their trouble."""
         self._loop = loop = Loop(host)
-        self._watchdog = loop.timer(self._ping)
-        self._next_render = loop.timer(self._render)
+        self._watchdog = loop.timer(self._ping_watchdog)
+        self._next_render = loop.timer(self._start_metrics_render)
         self._next_reload = loop.timer(self._reload)
-        self._next_request = loop.timer(self._pass_on_requests)
-        self._next_retry = loop.timer(self._retry_failed)
-        self._publisher = publisher = StatePublisher(host, self._next_render, self._view)
+        self._next_request = loop.timer(self._process_queued_requests)
+        self._next_retry = loop.timer(self._retry_failed_tasks)
+        self._publisher = publisher = StatePublisher(
+            host, self._next_render, self._build_state_view
+        )
         self._settings = settings = CurrentConfig(host, publisher)
         self._jobs = jobs = Jobs(host, bus, loop, publisher)
-        tools = Tools(host, loop, publisher, jobs)
-        self._snapshots = snapshots = Snapshots(tools)
+        tools = DaemonContext(host, loop, publisher, jobs)
+        self._snapshots = snapshots = SnapshotScheduler(tools)
         decision = store.load_decision(host)
-        self._notices = Notices(tools, decision)
-        observer = _HistoryAndNotices(Historian(host, host.boot_id()), self._notices)
+        self._notices = NotificationScheduler(tools, decision)
+        observer = _HistoryAndNoticeObserver(HistoryRecorder(host, host.boot_id()), self._notices)
         self._runner = runner = TrialRunner(
             tools,
             snapshots,
@@ -94,36 +96,36 @@ class Daemon:
             decision=decision,
             reload=self._next_reload,
         )
-        self._fleet = FleetLooks(
+        self._fleet = FleetPollScheduler(
             tools,
             runner.boot,
             lambda: (runner.decision, runner.outlook, settings.config),
             runner.recall,
         )
-        self._rehearsals = Rehearsals(
+        self._rehearsals = RehearsalScheduler(
             tools, lambda: runner.verdict_can_wait and not snapshots.is_changing
         )
-        self._judging = Judging(tools, bus, snapshots, runner, settings)
+        self._judging = VerdictHandler(tools, bus, snapshots, runner, settings)
         self._verifications = self._judging.verifications
 
     def run(self) -> None:
         """Run until SIGTERM: do what is due, handle what has arrived, then sleep."""
-        self._watch()
+        self._subscribe_to_events()
         self._read_settings()
         mode = self._runner.mode
         journal.log(f"mode {mode}{': nothing will be changed' if mode is Mode.OBSERVE else ''}")
         self._publisher.write()
         journal.notify_supervisor("READY=1")
-        self._do(self._runner.finish)
+        self._run_task(self._runner.finish)
         # An earlier boot may not have reached the API server.
-        self._do(self._runner.node.start)
-        self._do(self._notices.start)
-        self._do(self._snapshots.begin)
+        self._run_task(self._runner.node.start)
+        self._run_task(self._notices.start)
+        self._run_task(self._snapshots.begin)
         while not self._stopping:
-            for task in self._loop.take_due():
-                self._do(task)
-            self._act_on_jobs()
-            self._do(self._fleet.learn)
+            for task in self._loop.pop_due_timers():
+                self._run_task(task)
+            self._dispatch_ended_jobs()
+            self._run_task(self._fleet.learn)
             # This comes last, because a message that arrives during a blocking call is queued in
             # libdbus, and does not end the sleep.
             self._bus.pump()
@@ -134,12 +136,12 @@ class Daemon:
         self._publisher.write()
         self._loop.close()
 
-    def _watch(self) -> None:
+    def _subscribe_to_events(self) -> None:
         """Subscribe to everything that wakes the daemon."""
-        self._bus.own_name()
+        self._bus.acquire_name()
         self._jobs.watch()
         self._bus.watch_startup(self._verifications.end_first_delay)
-        self._bus.watch_shutdown(self._store_shutdown_time, self._forget_shutdown_time)
+        self._bus.watch_shutdown(self._store_shutdown_time, self._delete_shutdown_time)
         # A request only sets a timer, because it can arrive in the middle of a decision, while the
         # pin worker runs.
         triggers = Triggers(
@@ -150,7 +152,11 @@ class Daemon:
             reload=self._request_reload,
         )
         self._manager = Manager(
-            self._bus.connection, self._publisher.status, self._request, self._why_not, triggers
+            self._bus.connection,
+            self._publisher.status,
+            self._queue_request,
+            self._why_request_refused,
+            triggers,
         )
         self._publisher.announce = self._manager.PhaseChanged
         self._loop.watch(self._bus.fileno(), lambda: None)
@@ -163,14 +169,14 @@ class Daemon:
         with suppress(StoreError):
             store.ORDERED.save(self._host, self._host.uptime())
 
-    def _forget_shutdown_time(self) -> None:
+    def _delete_shutdown_time(self) -> None:
         with suppress(StoreError):
             store.ORDERED.remove(self._host)
 
     def _stop(self) -> None:
         self._stopping = True
 
-    def _do(self, task: Task, name: str = "") -> None:
+    def _run_task(self, task: Task, name: str = "") -> None:
         """Run a task. If it fails with a host error, publish a trouble and retry it later.
 
         Such an error must not end the daemon: it would recur at each start, and no trial would be
@@ -188,44 +194,44 @@ class Daemon:
             self._failed.pop(name, None)
             self._publisher.clear_trouble(source)
 
-    def _retry_failed(self) -> None:
+    def _retry_failed_tasks(self) -> None:
         for name, task in tuple(self._failed.items()):
-            self._do(task, name)
+            self._run_task(task, name)
 
-    def _ping(self) -> None:
+    def _ping_watchdog(self) -> None:
         journal.notify_supervisor("WATCHDOG=1")
         self._watchdog.set(WATCHDOG)
 
-    def _render(self) -> None:
+    def _start_metrics_render(self) -> None:
         self._jobs.start(RENDER)
         self._next_render.set(RENDER_AGAIN)
 
     # --- workers that have ended
 
-    def _act_on_jobs(self) -> None:
+    def _dispatch_ended_jobs(self) -> None:
         actions = {
-            SNAPSHOT: self._use_snapshot,
+            SNAPSHOT: self._on_snapshot_ended,
             VERIFY: self._judging.end,
-            NODE: self._end_delivery,
+            NODE: self._on_node_worker_ended,
             NOTIFY: self._notices.end,
             FLEET: self._fleet.end,
-            REHEARSE: self._use_rehearsal,
+            REHEARSE: self._on_rehearsal_ended,
         }
         ended, self._jobs.ended = self._jobs.ended, {}
         for unit, result in ended.items():
             if unit in actions:
-                self._do(partial(actions[unit], result), unit)
+                self._run_task(partial(actions[unit], result), unit)
         service = self._verifications.request_after_jobs(ended, self._settings.config.verify.units)
         if service:
             journal.log(
                 f"a job of {service} has ended: the network is verified once it has settled"
             )
 
-    def _end_delivery(self, result: str) -> None:
-        self._runner.end_delivery(result)
-        self._judging.follow_api_server(answered=result == "done")
+    def _on_node_worker_ended(self, result: str) -> None:
+        self._runner.on_node_worker_ended(result)
+        self._judging.on_api_server_result(answered=result == "done")
 
-    def _use_snapshot(self, result: str) -> None:
+    def _on_snapshot_ended(self, result: str) -> None:
         """Pass on what a snapshot has found: first what runs, then what would boot next."""
         for_notice = self._snapshots.end()
         outlook = store.OUTLOOK.load(self._host)
@@ -236,17 +242,17 @@ class Daemon:
             return
         self._publisher.clear_trouble("snapshot")
         with suppress(HostError):  # without the uptime, the age of a loss is unknown
-            self._publisher.set_trouble("records", "; ".join(losses(self._host)))
+            self._publisher.set_trouble("records", "; ".join(read_loss_messages(self._host)))
         self._runner.outlook = outlook
         if not for_notice:
             knew_what_runs = self._runner.knows_what_runs
-            if not self._runner.learn_boot(outlook):
+            if not self._runner.handle_running_boot_set(outlook):
                 return
             if self._runner.knows_what_runs and not knew_what_runs:
                 self._verifications.request_another()
             if not self._snapshots.disturbed:
                 self._snapshots.accept()
-                self._runner.learn_next(outlook)
+                self._runner.handle_wanted_boot_set(outlook)
                 self._rehearsals.learn(outlook)
                 transaction = self._snapshots.reconcile(outlook, self._host.moment())
                 if transaction:
@@ -257,16 +263,16 @@ class Daemon:
         if for_notice:
             self._publisher.write_notice()
 
-    def _use_rehearsal(self, result: str) -> None:
+    def _on_rehearsal_ended(self, result: str) -> None:
         """Take another snapshot, which includes the result of the rehearsal."""
         self._rehearsals.end(result)
         self._snapshots.request()
 
     # --- the operator
 
-    def _request(self, request: Request) -> None:
+    def _queue_request(self, request: Request) -> None:
         """Queue a request from the bus. Raises `HostError` if it cannot be carried out now."""
-        event = event_of(request, self._host.moment(), self._runner.boot)
+        event = request_to_event(request, self._host.moment(), self._runner.boot)
         if event is None:
             raise HostError(f"«{request[0]}» is not a request")
         if why := self._runner.why_not(event):
@@ -275,15 +281,15 @@ class Daemon:
         self._next_request.set(0)
         self._snapshots.mark_stale()
 
-    def _why_not(self, request: Request) -> str:
-        """Return why `_request` would refuse a request now; empty if it would not."""
+    def _why_request_refused(self, request: Request) -> str:
+        """Return why `_queue_request` would refuse a request now; empty if it would not."""
         try:
-            event = event_of(request, self._host.moment(), self._runner.boot)
+            event = request_to_event(request, self._host.moment(), self._runner.boot)
         except HostError as error:
             return str(error)
         return self._runner.why_not(event) if event else ""
 
-    def _pass_on_requests(self) -> None:
+    def _process_queued_requests(self) -> None:
         """Pass the operator's events on to the trial; retry later those that have to wait."""
         while self._requested and self._runner.advance(self._requested[0]):
             self._requested.pop(0)
@@ -305,22 +311,25 @@ class Daemon:
         self._verifications.request()
         self._snapshots.request()
 
-    def _view(self) -> View:
+    def _build_state_view(self) -> StateSources:
         runner, snapshots = self._runner, self._snapshots
         decision, trial = runner.decision, runner.decision.trial
-        desired, delivered = store.load_desired(self._host), store.load_delivered(self._host)
+        desired, delivered = (
+            store.load_desired_state(self._host),
+            store.load_delivered_state(self._host),
+        )
         boot_duration = store.BOOT_DURATION.load(self._host)
         no_permission = self._fleet.why_no_permission
         # After «disarm» the loader is still ours, until the next snapshot.
         unfinished = bool(decision.todo) or (runner.mode is Mode.OBSERVE and trial.pinned)
-        return View(
+        return StateSources(
             at=self._host.moment(),
             mode=str(runner.mode),
             trial=trial,
             boot_duration=boot_duration if isinstance(boot_duration, float) else None,
-            away=store.load_away(self._host, runner.boot),
+            away=store.load_downtime_seconds(self._host, runner.boot),
             outlook=runner.outlook,
-            outdated=why_outdated(snapshots.runs.manager, stale=snapshots.stale),
+            outdated=why_outlook_outdated(snapshots.runs.manager, stale=snapshots.stale),
             verifying=self._judging.is_running,
             desires_cordon=isinstance(desired, DesiredState) and desired.cordoned,
             delivered=delivered if isinstance(delivered, store.Delivered) else None,
@@ -328,7 +337,7 @@ class Daemon:
             waiting=runner.node.is_behind,
             trouble=self._publisher.trouble,
             counters=self._publisher.counters,
-            against_reboot=against_reboot(
+            against_reboot=reboot_obstacles(
                 trial,
                 runner.outlook,
                 package_run=snapshots.runs.manager,
@@ -339,7 +348,7 @@ class Daemon:
                 without_change=self._settings.config.may_reboot.without_change,
             ),
             transactions=snapshots.runs.journal,
-            ends=store.load_ends(self._host),
+            ends=store.load_boot_ends(self._host),
             probation_seconds=runner.probation_seconds,
             last_sound_start=read_last_sound_start(self._host, trial),
             asked=self._fleet.asked,

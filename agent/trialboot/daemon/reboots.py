@@ -4,22 +4,22 @@ from collections.abc import Callable
 
 from trialboot.config import Mode, is_armed
 from trialboot.core.errors import HostError, RebootDelayedError
-from trialboot.core.trial.inhibitors import PATIENCE, why_wait
+from trialboot.core.trial.inhibitors import PATIENCE, why_reboot_inhibited
 from trialboot.core.trial.mode import RebootGate, reboot_gate
 from trialboot.daemon import journal
-from trialboot.daemon.jobs import Tools
+from trialboot.daemon.jobs import DaemonContext
 from trialboot.daemon.loop import Timer
-from trialboot.daemon.snapshots import Snapshots
+from trialboot.daemon.snapshots import SnapshotScheduler
 from trialboot.writers import power
 
 
-class Reboots:
+class RollbackRebooter:
     """Requests a reboot, again and again until it has happened."""
 
     def __init__(
         self,
-        tools: Tools,
-        snapshots: Snapshots,
+        tools: DaemonContext,
+        snapshots: SnapshotScheduler,
         mode: Callable[[], Mode],
         stopping: Callable[[], bool],
         *,
@@ -47,22 +47,22 @@ class Reboots:
         A shutdown can be cancelled, or fail after a delay. So the reboot stays in the decision
         until it has happened. If the system is already shutting down, nothing is requested.
         """
-        if self._is_called_off(why):
+        if self._is_cancelled_by_disarm(why):
             return
         if not self._jobs.is_system_leaving():
-            self._wait_for_others()
+            self._raise_if_reboot_must_wait()
             journal.log(f"rebooting into the known-good: {why}")
             self._prepare()
-            if self._is_called_off(why):
+            if self._is_cancelled_by_disarm(why):
                 return
             # Check again: a package run may have begun meanwhile, and with `past_locks` nothing
             # else would stop the reboot.
-            power.reboot(self._host, past_locks=self._wait_for_others())
+            power.reboot(self._host, past_locks=self._raise_if_reboot_must_wait())
             self.requested = True
             self._publisher.count("reboots")
         raise HostError("the machine is about to go down for a reboot into the known-good")
 
-    def _wait_for_others(self) -> bool:
+    def _raise_if_reboot_must_wait(self) -> bool:
         """Raise `RebootDelayedError` while it must wait; return whether `PATIENCE` is over."""
         now = self._host.monotonic()
         self._wanted_since = self._wanted_since or now
@@ -70,11 +70,11 @@ class Reboots:
         # Just after the daemon's start, a package run may be active whose notes are still unread.
         self._snapshots.read_notes()
         locks = power.shutdown_locks(self._host)
-        if why := why_wait(locks, self._snapshots.runs.manager, waited):
+        if why := why_reboot_inhibited(locks, self._snapshots.runs.manager, waited):
             raise RebootDelayedError(f"the reboot into the known-good waits: {why}")
         return waited >= PATIENCE
 
-    def _is_called_off(self, why: str) -> bool:
+    def _is_cancelled_by_disarm(self, why: str) -> bool:
         """Return whether the reboot is called off. Raises `HostError` if it must wait."""
         gate = reboot_gate(
             stopping=self._stopping(),

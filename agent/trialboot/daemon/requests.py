@@ -6,8 +6,8 @@ from typing import Final
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import BootId
-from trialboot.core.plain_text import typed
-from trialboot.core.timestamp import NEVER, Timestamp, timestamp_of
+from trialboot.core.plain_text import sanitize_user_reason
+from trialboot.core.timestamp import NEVER, Timestamp, to_timestamp
 from trialboot.core.trial import events
 from trialboot.core.trial.events import Event
 from trialboot.core.trial.values import Failure
@@ -46,14 +46,14 @@ def _parse_time(text: str) -> Timestamp:
         time = datetime.fromisoformat(text.replace("Z", "+00:00")).astimezone(timezone.utc)
     except (ValueError, OverflowError) as error:
         raise HostError(f"«{text}» is not a time such as 2026-12-24T06:00:00Z") from error
-    return timestamp_of(time)
+    return to_timestamp(time)
 
 
-def event_of(request: Request, at: Timestamp, boot: BootId) -> Event | None:
+def request_to_event(request: Request, at: Timestamp, boot: BootId) -> Event | None:
     """Return the event for a request; None if the request does not concern the trial.
 
     Raises `HostError` if an argument cannot be understood.
     """
-    name, *args = map(typed, request)
+    name, *args = map(sanitize_user_reason, request)
     make = _EVENTS.get(name)
     return make(at, boot, tuple(args)) if make else None

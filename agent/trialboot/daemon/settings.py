@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from trialboot.config import PATH, Mode, read_config, read_mode, read_right_part
+from trialboot.config import PATH, Mode, read_config, read_config_ignoring_errors, read_mode
 from trialboot.core.errors import ConfigError
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.mode import has_lost_mode, may_act, refuses_to_start
@@ -34,7 +34,7 @@ class CurrentConfig:
                 raise
             self._has_mode = isinstance(mode, Mode)
             in_force = mode if isinstance(mode, Mode) else Mode.OBSERVE
-            self.config = replace(read_right_part(host), mode=in_force)
+            self.config = replace(read_config_ignoring_errors(host), mode=in_force)
 
     def read(self, trial: Trial) -> bool:
         """Read the configuration again. If it has a mistake, the previous one stays in force.
@@ -43,12 +43,12 @@ class CurrentConfig:
         Return False if a file cannot be read now.
         """
         before = self.config.mode
-        is_readable = self._read(trial)
+        is_readable = self._reload_files(trial)
         if self.config.mode is not before:
             journal.log(f"mode {self.config.mode}, was {before}")
         return is_readable
 
-    def _read(self, trial: Trial) -> bool:
+    def _reload_files(self, trial: Trial) -> bool:
         mode, is_readable = read_mode(self._host), True
         try:
             self.config = read_config(self._host)

@@ -13,7 +13,7 @@ from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.outlook import Outlook
-from trialboot.daemon.jobs import Tools
+from trialboot.daemon.jobs import DaemonContext
 from trialboot.daemon.package_runs import PackageRuns
 from trialboot.host.inotify import (
     IN_CLOSE_WRITE,
@@ -63,10 +63,10 @@ TRY_AGAIN: Final = 300.0
 """Seconds after which a failed read or start is repeated."""
 
 
-class Snapshots:
+class SnapshotScheduler:
     """Schedules snapshots, and follows the package runs that delay them."""
 
-    def __init__(self, tools: Tools) -> None:
+    def __init__(self, tools: DaemonContext) -> None:
         self._host, self._loop, self._publisher, self._jobs = tools
         self._next = self._loop.timer(self.begin)
         self._overdue = self._loop.timer(self.begin)
@@ -172,7 +172,7 @@ class Snapshots:
         self._unread_notes.set(0)
 
     @contextmanager
-    def ignoring_files(self) -> Iterator[None]:
+    def ignore_file_events(self) -> Iterator[None]:
         """Ignore changed files while we write to /boot ourselves."""
         self._ignoring_files = True
         try:

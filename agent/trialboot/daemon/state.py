@@ -7,11 +7,11 @@ from typing import Final
 from trialboot.core.errors import RefusedError, StoreError
 from trialboot.core.facts import Unknown
 from trialboot.core.plain_text import as_json, one_line
-from trialboot.core.words import read_as
+from trialboot.core.words import phase_display_name
 from trialboot.daemon import journal
 from trialboot.daemon.loop import Timer
 from trialboot.host.door import Host
-from trialboot.host.systemd import why_it_failed
+from trialboot.host.systemd import why_unit_failed
 from trialboot.report import state as report
 from trialboot.report import state_file
 from trialboot.writers import store
@@ -23,7 +23,7 @@ RENDER_AFTER: Final = 10.0
 class StatePublisher:
     """Writes the state file when something has changed, and requests a new metrics page."""
 
-    def __init__(self, host: Host, render: Timer, view: Callable[[], report.View]) -> None:
+    def __init__(self, host: Host, render: Timer, view: Callable[[], report.StateSources]) -> None:
         """`render` is the timer that rewrites the metrics page."""
         self._host = host
         self._render = render
@@ -64,11 +64,11 @@ class StatePublisher:
         `result` is the result of its job; `record` is what it should have left, or `Unknown`.
         """
         why = f"the worker ended: {result}"
-        stored = store.trouble_of(worker).load(self._host)
+        stored = store.trouble_record(worker).load(self._host)
         if isinstance(stored, store.Trouble) and result != "done":
             why = stored.why
         elif result == "failed":
-            why = why_it_failed(self._host, f"trialboot-{worker}.service") or why
+            why = why_unit_failed(self._host, f"trialboot-{worker}.service") or why
         if isinstance(record, Unknown):
             why = record.why
         self.set_trouble(worker, why)
@@ -76,7 +76,7 @@ class StatePublisher:
 
     def was_refused(self, worker: str) -> bool:
         """Return whether a worker failed because the API server refused it by policy."""
-        stored = store.trouble_of(worker).load(self._host)
+        stored = store.trouble_record(worker).load(self._host)
         return isinstance(stored, store.Trouble) and stored.kind == RefusedError.__name__
 
     def count(self, name: str, by: int = 1) -> None:
@@ -88,11 +88,11 @@ class StatePublisher:
 
     def status(self) -> str:
         """Return the state as JSON."""
-        return as_json(report.state_of(self._view()))
+        return as_json(report.build_state_json(self._view()))
 
     def write(self) -> None:
         """Write the state file, and request a new metrics page."""
-        state = report.state_of(self._view())
+        state = report.build_state_json(self._view())
         try:
             state_file.write_state(self._host, state)
         except OSError as error:  # a full /run must not end the daemon
@@ -101,10 +101,10 @@ class StatePublisher:
         now = (state["phase"], one_line(state["meaning"]))
         if now != self._announced:
             self._announced = now
-            journal.notify_supervisor(f"STATUS={read_as(now[0])}: {now[1]}")
+            journal.notify_supervisor(f"STATUS={phase_display_name(now[0])}: {now[1]}")
             self.announce(*now)
 
     def write_notice(self) -> None:
         """Write what the next boot changes for the terminal in which packages were changed."""
         with suppress(OSError):
-            state_file.write_notice(self._host, report.state_of(self._view()))
+            state_file.write_notice(self._host, report.build_state_json(self._view()))

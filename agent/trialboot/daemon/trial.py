@@ -22,24 +22,24 @@ from trialboot.core.facts import BootId, Unknown
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial import events, judging, requests
 from trialboot.core.trial.actions import Action, BootOnce, Repair
-from trialboot.core.trial.after_downgrade import only_reports
-from trialboot.core.trial.counters import counter_of
+from trialboot.core.trial.after_downgrade import is_placeholder_record
+from trialboot.core.trial.counters import counter_to_increment
 from trialboot.core.trial.events import Event
 from trialboot.core.trial.execution import is_give_back_postponed, is_keep_failure, overtaking
-from trialboot.core.trial.guard import seen_again
-from trialboot.core.trial.hold_expiry import is_past, seconds_until_look
+from trialboot.core.trial.guard import snapshot_after_guard_end
+from trialboot.core.trial.hold_expiry import is_hold_expired, seconds_until_expiry_check
 from trialboot.core.trial.mode import may_pin
-from trialboot.core.trial.outlook import Outlook, booted_of, cured_of
+from trialboot.core.trial.outlook import Outlook, cured_of, to_booted_event
 from trialboot.core.trial.values import Decision, Policy
 from trialboot.core.words import Phase
 from trialboot.daemon import journal, performing
-from trialboot.daemon.clock import ClockWatch, UnknownTime
-from trialboot.daemon.jobs import Jobs, Tools
+from trialboot.daemon.clock import ClockWatch, UnknownBootSetTimer
+from trialboot.daemon.jobs import DaemonContext, Jobs
 from trialboot.daemon.loop import Timer
-from trialboot.daemon.node_object import NodeObject
-from trialboot.daemon.reboots import Reboots
+from trialboot.daemon.node_object import NodeReconciler
+from trialboot.daemon.reboots import RollbackRebooter
 from trialboot.daemon.settings import CurrentConfig
-from trialboot.daemon.snapshots import Snapshots
+from trialboot.daemon.snapshots import SnapshotScheduler
 from trialboot.host.door import Host
 from trialboot.nextboot import drill
 from trialboot.writers import power, store
@@ -62,7 +62,7 @@ _NOT_GIVEN_BACK: Final = (
 )
 
 
-class Observer(Protocol):
+class TrialObserver(Protocol):
     """Follows the trial, and cannot change or stop it: no method raises."""
 
     def record(self, decision: Decision, outlook: Outlook | None) -> None:
@@ -81,12 +81,12 @@ class TrialRunner:
 
     def __init__(
         self,
-        tools: Tools,
-        snapshots: Snapshots,
+        tools: DaemonContext,
+        snapshots: SnapshotScheduler,
         settings: CurrentConfig,
         stopping: Callable[[], bool],
         *,
-        observer: Observer,
+        observer: TrialObserver,
         decision: Decision,
         reload: Timer,
     ) -> None:
@@ -103,17 +103,17 @@ class TrialRunner:
         self.decision = decision
         self.outlook: Outlook | None = None
         """What the last snapshot has found."""
-        self.node = NodeObject(tools, lambda: settings.config.node.enabled)
-        self._unknown = UnknownTime(tools.host)
+        self.node = NodeReconciler(tools, lambda: settings.config.node.enabled)
+        self._unknown = UnknownBootSetTimer(tools.host)
         self._clock = ClockWatch(tools.host)
         self._was_damaged = False
         """The last snapshot found the known-good damaged, and another one was requested."""
-        self._reboots = Reboots(
+        self._reboots = RollbackRebooter(
             tools,
             snapshots,
             lambda: self.mode,
             stopping,
-            prepare=self._before_reboot,
+            prepare=self._flush_before_reboot,
             reload=reload,
         )
         self._armed_late = False
@@ -140,11 +140,11 @@ class TrialRunner:
         """How long a probation lasts."""
         return self._settings.config.policy.probation_seconds
 
-    def end_delivery(self, result: str) -> None:
+    def on_node_worker_ended(self, result: str) -> None:
         """Handle the end of the node worker: the time out of service, a request for a retry."""
         self.node.end(result)
         self._observer.record(self.decision, self.outlook)
-        if self.node.take_retry_request():
+        if self.node.consume_retry_request():
             self.advance(events.Retried(at=self._host.moment()))
             self._snapshots.mark_stale()
             self._snapshots.request()
@@ -153,7 +153,7 @@ class TrialRunner:
         """Return why an operator's request cannot be carried out now; empty if it can."""
         if isinstance(event, events.DrillWanted) and self._snapshots.runs.manager:
             return f"a package run is under way ({self._snapshots.runs.manager})"
-        return requests.why_not(self.decision.trial, event, self._policy)
+        return requests.why_request_refused(self.decision.trial, event, self._policy)
 
     def recall(self, fingerprint: Fingerprint, why: str) -> bool:
         """Pass on that the board recalls a boot set; return whether that changed anything."""
@@ -167,30 +167,30 @@ class TrialRunner:
 
     # --- what a snapshot has found
 
-    def learn_boot(self, outlook: Outlook) -> bool:
+    def handle_running_boot_set(self, outlook: Outlook) -> bool:
         """Pass on what runs. Return False, and request a snapshot, if this one may be too old.
 
         A snapshot that began before a late one-shot was set does not show it, and the candidate
         would count as booted and never come up.
         """
-        if only_reports(self.decision.trial):  # the trial's record may be readable by now
+        if is_placeholder_record(self.decision.trial):  # the trial's record may be readable by now
             self.decision = store.load_decision(self._host)
         self.finish()
         if self._armed_late:
             self._armed_late = False
             self._snapshots.request()
             return False
-        order = drill.read_order(self._host, self.decision.trial)
-        ends = store.load_ends(self._host)
-        event = replace(booted_of(outlook), ends=ends.ends if ends else ())
+        order = drill.read_drill_order(self._host, self.decision.trial)
+        ends = store.load_boot_ends(self._host)
+        event = replace(to_booted_event(outlook), ends=ends.ends if ends else ())
         if order:
             event = replace(event, failed_at=order.failed_at, failed=order.failed)
-        self._advance(event)
+        self._apply_event(event)
         if self.knows_what_runs:
             self.node.begin(self.decision.trial, outlook.taken_at)
         return True
 
-    def learn_next(self, outlook: Outlook) -> None:
+    def handle_wanted_boot_set(self, outlook: Outlook) -> None:
         """Pass on what would boot next, and whether the known-good is intact."""
         is_as_wanted = outlook.controlled or self._settings.config.mode is Mode.OBSERVE
         why = "armed by the configuration, but its menu is read and not controlled yet: observed"
@@ -217,12 +217,14 @@ class TrialRunner:
         seen = events.Seen(at=outlook.taken_at, wanted=outlook.wanted, once=outlook.once)
         seen = replace(seen, clock_is_right=self._clock.is_right(), crowded=bool(outlook.crowded))
         before = self.decision.trial
-        if self.advance(seen) and (again := seen_again(before, self.decision.trial, seen)):
+        if self.advance(seen) and (
+            again := snapshot_after_guard_end(before, self.decision.trial, seen)
+        ):
             self.advance(again)
-        self._watch_unknown(outlook)
-        self._watch_hold(outlook.taken_at)
+        self._time_unknown_boot_set(outlook)
+        self._schedule_hold_expiry(outlook.taken_at)
 
-    def _watch_unknown(self, outlook: Outlook) -> None:
+    def _time_unknown_boot_set(self, outlook: Outlook) -> None:
         """Pass on that the wanted boot set has been unknown for a day."""
         if not isinstance(outlook.wanted, Unknown):
             self._unknown.end()
@@ -236,15 +238,15 @@ class TrialRunner:
         else:
             self.advance(events.UnknownForLong(at=outlook.taken_at, once=outlook.once))
 
-    def _watch_hold(self, at: Timestamp) -> None:
+    def _schedule_hold_expiry(self, at: Timestamp) -> None:
         """Schedule a snapshot for when the hold ends, or the clock may be correct."""
         hold = self.decision.trial.hold
         why = ""
-        if hold and is_past(hold, at):
+        if hold and is_hold_expired(hold, at):
             why = f"it is past {hold.until} by a clock that is not synchronised: the hold goes on"
             why = f"{why}; «trialboot release» ends it"
         self._publisher.set_trouble("hold", why)
-        seconds = seconds_until_look(hold, at) if hold else None
+        seconds = seconds_until_expiry_check(hold, at) if hold else None
         if seconds is not None:
             self._hold_end.set(seconds)
 
@@ -261,16 +263,16 @@ class TrialRunner:
         cannot be stored.
         """
         self.finish()
-        return self._advance(event)
+        return self._apply_event(event)
 
-    def _advance(self, event: Event) -> bool:
+    def _apply_event(self, event: Event) -> bool:
         before = self.decision
         if self.decision.todo:
             possible = overtaking(self.decision, event, self._policy)
             if possible is None:
                 return False  # `finish` tries again, and a new snapshot follows
             event = possible
-        is_done = self._perform(event)
+        is_done = self._perform_or_schedule_retry(event)
         self._publish_change(before)
         return is_done or self.decision != before
 
@@ -286,12 +288,12 @@ class TrialRunner:
             self._retry.set(TRY_AGAIN)
             return
         before = self.decision
-        if self._perform(None):
+        if self._perform_or_schedule_retry(None):
             self._armed_late = self.decision.trial.phase is Phase.ARMED
             self._snapshots.request()
         self._publish_change(before)
 
-    def _perform(self, event: Event | None) -> bool:
+    def _perform_or_schedule_retry(self, event: Event | None) -> bool:
         """Perform what an event changes or, without an event, the rest of the last decision.
 
         Return False if not all of it could be performed. It is then retried later, unless a boot
@@ -299,24 +301,24 @@ class TrialRunner:
         """
         try:
             if event is None:
-                self.decision = performing.finish(self.decision, self)
+                self.decision = performing.perform_remaining_actions(self.decision, self)
             else:
-                self._decide(event)
+                self._decide_and_perform(event)
         except TrialbootError as error:
             if not is_keep_failure(self.decision, error):
-                return self._try_again(error)
+                return self._schedule_retry(error)
             self._publisher.set_trouble("vault", str(error))
             try:
-                self._decide(self._keep_failed(error))
+                self._decide_and_perform(self._build_keep_failed_event(error))
             except TrialbootError as second:
-                self._try_again(second)
+                self._schedule_retry(second)
             return False
         self._publisher.clear_trouble("decision")
         if self.decision.trial.pinned or self.mode is Mode.OBSERVE:
             self._publisher.clear_trouble("vault")
         return True
 
-    def _keep_failed(self, error: TrialbootError) -> events.KeepFailed:
+    def _build_keep_failed_event(self, error: TrialbootError) -> events.KeepFailed:
         """Return the event, with the free space that a new attempt needs."""
         event = events.KeepFailed(at=self._host.moment(), boot=self.boot, why=str(error))
         if not isinstance(error, VaultRoomError) or not error.place:
@@ -324,10 +326,10 @@ class TrialRunner:
         from trialboot.writers.vault import room  # noqa: PLC0415  it loads all boot loaders
 
         # The worker has deleted what it copied before it ran out of space.
-        enough = room.free_at(self._host, error.place) + error.lacks
+        enough = room.free_bytes(self._host, error.place) + error.lacks
         return replace(event, place=error.place, enough=enough)
 
-    def _try_again(self, error: TrialbootError) -> bool:
+    def _schedule_retry(self, error: TrialbootError) -> bool:
         # A record that could not be stored is a trouble until one can be.
         source = "record" if isinstance(error, StoreError) else "decision"
         pause = DELAYED if isinstance(error, RebootDelayedError) else TRY_AGAIN
@@ -335,8 +337,10 @@ class TrialRunner:
         self._retry.set(pause)
         return False
 
-    def _decide(self, event: Event) -> None:
-        self.decision = performing.advance(self.decision.trial, event, self._policy, self)
+    def _decide_and_perform(self, event: Event) -> None:
+        self.decision = performing.decide_and_perform(
+            self.decision.trial, event, self._policy, self
+        )
 
     def _publish_change(self, before: Decision) -> None:
         trial = self.decision.trial
@@ -344,7 +348,7 @@ class TrialRunner:
         if before.trial.phase is not trial.phase:
             journal.log_phase(before.trial, trial)
         self.node.relabel(trial, self.outlook)
-        self._publisher.count(counter_of(before, self.decision))
+        self._publisher.count(counter_to_increment(before, self.decision))
         self._publisher.write()
 
     # --- effects: called by `performing`
@@ -352,7 +356,7 @@ class TrialRunner:
     def save(self, decision: Decision) -> None:
         """Store a decision on disk."""
         store.save_decision(self._host, decision)
-        drill.store_order(self._host, decision.trial)
+        drill.save_drill_order(self._host, decision.trial)
         self._publisher.clear_trouble("record")
         self.decision = decision
 
@@ -369,12 +373,12 @@ class TrialRunner:
         if not may_pin(actions, armed=armed):
             journal.log("not pinning, because the operator chose to observe meanwhile")
             return  # after the next snapshot, a loader that is recorded as pinned is given back
-        with self._snapshots.ignoring_files():
+        with self._snapshots.ignore_file_events():
             error = _run_pin_worker(self._host, self._jobs)
         if error is None:
             self._clear_give_back_failure()
             if BootOnce in kinds:
-                power.go_through_boot_loader(self._host)
+                power.mask_kexec_units(self._host)
             return
         once_pending = self.outlook is None or self.outlook.once_pending
         if is_give_back_postponed(actions, armed=armed, once_pending=once_pending):
@@ -387,9 +391,9 @@ class TrialRunner:
             self._publisher.set_trouble("repair", why)
         raise error
 
-    def _before_reboot(self) -> None:
+    def _flush_before_reboot(self) -> None:
         """Notify the cluster and the observer, for some seconds at most."""
-        self.node.hurry()
+        self.node.deliver_before_reboot()
         self._observer.record(self.decision, self.outlook)
         self._observer.flush()
 
@@ -397,11 +401,11 @@ class TrialRunner:
 def _run_pin_worker(host: Host, jobs: Jobs) -> TrialbootError | None:
     """Run the pin worker to its end; return its error, or None."""
     # If the worker cannot even start, an old reason must not be mistaken for the new one.
-    store.forget_trouble(host, "pin")
+    store.clear_trouble(host, "pin")
     result = jobs.run(_PIN, _PIN_LIMIT)
     if result == "done":
         return None
-    trouble = store.trouble_of("pin").load(host)
+    trouble = store.trouble_record("pin").load(host)
     if not isinstance(trouble, store.Trouble):
         return HostError(f"{_PIN} ended: {result}")
     if trouble.kind == VaultRoomError.__name__:

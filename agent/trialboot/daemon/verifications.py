@@ -32,7 +32,7 @@ TRY_AGAIN: Final = 300.0
 """Seconds between two attempts if systemd refuses to start the worker."""
 
 
-class Verifications:
+class VerificationScheduler:
     """Schedules the verify worker."""
 
     def __init__(

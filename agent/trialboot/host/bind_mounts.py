@@ -18,7 +18,7 @@ def second_initrd_ran(host: Host) -> bool:
     return host.exists(f"{_STATE}/second-initrd-ran")
 
 
-def left_uncovered(host: Host) -> tuple[str, ...]:
+def kept_trees_not_mounted(host: Host) -> tuple[str, ...]:
     """Return the kept trees in whose place the kernel may load the packages' own files."""
     kinds = ("firmware", "modules")
     return tuple(kind for kind in kinds if host.exists(f"{_STATE}/kept-{kind}-left"))

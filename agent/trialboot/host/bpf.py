@@ -13,7 +13,7 @@ from typing import Final, NamedTuple, TypeAlias
 
 from trialboot.core.architecture import BPF
 from trialboot.core.regex import regex
-from trialboot.host.c_library import LIBC, checked
+from trialboot.host.c_library import LIBC, raise_on_errno
 
 Attributes: TypeAlias = ctypes.Array[ctypes.c_char]
 
@@ -84,10 +84,12 @@ def bpf(command: int, attributes: Attributes, machine: str = _MACHINE) -> int:
     if number is None:
         raise OSError(errno.ENOSYS, f"its number is not known on {machine}", "bpf(2)")
     answer = _SYSCALL(number, command, attributes, len(attributes))
-    return checked(answer, f"bpf(2) command {command}")
+    return raise_on_errno(answer, f"bpf(2) command {command}")
 
 
-def query(syscall: Syscall, target: int, kind: int, room: int = _CAPACITY) -> tuple[int, ...]:
+def query_attached_programs(
+    syscall: Syscall, target: int, kind: int, room: int = _CAPACITY
+) -> tuple[int, ...]:
     """Return the ids of the programs of one attach type; empty if the target was removed.
 
     Raises `OSError`, EINVAL for an attach type that the kernel does not know.
@@ -103,12 +105,12 @@ def query(syscall: Syscall, target: int, kind: int, room: int = _CAPACITY) -> tu
         if error.errno in NO_SUCH_PLACE:
             return ()
         if error.errno == errno.ENOSPC and room < _MAX_CAPACITY:
-            return query(syscall, target, kind, room * 4)
+            return query_attached_programs(syscall, target, kind, room * 4)
         raise
     return tuple(ids[: struct.unpack_from("=I", attributes, 24)[0]])
 
 
-def ids(syscall: Syscall, kind: ObjectKind) -> Iterator[int]:
+def iter_object_ids(syscall: Syscall, kind: ObjectKind) -> Iterator[int]:
     """Yield the ids of all objects of one kind on the host.
 
     Yields nothing if the kernel predates this kind of object. Raises `OSError`.
@@ -148,26 +150,26 @@ def read_info(syscall: Syscall, kind: ObjectKind, id_: int) -> bytes | None:
     if descriptor is None:
         return None
     try:
-        return info_of(syscall, kind, descriptor)
+        return read_info_by_fd(syscall, kind, descriptor)
     finally:
         os.close(descriptor)
 
 
-def info_of(syscall: Syscall, kind: ObjectKind, descriptor: int) -> bytes:
+def read_info_by_fd(syscall: Syscall, kind: ObjectKind, descriptor: int) -> bytes:
     """Return the kernel's info about an open object. Raises `OSError`."""
     info = ctypes.create_string_buffer(kind.size)
-    _fill(syscall, descriptor, info)
+    _fill_info_struct(syscall, descriptor, info)
     return info.raw
 
 
-def _fill(syscall: Syscall, descriptor: int, info: Attributes) -> None:
+def _fill_info_struct(syscall: Syscall, descriptor: int, info: Attributes) -> None:
     request = struct.pack("=IIQ", descriptor, len(info), ctypes.addressof(info))
     syscall(OBJ_GET_INFO_BY_FD, ctypes.create_string_buffer(request, 16))
 
 
 def program_name(info: bytes) -> str:
     """Return a program's name, which the kernel truncates to 15 characters."""
-    return _name(info, _PROGRAM_NAME)
+    return _decode_name_field(info, _PROGRAM_NAME)
 
 
 def program_kind(info: bytes) -> int:
@@ -190,14 +192,14 @@ def map_name(info: bytes) -> str:
 
     `cilium_policy_00123`, truncated to 15 characters, becomes `cilium_policy`.
     """
-    return _NUMBERED.sub("", _name(info, _MAP_NAME))
+    return _NUMBERED.sub("", _decode_name_field(info, _MAP_NAME))
 
 
-def _name(info: bytes, at: int) -> str:
+def _decode_name_field(info: bytes, at: int) -> str:
     return info[at : at + 16].partition(b"\0")[0].decode(errors="replace")
 
 
-def function_type(syscall: Syscall, id_: int) -> tuple[int, int] | None:
+def read_btf_and_function_type_ids(syscall: Syscall, id_: int) -> tuple[int, int] | None:
     """Return the id of a program's BTF, and the type of its first function in it.
 
     None if the program has no BTF, or is gone. Raises `OSError`.
@@ -209,7 +211,7 @@ def function_type(syscall: Syscall, id_: int) -> tuple[int, int] | None:
     record = ctypes.create_string_buffer(_RECORD.size)
     struct.pack_into("=IQI", info, _FUNCTIONS, _RECORD.size, ctypes.addressof(record), 1)
     try:
-        _fill(syscall, descriptor, info)
+        _fill_info_struct(syscall, descriptor, info)
     finally:
         os.close(descriptor)
     (btf,) = struct.unpack_from("=I", info, _BTF_ID)
@@ -223,11 +225,11 @@ def read_btf(syscall: Syscall, id_: int) -> bytes | None:
     if descriptor is None:
         return None
     try:
-        (size,) = struct.unpack_from("=I", info_of(syscall, _BTFS, descriptor), 8)
+        (size,) = struct.unpack_from("=I", read_info_by_fd(syscall, _BTFS, descriptor), 8)
         types = ctypes.create_string_buffer(size)
         info = ctypes.create_string_buffer(_BTFS.size)
         struct.pack_into("=QI", info, 0, ctypes.addressof(types), size)
-        _fill(syscall, descriptor, info)
+        _fill_info_struct(syscall, descriptor, info)
     finally:
         os.close(descriptor)
     return types.raw
@@ -251,7 +253,7 @@ def create_map(
     return syscall(MAP_CREATE, ctypes.create_string_buffer(fields, len(fields)))
 
 
-def set_first_value(syscall: Syscall, descriptor: int, value: bytes, *, freeze: bool) -> None:
+def set_first_map_value(syscall: Syscall, descriptor: int, value: bytes, *, freeze: bool) -> None:
     """Set an array's first entry; `freeze` makes the map read-only. Raises `OSError`."""
     key, content = ctypes.create_string_buffer(4), ctypes.create_string_buffer(value, len(value))
     fields = struct.pack(

@@ -15,7 +15,7 @@ _BOUND: Final[dict[str, ctypes.CDLL]] = {}
 """The libraries that this process has loaded."""
 
 
-def bind(name: str, functions: Functions) -> ctypes.CDLL:
+def load_c_library(name: str, functions: Functions) -> ctypes.CDLL:
     """Load a library by its soname, because the library search of ctypes would start programs.
 
     Raises `HostError` if the library or one of the functions is missing.
@@ -33,7 +33,7 @@ def bind(name: str, functions: Functions) -> ctypes.CDLL:
     return library
 
 
-def checked(answer: int, call: str) -> int:
+def raise_on_errno(answer: int, call: str) -> int:
     """Return the result of a call to `LIBC`. Raises `OSError` if it is negative."""
     if answer < 0:
         number = ctypes.get_errno()

@@ -29,7 +29,9 @@ _FAILED: Final = 1
 _GOOD, _BAD = b"+", b"-"
 
 
-def call(function: Function, *, seconds: float, memory: int, namespaces: int = 0) -> bytes:
+def call_in_child(
+    function: Function, *, seconds: float, memory: int, namespaces: int = 0
+) -> bytes:
     """Run a function in a child and return its result. Raises `HostError` if the child fails.
 
     `memory` limits the child's address space in bytes (RLIMIT_AS).
@@ -42,23 +44,25 @@ def call(function: Function, *, seconds: float, memory: int, namespaces: int = 0
         _run_child(function, send, parent, (seconds, memory, namespaces))
     os.close(send)
     try:
-        answer = _answer_in_time(receive, child, seconds)
+        answer = _read_result_or_kill(receive, child, seconds)
     finally:
         os.close(receive)
     _, status = os.waitpid(child, 0)
     if not answer:
-        raise HostError(_why_ended(status, seconds))
+        raise HostError(_describe_child_exit(status, seconds))
     if answer[:1] != _GOOD:
         raise HostError(answer[1:].decode(errors="replace"))
     return answer[1:]
 
 
-def _answer_in_time(receive: int, child: int, seconds: float) -> bytes:
+def _read_result_or_kill(receive: int, child: int, seconds: float) -> bytes:
     """Return the answer. On a timeout kill the child, and reap it only if it dies."""
-    answer = _read(receive, seconds + _GRACE)
+    answer = _read_pipe_with_timeout(receive, seconds + _GRACE)
     if answer is None:
         os.kill(child, signal.SIGKILL)
-        if _read(receive, _GRACE) is not None:  # the pipe is closed: the child is dead
+        if (
+            _read_pipe_with_timeout(receive, _GRACE) is not None
+        ):  # the pipe is closed: the child is dead
             os.waitpid(child, 0)
         raise HostError(_timeout_message(seconds))
     return answer
@@ -69,7 +73,7 @@ def _run_child(
 ) -> NoReturn:
     """Run the function in the child and write its answer. The child always exits here."""
     try:
-        _confine(parent, *limits)
+        _apply_limits(parent, *limits)
         answer = _GOOD + function()
         if len(answer) > _MAX_ANSWER:
             answer = _BAD + b"its result is too large"
@@ -84,7 +88,7 @@ def _run_child(
         os._exit(0)
 
 
-def _confine(parent: int, seconds: float, memory: int, namespaces: int) -> None:
+def _apply_limits(parent: int, seconds: float, memory: int, namespaces: int) -> None:
     LIBC.prctl(_PARENT_DEATH, signal.SIGKILL, 0, 0, 0)
     if os.getppid() != parent:
         os._exit(_FAILED)  # the parent died before PR_SET_PDEATHSIG was set
@@ -98,7 +102,7 @@ def _confine(parent: int, seconds: float, memory: int, namespaces: int) -> None:
         raise HostError(f"no namespaces here: {os.strerror(ctypes.get_errno())}")
 
 
-def _read(receive: int, seconds: float) -> bytes | None:
+def _read_pipe_with_timeout(receive: int, seconds: float) -> bytes | None:
     """Read to the end; None on a timeout. The child writes its whole answer at once."""
     poll = select.poll()
     poll.register(receive, select.POLLIN)
@@ -113,7 +117,7 @@ def _read(receive: int, seconds: float) -> bytes | None:
     return answer
 
 
-def _why_ended(status: int, seconds: float) -> str:
+def _describe_child_exit(status: int, seconds: float) -> str:
     if not os.WIFSIGNALED(status):
         return "it exited without a result"
     number = os.WTERMSIG(status)

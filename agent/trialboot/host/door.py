@@ -18,8 +18,8 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import HostError
 from trialboot.core.facts import BootId
 from trialboot.core.regex import regex
-from trialboot.core.timestamp import Timestamp, timestamp_of
-from trialboot.host.programs import Ran, run_check, run_command
+from trialboot.core.timestamp import Timestamp, to_timestamp
+from trialboot.host.programs import ProgramResult, run_check, run_command
 
 if TYPE_CHECKING:
     from trialboot.core.architecture import Architecture
@@ -85,7 +85,7 @@ class Host:
 
     root: Path = Path("/")
     run: Callable[..., str] = _BY_ROOT
-    run_check: Callable[..., Ran] = _BY_ROOT
+    run_check: Callable[..., ProgramResult] = _BY_ROOT
     call: Callable[..., Any] = _BY_ROOT
     now: Callable[[], datetime] = _BY_ROOT
     sleep: Callable[[float], None] = _BY_ROOT
@@ -96,7 +96,7 @@ class Host:
     def __post_init__(self) -> None:
         for name, real in _REAL.items():
             if getattr(self, name) is None:
-                door = real if self.root == Path("/") else partial(_refuse, name)
+                door = real if self.root == Path("/") else partial(_raise_missing_stand_in, name)
                 object.__setattr__(self, name, door)
 
     def path(self, absolute: str) -> Path:
@@ -106,15 +106,13 @@ class Host:
     @property
     def architecture(self) -> "Architecture":
         """The properties of this host's architecture."""
-        from trialboot.core.architecture import (  # noqa: PLC0415  6 ms, and few processes need it
-            architecture_of,
-        )
+        from trialboot.core.architecture import lookup_architecture  # noqa: PLC0415  6 ms, and few processes need it
 
-        return architecture_of(self.machine)
+        return lookup_architecture(self.machine)
 
     def moment(self) -> Timestamp:
         """Return the time in the format of records: RFC 3339, in UTC, without fractions."""
-        return timestamp_of(self.now())
+        return to_timestamp(self.now())
 
     def boot_id(self) -> BootId:
         """Return the id of this boot. Raises `HostError`."""
@@ -147,5 +145,5 @@ class Host:
             raise
 
 
-def _refuse(name: str, *arguments: object, **_options: object) -> Any:
+def _raise_missing_stand_in(name: str, *arguments: object, **_options: object) -> Any:
     raise NotHandedInError(f"a folder has no {name}, but was asked for it: {arguments}")

@@ -14,9 +14,9 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.efi import LoadOption, boot_number, parse_option
+from trialboot.core.loaders.efi import LoadOption, parse_boot_variable_name, parse_load_option
 from trialboot.host.door import Host
-from trialboot.host.files import opened
+from trialboot.host.files import open_fd
 
 VARIABLES: Final = "/sys/firmware/efi/efivars"
 GLOBAL: Final = "8be4df61-93ca-11d2-aa0d-00e098032b8c"
@@ -34,7 +34,7 @@ _IMMUTABLE: Final = 0x10
 
 def read(host: Host, name: str, vendor: str = GLOBAL) -> bytes | None:
     """Return the value of a variable; None if it does not exist."""
-    raw = _raw(host.path(_file(name, vendor)))
+    raw = _read_with_attributes(host.path(_variable_path(name, vendor)))
     return None if raw is None else raw[_ATTRIBUTES:]
 
 
@@ -43,45 +43,49 @@ def write(host: Host, name: str, value: bytes, vendor: str = GLOBAL) -> None:
 
     An unchanged value is not written, because the firmware's memory wears out.
     """
-    path, content = host.path(_file(name, vendor)), _PERSISTENT + value
-    before = _raw(path)
+    path, content = host.path(_variable_path(name, vendor)), _PERSISTENT + value
+    before = _read_with_attributes(path)
     if before == content:
         return
     try:
-        with _mutable(str(path)):
-            _write(path, content)
+        with _immutable_flag_cleared(str(path)):
+            _write_in_one_syscall(path, content)
     except OSError:
         if before is None:
             # efivarfs leaves an empty file if the firmware has refused the variable.
             path.unlink(missing_ok=True)
         raise
-    if _raw(path) != content:
+    if _read_with_attributes(path) != content:
         raise OSError(errno.EIO, f"the firmware did not accept {name}")
 
 
 def remove(host: Host, name: str, vendor: str = GLOBAL) -> None:
     """Remove a variable, if it exists."""
-    path = host.path(_file(name, vendor))
-    with suppress(FileNotFoundError), _mutable(str(path)):
+    path = host.path(_variable_path(name, vendor))
+    with suppress(FileNotFoundError), _immutable_flag_cleared(str(path)):
         path.unlink()
     if path.exists():
         raise OSError(errno.EIO, f"the firmware did not delete {name}")
 
 
-def options(host: Host) -> dict[str, LoadOption | Unknown]:
+def read_boot_options(host: Host) -> dict[str, LoadOption | Unknown]:
     """Return the load option of each `Boot####` variable, by variable name.
 
     A number with two names, such as `Boot000a` and `Boot000A`, has two entries here.
     """
-    values = {name: read(host, name) for name in _names(host) if boot_number(name) is not None}
-    return {name: parse_option(value) for name, value in values.items() if value is not None}
+    values = {
+        name: read(host, name)
+        for name in _list_global_variables(host)
+        if parse_boot_variable_name(name) is not None
+    }
+    return {name: parse_load_option(value) for name, value in values.items() if value is not None}
 
 
-def _file(name: str, vendor: str) -> str:
+def _variable_path(name: str, vendor: str) -> str:
     return f"{VARIABLES}/{name}-{vendor}"
 
 
-def _raw(path: Path) -> bytes | None:
+def _read_with_attributes(path: Path) -> bytes | None:
     try:
         with path.open("rb") as file:
             return file.read(_MAX_BYTES)
@@ -89,7 +93,7 @@ def _raw(path: Path) -> bytes | None:
         return None
 
 
-def _write(path: Path, content: bytes) -> None:
+def _write_in_one_syscall(path: Path, content: bytes) -> None:
     descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o644)
     try:
         written = os.write(descriptor, content)
@@ -99,7 +103,7 @@ def _write(path: Path, content: bytes) -> None:
         raise OSError(errno.EIO, f"{written} of {len(content)} bytes were taken")
 
 
-def _names(host: Host) -> list[str]:
+def _list_global_variables(host: Host) -> list[str]:
     ending = f"-{GLOBAL}"
     try:
         names = [path.name for path in host.path(VARIABLES).iterdir()]
@@ -109,26 +113,26 @@ def _names(host: Host) -> list[str]:
 
 
 @contextmanager
-def _mutable(path: str) -> Iterator[None]:
+def _immutable_flag_cleared(path: str) -> Iterator[None]:
     """Temporarily clear the immutable flag, which the kernel sets on unknown variables."""
-    flags = _flags(path)
+    flags = _read_inode_flags(path)
     if flags & _IMMUTABLE:
-        _set_flags(path, flags & ~_IMMUTABLE)
+        _set_inode_flags(path, flags & ~_IMMUTABLE)
     try:
         yield
     finally:
         if flags & _IMMUTABLE:
             with suppress(FileNotFoundError):
-                _set_flags(path, flags)
+                _set_inode_flags(path, flags)
 
 
-def _flags(path: str) -> int:
+def _read_inode_flags(path: str) -> int:
     """Return the inode's flags; 0 if the file does not exist, or its file system has no flags."""
-    with suppress(FileNotFoundError), opened(path) as descriptor, suppress(OSError):
+    with suppress(FileNotFoundError), open_fd(path) as descriptor, suppress(OSError):
         return int(struct.unpack("q", fcntl.ioctl(descriptor, _GET_FLAGS, bytes(8)))[0])
     return 0
 
 
-def _set_flags(path: str, flags: int) -> None:
-    with opened(path) as descriptor:
+def _set_inode_flags(path: str, flags: int) -> None:
+    with open_fd(path) as descriptor:
         fcntl.ioctl(descriptor, _SET_FLAGS, struct.pack("q", flags))

@@ -6,7 +6,7 @@ import struct
 from pathlib import Path
 from typing import Final
 
-from trialboot.host.files import opened
+from trialboot.host.files import open_fd
 
 _FLOCK: Final = "hhqqi"
 """struct flock of fcntl(2): type, whence, start, length, pid."""
@@ -20,7 +20,7 @@ def is_file_locked(lock: Path) -> bool:
     """
     request = struct.pack(_FLOCK, fcntl.F_WRLCK, os.SEEK_SET, 0, 0, 0)
     try:
-        with opened(lock, os.O_NONBLOCK) as descriptor:
+        with open_fd(lock, os.O_NONBLOCK) as descriptor:
             answer = fcntl.fcntl(descriptor, fcntl.F_GETLK, request)
     except (FileNotFoundError, NotADirectoryError):
         return False

@@ -13,7 +13,7 @@ _T = TypeVar("_T")
 
 
 @contextmanager
-def errors_as(kind: type[TrialbootError], subject: str = "") -> Iterator[None]:
+def reraise_oserror_as(kind: type[TrialbootError], subject: str = "") -> Iterator[None]:
     """Convert an `OSError` to `kind`; the message names `subject`, or by default the file."""
     try:
         yield
@@ -21,7 +21,7 @@ def errors_as(kind: type[TrialbootError], subject: str = "") -> Iterator[None]:
         raise kind(f"{subject or error.filename}: {error.strerror}") from error
 
 
-def read_again(read: Callable[[], _T]) -> _T:
+def read_with_one_retry(read: Callable[[], _T]) -> _T:
     """Call `read`, and retry once on `OSError`, because a disk error may be transient."""
     try:
         return read()
@@ -30,7 +30,7 @@ def read_again(read: Callable[[], _T]) -> _T:
 
 
 @contextmanager
-def named(path: Path) -> Iterator[None]:
+def filename_in_errors(path: Path) -> Iterator[None]:
     """Add `path` to an `OSError` without a file name, such as one from read or write."""
     try:
         yield
@@ -40,7 +40,7 @@ def named(path: Path) -> Iterator[None]:
 
 
 @contextmanager
-def opened(path: Place, flags: int = os.O_RDONLY) -> Iterator[int]:
+def open_fd(path: Place, flags: int = os.O_RDONLY) -> Iterator[int]:
     """Open a file and yield its close-on-exec descriptor. Raises `OSError`."""
     descriptor = os.open(path, flags | os.O_CLOEXEC)
     try:
@@ -56,11 +56,11 @@ def write_durably(path: Path, content: bytes, *, mode: int | None = 0o600) -> No
     that honour flushes. Raises `OSError`; the old file is intact unless only the final sync
     failed. Pass `mode=None` on vfat, which has no modes.
     """
-    draft = _draft_of(path)
+    draft = _draft_path(path)
     try:
         flags = os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC
         descriptor = os.open(draft, flags, 0o600 if mode is None else mode)
-        with named(path), os.fdopen(descriptor, "wb") as file:
+        with filename_in_errors(path), os.fdopen(descriptor, "wb") as file:
             if mode is not None:
                 os.fchmod(file.fileno(), mode)
             file.write(content)
@@ -75,7 +75,7 @@ def write_durably(path: Path, content: bytes, *, mode: int | None = 0o600) -> No
 
 def remove_durably(path: Path) -> bool:
     """Remove a file and any draft left by a power cut; return whether either existed."""
-    found = [each for each in (path, _draft_of(path)) if each.exists()]
+    found = [each for each in (path, _draft_path(path)) if each.exists()]
     for each in found:
         each.unlink(missing_ok=True)
     if found:
@@ -85,16 +85,16 @@ def remove_durably(path: Path) -> bool:
 
 def remove_draft(path: Path) -> None:
     """Remove a file's draft left by a power cut, but not the file itself."""
-    _draft_of(path).unlink(missing_ok=True)
+    _draft_path(path).unlink(missing_ok=True)
 
 
-def _draft_of(path: Path) -> Path:
+def _draft_path(path: Path) -> Path:
     return path.with_name(f".{path.name}.draft")
 
 
 def sync_folder(folder: Path) -> None:
     """Make renames and removals in a folder durable."""
-    with opened(folder, os.O_DIRECTORY) as descriptor:
+    with open_fd(folder, os.O_DIRECTORY) as descriptor:
         os.fsync(descriptor)
 
 

@@ -8,7 +8,7 @@ _OBJECTS: Final = 100_000
 """New objects between two collections: about 10 MiB. Python's default is 700."""
 
 
-def collect_rarely() -> None:
+def reduce_garbage_collection() -> None:
     """Collect cycles rarely, and not at exit: they cost a tenth of a short process's time.
 
     Imports and snapshots create thousands of objects, but hardly any cycles.

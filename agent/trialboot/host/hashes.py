@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final, NamedTuple, TypeAlias
 
 from trialboot.core.file_tree import Tree
-from trialboot.host.files import named, opened
+from trialboot.host.files import filename_in_errors, open_fd
 
 Cache = MutableMapping[str, str]
 """`device:inode:size:ctime in ns` -> SHA-256. Plain text, which callers can store as JSON."""
@@ -21,7 +21,7 @@ Links = MutableMapping[int, dict[int, _Seen]]
 """Device -> inode -> a file that other trees may have too, as a hard link."""
 
 
-class _Entries(NamedTuple):
+class _FolderListing(NamedTuple):
     """What is in a folder, and the ctime of the folder itself."""
 
     changed: float
@@ -33,7 +33,7 @@ _PIECE: Final = 1 << 20
 MODULE_ENDINGS: Final = (".ko", ".ko.xz", ".ko.zst", ".ko.gz")
 
 
-def is_module(path: str) -> bool:
+def is_kernel_module_path(path: str) -> bool:
     """Return whether a path is a module: a module tree does not include depmod's files."""
     return path.endswith(MODULE_ENDINGS)
 
@@ -41,7 +41,7 @@ def is_module(path: str) -> bool:
 def file_sha256(path: Path) -> str:
     """Return the hash of a file's bytes. Raises `OSError`."""
     digest = hashlib.sha256()
-    with named(path), path.open("rb") as file:
+    with filename_in_errors(path), path.open("rb") as file:
         while piece := file.read(_PIECE):
             digest.update(piece)
     return digest.hexdigest()
@@ -52,7 +52,7 @@ def cached_sha256(path: Path, cache: Cache, part: tuple[int, int] | None = None)
 
     `part` is its offset and its size. Raises `OSError`.
     """
-    key = key_of(path.stat())
+    key = file_cache_key(path.stat())
     if part is not None:
         key += f":{part[0]}+{part[1]}"
     if key not in cache:
@@ -62,14 +62,14 @@ def cached_sha256(path: Path, cache: Cache, part: tuple[int, int] | None = None)
 
 def _part_sha256(path: Path, offset: int, size: int) -> str:
     digest = hashlib.sha256()
-    for piece in pieces_of(path, offset, size):
+    for piece in iter_file_chunks(path, offset, size):
         digest.update(piece)
     return digest.hexdigest()
 
 
-def pieces_of(path: Path, offset: int, size: int) -> Iterator[bytes]:
+def iter_file_chunks(path: Path, offset: int, size: int) -> Iterator[bytes]:
     """Yield a part of a file. Raises `OSError`, also if the file ends before it."""
-    with named(path), path.open("rb") as file:
+    with filename_in_errors(path), path.open("rb") as file:
         file.seek(offset)
         left = size
         while left:
@@ -80,7 +80,7 @@ def pieces_of(path: Path, offset: int, size: int) -> Iterator[bytes]:
             yield piece
 
 
-def read_tree(
+def hash_tree(
     root: Path,
     *,
     cache: Cache | None = None,
@@ -102,7 +102,7 @@ def read_tree(
     folders = [("", os.fspath(root))]
     while folders:
         above, folder = folders.pop()
-        found = _entries(folder, seen)
+        found = _scan_folder(folder, seen)
         changes.add(found.changed)
         folders += [(f"{above}{name}/", f"{folder}/{name}") for name in found.folders]
         for own_name, (kind, key, changed) in found.others:
@@ -125,12 +125,12 @@ def read_tree(
     )
 
 
-def key_of(status: os.stat_result) -> str:
+def file_cache_key(status: os.stat_result) -> str:
     """Return the key of a file in a `Cache`, which changes whenever the file does."""
     return f"{status.st_dev}:{status.st_ino}:{status.st_size}:{status.st_ctime_ns}"
 
 
-def _entries(folder: str, links: Links) -> _Entries:
+def _scan_folder(folder: str, links: Links) -> _FolderListing:
     """Return what is in a folder. Raises `OSError` that names the folder.
 
     The folder is open meanwhile, so the kernel does not resolve its path for each name. The status
@@ -138,7 +138,7 @@ def _entries(folder: str, links: Links) -> _Entries:
     """
     folders, others = [], []
     try:
-        with opened(folder, os.O_DIRECTORY) as descriptor, os.scandir(descriptor) as entries:
+        with open_fd(folder, os.O_DIRECTORY) as descriptor, os.scandir(descriptor) as entries:
             own = os.fstat(descriptor)
             linked = links.setdefault(own.st_dev, {})
             for entry in entries:
@@ -148,10 +148,10 @@ def _entries(folder: str, links: Links) -> _Entries:
                 seen = linked.get(entry.inode())
                 if seen is None:
                     status = entry.stat(follow_symlinks=False)
-                    seen = (stat.S_IFMT(status.st_mode), key_of(status), status.st_ctime)
+                    seen = (stat.S_IFMT(status.st_mode), file_cache_key(status), status.st_ctime)
                     if status.st_nlink > 1 and status.st_dev == own.st_dev:
                         linked[status.st_ino] = seen
                 others.append((entry.name, seen))
     except OSError as error:
         raise OSError(error.errno, error.strerror, folder) from error
-    return _Entries(own.st_ctime, folders, others)
+    return _FolderListing(own.st_ctime, folders, others)

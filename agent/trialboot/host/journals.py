@@ -10,10 +10,10 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.host.c_library import LIBC, checked
+from trialboot.host.c_library import LIBC, raise_on_errno
 from trialboot.host.door import Host
-from trialboot.host.files import named, opened, write_durably
-from trialboot.host.mounts import Mount, mount_of, mounts_of
+from trialboot.host.files import filename_in_errors, open_fd, write_durably
+from trialboot.host.mounts import Mount, mount_containing, read_mounts
 
 _CHECKPOINT: Final = 0x4004662B
 """EXT4_IOC_CHECKPOINT, _IOW('f', 43, __u32), since Linux 5.14 (fs/ext4/ext4.h)."""
@@ -33,68 +33,72 @@ def checkpoint_journal(host: Host, folder: Path) -> str:
     folder is enough. If this fails, the file system does it within a minute or so, and at unmount.
     """
     try:
-        with opened(folder, os.O_DIRECTORY) as descriptor:
-            xfs = _xfs_of(host, folder)
+        with open_fd(folder, os.O_DIRECTORY) as descriptor:
+            xfs = _find_xfs_mount(host, folder)
             if xfs is None:
                 fcntl.ioctl(descriptor, _CHECKPOINT, struct.pack("I", 0))
-            elif _is_mounted_at(host, _own_mount_point(host, xfs), descriptor):
+            elif _is_mounted_at(host, _dedicated_boot_mount_point(host, xfs), descriptor):
                 _freeze_and_thaw(descriptor)
             else:
                 return _SHARED_XFS
     except OSError as error:
-        return _failure(folder, error)
+        return _describe_checkpoint_error(folder, error)
     return ""
 
 
-def why_delayed(host: Host, folder: str) -> str:
+def why_grub_sees_writes_late(host: Host, folder: str) -> str:
     """Return why GRUB may see a write to a folder only later; empty if it sees it at once."""
-    where = mount_of(host, folder)
+    where = mount_containing(host, folder)
     if isinstance(where, Unknown) or where.file_system not in {"ext3", "ext4", "xfs"}:
         return ""
     if where.file_system == "xfs":
-        return "" if _own_mount_point(host, where) else _SHARED_XFS
+        return "" if _dedicated_boot_mount_point(host, where) else _SHARED_XFS
     try:
-        with opened(host.path(folder), os.O_DIRECTORY) as descriptor:
+        with open_fd(host.path(folder), os.O_DIRECTORY) as descriptor:
             fcntl.ioctl(descriptor, _CHECKPOINT, struct.pack("I", _DRY_RUN))
     except OSError as error:
         # The snapshot worker may not make this call, but the workers that write may.
-        return "" if error.errno == errno.EPERM else _failure(host.path(folder), error)
+        return (
+            ""
+            if error.errno == errno.EPERM
+            else _describe_checkpoint_error(host.path(folder), error)
+        )
     return ""
 
 
-def write_block_file(host: Host, path: Path, content: bytes, mode: int) -> None:
+def write_environment_block(host: Host, path: Path, content: bytes, mode: int) -> None:
     """Write an environment block durably. Raises `OSError`.
 
     On XFS it is overwritten in place, as GRUB itself does. That needs no log, while after a rename
     GRUB may find neither the old file nor the new one.
     """
-    if not (path.exists() and path.stat().st_size == len(content) and _xfs_of(host, path)):
+    if not (path.exists() and path.stat().st_size == len(content) and _find_xfs_mount(host, path)):
         write_durably(path, content, mode=mode)
         return
-    with named(path), path.open("r+b") as file:
+    with filename_in_errors(path), path.open("r+b") as file:
         file.write(content)
         file.flush()
         os.fsync(file.fileno())
 
 
-def _failure(folder: Path, error: OSError) -> str:
+def _describe_checkpoint_error(folder: Path, error: OSError) -> str:
     if error.errno == errno.ENODEV:  # there is no journal
         return ""
     return f"the journal below {folder} could not be checkpointed: {error.strerror}"
 
 
-def _xfs_of(host: Host, path: Path) -> Mount | None:
+def _find_xfs_mount(host: Host, path: Path) -> Mount | None:
     """Return the mount that holds a path, if it is XFS."""
-    where = mount_of(host, f"/{path.relative_to(host.root)}")
+    where = mount_containing(host, f"/{path.relative_to(host.root)}")
     return where if isinstance(where, Mount) and where.file_system == "xfs" else None
 
 
-def _own_mount_point(host: Host, mount: Mount) -> str:
+def _dedicated_boot_mount_point(host: Host, mount: Mount) -> str:
     """Return where at or below /boot all of a file system is mounted; empty if it holds more.
 
     `mount` itself may be a part of it: a unit's sandbox mounts each writable folder again.
     """
-    mounts = mounts_of(host)
+    mounts = read_mounts(host)
     same = () if isinstance(mounts, Unknown) else (m for m in mounts if m.device == mount.device)
     whole = (m.place for m in same if m.root == "/")
     return next((place for place in whole if f"{place}/".startswith("/boot/")), "")
@@ -112,12 +116,12 @@ def _freeze_and_thaw(descriptor: int) -> None:
     A freeze outlives its process, and blocks every writer. So a child does it, with all signals
     blocked and in a session of its own: it finishes even if we are killed, and we thaw if it is.
     """
-    checked(LIBC.syncfs(descriptor), "syncfs")  # so that writers wait for little
+    raise_on_errno(LIBC.syncfs(descriptor), "syncfs")  # so that writers wait for little
     mask = signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
     try:
         child = os.fork()
         if child == 0:
-            _in_child(descriptor)
+            _freeze_thaw_and_exit(descriptor)
         code = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
         if code < 0:
             with suppress(OSError):  # it was not frozen yet, or not any more
@@ -130,7 +134,7 @@ def _freeze_and_thaw(descriptor: int) -> None:
         raise OSError(number, os.strerror(number))
 
 
-def _in_child(descriptor: int) -> None:
+def _freeze_thaw_and_exit(descriptor: int) -> None:
     code = errno.EIO
     try:
         os.setsid()

@@ -13,8 +13,8 @@ from pathlib import Path
 from typing import BinaryIO, Final
 
 from trialboot.core.architecture import KEXEC_FILE_LOAD
-from trialboot.host.c_library import LIBC, checked
-from trialboot.host.files import opened
+from trialboot.host.c_library import LIBC, raise_on_errno
+from trialboot.host.files import open_fd
 
 _SYSCALL: Final = LIBC["syscall"]
 _SYSCALL.restype = ctypes.c_long
@@ -26,23 +26,23 @@ _UNLOAD: Final = 0x1
 _NO_INITRAMFS: Final = 0x4
 
 
-def stage(kernel: Path, initrds: Sequence[Path], command_line: str) -> None:
+def stage_kernel(kernel: Path, initrds: Sequence[Path], command_line: str) -> None:
     """Load a kernel into memory, with its initrds concatenated. Raises `OSError`."""
     with ExitStack() as files:
-        image = files.enter_context(opened(kernel))
+        image = files.enter_context(open_fd(kernel))
         if not initrds:
-            _load(image, -1, command_line, _NO_INITRAMFS)
+            _kexec_file_load(image, -1, command_line, _NO_INITRAMFS)
             return
-        archive = files.enter_context(joined(initrds))
-        _load(image, archive.fileno(), command_line, 0)
+        archive = files.enter_context(open_concatenated_initrds(initrds))
+        _kexec_file_load(image, archive.fileno(), command_line, 0)
 
 
-def unstage() -> None:
+def unstage_kernel() -> None:
     """Remove the staged kernel. Raises `OSError`."""
-    _load(-1, -1, "", _UNLOAD)
+    _kexec_file_load(-1, -1, "", _UNLOAD)
 
 
-def joined(initrds: Sequence[Path]) -> BinaryIO:
+def open_concatenated_initrds(initrds: Sequence[Path]) -> BinaryIO:
     """Open the only initrd, or concatenate several, each padded to a multiple of four bytes.
 
     Linux, Documentation/driver-api/early-userspace/buffer-format.rst.
@@ -58,9 +58,9 @@ def joined(initrds: Sequence[Path]) -> BinaryIO:
     return archive
 
 
-def _load(kernel: int, initrd: int, command_line: str, flags: int) -> None:
+def _kexec_file_load(kernel: int, initrd: int, command_line: str, flags: int) -> None:
     number = KEXEC_FILE_LOAD.get(os.uname().machine)
     if number is None:
         raise OSError(f"the number of kexec_file_load(2) is not known on {os.uname().machine}")
     line = os.fsencode(command_line) + b"\0"
-    checked(_SYSCALL(number, kernel, initrd, len(line), line, flags), "kexec_file_load(2)")
+    raise_on_errno(_SYSCALL(number, kernel, initrd, len(line), line, flags), "kexec_file_load(2)")

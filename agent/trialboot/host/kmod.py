@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.errors import HostError
-from trialboot.host.c_library import Functions, bind
+from trialboot.host.c_library import Functions, load_c_library
 
 MAX_MODULE_BYTES: Final = 64 << 20
 """The maximum size of a module file, packed or unpacked, in bytes."""
@@ -68,24 +68,24 @@ _ZSTD_FUNCTIONS: Final[Functions] = {
 
 def unpack_xz(packed: bytes, *, most: int = MAX_MODULE_BYTES) -> memoryview:
     """Unpack one xz stream to at most `most` bytes. Raises `HostError`."""
-    return _joined(_pieces_of_xz(packed), lzma.LZMAError, most)
+    return _join_chunks_with_limit(_iter_xz_chunks(packed), lzma.LZMAError, most)
 
 
 def unpack_gzip(packed: bytes, *, most: int = MAX_MODULE_BYTES) -> memoryview:
     """Unpack one gzip member to at most `most` bytes. Raises `HostError`."""
-    return _joined(_pieces_of_gzip(packed), zlib.error, most)
+    return _join_chunks_with_limit(_iter_gzip_chunks(packed), zlib.error, most)
 
 
 def unpack_zstd(
     packed: bytes, *, library: str = LIBZSTD, most: int = MAX_MODULE_BYTES
 ) -> memoryview:
     """Unpack zstd frames to at most `most` bytes. Raises `HostError`, also without the library."""
-    zstd = bind(library, _ZSTD_FUNCTIONS)
+    zstd = load_c_library(library, _ZSTD_FUNCTIONS)
     bound = zstd.ZSTD_decompressBound(packed, len(packed))
     if not packed or bound == _ZSTD_DAMAGED:
         raise HostError("it cannot be unpacked: it is not a complete zstd frame")
     if bound > most:
-        raise _too_large(most)
+        raise _too_large_error(most)
     buffer = ctypes.create_string_buffer(bound)
     size = zstd.ZSTD_decompress(buffer, bound, packed, len(packed))
     if zstd.ZSTD_isError(size):
@@ -93,7 +93,7 @@ def unpack_zstd(
     return memoryview(buffer)[:size].cast("B")
 
 
-def look_up(
+def resolve_module_aliases(
     folder: Path,
     aliases: Iterable[str],
     *,
@@ -106,35 +106,37 @@ def look_up(
     ignored, so that the results for several kernels can be compared. Raises `HostError` without
     the library or without a complete index; `known` caches which indexes are complete.
     """
-    kmod = bind(library, _KMOD_FUNCTIONS)
+    kmod = load_c_library(library, _KMOD_FUNCTIONS)
     whole = {} if known is None else known
     for name in _INDEXES:
         _check_index(folder / name, whole)
     with suppress(OSError):  # kernels before 5.2 do not list what is built in
         if (folder / _INDEX_OF_BUILTIN).stat().st_size:
             _check_index(folder / _INDEX_OF_BUILTIN, whole)
-    with _context(kmod, folder) as context:
-        return tuple((alias, _modules_for(kmod, context, alias)) for alias in aliases)
+    with _open_kmod_context(kmod, folder) as context:
+        return tuple((alias, _modules_for_alias(kmod, context, alias)) for alias in aliases)
 
 
-def _too_large(most: int) -> HostError:
+def _too_large_error(most: int) -> HostError:
     return HostError(f"it unpacks to more than {most >> 20} MiB")
 
 
-def _joined(pieces: Iterable[bytes], error_type: type[Exception], most: int) -> memoryview:
+def _join_chunks_with_limit(
+    pieces: Iterable[bytes], error_type: type[Exception], most: int
+) -> memoryview:
     """Join the pieces in one buffer, so that a large module is not in memory twice."""
     content = bytearray()
     try:
         for piece in pieces:
             content += piece
             if len(content) > most:
-                raise _too_large(most)
+                raise _too_large_error(most)
     except error_type as error:
         raise HostError(f"it cannot be unpacked: {error}") from error
     return memoryview(content)
 
 
-def _pieces_of_xz(packed: bytes) -> Iterator[bytes]:
+def _iter_xz_chunks(packed: bytes) -> Iterator[bytes]:
     unpacker = lzma.LZMADecompressor(format=lzma.FORMAT_XZ, memlimit=_XZ_MEMORY)
     rest = packed
     while rest or not unpacker.needs_input:
@@ -145,7 +147,7 @@ def _pieces_of_xz(packed: bytes) -> Iterator[bytes]:
     raise HostError(_CUT)
 
 
-def _pieces_of_gzip(packed: bytes) -> Iterator[bytes]:
+def _iter_gzip_chunks(packed: bytes) -> Iterator[bytes]:
     unpacker = zlib.decompressobj(_GZIP)
     piece, rest = b"", packed
     while piece or rest:
@@ -174,12 +176,12 @@ def _check_index(path: Path, known: MutableMapping[str, str]) -> None:
         return
     if len(raw) < _INDEX.size:
         raise HostError(f"{path.name} is cut short: run depmod")
-    if not _is_index(raw):
+    if not _is_valid_index(raw):
         raise HostError(f"{path.name} is damaged: run depmod")
     known[key] = "whole"
 
 
-def _is_index(raw: bytes) -> bool:
+def _is_valid_index(raw: bytes) -> bool:
     """Return whether each reachable node is completely in the file and is reached only once."""
     magic, version, root = _INDEX.unpack_from(raw)
     if (magic, version) != _INDEX_BEGINS:
@@ -196,7 +198,7 @@ def _is_index(raw: bytes) -> bool:
             return False
         seen.add(at)
         try:
-            children, end = _children(raw, node)
+            children, end = _parse_index_node(raw, node)
         except (struct.error, IndexError, ValueError):
             return False
         walked += end - at
@@ -206,12 +208,12 @@ def _is_index(raw: bytes) -> bool:
     return True
 
 
-def _children(raw: bytes, node: int) -> tuple[tuple[int, ...], int]:
+def _parse_index_node(raw: bytes, node: int) -> tuple[tuple[int, ...], int]:
     """Return a node's children and its end. Raises `ValueError`, `IndexError`, `struct.error`."""
     at = node & _OFFSET_IN_FILE
     children: tuple[int, ...] = ()
     if node & _PREFIX:
-        at = _end_of_text(raw, at)
+        at = _skip_c_string(raw, at)
     if node & _CHILDREN:
         first, last = raw[at], raw[at + 1]
         children = struct.unpack_from(f">{last - first + 1}I", raw, at + 2)
@@ -220,11 +222,11 @@ def _children(raw: bytes, node: int) -> tuple[tuple[int, ...], int]:
         (count,) = _NUMBER.unpack_from(raw, at)
         at += _NUMBER.size
         for _ in range(count):
-            at = _end_of_text(raw, at + _NUMBER.size)  # after its priority
+            at = _skip_c_string(raw, at + _NUMBER.size)  # after its priority
     return children, at
 
 
-def _end_of_text(raw: bytes, at: int) -> int:
+def _skip_c_string(raw: bytes, at: int) -> int:
     end = raw.index(b"\0", at, at + _MAX_TEXT)
     if end - at > _MAX_PATH and max(map(len, raw[at:end].split(b" "))) > _MAX_PATH:
         raise ValueError("a path is too long")
@@ -232,7 +234,7 @@ def _end_of_text(raw: bytes, at: int) -> int:
 
 
 @contextmanager
-def _context(kmod: ctypes.CDLL, folder: Path) -> Iterator[int]:
+def _open_kmod_context(kmod: ctypes.CDLL, folder: Path) -> Iterator[int]:
     nothing = (ctypes.c_char_p * 1)(None)  # no configuration folders
     context = kmod.kmod_new(os.fsencode(folder), ctypes.byref(nothing))
     if not context:
@@ -247,7 +249,7 @@ def _context(kmod: ctypes.CDLL, folder: Path) -> Iterator[int]:
         kmod.kmod_unref(context)
 
 
-def _modules_for(kmod: ctypes.CDLL, context: int, alias: str) -> tuple[str, ...]:
+def _modules_for_alias(kmod: ctypes.CDLL, context: int, alias: str) -> tuple[str, ...]:
     if len(alias) > _MAX_DEPTH:
         return ()  # libkmod would put it on its stack
     modules = ctypes.c_void_p()
@@ -259,12 +261,12 @@ def _modules_for(kmod: ctypes.CDLL, context: int, alias: str) -> tuple[str, ...]
     if problem < 0:
         raise HostError(f"libkmod cannot look up {alias}: {os.strerror(-problem)}")
     try:
-        return tuple(sorted(set(_names(kmod, modules))))
+        return tuple(sorted(set(_iter_module_names(kmod, modules))))
     finally:
         kmod.kmod_module_unref_list(modules)
 
 
-def _names(kmod: ctypes.CDLL, modules: ctypes.c_void_p) -> Iterator[str]:
+def _iter_module_names(kmod: ctypes.CDLL, modules: ctypes.c_void_p) -> Iterator[str]:
     item = modules.value
     while item:
         module = kmod.kmod_module_get_module(item)

@@ -11,7 +11,7 @@ from datetime import datetime, timezone
 from typing import Any
 
 from trialboot.core.errors import ClusterError
-from trialboot.core.timestamp import Timestamp, timestamp_of
+from trialboot.core.timestamp import Timestamp, to_timestamp
 
 
 class Kubectl:
@@ -22,7 +22,7 @@ class Kubectl:
 
     def moment(self) -> Timestamp:
         """Return the time of this machine."""
-        return timestamp_of(datetime.now(timezone.utc))  # noqa: TID251  as above
+        return to_timestamp(datetime.now(timezone.utc))  # noqa: TID251  as above
 
     def run(self, *words: str) -> dict[str, Any]:
         """Run a command, and return its JSON; empty without output. Raises `ClusterError`.

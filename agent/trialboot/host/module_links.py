@@ -10,28 +10,30 @@ from typing import Final
 
 from trialboot.core.file_tree import Tree
 from trialboot.host.door import Host
-from trialboot.host.hashes import Cache, cached_sha256, is_module
+from trialboot.host.hashes import Cache, cached_sha256, is_kernel_module_path
 
 _TREES: Final = ("/lib/modules/", "/usr/lib/modules/")
 
 
-def linked_modules(host: Host, folder: str, tree: Tree) -> dict[str, Path | None]:
+def find_external_module_links(host: Host, folder: str, tree: Tree) -> dict[str, Path | None]:
     """Map the links that lead out of a module tree to their targets; None if dangling.
 
     `folder` is the path of the tree, next to the trees of the other kernels.
     """
     places = {
-        name: _outside(host, folder, name, text) for name, text in tree.links if is_module(name)
+        name: _link_target_outside_tree(host, folder, name, text)
+        for name, text in tree.links
+        if is_kernel_module_path(name)
     }
     return {name: place if place.is_file() else None for name, place in places.items() if place}
 
 
-def with_linked(host: Host, folder: str, tree: Tree, cache: Cache) -> Tree:
+def resolve_external_module_links(host: Host, folder: str, tree: Tree, cache: Cache) -> Tree:
     """Return a module tree in which links to modules outside it count as those modules.
 
     A dangling link is left out, because depmod does not count it as a module. Raises `OSError`.
     """
-    linked = linked_modules(host, folder, tree)
+    linked = find_external_module_links(host, folder, tree)
     if not linked:
         return tree
     files, newest = dict(tree.files), tree.newest_change
@@ -48,7 +50,7 @@ def with_linked(host: Host, folder: str, tree: Tree, cache: Cache) -> Tree:
     )
 
 
-def _outside(host: Host, folder: str, name: str, text: str) -> Path | None:
+def _link_target_outside_tree(host: Host, folder: str, name: str, text: str) -> Path | None:
     """Return the target of a link; None if it is inside the link's own tree.
 
     Absolute links name /lib/modules, but the tree may be a kept one, in another folder.

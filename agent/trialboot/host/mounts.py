@@ -45,16 +45,16 @@ class Mount:
         return self.source[self.source.find("/") :] if "/" in self.source else ""
 
 
-def mounts_of(host: Host, process: str = "self") -> tuple[Mount, ...] | Unknown:
+def read_mounts(host: Host, process: str = "self") -> tuple[Mount, ...] | Unknown:
     """Return all mounts that a process sees, in the order in which they were mounted."""
     try:
-        return _parse(host.read_text(f"/proc/{process}/mountinfo"))
+        return _parse_mountinfo(host.read_text(f"/proc/{process}/mountinfo"))
     except HostError as error:
         return Unknown(str(error))
 
 
 @lru_cache(maxsize=1)  # one snapshot asks for the mounts of many paths
-def _parse(text: str) -> tuple[Mount, ...]:
+def _parse_mountinfo(text: str) -> tuple[Mount, ...]:
     matches = map(_MOUNT.match, text.splitlines())
     fields = (match.groups(default="") for match in matches if match)
     return tuple(
@@ -63,9 +63,9 @@ def _parse(text: str) -> tuple[Mount, ...]:
     )
 
 
-def mount_of(host: Host, path: str) -> Mount | Unknown:
+def mount_containing(host: Host, path: str) -> Mount | Unknown:
     """Return the mount that contains a path; of several at one mount point, the last."""
-    mounts = mounts_of(host)
+    mounts = read_mounts(host)
     if isinstance(mounts, Unknown):
         return mounts
     holding = [m for m in mounts if f"{path}/".startswith(m.place.rstrip("/") + "/")]
@@ -74,20 +74,20 @@ def mount_of(host: Host, path: str) -> Mount | Unknown:
     return max(reversed(holding), key=lambda mount: len(mount.place))
 
 
-def device_kind(host: Host, number: str) -> str | Unknown:
+def block_device_kind(host: Host, number: str) -> str | Unknown:
     """Return `partition` if GRUB can write a block device directly, or the layer between."""
     folder = host.path(f"/sys/dev/block/{number}")
     if not folder.exists():
         return Unknown(f"/sys/dev/block/{number} is not there")
     if (folder / "dm").exists():
-        return _mapping(folder / "dm" / "uuid")
+        return _device_mapper_kind(folder / "dm" / "uuid")
     # The folder of an array's partition is in the array's own folder.
     if (folder / "md").exists() or (folder.resolve().parent / "md").exists():
         return "md"
     return "partition"
 
 
-def _mapping(uuid: Path) -> str:
+def _device_mapper_kind(uuid: Path) -> str:
     try:
         prefix = uuid.read_text("utf-8", "replace").partition("-")[0].strip().lower()
     except OSError:
@@ -95,7 +95,7 @@ def _mapping(uuid: Path) -> str:
     return prefix or "device mapper"
 
 
-def remote_part(host: Host, mount: Mount) -> str | Unknown:
+def find_remote_storage(host: Host, mount: Mount) -> str | Unknown:
     """Return a mount's network file system type or remote disk; empty if it is local."""
     if mount.file_system in _REMOTE:
         return mount.file_system
@@ -146,10 +146,12 @@ def disks_below(host: Host, mount: Mount) -> tuple[str, ...]:
     # Arrays and volumes are listed along with the disks.
     listed = host.path("/sys/block").glob("*")
     disks = sorted(path.name for path in listed if not any(path.glob("slaves/*")))
-    return tuple(disk for disk in disks if any(_is_on(name, disk) for name in names))
+    return tuple(
+        disk for disk in disks if any(_is_disk_or_its_partition(name, disk) for name in names)
+    )
 
 
-def _is_on(name: str, disk: str) -> bool:
+def _is_disk_or_its_partition(name: str, disk: str) -> bool:
     """Return whether this is the disk, or one of its partitions: `sda2`, `nvme0n1p2`."""
     separator = "p" if disk[-1].isdigit() else ""
     return re.fullmatch(rf"{re.escape(disk)}(?:{separator}[0-9]+)?", name) is not None
@@ -164,7 +166,7 @@ def block_size(host: Host, number: str) -> int:
         return _SECTOR
 
 
-def udev_words(host: Host, number: str) -> dict[str, str] | Unknown:
+def read_udev_properties(host: Host, number: str) -> dict[str, str] | Unknown:
     """Return udev's properties of a block device: its partition, its file system.
 
     These are the lines `E:NAME=VALUE` of /run/udev/data; systemd's own tools read them too

@@ -25,7 +25,7 @@ _MESSAGE: Final = struct.Struct("=IHH8x")
 _ATTRIBUTE: Final = struct.Struct("=HH")
 
 
-def exchange(request: bytes, protocol: int = 0) -> Iterator[bytes]:
+def send_and_receive(request: bytes, protocol: int = 0) -> Iterator[bytes]:
     """Send one request and yield each datagram as it arrives. Raises `OSError`.
 
     The default `protocol` is rtnetlink.
@@ -39,7 +39,7 @@ def exchange(request: bytes, protocol: int = 0) -> Iterator[bytes]:
             yield netlink.recv(1 << 17)
 
 
-def dump(
+def request_dump(
     netlink: Netlink, kind: int, body: bytes, sleep: Callable[[float], None], tries: int = TRIES
 ) -> tuple[bytes, ...]:
     """Return the bodies of a dump's messages; repeat the dump if the kernel changes it meanwhile.
@@ -53,10 +53,12 @@ def dump(
         if tries == 1:
             raise
     sleep(_PAUSE)
-    return dump(netlink, kind, body, sleep, tries - 1)
+    return request_dump(netlink, kind, body, sleep, tries - 1)
 
 
-def ask(netlink: Netlink, kind: int, body: bytes, *, flags: int = 0) -> tuple[bytes, ...]:
+def request_with_ack(
+    netlink: Netlink, kind: int, body: bytes, *, flags: int = 0
+) -> tuple[bytes, ...]:
     """Return the bodies of the messages that answer a non-dump request. Raises `OSError`."""
     # With NLM_F_ACK the kernel ends the answer as it ends a dump: with an error, or the number 0.
     header = struct.pack("=IHHII", 16 + len(body), kind, 0x5 | flags, 1, 0)
@@ -70,11 +72,11 @@ def parse_attributes(chain: bytes, at: int = 0) -> Attributes:
         while at < end:
             length, kind = header(chain, at)
             if not 4 <= length <= end - at:  # noqa: PLR2004  the header's own length
-                raise cut_short()
+                raise truncated_reply_error()
             found[kind & 0x3FFF] = chain[at + 4 : at + length]
             at += (length + 3) & ~3
     except struct.error:
-        raise cut_short() from None
+        raise truncated_reply_error() from None
     return found
 
 
@@ -85,7 +87,7 @@ def parse_dump(datagrams: Iterable[bytes]) -> tuple[bytes, ...]:
     something changed while it was read.
     """
     bodies: list[bytes] = []
-    for kind, body in _messages(datagrams):
+    for kind, body in _split_messages(datagrams):
         if kind in {2, 3}:  # NLMSG_ERROR, NLMSG_DONE: both may carry an error
             (problem,) = unpack("=i", body) if body else (0,)
             if problem:
@@ -93,19 +95,19 @@ def parse_dump(datagrams: Iterable[bytes]) -> tuple[bytes, ...]:
                 raise OSError(number, os.strerror(number), "netlink")
             return tuple(bodies)
         bodies.append(body)
-    raise cut_short()
+    raise truncated_reply_error()
 
 
-def _messages(datagrams: Iterable[bytes]) -> Iterator[tuple[int, bytes]]:
+def _split_messages(datagrams: Iterable[bytes]) -> Iterator[tuple[int, bytes]]:
     header = _MESSAGE.unpack_from
     for datagram in datagrams:
         at, end = 0, len(datagram)
         while at < end:
             if end - at < _MESSAGE.size:
-                raise cut_short()
+                raise truncated_reply_error()
             length, kind, flags = header(datagram, at)
             if not _MESSAGE.size <= length <= end - at:
-                raise cut_short()
+                raise truncated_reply_error()
             if flags & 0x10:  # NLM_F_DUMP_INTR
                 raise OSError(errno.EINTR, "changed while it was read", "netlink dump")
             yield kind, datagram[at + 16 : at + length]
@@ -117,26 +119,26 @@ def unpack(layout: str, data: bytes) -> tuple[int, ...]:
     try:
         return struct.unpack_from(layout, data)
     except struct.error:
-        raise cut_short() from None
+        raise truncated_reply_error() from None
 
 
-def cut_short() -> OSError:
+def truncated_reply_error() -> OSError:
     """Return the error for an answer that ends too early."""
     return OSError(errno.EBADMSG, "the answer is cut short", "netlink")
 
 
-def text(raw: bytes) -> str:
+def decode_c_string(raw: bytes) -> str:
     """Decode a NUL-terminated name; it may contain any bytes."""
     return raw.partition(b"\0")[0].decode(errors="replace")
 
 
-def number_in(attributes: Attributes, kind: int, otherwise: int = 0) -> int:
+def u32_attribute(attributes: Attributes, kind: int, otherwise: int = 0) -> int:
     """Return an attribute's 32-bit value. Raises `OSError` if it is cut short."""
     return unpack("=I", attributes[kind])[0] if kind in attributes else otherwise
 
 
-def address_in(family: int, raw: bytes) -> str:
+def decode_ip_address(family: int, raw: bytes) -> str:
     """Return an IP address as text. Raises `OSError` if its length is wrong."""
     if len(raw) != FAMILIES.get(family):
-        raise cut_short()
+        raise truncated_reply_error()
     return socket.inet_ntop(family, raw)

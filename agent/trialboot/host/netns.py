@@ -9,9 +9,9 @@ from contextlib import AbstractContextManager, contextmanager
 from typing import Final
 
 from trialboot.core.dataclass import dataclass
-from trialboot.host.c_library import LIBC, checked
+from trialboot.host.c_library import LIBC, raise_on_errno
 from trialboot.host.door import Host
-from trialboot.host.files import opened
+from trialboot.host.files import open_fd
 
 _CLONE_NEWNET: Final = 0x40000000
 _OWN: Final = "/proc/thread-self/ns/net"  # unshare(2) and setns(2) move only one thread
@@ -26,9 +26,9 @@ class Namespace:
     """Identifies the namespace; the kernel may reuse `pid` for another process."""
 
 
-def own_inode(host: Host) -> int:
+def own_namespace_inode(host: Host) -> int:
     """Return the inode that identifies this thread's own namespace. Raises `OSError`."""
-    return _inode(host, "thread-self")
+    return _namespace_inode(host, "thread-self")
 
 
 def namespace_of(host: Host, pid: int) -> Namespace:
@@ -36,22 +36,22 @@ def namespace_of(host: Host, pid: int) -> Namespace:
 
     Raises `OSError`, most often because the process has exited.
     """
-    return Namespace(pid, _inode(host, pid))
+    return Namespace(pid, _namespace_inode(host, pid))
 
 
-def _inode(host: Host, process: int | str) -> int:
+def _namespace_inode(host: Host, process: int | str) -> int:
     # Reading /proc/PID/ns needs permission to trace the process. This file has a different inode
     # in each network namespace, and is accessible to everybody.
     return host.path(f"/proc/{process}/net/dev").stat().st_ino
 
 
 @contextmanager
-def inside(host: Host, namespace: Namespace) -> Iterator[None]:
+def enter_namespace(host: Host, namespace: Namespace) -> Iterator[None]:
     """Enter a namespace, and leave it at the end. Raises `OSError` if that is not possible."""
-    with opened(host.path(f"/proc/{namespace.pid}/ns/net")) as other:
+    with open_fd(host.path(f"/proc/{namespace.pid}/ns/net")) as other:
         if namespace_of(host, namespace.pid) != namespace:
             raise ProcessLookupError(f"process {namespace.pid} is not in it any more")
-        with _entered(other):
+        with _enter_temporarily(other):
             yield
 
 
@@ -59,27 +59,27 @@ class NewNamespace:
     """An empty network namespace. It lasts as long as this process. Raises `OSError`."""
 
     def __init__(self) -> None:
-        with opened(_OWN) as own:
-            checked(LIBC.unshare(_CLONE_NEWNET), "unshare(2)")
+        with open_fd(_OWN) as own:
+            raise_on_errno(LIBC.unshare(_CLONE_NEWNET), "unshare(2)")
             self._descriptor = os.open(_OWN, os.O_RDONLY | os.O_CLOEXEC)
-            _enter(own)
+            _setns(own)
         self.path = f"/proc/{os.getpid()}/fd/{self._descriptor}"
         """The path by which other programs open the namespace."""
 
     def inside(self) -> AbstractContextManager[None]:
         """Enter the namespace temporarily."""
-        return _entered(self._descriptor)
+        return _enter_temporarily(self._descriptor)
 
 
 @contextmanager
-def _entered(other: int) -> Iterator[None]:
-    with opened(_OWN) as own:
-        _enter(other)
+def _enter_temporarily(other: int) -> Iterator[None]:
+    with open_fd(_OWN) as own:
+        _setns(other)
         try:
             yield
         finally:
-            _enter(own)
+            _setns(own)
 
 
-def _enter(descriptor: int) -> None:
-    checked(LIBC.setns(descriptor, _CLONE_NEWNET), "setns(2)")
+def _setns(descriptor: int) -> None:
+    raise_on_errno(LIBC.setns(descriptor, _CLONE_NEWNET), "setns(2)")

@@ -11,12 +11,12 @@ from trialboot.core.errors import HostError
 from trialboot.core.plain_text import one_line
 
 
-def say(text: str) -> None:
+def print_line(text: str) -> None:
     """Write one line to standard output."""
     write(sys.stdout, f"{one_line(text)}\n")
 
 
-def complain(text: str) -> None:
+def print_error(text: str) -> None:
     """Write one line to standard error."""
     write(sys.stderr, f"{one_line(text)}\n")
 
@@ -30,14 +30,14 @@ def write(stream: TextIO, text: str) -> None:
         stream.write(text)
         stream.flush()
     except BrokenPipeError:
-        _discard(stream)
+        _redirect_to_devnull(stream)
     except OSError as error:
-        _discard(stream)
+        _redirect_to_devnull(stream)
         if stream is not sys.stderr:
             raise HostError(f"the output cannot be written: {error.strerror}") from error
 
 
-def _discard(stream: TextIO) -> None:
+def _redirect_to_devnull(stream: TextIO) -> None:
     """Redirect a stream to /dev/null, or flushing its buffer would fail again at exit."""
     nowhere = os.open(os.devnull, os.O_WRONLY)
     os.dup2(nowhere, stream.fileno())

@@ -26,7 +26,7 @@ def mount_all() -> None:
             raise HostError(f"{place} is not mounted: {os.strerror(ctypes.get_errno())}")
 
 
-def end_machine() -> None:
+def power_off() -> None:
     """Switch the machine off; without ACPI, restart it."""
     LIBC.reboot(_POWER_OFF)
     LIBC.reboot(_RESTART)

@@ -8,14 +8,14 @@ from typing import Final
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import HostError
 from trialboot.host.door import Host
-from trialboot.host.files import opened
+from trialboot.host.files import open_fd
 
 _COMM: Final = 15
 """The length to which the kernel truncates a process name, in bytes (TASK_COMM_LEN)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Running:
+class RunningProcess:
     """One running process."""
 
     pid: int
@@ -38,25 +38,31 @@ def list_pids(host: Host) -> list[int]:
             raise HostError(f"/proc: {error.strerror}") from error
 
 
-def running(host: Host, names: Collection[str]) -> tuple[Running, ...]:
+def find_live_processes(host: Host, names: Collection[str]) -> tuple[RunningProcess, ...]:
     """Return the processes with these names, without zombies. Raises `HostError`.
 
     psutil needs four reads for each process object, so only processes with such a name get one.
     """
-    wanted = {short(name) for name in names}
+    wanted = {truncate_to_comm(name) for name in names}
     proc = str(host.path("/proc"))
-    return matching(host, lambda pid: _name(f"{proc}/{pid}/comm") in wanted) if names else ()
+    return (
+        find_processes_by_pid_filter(host, lambda pid: _read_comm(f"{proc}/{pid}/comm") in wanted)
+        if names
+        else ()
+    )
 
 
-def named(host: Host, names: Collection[str]) -> dict[int, str]:
+def find_pids_by_name(host: Host, names: Collection[str]) -> dict[int, str]:
     """Return the processes with these names, by pid, including zombies. Raises `HostError`."""
-    wanted = {short(name) for name in names}
+    wanted = {truncate_to_comm(name) for name in names}
     proc = host.path("/proc")
-    found = {pid: _name(f"{proc}/{pid}/comm") for pid in list_pids(host)}
+    found = {pid: _read_comm(f"{proc}/{pid}/comm") for pid in list_pids(host)}
     return {pid: name for pid, name in found.items() if name in wanted}
 
 
-def matching(host: Host, is_wanted: Callable[[int], bool]) -> tuple[Running, ...]:
+def find_processes_by_pid_filter(
+    host: Host, is_wanted: Callable[[int], bool]
+) -> tuple[RunningProcess, ...]:
     """Return the processes whose pid is wanted, without zombies. Raises `HostError`."""
     import psutil  # noqa: PLC0415  see above
 
@@ -70,8 +76,10 @@ def matching(host: Host, is_wanted: Callable[[int], bool]) -> tuple[Running, ...
         except (psutil.Error, OSError, RuntimeError) as error:  # RuntimeError: no boot time
             raise HostError(f"/proc: {error}") from error
         now = booted + host.uptime()  # psutil adds the same boot time: clock errors cancel
-        ages = [(pid, _name(f"{proc}/{pid}/comm"), _age(pid, now)) for pid in pids]
-    return tuple(Running(pid=p, name=n, age=age) for p, n, age in ages if age is not None)
+        ages = [
+            (pid, _read_comm(f"{proc}/{pid}/comm"), _process_age_seconds(pid, now)) for pid in pids
+        ]
+    return tuple(RunningProcess(pid=p, name=n, age=age) for p, n, age in ages if age is not None)
 
 
 @contextmanager
@@ -87,21 +95,21 @@ def _psutil_procfs(proc: str) -> Iterator[None]:
         psutil.PROCFS_PATH = before
 
 
-def short(name: str) -> str:
+def truncate_to_comm(name: str) -> str:
     """Return a name as the kernel truncates it."""
     return name[:_COMM]
 
 
-def _name(path: str) -> str:
+def _read_comm(path: str) -> str:
     """Return a process's name; empty if it has ended."""
     try:
-        with opened(path) as descriptor:
+        with open_fd(path) as descriptor:
             return os.read(descriptor, 64).decode(errors="replace").rstrip("\n")
     except OSError:
         return ""
 
 
-def _age(pid: int, now: float) -> float | None:
+def _process_age_seconds(pid: int, now: float) -> float | None:
     """Return how long a process has run; None if it has exited or is a zombie."""
     import psutil  # noqa: PLC0415  see above
 

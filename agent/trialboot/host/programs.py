@@ -47,7 +47,7 @@ def run_command(argv: Sequence[str], *, timeout: float = 120.0) -> str:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Ran:
+class ProgramResult:
     """The exit status and output of a program."""
 
     code: int | None
@@ -69,7 +69,7 @@ _KILL_SECONDS: Final = 2.0
 
 def run_check(
     argv: Sequence[str], *, seconds: float, most_bytes: int, environment: Mapping[str, str]
-) -> Ran:
+) -> ProgramResult:
     """Run a program for at most `seconds`, with `environment` added, and return how it ended.
 
     The program has ended when its process exits, not when its output is closed: it may close the
@@ -77,9 +77,9 @@ def run_check(
     `HostError` if it cannot be started.
     """
     began = time.monotonic()
-    process = _start(argv, environment)
+    process = _spawn_in_new_session(argv, environment)
     with process.stdout:
-        output = _Output(process.stdout.fileno(), most_bytes)
+        output = _OutputTail(process.stdout.fileno(), most_bytes)
         ended = False
         while not ended and time.monotonic() < began + seconds:
             output.wait(_POLL_SECONDS)
@@ -89,10 +89,10 @@ def run_check(
             if not output.wait(0):
                 break
     code = process.returncode if ended else None
-    return Ran(code=code, output=output.last, seconds=time.monotonic() - began)
+    return ProgramResult(code=code, output=output.last, seconds=time.monotonic() - began)
 
 
-def _start(argv: Sequence[str], environment: Mapping[str, str]) -> Any:
+def _spawn_in_new_session(argv: Sequence[str], environment: Mapping[str, str]) -> Any:
     import subprocess  # noqa: PLC0415  see run_command
 
     try:
@@ -126,7 +126,7 @@ def _kill_group(process: Any) -> None:
         process.wait(timeout=_KILL_SECONDS)
 
 
-class _Output:
+class _OutputTail:
     """The last bytes read from a pipe."""
 
     def __init__(self, pipe: int, most_bytes: int) -> None:

@@ -41,9 +41,9 @@ class ArrayMember:
         return device_path(self.name)
 
 
-def members_below(host: Host, number: str) -> tuple[ArrayMember, ...]:
+def raid_members_below(host: Host, number: str) -> tuple[ArrayMember, ...]:
     """Return the members of each array below a block device, also through LVM."""
-    return tuple(_members(host.path(f"/sys/dev/block/{number}").resolve()))
+    return tuple(_find_members_recursively(host.path(f"/sys/dev/block/{number}").resolve()))
 
 
 def read_boot_sectors(host: Host, member: ArrayMember) -> bytes:
@@ -64,30 +64,30 @@ def write_boot_sectors(host: Host, member: ArrayMember, content: bytes) -> None:
         write_sectors(host, member.device, offset, piece)
 
 
-def _members(device: Path) -> Iterator[ArrayMember]:
+def _find_members_recursively(device: Path) -> Iterator[ArrayMember]:
     # The folder of an array's partition is in the array's own folder.
     for folder in (device, device.parent):
         if (folder / "md").is_dir():
-            yield from _members_of(folder)
+            yield from _read_array_members(folder)
             return
     for below in sorted(device.glob("slaves/*")):
-        yield from _members(below.resolve())
+        yield from _find_members_recursively(below.resolve())
 
 
-def _members_of(array: Path) -> Iterator[ArrayMember]:
+def _read_array_members(array: Path) -> Iterator[ArrayMember]:
     for folder in sorted(array.glob("md/dev-*")):
         # A member that is just leaving the array has no files.
         with suppress(OSError):
             yield ArrayMember(
                 name=folder.name.partition("-")[2],
-                number=_text(folder / "block/dev"),
+                number=_read_sysfs_value(folder / "block/dev"),
                 array=array.name,
-                metadata=_text(array / "md/metadata_version"),
-                level=_text(array / "md/level"),
-                is_in_sync="in_sync" in _text(folder / "state").split(","),
+                metadata=_read_sysfs_value(array / "md/metadata_version"),
+                level=_read_sysfs_value(array / "md/level"),
+                is_in_sync="in_sync" in _read_sysfs_value(folder / "state").split(","),
                 is_partition=(folder / "block/partition").exists(),
             )
 
 
-def _text(file: Path) -> str:
+def _read_sysfs_value(file: Path) -> str:
     return file.read_text("ascii", "replace").strip()

@@ -14,7 +14,7 @@ from trialboot.core.errors import HostError, StoreError
 from trialboot.core.facts import Unknown
 from trialboot.host import records
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as, write_durably
+from trialboot.host.files import reraise_oserror_as, write_durably
 
 SHOWN: Final = 86400.0
 """How long a repaired loss is reported, in seconds."""
@@ -32,7 +32,7 @@ class Loss:
     is_repaired: bool
 
 
-def repair(host: Host, path: str, kind: type[_T], *, from_older: bool = False) -> str:
+def repair_record(host: Host, path: str, kind: type[_T], *, from_older: bool = False) -> str:
     """Restore a missing or unreadable record; return what happened, or an empty string.
 
     The record is restored from its copy. If both are missing, `from_older` also allows the newest
@@ -42,20 +42,20 @@ def repair(host: Host, path: str, kind: type[_T], *, from_older: bool = False) -
     """
     found = records.load_file(host.path(path), kind, path)
     if not (found is None or isinstance(found, Unknown)):
-        _renew_copy(host, path)
+        _refresh_backup_copy(host, path)
         return ""
-    source = next(_readable(host, path, kind, from_older=from_older), None)
+    source = next(_readable_backups(host, path, kind, from_older=from_older), None)
     if source is None:
         return ""
-    with errors_as(StoreError):
+    with reraise_oserror_as(StoreError):
         content = source.read_bytes()
-    is_copy = source == host.path(records.copy_of(path))
+    is_copy = source == host.path(records.backup_copy_path(path))
     text = f"{path} was gone"
     if isinstance(found, Unknown):
         text = f"{found.why}; it was set aside as {records.set_aside(host, path)}"
-    with errors_as(StoreError, f"{path} cannot be restored"):
+    with reraise_oserror_as(StoreError, f"{path} cannot be restored"):
         write_durably(host.path(path), content)
-    records.write_copy(host, path, content)
+    records.write_backup_copy(host, path, content)
     text += f"; {'its copy' if is_copy else source.name} took its place"
     report_loss(
         host, path, f"{text}. Nothing else is lost: look for errors of this disk", is_repaired=True
@@ -63,22 +63,24 @@ def repair(host: Host, path: str, kind: type[_T], *, from_older: bool = False) -
     return text
 
 
-def _renew_copy(host: Host, path: str) -> None:
+def _refresh_backup_copy(host: Host, path: str) -> None:
     """Bring the copy of an intact record up to date: an older release writes no copies."""
-    with errors_as(StoreError):
+    with reraise_oserror_as(StoreError):
         content = host.path(path).read_bytes()
     try:
-        is_same = host.path(records.copy_of(path)).read_bytes() == content
+        is_same = host.path(records.backup_copy_path(path)).read_bytes() == content
     except OSError:  # the copy is missing, or its disk has errors
         is_same = False
     if not is_same:
-        records.write_copy(host, path, content)
+        records.write_backup_copy(host, path, content)
 
 
-def _readable(host: Host, path: str, kind: type[_T], *, from_older: bool) -> Iterator[Path]:
-    copy = host.path(records.copy_of(path))
+def _readable_backups(
+    host: Host, path: str, kind: type[_T], *, from_older: bool
+) -> Iterator[Path]:
+    copy = host.path(records.backup_copy_path(path))
     is_gone = not copy.exists() and not host.path(path).exists()
-    older = records.set_aside_files(host, path) if from_older and is_gone else ()
+    older = records.list_set_aside_files(host, path) if from_older and is_gone else ()
     for file in (copy, *older):
         found = records.load_file(file, kind, file.name)
         if not (found is None or isinstance(found, Unknown)):
@@ -92,18 +94,18 @@ def report_loss(host: Host, path: str, text: str, *, is_repaired: bool = False) 
     """Store a note about a record for the daemon. Never raises: nothing depends on the note."""
     with suppress(HostError, StoreError):
         loss = Loss(text=text, uptime=host.uptime(), is_repaired=is_repaired)
-        records.save(host, _loss_of(path), loss, mode=0o644)
+        records.save(host, _loss_note_path(path), loss, mode=0o644)
 
 
-def forget(host: Host, path: str) -> None:
+def delete_loss_note(host: Host, path: str) -> None:
     """Delete the note that a record is lost, once the record exists again."""
-    found = records.load(host, _loss_of(path), Loss)
+    found = records.load(host, _loss_note_path(path), Loss)
     if isinstance(found, Loss) and not found.is_repaired:
         with suppress(StoreError):
-            records.remove(host, _loss_of(path))
+            records.remove(host, _loss_note_path(path))
 
 
-def losses(host: Host) -> tuple[str, ...]:
+def read_loss_messages(host: Host) -> tuple[str, ...]:
     """Return the record losses to report; a repaired one is reported for a day."""
     notes = sorted(host.path(_LOSSES).glob("*"))
     found = (records.load_file(note, Loss, note.name) for note in notes)
@@ -115,5 +117,5 @@ def losses(host: Host) -> tuple[str, ...]:
     )
 
 
-def _loss_of(path: str) -> str:
+def _loss_note_path(path: str) -> str:
     return f"{_LOSSES}/{path.rpartition('/')[2]}"

@@ -12,9 +12,9 @@ from typing import Final, Generic, TypeVar
 from trialboot.core import places
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
-from trialboot.core.record import parse, shallow
+from trialboot.core.record import parse_record, to_shallow_json
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as, remove_durably, sync_folder, write_durably
+from trialboot.host.files import remove_durably, reraise_oserror_as, sync_folder, write_durably
 
 FORMAT: Final = 1
 COPIED: Final = frozenset(
@@ -64,7 +64,7 @@ def save(
     host: Host, path: str, value: object, *, mode: int = 0o600, is_large: bool = False
 ) -> None:
     """Store a record durably, then its copy if it has one. Raises `StoreError`."""
-    target, content = host.path(path), as_record(value, is_large=is_large)
+    target, content = host.path(path), serialize_record(value, is_large=is_large)
     try:
         target.parent.mkdir(parents=True, exist_ok=True)
         write_durably(target, content, mode=mode)
@@ -74,16 +74,16 @@ def save(
             "make room or repair the file system"
         ) from error
     if path in COPIED:
-        write_copy(host, path, content)
+        write_backup_copy(host, path, content)
 
 
-def as_record(value: object, *, is_large: bool = False) -> bytes:
+def serialize_record(value: object, *, is_large: bool = False) -> bytes:
     """Return the content of a record's file, with one value per line for readability.
 
     A large record is written on one line, because indenting it would take ten times as long.
     """
     record, indent = {"format": FORMAT, "value": value}, None if is_large else 1
-    text = json.dumps(record, default=shallow, ensure_ascii=False, indent=indent)
+    text = json.dumps(record, default=to_shallow_json, ensure_ascii=False, indent=indent)
     # Bytes of a name that are not UTF-8 become JSON escapes, which `load` reverses.
     return f"{text}\n".encode("utf-8", "backslashreplace")
 
@@ -93,7 +93,7 @@ def load(host: Host, path: str, kind: type[_T]) -> _T | Unknown | None:
     found = load_file(host.path(path), kind, path)
     if path not in COPIED or not (found is None or isinstance(found, Unknown)):
         return found
-    copy = load_file(host.path(copy_of(path)), kind, copy_of(path))
+    copy = load_file(host.path(backup_copy_path(path)), kind, backup_copy_path(path))
     if copy is None or (isinstance(copy, Unknown) and found is not None):
         return found
     return copy
@@ -111,20 +111,20 @@ def load_file(file: Path, kind: type[_T], name: str) -> _T | Unknown | None:
         record = json.loads(text)
         if not isinstance(record, dict) or record.get("format") != FORMAT or "value" not in record:
             return Unknown(f"{name}: not a record of format {FORMAT}")
-        return parse(kind, record["value"], name)
+        return parse_record(kind, record["value"], name)
     except (ValueError, RecursionError) as error:
         return Unknown(f"{name}: {error}")
 
 
-def copy_of(path: str) -> str:
+def backup_copy_path(path: str) -> str:
     """Return the path of a record's copy."""
     folder, _, name = path.rpartition("/")
     return f"{folder}/copies/{name}"
 
 
-def write_copy(host: Host, path: str, content: bytes) -> None:
+def write_backup_copy(host: Host, path: str, content: bytes) -> None:
     """Replace the copy of a record. On failure delete the copy: a stale one would mislead."""
-    copy = host.path(copy_of(path))
+    copy = host.path(backup_copy_path(path))
     try:
         copy.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         write_durably(copy, content)
@@ -135,7 +135,7 @@ def write_copy(host: Host, path: str, content: bytes) -> None:
 
 def remove(host: Host, path: str) -> None:
     """Delete a record durably, if there is one. Raises `StoreError`."""
-    with errors_as(StoreError, f"{path} cannot be deleted"):
+    with reraise_oserror_as(StoreError, f"{path} cannot be deleted"):
         remove_durably(host.path(path))
 
 
@@ -146,15 +146,15 @@ def set_aside(host: Host, path: str) -> str:
     """
     stamp = host.now().strftime("%Y%m%dT%H%M%SZ")
     target = host.path(path)
-    copy = host.path(copy_of(path))
+    copy = host.path(backup_copy_path(path))
     aside = target.with_name(f"{target.name}.unreadable-{stamp}")
-    with errors_as(StoreError, f"{path} cannot be set aside"):
+    with reraise_oserror_as(StoreError, f"{path} cannot be set aside"):
         (copy if copy.exists() and not target.exists() else target).rename(aside)
         sync_folder(target.parent)
     return str(Path(path).with_name(aside.name))
 
 
-def set_aside_files(host: Host, path: str) -> list[Path]:
+def list_set_aside_files(host: Host, path: str) -> list[Path]:
     """Return the files of a record that were set aside, newest first."""
     target = host.path(path)
     return sorted(target.parent.glob(f"{target.name}.unreadable-*"), reverse=True)

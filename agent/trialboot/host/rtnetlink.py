@@ -71,7 +71,7 @@ class LinkEntry(NamedTuple):
     @property
     def name(self) -> str:
         """The name as text."""
-        return netlink.text(self.raw_name)
+        return netlink.decode_c_string(self.raw_name)
 
 
 class AddressEntry(NamedTuple):
@@ -96,25 +96,25 @@ class NeighbourEntry(NamedTuple):
 def read_links(exchange: Netlink, sleep: _Sleep) -> tuple[LinkEntry, ...]:
     """Return the links of this network namespace."""
     request = _encode(_classes().link, [("IFLA_EXT_MASK", _SKIP_STATS)])
-    return tuple(map(parse_link, netlink.dump(exchange, _GET_LINK, request, sleep)))
+    return tuple(map(parse_link, netlink.request_dump(exchange, _GET_LINK, request, sleep)))
 
 
 def read_addresses(exchange: Netlink, sleep: _Sleep) -> tuple[AddressEntry, ...]:
     """Return the IPv4 and IPv6 addresses of all links."""
-    bodies = netlink.dump(exchange, _GET_ADDRESS, _encode(_classes().address), sleep)
+    bodies = netlink.request_dump(exchange, _GET_ADDRESS, _encode(_classes().address), sleep)
     return tuple(filter(None, map(parse_address, bodies)))
 
 
 def read_neighbours(exchange: Netlink, sleep: _Sleep) -> tuple[NeighbourEntry, ...]:
     """Return the IPv4 and IPv6 neighbours, in any state."""
-    bodies = netlink.dump(exchange, _GET_NEIGHBOUR, _encode(_classes().neighbour), sleep)
+    bodies = netlink.request_dump(exchange, _GET_NEIGHBOUR, _encode(_classes().neighbour), sleep)
     return tuple(filter(None, map(parse_neighbour, bodies)))
 
 
 def read_tunnel_ends(exchange: Netlink, sleep: _Sleep) -> tuple[NeighbourEntry, ...]:
     """Return the entries of forwarding tables that name the other end of a tunnel."""
     request = _encode(_classes().neighbour, family=socket.AF_BRIDGE)
-    bodies = netlink.dump(exchange, _GET_NEIGHBOUR, request, sleep)
+    bodies = netlink.request_dump(exchange, _GET_NEIGHBOUR, request, sleep)
     return tuple(filter(None, map(parse_tunnel_end, bodies)))
 
 
@@ -123,13 +123,15 @@ def resolve_neighbour(exchange: Netlink, link: int, address: str) -> None:
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     attributes = [("NDA_DST", address)]
     request = _encode(_classes().neighbour, attributes, family=family, ifindex=link, flags=_USE)
-    netlink.ask(exchange, _NEW_NEIGHBOUR, request, flags=_CREATE)
+    netlink.request_with_ack(exchange, _NEW_NEIGHBOUR, request, flags=_CREATE)
 
 
 def namespace_id(exchange: Netlink, pid: int) -> int | None:
     """Return the id that a process's network namespace has in ours; None if it has none."""
     kind = _classes().namespace
-    for body in netlink.ask(exchange, _GET_NSID, _encode(kind, [("NETNSA_PID", pid)])):
+    for body in netlink.request_with_ack(
+        exchange, _GET_NSID, _encode(kind, [("NETNSA_PID", pid)])
+    ):
         number = _value(_decode(kind, body), "NETNSA_NSID", -1)
         if 0 <= number < 1 << 31:  # pyroute2 reads the kernel's -1 as unsigned
             return number
@@ -158,14 +160,14 @@ def _decode_link(body: bytes) -> LinkEntry:
     return LinkEntry(
         number=link["index"],
         raw_name=_string(link, "IFLA_IFNAME"),
-        kind=netlink.text(_string(_nested(link, "IFLA_LINKINFO"), "IFLA_INFO_KIND")),
+        kind=netlink.decode_c_string(_string(_nested(link, "IFLA_LINKINFO"), "IFLA_INFO_KIND")),
         mac=_value(link, "IFLA_ADDRESS", ""),
         permanent_mac=_value(link, "IFLA_PERM_ADDRESS", ""),
         mtu=_value(link, "IFLA_MTU", 0),
         up=bool(link["flags"] & _IFF_UP),
         carrier=link.get_attr("IFLA_OPERSTATE") in {"UNKNOWN", "UP"},
         master=_value(link, "IFLA_MASTER", 0),
-        bus=netlink.text(_string(link, "IFLA_PARENT_DEV_NAME")),
+        bus=netlink.decode_c_string(_string(link, "IFLA_PARENT_DEV_NAME")),
         peer=_value(link, "IFLA_LINK", 0),
         peer_namespace=_value(link, "IFLA_LINK_NETNSID", 0) if has_namespace else None,
         xdp=tuple(filter(None, (_value(programs, name, 0) for name in _XDP_IDS.values()))),
@@ -222,7 +224,7 @@ def _decode(kind: _Message, body: bytes) -> _Message:
     try:
         message.decode()
     except Exception as error:  # pyroute2's errors have no common base class
-        raise netlink.cut_short() from error
+        raise netlink.truncated_reply_error() from error
     return message
 
 
@@ -230,14 +232,14 @@ def _value(message: _Message, name: str, default: _T) -> _T:
     """Return an attribute. pyroute2 returns bytes for one that it cannot decode."""
     value = default if message is None else message.get_attr(name, default)
     if not isinstance(value, type(default)):
-        raise netlink.cut_short()
+        raise netlink.truncated_reply_error()
     return value
 
 
 def _required(message: _Message, name: str) -> str:
     if value := _value(message, name, ""):
         return value
-    raise netlink.cut_short()
+    raise netlink.truncated_reply_error()
 
 
 def _string(message: _Message, name: str) -> bytes:
@@ -250,7 +252,7 @@ def _nested(message: _Message, name: str) -> _Message:
     """Return a nested attribute; None if it is missing."""
     value = message.get_attr(name)
     if isinstance(value, bytes):
-        raise netlink.cut_short()
+        raise netlink.truncated_reply_error()
     return value
 
 

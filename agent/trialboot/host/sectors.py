@@ -4,7 +4,7 @@ import os
 from typing import Final
 
 from trialboot.host.door import Host
-from trialboot.host.files import opened
+from trialboot.host.files import open_fd
 
 _PAGE: Final = 4096
 """The page size in bytes: the kernel drops only whole pages from its cache."""
@@ -12,24 +12,24 @@ _PAGE: Final = 4096
 
 def read_sectors(host: Host, device: str, offset: int, size: int) -> bytes:
     """Return bytes of a device; fewer at its end. Raises `OSError`."""
-    with opened(host.path(device)) as descriptor:
+    with open_fd(host.path(device)) as descriptor:
         return os.pread(descriptor, size, offset)
 
 
-def read_written_sectors(host: Host, disk: str, offset: int, size: int) -> bytes:
+def read_sectors_uncached(host: Host, disk: str, offset: int, size: int) -> bytes:
     """Return bytes of a disk that may have been written through one of its partitions.
 
     The kernel caches a disk and its partitions separately, so the disk's cache is dropped first.
     Raises `OSError`.
     """
-    with opened(host.path(disk)) as descriptor:
+    with open_fd(host.path(disk)) as descriptor:
         _drop_cache(descriptor, offset, size)
         return os.pread(descriptor, size, offset)
 
 
 def write_sectors(host: Host, device: str, offset: int, content: bytes) -> None:
     """Replace bytes of a device, and sync them to disk. Raises `OSError`."""
-    with opened(host.path(device), os.O_WRONLY) as descriptor:
+    with open_fd(host.path(device), os.O_WRONLY) as descriptor:
         os.pwrite(descriptor, content, offset)
         os.fsync(descriptor)
         _drop_cache(descriptor, offset, len(content))  # a later read comes from the disk

@@ -21,7 +21,7 @@ def read_rows(
     import sqlite3  # noqa: PLC0415  4 ms and 1 MiB: only hosts with rpm or dnf pay
 
     try:
-        settled = _settled(path)
+        settled = _mtime_and_size_if_no_wal(path)
         # With «immutable» (https://www.sqlite.org/uri.html) SQLite takes no lock, creates no -shm
         # file and works on a read-only file system. It ignores the log, which must be empty.
         mode = "mode=ro" if settled is None else "mode=ro&immutable=1"
@@ -30,13 +30,13 @@ def read_rows(
             # A damaged or hostile schema may loop: the first call of the handler stops the query.
             database.set_progress_handler(lambda: 1, _MAX_STEPS)
             found = parse(database.execute(query, values))
-        moved = settled is not None and _settled(path) != settled
+        moved = settled is not None and _mtime_and_size_if_no_wal(path) != settled
     except (sqlite3.Error, OSError) as error:
         return Unknown(str(error))
     return Unknown("it changed while it was read") if moved else found
 
 
-def _settled(path: Path) -> tuple[int, int] | None:
+def _mtime_and_size_if_no_wal(path: Path) -> tuple[int, int] | None:
     """Return a database's mtime and size if its write-ahead log is empty, otherwise None.
 
     rpm empties the log when it exits, but a transaction may be running or may have been killed.

@@ -28,12 +28,12 @@ def unit_property(host: Host, unit: str, interface: str, name: str) -> Any:
     return host.call(NAME, path, properties, "Get", f"{NAME}.{interface}", name)
 
 
-def is_systemd_here(host: Host) -> bool:
+def is_booted_with_systemd(host: Host) -> bool:
     """Return whether systemd is the init system of this host, as sd_booted(3) does."""
     return host.exists("/run/systemd/system")
 
 
-def start_ours(host: Host, verb: str, *units: str) -> None:
+def start_trialboot_units(host: Host, verb: str, *units: str) -> None:
     """Run `systemctl VERB` on our services, to start or restart them. Raises `HostError`.
 
     They are ordered after k3s and the kubelet, which may never finish starting. If the command
@@ -67,7 +67,7 @@ def run_unit(
     return str(unit_property(host, unit, "Service", "Result"))
 
 
-def why_it_failed(host: Host, unit: str) -> str:
+def why_unit_failed(host: Host, unit: str) -> str:
     """Return a readable reason why a service failed; empty if systemd gives no specific one."""
     try:
         return _FAILURES.get(str(unit_property(host, unit, "Service", "Result")), "")

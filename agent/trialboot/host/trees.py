@@ -10,22 +10,22 @@ import stat
 from pathlib import Path
 from typing import Final
 
-from trialboot.host.files import opened
-from trialboot.host.hashes import Cache, key_of, pieces_of
+from trialboot.host.files import open_fd
+from trialboot.host.hashes import Cache, file_cache_key, iter_file_chunks
 
 _KINDS: Final = ("", "module:", "index:", "initrd:")
 """Prefixes of a file's keys in a cache: its hash, a module's data, a complete index, an
 initrd's damage."""
 
 
-def copy_part(path: Path, part: tuple[int, int], target: Path) -> None:
+def copy_byte_range(path: Path, part: tuple[int, int], target: Path) -> None:
     """Copy a part of a file, given as offset and size, to another file. Raises `OSError`."""
     with target.open("wb") as file:
-        for piece in pieces_of(path, *part):
+        for piece in iter_file_chunks(path, *part):
             file.write(piece)
 
 
-def paths_of(root: Path) -> tuple[str, ...]:
+def list_tree_files(root: Path) -> tuple[str, ...]:
     """Return the relative paths of a tree's files and links, sorted. Raises `OSError`."""
     names = []
     folders = [("", os.fspath(root))]
@@ -80,13 +80,13 @@ def remove_tree(root: Path, cache: Cache) -> None:
 
     An unlink changes the ctime of such a file.
     """
-    for name in paths_of(root):
+    for name in list_tree_files(root):
         path = root / name
         status = path.lstat()
         if stat.S_ISREG(status.st_mode) and status.st_nlink > 1:
-            with opened(path, os.O_PATH | os.O_NOFOLLOW) as descriptor:
+            with open_fd(path, os.O_PATH | os.O_NOFOLLOW) as descriptor:
                 path.unlink()
-                _rekey(cache, status, os.fstat(descriptor))
+                _update_cache_keys(cache, status, os.fstat(descriptor))
     shutil.rmtree(root)
 
 
@@ -97,16 +97,16 @@ def _try_link(source: str, target: str, before: os.stat_result, cache: Cache) ->
         raise
     except OSError:
         return False
-    _rekey(cache, before, os.lstat(target))
+    _update_cache_keys(cache, before, os.lstat(target))
     return True
 
 
-def _rekey(cache: Cache, before: os.stat_result, after: os.stat_result) -> None:
+def _update_cache_keys(cache: Cache, before: os.stat_result, after: os.stat_result) -> None:
     """Update the cache for a file whose ctime we have changed, if nothing else has changed."""
     for kind in _KINDS:
-        known = cache.pop(f"{kind}{key_of(before)}", None)
+        known = cache.pop(f"{kind}{file_cache_key(before)}", None)
         if known is not None and _content_key(before) == _content_key(after):
-            cache[f"{kind}{key_of(after)}"] = known
+            cache[f"{kind}{file_cache_key(after)}"] = known
 
 
 def _content_key(status: os.stat_result) -> tuple[int, int, int, int]:

@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterator
 from pathlib import Path
 from typing import Final
 
-from trialboot.core.formats.shebang import against_start
+from trialboot.core.formats.shebang import why_not_executable
 from trialboot.host.door import Host
 
 _MAX_LINKS: Final = 40
@@ -19,7 +19,7 @@ _HEAD: Final = 256
 """How much of a script's first line the kernel reads, in bytes."""
 
 
-def find_unsafe(root: Path, file: Path, groups: Collection[int] = ()) -> Path | None:
+def find_untrusted_path_part(root: Path, file: Path, groups: Collection[int] = ()) -> Path | None:
     """Return the first folder, link or file in a path that a non-root user could change.
 
     None if there is none. The check starts at the folder `root`, and members of `groups` are
@@ -27,10 +27,17 @@ def find_unsafe(root: Path, file: Path, groups: Collection[int] = ()) -> Path | 
     `OSError` if the file cannot be reached.
     """
     trusted = {0, os.getegid(), *groups}
-    return next((part for part in _walk(root, file) if _is_unsafe(part.lstat(), trusted)), None)
+    return next(
+        (
+            part
+            for part in _walk_path_resolution(root, file)
+            if _is_writable_by_non_root(part.lstat(), trusted)
+        ),
+        None,
+    )
 
 
-def _is_unsafe(status: os.stat_result, groups: Collection[int]) -> bool:
+def _is_writable_by_non_root(status: os.stat_result, groups: Collection[int]) -> bool:
     if status.st_uid not in {0, os.geteuid()}:
         return True
     if stat.S_ISLNK(status.st_mode):
@@ -41,7 +48,7 @@ def _is_unsafe(status: os.stat_result, groups: Collection[int]) -> bool:
     return bool(by_group or status.st_mode & stat.S_IWOTH)
 
 
-def _walk(root: Path, file: Path) -> Iterator[Path]:
+def _walk_path_resolution(root: Path, file: Path) -> Iterator[Path]:
     """Yield each folder and link through which the kernel finds a file, and the file."""
     yield root
     at, ahead, links = root, [*reversed(file.relative_to(root).parts)], 0
@@ -62,18 +69,18 @@ def _walk(root: Path, file: Path) -> Iterator[Path]:
         ahead += [name for name in reversed(target.parts) if name != "/"]
 
 
-def why_not_run(host: Host, file: Path) -> str:
+def why_program_cannot_run(host: Host, file: Path) -> str:
     """Return why a program must not or cannot be run; empty if it can."""
     try:
         mode = file.stat().st_mode
         if not stat.S_ISREG(mode):
             return "it is not a file"
-        if unsafe := find_unsafe(host.root, file):
+        if unsafe := find_untrusted_path_part(host.root, file):
             place = str(unsafe).removeprefix(str(host.root)).lstrip("/")
             return f"users other than root can change {'it' if unsafe == file else f'/{place}'}"
         if not mode & stat.S_IXUSR:
             return "it is not executable"
         with file.open("rb") as program:
-            return against_start(program.read(_HEAD))
+            return why_not_executable(program.read(_HEAD))
     except OSError as error:
         return f"it cannot be examined: {error.strerror}"

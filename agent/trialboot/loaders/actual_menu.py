@@ -18,26 +18,26 @@ from trialboot.core.loaders.grub_image import (
     MAX_SECTORS,
     SECTION,
     SECTOR,
-    BuiltIn,
-    built_in,
-    built_in_packed,
-    core_sector,
-    following_sectors,
+    EmbeddedConfig,
+    core_image_start_sector,
+    read_bios_embedded_config,
+    read_efi_embedded_config,
+    remaining_sector_ranges,
 )
 from trialboot.core.loaders.grub_start import (
     STARTED_FROM,
-    MenuPlace,
+    MenuLocation,
     MenuStep,
-    first_steps,
-    follow,
+    initial_menu_steps,
+    trace_script,
 )
 from trialboot.core.loaders.uki import parse_sections
 from trialboot.host.door import Host
-from trialboot.host.mounts import Mount, device_path, disks_below, mount_of
-from trialboot.host.sectors import read_written_sectors
-from trialboot.loaders.boot_files import FIRMWARE, is_there, read_text
-from trialboot.loaders.esps import StartedImage, read_image
-from trialboot.loaders.found_disks import disk_of, find_mount, is_found
+from trialboot.host.mounts import Mount, device_path, disks_below, mount_containing
+from trialboot.host.sectors import read_sectors_uncached
+from trialboot.loaders.boot_files import FIRMWARE, path_exists, read_text
+from trialboot.loaders.esps import BootedGrubImage, read_booted_grub_image
+from trialboot.loaders.found_disks import find_mount, matches_grub_search, parent_disk_sysfs_path
 
 _SHIM_INSTALL: Final = "/usr/sbin/shim-install"
 """The tool of openSUSE and SLES."""
@@ -58,7 +58,7 @@ _PATCHED: Final = 2 * SECTOR
 
 
 @dataclass(frozen=True, slots=True)
-class OtherMenu:
+class ForeignGrubMenu:
     """A menu that GRUB reads instead of the host's own."""
 
     path: str
@@ -69,46 +69,48 @@ class OtherMenu:
     """How GRUB finds that other file system."""
 
 
-End: TypeAlias = OtherMenu | None
+End: TypeAlias = ForeignGrubMenu | None
 """The menu that GRUB reaches: None for the host's own menu, or if it is unknown."""
 
 
 @dataclass(frozen=True, slots=True)
-class OwnMenu:
+class HostGrubMenu:
     """The menu that the tools of this host write."""
 
     host: Host
     path: str
     locate: Locate
 
-    def ends(self, place: MenuPlace, disk: Path | None, led_by: str) -> Iterator[End]:
+    def ends(self, place: MenuLocation, disk: Path | None, led_by: str) -> Iterator[End]:
         """Yield the menu that GRUB reaches through a file on a disk; nothing if it is missing.
 
         `disk` is the one that GRUB was started from. Raises `OSError`.
         """
         host, found_by = self.host, f"{place.by} {place.name}"
-        mount, home = find_mount(host, place, disk), mount_of(host, self.path)
+        mount, home = find_mount(host, place, disk), mount_containing(host, self.path)
         if mount is None:
-            is_other = isinstance(home, Mount) and is_found(host, home, place, disk) is False
-            yield OtherMenu("", led_by, found_by) if is_other else None
+            is_other = (
+                isinstance(home, Mount) and matches_grub_search(host, home, place, disk) is False
+            )
+            yield ForeignGrubMenu("", led_by, found_by) if is_other else None
             return
         path = self.locate(host, place.path)
         if isinstance(path, Unknown):
             return
-        holder = mount_of(host, path)
+        holder = mount_containing(host, path)
         if isinstance(holder, Mount) and holder.device != mount.device:
-            yield OtherMenu("", led_by, f"{found_by}, below what is mounted there")
+            yield ForeignGrubMenu("", led_by, f"{found_by}, below what is mounted there")
         else:
-            yield None if self.is_at(path) else OtherMenu(path, led_by)
+            yield None if self.is_same_file(path) else ForeignGrubMenu(path, led_by)
 
-    def is_at(self, path: str) -> bool:
+    def is_same_file(self, path: str) -> bool:
         """Return whether a path names this menu. Raises `OSError`."""
         return self.host.path(path).samefile(self.host.path(self.path))
 
 
-def read_other_menu(own: OwnMenu) -> OtherMenu | None:
+def find_foreign_menu(own: HostGrubMenu) -> ForeignGrubMenu | None:
     """Return the menu that GRUB reads; None if that is `own`, or is not known."""
-    find = _ends_by_uefi if is_there(own.host, FIRMWARE) else _ends_by_bios
+    find = _menus_reached_by_uefi if path_exists(own.host, FIRMWARE) else _menus_reached_by_bios
     try:
         ends = find(own)
     except OSError:
@@ -116,7 +118,7 @@ def read_other_menu(own: OwnMenu) -> OtherMenu | None:
     return None if None in ends else next(iter(ends), None)
 
 
-def lead_back(host: Host, own: str, other: OtherMenu) -> str:
+def grub_reinstall_command(host: Host, own: str, other: ForeignGrubMenu) -> str:
     """Return the command that makes GRUB read the host's own menu again."""
     is_debians = own.startswith("/boot/grub/")
     if other.led_by.startswith("/dev/"):
@@ -125,7 +127,7 @@ def lead_back(host: Host, own: str, other: OtherMenu) -> str:
         # grub-install writes to the removable path only on request.
         is_removable = "/EFI/BOOT/" in other.led_by.upper()
         return "grub-install --removable" if is_removable else "grub-install"
-    if is_there(host, _SHIM_INSTALL):
+    if path_exists(host, _SHIM_INSTALL):
         return "shim-install"
     return f"mv {other.led_by} /root/ && dnf reinstall grub2-common"
 
@@ -133,8 +135,8 @@ def lead_back(host: Host, own: str, other: OtherMenu) -> str:
 # --- started by UEFI ------------------------------------------------------------------------
 
 
-def _ends_by_uefi(own: OwnMenu) -> list[End]:
-    started = read_image(own.host)
+def _menus_reached_by_uefi(own: HostGrubMenu) -> list[End]:
+    started = read_booted_grub_image(own.host)
     return [None] if isinstance(started, Unknown) else _UefiChain(started, own).ends()
 
 
@@ -142,62 +144,66 @@ def _ends_by_uefi(own: OwnMenu) -> list[End]:
 class _UefiChain:
     """The chain from a GRUB image to its menu. All methods may raise `OSError`."""
 
-    started: StartedImage
-    own: OwnMenu
+    started: BootedGrubImage
+    own: HostGrubMenu
 
     def ends(self) -> list[End]:
         """Return the menus that GRUB may reach."""
-        image = self._on_esp(self.started.path)
-        steps = first_steps(_read_built_in(self.own.host, image), self.started.folder, self._text)
-        return [None] if isinstance(steps, Unknown) else list(self._ends_of_steps(steps, image, 0))
+        image = self._esp_path(self.started.path)
+        steps = initial_menu_steps(
+            _read_embedded_config(self.own.host, image), self.started.folder, self._read_esp_text
+        )
+        return (
+            [None] if isinstance(steps, Unknown) else list(self._menus_from_steps(steps, image, 0))
+        )
 
-    def _ends_of_steps(self, steps: Sequence[MenuStep], file: str, depth: int) -> Iterator[End]:
+    def _menus_from_steps(self, steps: Sequence[MenuStep], file: str, depth: int) -> Iterator[End]:
         """Yield the menus that a file's steps may reach, up to the first certain step."""
         for step in steps:
-            found = list(self._ends_of(step.place, file, depth))
+            found = list(self._menus_from_location(step.place, file, depth))
             yield from found
             if found and not step.perhaps:
                 return
 
-    def _ends_of(self, place: MenuPlace, file: str, depth: int) -> Iterator[End]:
+    def _menus_from_location(self, place: MenuLocation, file: str, depth: int) -> Iterator[End]:
         """Yield the menus that a step may reach; nothing if its file is missing."""
-        esp, disk = self.started.esp, disk_of(self.own.host, self.started.esp)
-        if place.by == STARTED_FROM or is_found(self.own.host, esp, place, disk):
-            yield from self._ends_of_script(self._on_esp(place.path), depth)
+        esp, disk = self.started.esp, parent_disk_sysfs_path(self.own.host, self.started.esp)
+        if place.by == STARTED_FROM or matches_grub_search(self.own.host, esp, place, disk):
+            yield from self._menus_from_script(self._esp_path(place.path), depth)
         else:
             yield from self.own.ends(place, disk, file)
 
-    def _ends_of_script(self, path: str, depth: int) -> Iterator[End]:
+    def _menus_from_script(self, path: str, depth: int) -> Iterator[End]:
         """Yield the menus that a script on the ESP leads to, including its own."""
-        if not is_there(self.own.host, path):
+        if not path_exists(self.own.host, path):
             return
         text = read_text(self.own.host.path(path), path, limit=_SCRIPT_LIMIT)
-        if self.own.is_at(path) or isinstance(text, Unknown) or depth == _MAX_DEPTH:
+        if self.own.is_same_file(path) or isinstance(text, Unknown) or depth == _MAX_DEPTH:
             yield None
             return
         folder = path.removeprefix(self.started.esp.place).rpartition("/")[0]
-        found = follow(text, folder, self._text)
+        found = trace_script(text, folder, self._read_esp_text)
         if isinstance(found, Unknown):
             yield None
             return
-        ends = list(self._ends_of_steps(found.steps, path, depth + 1))
+        ends = list(self._menus_from_steps(found.steps, path, depth + 1))
         yield from ends
         if found.has_menu and all(step.perhaps for step in found.steps):
-            yield OtherMenu(path, path)
+            yield ForeignGrubMenu(path, path)
         elif not ends:
             yield None
 
-    def _on_esp(self, path: str) -> str:
+    def _esp_path(self, path: str) -> str:
         return f"{self.started.esp.place}{path}"
 
-    def _text(self, path: str) -> str | None:
+    def _read_esp_text(self, path: str) -> str | None:
         """Return the text of a file on the ESP; None if it is not there, or cannot be read."""
-        shown = self._on_esp(path)
+        shown = self._esp_path(path)
         text = read_text(self.own.host.path(shown), shown, limit=_SCRIPT_LIMIT)
-        return text if isinstance(text, str) and is_there(self.own.host, shown) else None
+        return text if isinstance(text, str) and path_exists(self.own.host, shown) else None
 
 
-def _read_built_in(host: Host, path: str) -> BuiltIn | Unknown:
+def _read_embedded_config(host: Host, path: str) -> EmbeddedConfig | Unknown:
     """Read what is built into an image of GRUB, in small reads: it may be 4 MB large."""
     with host.path(path).open("rb", buffering=0) as file:
 
@@ -208,34 +214,34 @@ def _read_built_in(host: Host, path: str) -> BuiltIn | Unknown:
         sections = parse_sections(read(0, _HEAD), size, host.architecture, (SECTION,))
         if isinstance(sections, Unknown) or SECTION not in sections:
             return Unknown(f"{path} is not a GRUB image")
-        return built_in(read, sections[SECTION])
+        return read_efi_embedded_config(read, sections[SECTION])
 
 
 # --- started by a BIOS ----------------------------------------------------------------------
 
 
-def _ends_by_bios(own: OwnMenu) -> list[End]:
+def _menus_reached_by_bios(own: HostGrubMenu) -> list[End]:
     """Return the menus that GRUB may reach; unknown if another disk is bootable too."""
-    home = mount_of(own.host, own.path)
+    home = mount_containing(own.host, own.path)
     disks = () if isinstance(home, Unknown) else disks_below(own.host, home)
-    ends = [end for disk in disks for end in _ends_of_disk(own, disk)]
+    ends = [end for disk in disks for end in _menus_from_disk(own, disk)]
     if ends and None not in ends and any(_other_bootable_disks(own.host, disks)):
         return [None]
     return ends
 
 
-def _ends_of_disk(own: OwnMenu, disk: str) -> Iterator[End]:
+def _menus_from_disk(own: HostGrubMenu, disk: str) -> Iterator[End]:
     """Yield the menus that a disk's GRUB may reach; nothing if the disk is not bootable."""
     host, device = own.host, device_path(disk)
-    boot_sector = read_written_sectors(host, device, 0, SECTOR)
+    boot_sector = read_sectors_uncached(host, device, 0, SECTOR)
     if not _is_bootable(boot_sector):
         return
-    image = read_disk_image(host, device, boot_sector)
-    if not image or _is_own_image(own, image):
+    image = read_grub_core_image(host, device, boot_sector)
+    if not image or _is_host_core_image(own, image):
         yield None
         return
-    found = built_in_packed(image)
-    steps = found if isinstance(found, Unknown) else first_steps(found, "", lambda _: None)
+    found = read_bios_embedded_config(image)
+    steps = found if isinstance(found, Unknown) else initial_menu_steps(found, "", lambda _: None)
     if isinstance(steps, Unknown):
         yield None
         return
@@ -246,24 +252,24 @@ def _ends_of_disk(own: OwnMenu, disk: str) -> Iterator[End]:
     yield from ends or [None]
 
 
-def read_disk_image(host: Host, disk: str, boot_sector: bytes) -> bytes:
+def read_grub_core_image(host: Host, disk: str, boot_sector: bytes) -> bytes:
     """Return the image of GRUB that a disk's boot sector loads; empty if there is none.
 
     Raises `OSError`.
     """
-    sector = core_sector(boot_sector)
-    first = read_written_sectors(host, disk, sector * SECTOR, SECTOR) if sector else b""
+    sector = core_image_start_sector(boot_sector)
+    first = read_sectors_uncached(host, disk, sector * SECTOR, SECTOR) if sector else b""
     if len(first) < SECTOR:
         return b""
     image, room = [first], MAX_SECTORS
-    for start, count in following_sectors(first, sector):
+    for start, count in remaining_sector_ranges(first, sector):
         size = min(count, room) * SECTOR
-        image.append(read_written_sectors(host, disk, start * SECTOR, size))
+        image.append(read_sectors_uncached(host, disk, start * SECTOR, size))
         room -= size // SECTOR
     return b"".join(image)
 
 
-def _is_own_image(own: OwnMenu, image: bytes) -> bool:
+def _is_host_core_image(own: HostGrubMenu, image: bytes) -> bool:
     """Return whether an image is the one that this host's grub-install created last."""
     place = own.host.path(f"{own.path.rpartition('/')[0]}/{_PLATFORM}")
     made = place.read_bytes()[_PATCHED:] if place.is_file() else b""
@@ -276,7 +282,7 @@ def _other_bootable_disks(host: Host, disks: Sequence[str]) -> Iterator[str]:
         if folder.name in disks or folder.name.startswith(_NO_DISKS):
             continue
         try:
-            boot_sector = read_written_sectors(host, device_path(folder.name), 0, SECTOR)
+            boot_sector = read_sectors_uncached(host, device_path(folder.name), 0, SECTOR)
         except OSError as error:
             if error.errno != errno.ENOMEDIUM:
                 raise

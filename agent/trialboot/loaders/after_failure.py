@@ -9,13 +9,17 @@ from typing import Final
 
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.efi import LoadOption, option_after
+from trialboot.core.loaders.efi import LoadOption, next_active_option
 from trialboot.core.loaders.systemd_boot import can_reboot_on_error, reboots_on_error
 from trialboot.host.door import Host
-from trialboot.loaders.boot_files import is_there, read_content
-from trialboot.loaders.errors import known
-from trialboot.loaders.firmware_entries import read_number, read_numbers, read_options
-from trialboot.loaders.systemd_boot_files import ESP_OR_BOOT, read_loader_info, read_settings
+from trialboot.loaders.boot_files import path_exists, read_limited_bytes
+from trialboot.loaders.errors import require_known
+from trialboot.loaders.firmware_entries import (
+    read_boot_number,
+    read_boot_order_numbers,
+    read_load_options,
+)
+from trialboot.loaders.systemd_boot_files import ESP_OR_BOOT, read_loader_conf, read_loader_info
 
 _PROGRAM_LIMIT: Final = 4 << 20
 """The maximum size of a boot loader, in bytes; systemd-boot is 160 KiB."""
@@ -24,23 +28,26 @@ _BY_SETTING: Final = "write «reboot-on-error yes» into loader.conf"
 _BY_ORDER: Final = "put a second entry of systemd-boot behind the first one, with efibootmgr"
 
 
-def against_fallback(host: Host) -> tuple[str, ...]:
+def firmware_fallback_warnings(host: Host) -> tuple[str, ...]:
     """Return a warning and a remedy if something other than the known-good may boot then."""
-    info, settings = read_loader_info(host), read_settings(host)
+    info, settings = read_loader_info(host), read_loader_conf(host)
     can_reboot = isinstance(info, str) and can_reboot_on_error(info)
     if can_reboot and isinstance(settings, str) and reboots_on_error(settings):
         return ()
-    why = _next_action(host)
+    why = _describe_firmware_fallback(host)
     return (f"{_CASE} {why}: {_BY_SETTING if can_reboot else _BY_ORDER}",) if why else ()
 
 
-def _next_action(host: Host) -> str:
+def _describe_firmware_fallback(host: Host) -> str:
     """Return what the firmware does next; empty if it starts the same systemd-boot again."""
     try:
-        order, current = known(read_numbers(host)), read_number(host, "BootCurrent")
-        options = read_options(host)
+        order, current = (
+            require_known(read_boot_order_numbers(host)),
+            read_boot_number(host, "BootCurrent"),
+        )
+        options = read_load_options(host)
         loader = None if isinstance(current, Unknown) else current
-        following = known(option_after(order, options, loader))
+        following = require_known(next_active_option(order, options, loader))
     except OSError as error:
         return f"may go on with what is not known ({error.strerror})"
     except LoaderError as error:
@@ -48,24 +55,24 @@ def _next_action(host: Host) -> str:
     if following is None:
         return "may have nothing else to start"
     first = options.get(order[0] if loader is None else loader)
-    if isinstance(first, LoadOption) and _is_same(host, first, following):
+    if isinstance(first, LoadOption) and _starts_same_program(host, first, following):
         return ""
     return f"may go on with «{following.description}»"
 
 
-def _is_same(host: Host, first: LoadOption, second: LoadOption) -> bool:
+def _starts_same_program(host: Host, first: LoadOption, second: LoadOption) -> bool:
     """Return whether two options start the same program from the same partition.
 
     `bootctl install` also copies systemd-boot to EFI/BOOT.
     """
     if not first.partition or first.partition != second.partition or not second.file:
         return False
-    program = _program(host, first.file)
-    return bool(program) and program == _program(host, second.file)
+    program = _read_esp_program(host, first.file)
+    return bool(program) and program == _read_esp_program(host, second.file)
 
 
-def _program(host: Host, file: str) -> bytes | Unknown:
+def _read_esp_program(host: Host, file: str) -> bytes | Unknown:
     """Return the content of a file of the ESP; empty if it is not there."""
     places = [f"{folder}{file}" for folder in ESP_OR_BOOT]
-    place = next((place for place in places if is_there(host, place)), places[-1])
-    return read_content(host.path(place), place, limit=_PROGRAM_LIMIT)
+    place = next((place for place in places if path_exists(host, place)), places[-1])
+    return read_limited_bytes(host.path(place), place, limit=_PROGRAM_LIMIT)

@@ -7,12 +7,12 @@ from typing import Final
 
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.loaders.config_txt import PiBoot, parse_config_txt
+from trialboot.core.loaders.config_txt import PiBootFiles, parse_config_txt
 from trialboot.core.loaders.extlinux import parse_extlinux
 from trialboot.core.loaders.menu import Menu, MenuEntry
 from trialboot.host.door import Host
-from trialboot.loaders.boot_files import FIRMWARE, is_there, read_text
-from trialboot.loaders.errors import answering, known
+from trialboot.loaders.boot_files import FIRMWARE, path_exists, read_text
+from trialboot.loaders.errors import require_known, unknown_on_loader_error
 
 RASPBERRY_PI: Final = "that of a Raspberry Pi (config.txt)"
 EXTLINUX_CONF: Final = ("/boot/extlinux/extlinux.conf", "/extlinux/extlinux.conf")
@@ -31,81 +31,85 @@ See type_of_loader in Documentation/arch/x86/boot.rst.
 _LIMIT: Final = 256 * 1024
 
 
-def is_without_grub(host: Host) -> bool:
+def uses_board_boot_loader(host: Host) -> bool:
     """Return whether there is such a menu, and GRUB cannot have started this kernel.
 
     Without UEFI, only PCs have GRUB, and their kernels report which loader started them.
     """
-    menus = (is_there(host, path) for paths in _READERS for path in paths)
+    menus = (path_exists(host, path) for paths in _READERS for path in paths)
     started_by = read_text(host.path(_STARTED_BY), _STARTED_BY, limit=_LIMIT)
-    return not is_there(host, FIRMWARE) and started_by in {"", *_SYSLINUX} and any(menus)
+    return not path_exists(host, FIRMWARE) and started_by in {"", *_SYSLINUX} and any(menus)
 
 
-@answering
+@unknown_on_loader_error
 def read_board_menu(host: Host) -> Menu | None:
     """Return the menu of a board; None if the host's files do not indicate one."""
-    if is_there(host, FIRMWARE):
+    if path_exists(host, FIRMWARE):
         return None
     for paths, read in _READERS.items():
-        path = next((path for path in paths if is_there(host, path)), "")
+        path = next((path for path in paths if path_exists(host, path)), "")
         menu = read(host, path) if path else None
         if isinstance(menu, Unknown):
             raise LoaderError(f"{path}: {menu.why}")
         if menu:
-            return replace(menu, booted=menu.booted or _find_running(host, menu))
+            return replace(menu, booted=menu.booted or _find_running_entry(host, menu))
     return None
 
 
 def _read(host: Host, path: str) -> str:
-    return known(read_text(host.path(path), path, limit=_LIMIT))
+    return require_known(read_text(host.path(path), path, limit=_LIMIT))
 
 
-def _find_running(host: Host, menu: Menu) -> str:
+def _find_running_entry(host: Host, menu: Menu) -> str:
     """Return the first entry whose kernel is named after the running release, or empty.
 
     Entries for several kernels mostly have the same arguments.
     """
     version = read_text(host.path(_VERSION), _VERSION, limit=_LIMIT)
     release = "" if isinstance(version, Unknown) else "".join(version.split(" ")[2:3])
-    running = (e.id for e in menu.entries if release and _is_named(host, e.kernel, release))
+    running = (
+        e.id for e in menu.entries if release and _is_named_after_release(host, e.kernel, release)
+    )
     return next(running, "")
 
 
-def _is_named(host: Host, kernel: str, release: str) -> bool:
+def _is_named_after_release(host: Host, kernel: str, release: str) -> bool:
     """Return whether a kernel's file or link target (/vmlinuz.old) is named after a release."""
-    places = (place for place in (f"/boot{kernel}", kernel) if is_there(host, place))
+    places = (place for place in (f"/boot{kernel}", kernel) if path_exists(host, place))
     names = (kernel, *(os.path.realpath(host.path(place)) for place in places))
     return any(name.endswith(f"-{release}") for name in names)
 
 
 def _read_extlinux(host: Host, path: str) -> Menu | Unknown:
-    # U-Boot's paths begin at the partition: `host_path` finds them below /boot, too.
+    # U-Boot's paths begin at the partition: `to_host_path` finds them below /boot, too.
     return parse_extlinux(_read(host, path), path.removeprefix("/boot").rpartition("/")[0])
 
 
-def _read_pi(host: Host, path: str) -> Menu | None:
+def _read_raspberry_pi_menu(host: Host, path: str) -> Menu | None:
     """Return None if the firmware starts U-Boot, which then has the menu."""
     boot = parse_config_txt(_read(host, path), _read(host, _MODEL).rstrip("\0"))
-    if _U_BOOT in boot.kernels[0] and any(is_there(host, each) for each in EXTLINUX_CONF):
+    if _U_BOOT in boot.kernels[0] and any(path_exists(host, each) for each in EXTLINUX_CONF):
         return None
-    return _menu_of_pi(host, path, boot)
+    return _build_raspberry_pi_menu(host, path, boot)
 
 
-def _menu_of_pi(host: Host, config: str, boot: PiBoot) -> Menu:
+def _build_raspberry_pi_menu(host: Host, config: str, boot: PiBootFiles) -> Menu:
     """Return a menu with the one entry that config.txt describes."""
     folder, _, name = config.rpartition("/")
-    prefix = boot.prefix if _first(host, folder, boot.prefix, boot.kernels) else ""
-    kernel = _first(host, folder, prefix, boot.kernels)
-    found = _first(host, folder, prefix, boot.initramfs)
+    prefix = boot.prefix if _first_existing_path(host, folder, boot.prefix, boot.kernels) else ""
+    kernel = _first_existing_path(host, folder, prefix, boot.kernels)
+    found = _first_existing_path(host, folder, prefix, boot.initramfs)
     initrds = (
-        [_place(folder, prefix, each) for each in boot.initramfs] if boot.has_own else [found]
+        [_prefixed_path(folder, prefix, each) for each in boot.initramfs]
+        if boot.has_own
+        else [found]
     )
-    arguments = _read(host, _place(folder, prefix, boot.command_line))
+    arguments = _read(host, _prefixed_path(folder, prefix, boot.command_line))
     entry = MenuEntry(
         id=EntryId(name),
         title=name,
         place=(0,),
-        kernel=kernel or _place(folder, prefix, boot.kernels[0]),
+        kernel=kernel or _prefixed_path(folder, prefix, boot.kernels[0]),
         initrds=tuple(filter(None, initrds)),
         arguments=arguments.partition("\n")[0].strip(),
         doubt=boot.doubt,
@@ -122,19 +126,19 @@ def _menu_of_pi(host: Host, config: str, boot: PiBoot) -> Menu:
     )
 
 
-def _first(host: Host, folder: str, prefix: str, names: tuple[str, ...]) -> str:
+def _first_existing_path(host: Host, folder: str, prefix: str, names: tuple[str, ...]) -> str:
     """Return the path of the first of these files that exists; or empty."""
-    places = (_place(folder, prefix, name) for name in names)
-    return next((place for place in places if is_there(host, place)), "")
+    places = (_prefixed_path(folder, prefix, name) for name in names)
+    return next((place for place in places if path_exists(host, place)), "")
 
 
-def _place(folder: str, prefix: str, name: str) -> str:
+def _prefixed_path(folder: str, prefix: str, name: str) -> str:
     """Return the host's path of a file; a name with a leading slash gets no prefix."""
     return f"{folder}{name}" if name.startswith("/") else f"{folder}/{prefix}{name}"
 
 
 _READERS: Final[Mapping[tuple[str, ...], Callable[[Host, str], Menu | Unknown | None]]] = {
-    CONFIG_TXT: _read_pi,
+    CONFIG_TXT: _read_raspberry_pi_menu,
     EXTLINUX_CONF: _read_extlinux,
 }
 """The paths of each boot loader's menu, and its reader. The first menu found is used."""

@@ -10,9 +10,9 @@ from typing import Final
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.bls import COUNT_LIMIT, FILE_LIMIT, EntryFile
 from trialboot.core.loaders.grub import BLOCK_SIZE
-from trialboot.core.loaders.grub_environment import variables_of
+from trialboot.core.loaders.grub_environment import parse_variables_or_empty
 from trialboot.host.door import Host
-from trialboot.host.mounts import Mount, mounts_of
+from trialboot.host.mounts import Mount, read_mounts
 
 GRUB_FOLDER: Final = "/boot/grub"
 GRUB_CFG: Final = f"{GRUB_FOLDER}/grub.cfg"
@@ -27,7 +27,7 @@ BLOCK_LIMIT: Final = 64 * 1024
 FIRMWARE: Final = "/sys/firmware/efi"
 
 
-def is_there(host: Host, path: str) -> bool:
+def path_exists(host: Host, path: str) -> bool:
     """Return whether a path of a menu exists; False also for text that is not a valid path."""
     try:
         return host.exists(path)
@@ -35,7 +35,7 @@ def is_there(host: Host, path: str) -> bool:
         return False
 
 
-def read_content(path: Path, shown: str, *, limit: int) -> bytes | Unknown:
+def read_limited_bytes(path: Path, shown: str, *, limit: int) -> bytes | Unknown:
     """Read a file; a missing one is empty, one with more than `limit` bytes is refused."""
     try:
         with path.open("rb") as file:
@@ -50,18 +50,18 @@ def read_content(path: Path, shown: str, *, limit: int) -> bytes | Unknown:
 
 
 def read_text(path: Path, shown: str, *, limit: int) -> str | Unknown:
-    """Read a text file as `read_content` does."""
-    content = read_content(path, shown, limit=limit)
+    """Read a text file as `read_limited_bytes` does."""
+    content = read_limited_bytes(path, shown, limit=limit)
     return content if isinstance(content, Unknown) else content.decode("utf-8", "surrogateescape")
 
 
 def read_environment(host: Host, path: str = GRUB_ENVIRONMENT) -> dict[str, str] | Unknown:
     """Read the environment block; if it is missing or invalid, GRUB sees no keys."""
-    content = read_content(host.path(path), path, limit=BLOCK_LIMIT)
-    return content if isinstance(content, Unknown) else variables_of(content)
+    content = read_limited_bytes(host.path(path), path, limit=BLOCK_LIMIT)
+    return content if isinstance(content, Unknown) else parse_variables_or_empty(content)
 
 
-def read_block(host: Host, path: str) -> dict[str, str] | Unknown:
+def read_own_env_block(host: Host, path: str) -> dict[str, str] | Unknown:
     """Read a block that we write; only GRUB's own layout is accepted. Raises `OSError`."""
     place = host.path(path)
     try:
@@ -70,12 +70,12 @@ def read_block(host: Host, path: str) -> dict[str, str] | Unknown:
         return {}
     if not stat.S_ISREG(status.st_mode) or status.st_size > BLOCK_SIZE:
         return Unknown(f"{path} is a link, or not a file of {BLOCK_SIZE} bytes")
-    return variables_of(place.read_bytes())
+    return parse_variables_or_empty(place.read_bytes())
 
 
-def known_mounts(host: Host) -> tuple[Mount, ...]:
+def mounts_or_empty(host: Host) -> tuple[Mount, ...]:
     """Return all mounts; none if they cannot be read."""
-    mounts = mounts_of(host)
+    mounts = read_mounts(host)
     return () if isinstance(mounts, Unknown) else mounts
 
 
@@ -83,7 +83,7 @@ def distinct_folders(host: Host, folders: Sequence[str]) -> list[str]:
     """Return each folder once: /efi may be a link to /boot."""
     by_inode: dict[tuple[int, int], str] = {}
     for folder in folders:
-        if is_there(host, folder):
+        if path_exists(host, folder):
             status = host.path(folder).stat()
             by_inode.setdefault((status.st_dev, status.st_ino), folder)
     return list(by_inode.values())
@@ -91,7 +91,7 @@ def distinct_folders(host: Host, folders: Sequence[str]) -> list[str]:
 
 def read_entry_files(host: Host, folders: Sequence[str]) -> list[EntryFile] | Unknown:
     """Read the files of `loader/entries`; Unknown if they are too many or too large together."""
-    named = named_files(host, folders, ENTRIES, ".conf")
+    named = list_files_in_folders(host, folders, ENTRIES, ".conf")
     if isinstance(named, Unknown):
         return named
     files, total = [], 0
@@ -105,13 +105,13 @@ def read_entry_files(host: Host, folders: Sequence[str]) -> list[EntryFile] | Un
     return files
 
 
-def named_files(
+def list_files_in_folders(
     host: Host, folders: Sequence[str], below: str, ending: str
 ) -> list[tuple[str, str]] | Unknown:
     """Return the names of the files in `below` of several folders, each with its folder."""
     files: list[tuple[str, str]] = []
     for folder in folders:
-        names = names_in(host, f"{folder}/{below}", ending)
+        names = list_file_names(host, f"{folder}/{below}", ending)
         if isinstance(names, Unknown):
             return names
         files += [(folder, name) for name in names]
@@ -120,7 +120,7 @@ def named_files(
     return files
 
 
-def names_in(host: Host, folder: str, ending: str) -> list[str] | Unknown:
+def list_file_names(host: Host, folder: str, ending: str) -> list[str] | Unknown:
     """Return the names of the files in a folder, at most `COUNT_LIMIT` + 1."""
     try:
         with os.scandir(host.path(folder)) as entries:

@@ -29,16 +29,16 @@ NO_ENTRY: Final = "the boot menu has no entry: is its partition mounted?"
 """The reason for an empty menu: systemd-boot is detected by its variables, even without files."""
 
 
-def is_controlled(menu: Menu) -> bool:
+def is_writable_loader(menu: Menu) -> bool:
     """Return whether trialboot writes the loader of a menu; others are only read."""
     return menu.loader in _LOADERS
 
 
-def loader_of(host: Host, menu: Menu | Unknown) -> Loader | Unknown:
+def loader_for_menu(host: Host, menu: Menu | Unknown) -> Loader | Unknown:
     """Return the loader that this menu belongs to."""
     if isinstance(menu, Unknown):
         return menu
-    if not is_controlled(menu):
+    if not is_writable_loader(menu):
         message = (
             f"the boot loader is {menu.loader}: its menu is read and not controlled yet, "
             "so this host stays in observe mode"
@@ -54,17 +54,17 @@ def read_loader(host: Host) -> tuple[Loader, Menu] | Unknown:
         return menu
     if not menu.entries:
         return Unknown(NO_ENTRY)
-    loader = loader_of(host, menu)
+    loader = loader_for_menu(host, menu)
     return loader if isinstance(loader, Unknown) else (loader, menu)
 
 
-def loader_to_give_back(host: Host, menu: Menu | Unknown) -> Loader | Unknown:
+def find_loader_to_unpin(host: Host, menu: Menu | Unknown) -> Loader | Unknown:
     """Return the loader that may have an entry of ours, even if its menu is not understood.
 
     A host must not be stuck on its known-good because somebody added a line that we cannot parse.
     """
     if isinstance(menu, Menu):
-        return loader_of(host, menu)
+        return loader_for_menu(host, menu)
     info = read_loader_info(host)
     if isinstance(info, str) and info.startswith(SYSTEMD_BOOT):
         return SystemdBoot(host)

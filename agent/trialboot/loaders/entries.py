@@ -12,17 +12,17 @@ from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, MenuEntry, next_entry
 from trialboot.host.door import Host
 from trialboot.host.files import sync_folder, write_durably
-from trialboot.loaders.errors import known, naming
-from trialboot.loaders.menu_files import host_path
+from trialboot.loaders.errors import naming, require_known
+from trialboot.loaders.menu_files import to_host_path
 
 
-def check_owner(menu: Menu | Unknown, loader: str) -> None:
+def check_menu_loader(menu: Menu | Unknown, loader: str) -> None:
     """Raise `LoaderError` if the menu is understood and belongs to another loader."""
     if isinstance(menu, Menu) and menu.loader != loader:
         raise LoaderError(f"the boot loader is {menu.loader}, not {loader}")
 
 
-def listed(menu: Menu, entry: EntryId) -> MenuEntry:
+def require_entry(menu: Menu, entry: EntryId) -> MenuEntry:
     """Return an entry of the menu. Raises `LoaderError`."""
     for each in menu.entries:
         if each.id == entry:
@@ -30,15 +30,15 @@ def listed(menu: Menu, entry: EntryId) -> MenuEntry:
     raise LoaderError(f"the boot menu has no entry «{entry}»")
 
 
-def listed_known_good(menu: Menu, fingerprint: Fingerprint) -> MenuEntry:
+def require_known_good_entry(menu: Menu, fingerprint: Fingerprint) -> MenuEntry:
     """Return our entry. Raises `LoaderError` if it does not boot this boot set."""
     if menu.known_good != fingerprint:
         known_good = menu.known_good or "no known-good entry"
         raise LoaderError(f"the menu has {known_good}, not {fingerprint}")
-    return listed(menu, KNOWN_GOOD)
+    return require_entry(menu, KNOWN_GOOD)
 
 
-def check_kept(host: Host, kept: KeptBoot) -> None:
+def check_kept_files_exist(host: Host, kept: KeptBoot) -> None:
     """Raise `LoaderError` if a file of a kept boot set is missing."""
     for _, file in kept.named_files:
         if not host.exists(file):
@@ -50,12 +50,12 @@ def check_bootable(host: Host, entry: MenuEntry) -> None:
     if entry.doubt or not entry.kernel:
         raise LoaderError(f"«{entry.id}»: {entry.doubt or 'it starts no Linux kernel'}")
     for file in entry.files:
-        path = host_path(host, file)
+        path = to_host_path(host, file)
         if isinstance(path, Unknown):
             raise LoaderError(f"«{entry.id}» cannot boot: {path.why}")
 
 
-def against_kernel(host: Host, menu: Menu, entry: EntryId) -> tuple[str, ...]:
+def truncated_kernel_errors(host: Host, menu: Menu, entry: EntryId) -> tuple[str, ...]:
     """Return a reason if the kernel of an entry is truncated; empty if there is no sign of it.
 
     A full disk or a power cut leaves such files. Some boot loaders start such a kernel, and it
@@ -63,7 +63,7 @@ def against_kernel(host: Host, menu: Menu, entry: EntryId) -> tuple[str, ...]:
     missing or unreadable file is reported by the code that needs it.
     """
     named = next((each.kernel for each in menu.entries if each.id == entry), "")
-    place = host_path(host, named)
+    place = to_host_path(host, named)
     if isinstance(place, Unknown):
         return ()
     try:
@@ -78,9 +78,9 @@ def against_kernel(host: Host, menu: Menu, entry: EntryId) -> tuple[str, ...]:
     return (f"{place} was cut off: {cut}; install its package again",)
 
 
-def check_reached(menu: Menu, entry: EntryId) -> None:
+def check_next_boot_is(menu: Menu, entry: EntryId) -> None:
     """Raise `LoaderError` if the loader would boot a different entry."""
-    reached = known(next_entry(menu))
+    reached = require_known(next_entry(menu))
     if reached.entry.id != entry:
         raise LoaderError(
             f"{menu.loader} would boot «{reached.entry.id}», not «{entry}»: {reached.why}"
@@ -88,7 +88,7 @@ def check_reached(menu: Menu, entry: EntryId) -> None:
 
 
 @contextmanager
-def replaced_file(path: Path, content: bytes) -> Iterator[None]:
+def write_with_rollback(path: Path, content: bytes) -> Iterator[None]:
     """Write the known-good's entry file; restore the old one if the `with` block fails."""
     before = path.read_bytes() if path.exists() else None
     with naming(str(path)):

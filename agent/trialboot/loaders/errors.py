@@ -6,24 +6,24 @@ from typing import ParamSpec, TypeVar
 
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
-from trialboot.host.files import errors_as
+from trialboot.host.files import reraise_oserror_as
 
 _T = TypeVar("_T")
 _P = ParamSpec("_P")
 
 
-def known(value: _T | Unknown) -> _T:
+def require_known(value: _T | Unknown) -> _T:
     """Return a value that is known. Raises `LoaderError` with the reason if it is not."""
     if isinstance(value, Unknown):
         raise LoaderError(value.why)
     return value
 
 
-naming = partial(errors_as, LoaderError)
+naming = partial(reraise_oserror_as, LoaderError)
 """Converts an `OSError` to a `LoaderError` that names what was being read or written."""
 
 
-def answering(read: Callable[_P, _T]) -> Callable[_P, _T | Unknown]:
+def unknown_on_loader_error(read: Callable[_P, _T]) -> Callable[_P, _T | Unknown]:
     """Wrap `read` so that it returns `Unknown(why)` instead of raising `LoaderError`."""
 
     @wraps(read)

@@ -10,13 +10,25 @@ from typing import Final, NamedTuple
 
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.efi import LoadOption, Partition
-from trialboot.core.loaders.esp_images import Image, image_in, image_of, partition_of
+from trialboot.core.loaders.esp_images import (
+    LoaderImage,
+    find_booted_grub_image,
+    find_grub_image_in,
+    partition_from_udev,
+)
 from trialboot.host.door import Host
-from trialboot.host.mounts import Mount, block_size, device_kind, device_name, mount_of, udev_words
-from trialboot.host.raid import ArrayMember, members_below
-from trialboot.loaders.boot_files import known_mounts
-from trialboot.loaders.firmware_entries import read_order, read_started
-from trialboot.loaders.found_disks import read_twin
+from trialboot.host.mounts import (
+    Mount,
+    block_device_kind,
+    block_size,
+    device_name,
+    mount_containing,
+    read_udev_properties,
+)
+from trialboot.host.raid import ArrayMember, raid_members_below
+from trialboot.loaders.boot_files import mounts_or_empty
+from trialboot.loaders.firmware_entries import read_boot_order_entries, read_current_boot_entry
+from trialboot.loaders.found_disks import find_device_with_same_uuid
 from trialboot.loaders.systemd_boot_files import ESP_OR_BOOT
 
 _AT_END: Final = frozenset({"1.0", "0.90"})
@@ -24,68 +36,72 @@ _FALLBACK: Final = "fb"
 """shim starts this program from the removable path; it starts what `BOOTX64.CSV` names."""
 
 
-def is_on_array(host: Host, folder: str) -> bool:
+def is_on_md_raid(host: Host, folder: str) -> bool:
     """Return whether the file system that is mounted at a folder is on Linux's software RAID."""
-    mount = mount_of(host, folder)
+    mount = mount_containing(host, folder)
     if isinstance(mount, Unknown) or mount.place != folder:
         return False
-    return device_kind(host, mount.device) == "md"
+    return block_device_kind(host, mount.device) == "md"
 
 
-def members_of_esp(host: Host, folder: str) -> tuple[ArrayMember, ...] | Unknown:
+def esp_raid_members(host: Host, folder: str) -> tuple[ArrayMember, ...] | Unknown:
     """Return the members from which the firmware can read what is written to a folder."""
-    mount = mount_of(host, folder)
+    mount = mount_containing(host, folder)
     if isinstance(mount, Unknown):
         return mount
-    members = members_below(host, mount.device) if is_on_array(host, folder) else ()
+    members = raid_members_below(host, mount.device) if is_on_md_raid(host, folder) else ()
     if not members or not host.path(f"/sys/dev/block/{mount.device}/md").is_dir():
         return Unknown(f"{folder} is neither a plain partition nor a whole array")
-    why = _against_array(members[0])
+    why = _why_firmware_cannot_read(members[0])
     if why:
         return Unknown(f"{folder} is not a plain partition: {why}")
     whole = tuple(member for member in members if member.is_in_sync and member.is_partition)
     return whole or Unknown(f"{folder} is on {members[0].array}: no partition of it is in sync")
 
 
-def partitions_of(host: Host, mount: Mount) -> list[Partition] | Unknown:
+def esp_partitions(host: Host, mount: Mount) -> list[Partition] | Unknown:
     """Return the partitions through which the firmware can read a mounted ESP."""
     numbers = [mount.device]
-    if is_on_array(host, mount.place):
-        members = members_of_esp(host, mount.place)
+    if is_on_md_raid(host, mount.place):
+        members = esp_raid_members(host, mount.place)
         if isinstance(members, Unknown):
             return members
         numbers = [member.number for member in members]
-    found = [_partition_on(host, number) for number in numbers]
+    found = [_read_partition(host, number) for number in numbers]
     known = [each for each in found if isinstance(each, Partition)]
     return known or next(each for each in found if isinstance(each, Unknown))
 
 
-def programs_of(host: Host, folder: str) -> list[str]:
+def list_efi_programs(host: Host, folder: str) -> list[str]:
     """Return the programs of the ESP that is mounted at a folder, as paths below it."""
     root = host.path(folder)
     programs = root.glob("[eE][fF][iI]/*/*.[eE][fF][iI]")
     return sorted(str(path.relative_to(root)) for path in programs if path.is_file())
 
 
-def _partition_on(host: Host, number: str) -> Partition | Unknown:
+def _read_partition(host: Host, number: str) -> Partition | Unknown:
     """Return the partition `major:minor` as a device path names it."""
-    words = udev_words(host, number)
-    return words if isinstance(words, Unknown) else partition_of(words, block_size(host, number))
+    words = read_udev_properties(host, number)
+    return (
+        words
+        if isinstance(words, Unknown)
+        else partition_from_udev(words, block_size(host, number))
+    )
 
 
-def is_read_from(
+def is_esp_backed_by(
     host: Host, folder: str, partition: Partition | None, *, in_doubt: bool = False
 ) -> bool:
     """Return whether a partition holds what is written to the ESP at a folder now.
 
     `in_doubt` is the answer if the ESP's partitions cannot be read.
     """
-    mount = mount_of(host, folder)
-    partitions = mount if isinstance(mount, Unknown) else partitions_of(host, mount)
+    mount = mount_containing(host, folder)
+    partitions = mount if isinstance(mount, Unknown) else esp_partitions(host, mount)
     return in_doubt if isinstance(partitions, Unknown) else partition in partitions
 
 
-def _against_array(array: ArrayMember) -> str:
+def _why_firmware_cannot_read(array: ArrayMember) -> str:
     if array.level != "raid1":
         return f"{array.array} is {array.level}, and the firmware reads only RAID1"
     if array.metadata not in _AT_END:
@@ -100,7 +116,7 @@ class Esp(NamedTuple):
     partitions: Sequence[Partition]
 
 
-class StartedImage(NamedTuple):
+class BootedGrubImage(NamedTuple):
     """The image of GRUB that was started."""
 
     esp: Mount
@@ -113,19 +129,19 @@ class StartedImage(NamedTuple):
         return self.path.rpartition("/")[0]
 
 
-def read_image(host: Host) -> StartedImage | Unknown:
+def read_booted_grub_image(host: Host) -> BootedGrubImage | Unknown:
     """Return the GRUB that has started this boot.
 
     If the boot entry was ours or no longer exists, return the GRUB that the boot order leads to.
     """
     try:
-        started = read_started(host)
-        entries = [started] if started else list(read_order(host))
+        started = read_current_boot_entry(host)
+        entries = [started] if started else list(read_boot_order_entries(host))
         esps = read_esps(host)
         for entry in entries:
-            esp = esp_of(entry.option, esps)
+            esp = find_esp_for_option(entry.option, esps)
             if esp:
-                return _image(host, esp, entry.option)
+                return _grub_image_for_option(host, esp, entry.option)
     except OSError as error:
         return Unknown(f"what the firmware starts: {error.strerror}")
     return Unknown("what the firmware has started is on no ESP that is mounted")
@@ -133,25 +149,27 @@ def read_image(host: Host) -> StartedImage | Unknown:
 
 def read_esps(host: Host) -> list[Esp]:
     """Return the ESPs that are mounted at the usual mount points."""
-    mounts = [m for m in known_mounts(host) if m.place in ESP_OR_BOOT and m.file_system == "vfat"]
-    found = [(mount, partitions_of(host, mount)) for mount in mounts]
+    mounts = [
+        m for m in mounts_or_empty(host) if m.place in ESP_OR_BOOT and m.file_system == "vfat"
+    ]
+    found = [(mount, esp_partitions(host, mount)) for mount in mounts]
     return [
         Esp(mount, () if isinstance(partitions, Unknown) else partitions)
         for mount, partitions in found
     ]
 
 
-def with_twin(host: Host, esp: Esp) -> Esp:
+def add_cloned_partition(host: Host, esp: Esp) -> Esp:
     """Add the partition with the same serial number, if there is one: each boot mounts either."""
-    twin = read_twin(host, esp.mount.place)
+    twin = find_device_with_same_uuid(host, esp.mount.place)
     if not twin:
         return esp
     number = host.path(f"/sys/class/block/{device_name(twin)}/dev").read_text("ascii").strip()
-    found = _partition_on(host, number)
+    found = _read_partition(host, number)
     return esp if isinstance(found, Unknown) else Esp(esp.mount, (*esp.partitions, found))
 
 
-def esp_of(option: LoadOption, esps: Sequence[Esp]) -> Esp | None:
+def find_esp_for_option(option: LoadOption, esps: Sequence[Esp]) -> Esp | None:
     """Return the ESP that an entry starts from; None if it is not mounted.
 
     An entry without a partition is one that the firmware has created for a whole disk.
@@ -164,21 +182,21 @@ def esp_of(option: LoadOption, esps: Sequence[Esp]) -> Esp | None:
     return next((e for e in esps if any(p.signature == wanted for p in e.partitions)), None)
 
 
-def find_image(
+def find_loader_image(
     host: Host,
     folder: str,
     started: LoadOption | Unknown,
     order: Sequence[LoadOption | Unknown],
     partitions: Sequence[Partition],
-) -> Image | Unknown:
+) -> LoaderImage | Unknown:
     """Return the loader that the firmware reaches on the ESP that is mounted at a folder.
 
-    The other arguments are those of `image_of`. shim's fallback is followed: the removable path
-    may then have no GRUB at all.
+    The other arguments are those of `find_booted_grub_image`.
+    shim's fallback is followed: the removable path may then have no GRUB at all.
     """
     root, architecture = host.path(folder), host.architecture
-    files = programs_of(host, folder)
-    image = image_of(started, order, partitions, files, architecture)
+    files = list_efi_programs(host, folder)
+    image = find_booted_grub_image(started, order, partitions, files, architecture)
     if isinstance(image, Unknown):
         return image
     removable, fallback = (architecture.program(name) for name in ("boot", _FALLBACK))
@@ -188,14 +206,14 @@ def find_image(
     named = list(root.glob(f"[eE][fF][iI]/*/BOOT{architecture.efi.upper()}.CSV"))
     if len(named) != 1:
         return Unknown(f"{fallback} chooses among the loaders on {folder}")
-    return image_in(str(named[0].parent.relative_to(root)), files, architecture)
+    return find_grub_image_in(str(named[0].parent.relative_to(root)), files, architecture)
 
 
-def _image(host: Host, esp: Esp, option: LoadOption) -> StartedImage | Unknown:
+def _grub_image_for_option(host: Host, esp: Esp, option: LoadOption) -> BootedGrubImage | Unknown:
     """Return the GRUB that an entry starts, by shim or directly."""
-    image = find_image(host, esp.mount.place, option, (), esp.partitions)
+    image = find_loader_image(host, esp.mount.place, option, (), esp.partitions)
     if isinstance(image, Unknown):
         return image
     grub = host.architecture.program("grub")
     name = next((name for name in image.files if name.lower() == grub), image.files[0])
-    return StartedImage(esp.mount, f"/{image.folder}/{name}")
+    return BootedGrubImage(esp.mount, f"/{image.folder}/{name}")

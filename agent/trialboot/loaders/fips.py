@@ -8,13 +8,13 @@ the digest differs between distributions.
 from pathlib import Path
 from typing import Final
 
-from trialboot.core.command_line import is_fips, word_of
+from trialboot.core.command_line import argument_value, is_fips
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.regex import regex
 from trialboot.host.door import Host
 from trialboot.loaders.boot_files import has_dracut
-from trialboot.loaders.menu_files import host_path
+from trialboot.loaders.menu_files import to_host_path
 
 _LINE: Final = regex(r"([0-9a-fA-F]{64,128})([ \t]+\S+)?\s*")
 """SUSE's file has the digest alone."""
@@ -28,10 +28,10 @@ def against_running_kernel(host: Host) -> tuple[str, ...]:
         command_line = host.read_text("/proc/cmdline")
     except HostError:  # the vault checks again when it keeps the kernel
         return ()
-    image = word_of(command_line, "BOOT_IMAGE")
+    image = argument_value(command_line, "BOOT_IMAGE")
     if not is_fips(command_line) or isinstance(image, Unknown):
         return ()
-    kernel = host_path(host, image.rpartition(")")[2])  # GRUB may name a device first
+    kernel = to_host_path(host, image.rpartition(")")[2])  # GRUB may name a device first
     if isinstance(kernel, Unknown):
         return ()
     name = Path(kernel).name

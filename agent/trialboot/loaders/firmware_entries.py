@@ -9,11 +9,11 @@ from typing import NamedTuple
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.efi import (
     LoadOption,
-    boot_number,
-    is_ours,
-    parse_number,
-    parse_option,
-    parse_order,
+    is_own_load_option,
+    parse_boot_number,
+    parse_boot_order,
+    parse_boot_variable_name,
+    parse_load_option,
 )
 from trialboot.host import efi_variables
 from trialboot.host.door import Host
@@ -29,32 +29,35 @@ class FirmwareEntry(NamedTuple):
         return f"Boot{self.number:04X} «{self.option.description}»"
 
 
-def read_options(host: Host) -> dict[int, LoadOption | Unknown]:
+def read_load_options(host: Host) -> dict[int, LoadOption | Unknown]:
     """Return what each entry starts, by its number."""
-    options = ((boot_number(name), each) for name, each in efi_variables.options(host).items())
+    options = (
+        (parse_boot_variable_name(name), each)
+        for name, each in efi_variables.read_boot_options(host).items()
+    )
     return {number: option for number, option in options if number is not None}
 
 
-def read_number(host: Host, variable: str) -> int | Unknown | None:
+def read_boot_number(host: Host, variable: str) -> int | Unknown | None:
     """Return the entry that BootNext or BootCurrent names; None without the variable."""
     value = efi_variables.read(host, variable)
-    return None if value is None else parse_number(value)
+    return None if value is None else parse_boot_number(value)
 
 
-def read_numbers(host: Host) -> tuple[int, ...] | Unknown:
+def read_boot_order_numbers(host: Host) -> tuple[int, ...] | Unknown:
     """Return BootOrder. A number may appear twice, and may have no entry."""
-    return parse_order(efi_variables.read(host, "BootOrder") or b"")
+    return parse_boot_order(efi_variables.read(host, "BootOrder") or b"")
 
 
-def read_started(host: Host) -> FirmwareEntry | None:
+def read_current_boot_entry(host: Host) -> FirmwareEntry | None:
     """Return the entry of this boot; None if it is ours or no longer exists."""
-    number = read_number(host, "BootCurrent")
+    number = read_boot_number(host, "BootCurrent")
     return _read_entry(host, number) if isinstance(number, int) else None
 
 
-def read_order(host: Host) -> Iterator[FirmwareEntry]:
+def read_boot_order_entries(host: Host) -> Iterator[FirmwareEntry]:
     """Yield the entries of the boot order, except ours."""
-    numbers = read_numbers(host)
+    numbers = read_boot_order_numbers(host)
     for number in () if isinstance(numbers, Unknown) else dict.fromkeys(numbers):
         entry = _read_entry(host, number)
         if entry:
@@ -64,7 +67,7 @@ def read_order(host: Host) -> Iterator[FirmwareEntry]:
 def _read_entry(host: Host, number: int) -> FirmwareEntry | None:
     names = dict.fromkeys((f"Boot{number:04X}", f"Boot{number:04x}"))
     values = (efi_variables.read(host, name) for name in names)
-    option = parse_option(next((value for value in values if value is not None), b""))
-    if isinstance(option, Unknown) or is_ours(option):
+    option = parse_load_option(next((value for value in values if value is not None), b""))
+    if isinstance(option, Unknown) or is_own_load_option(option):
         return None
     return FirmwareEntry(number, option)

@@ -9,20 +9,20 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.grub_start import LABEL, PARTITION, UUID, MenuPlace
+from trialboot.core.loaders.grub_start import LABEL, PARTITION, UUID, MenuLocation
 from trialboot.core.loaders.menu import Menu, MenuEntry
 from trialboot.core.regex import regex
 from trialboot.host.door import Host
 from trialboot.host.mounts import (
     Mount,
-    device_kind,
+    block_device_kind,
     device_name,
     device_path,
-    mount_of,
-    remote_part,
-    udev_words,
+    find_remote_storage,
+    mount_containing,
+    read_udev_properties,
 )
-from trialboot.loaders.boot_files import known_mounts
+from trialboot.loaders.boot_files import mounts_or_empty
 
 _PARTITIONS: Final = "/sys/class/block"
 _NO_DISKS: Final = ("loop", "nbd", "rbd")
@@ -34,50 +34,52 @@ _WITH_ID: Final = ("(lvm", "(mduuid/", "(cryptouuid/")
 _ENCODED: Final = regex(rb"\\x([0-9a-f]{2})")
 
 
-def find_mount(host: Host, place: MenuPlace, disk: Path | None) -> Mount | None:
+def find_mount(host: Host, place: MenuLocation, disk: Path | None) -> Mount | None:
     """Return the file system of / or /boot if GRUB finds a file there.
 
     `disk` is the folder in /sys of the disk that GRUB was started from; None if it is not known.
     """
-    mounts = (mount for mount in known_mounts(host) if mount.place in {"/", "/boot"})
-    return next((mount for mount in mounts if is_found(host, mount, place, disk)), None)
+    mounts = (mount for mount in mounts_or_empty(host) if mount.place in {"/", "/boot"})
+    return next((mount for mount in mounts if matches_grub_search(host, mount, place, disk)), None)
 
 
-def is_found(host: Host, mount: Mount, place: MenuPlace, disk: Path | None) -> bool | None:
+def matches_grub_search(
+    host: Host, mount: Mount, place: MenuLocation, disk: Path | None
+) -> bool | None:
     """Return whether GRUB finds this file system; None if that is not known."""
     if place.by == PARTITION:
-        return _has_number(host, mount, place.name, disk)
-    words = words_of(host, mount)
+        return _is_partition_number(host, mount, place.name, disk)
+    words = udev_properties_for_mount(host, mount)
     if place.by == UUID and words.get("ID_FS_UUID"):
         return words["ID_FS_UUID"].lower() == place.name.lower()
     if place.by == LABEL and words:
-        return _label_of(words) == place.name
+        return _file_system_label(words) == place.name
     return None
 
 
-def disk_of(host: Host, mount: Mount) -> Path | None:
+def parent_disk_sysfs_path(host: Host, mount: Mount) -> Path | None:
     """Return the folder in /sys of the disk with a partition; None for an array or a volume."""
-    if device_kind(host, mount.device) != "partition":
+    if block_device_kind(host, mount.device) != "partition":
         return None
     return host.path(f"/sys/dev/block/{mount.device}").resolve().parent
 
 
-def words_of(host: Host, mount: Mount) -> Mapping[str, str]:
+def udev_properties_for_mount(host: Host, mount: Mount) -> Mapping[str, str]:
     """Return udev's properties of a file system, even for btrfs with its own device number."""
-    words = udev_words(host, mount.device)
+    words = read_udev_properties(host, mount.device)
     if isinstance(words, Unknown) and mount.source.startswith("/dev/"):
         name = device_name(str(host.path(mount.source).resolve()))
         try:
             number = host.path(f"/sys/class/block/{name}/dev").read_text("ascii").strip()
         except OSError:
             return {}
-        words = udev_words(host, number)
+        words = read_udev_properties(host, number)
     return {} if isinstance(words, Unknown) else words
 
 
-def _has_number(host: Host, mount: Mount, number: str, disk: Path | None) -> bool | None:
+def _is_partition_number(host: Host, mount: Mount, number: str, disk: Path | None) -> bool | None:
     """Return whether a file system is the partition of a disk with this number."""
-    own = disk_of(host, mount)
+    own = parent_disk_sysfs_path(host, mount)
     if own is None or disk is None:
         return None
     try:
@@ -87,16 +89,16 @@ def _has_number(host: Host, mount: Mount, number: str, disk: Path | None) -> boo
         return None
 
 
-def read_twin(host: Host, folder: str = "/boot") -> str:
+def find_device_with_same_uuid(host: Host, folder: str = "/boot") -> str:
     """Return another device with the UUID of a folder's file system, such as `/dev/sdb2`; or "".
 
     Only plain partitions are compared: the members of an array, and the paths to one disk, have
     the same content by design.
     """
-    home = mount_of(host, folder)
-    if isinstance(home, Unknown) or device_kind(host, home.device) != "partition":
+    home = mount_containing(host, folder)
+    if isinstance(home, Unknown) or block_device_kind(host, home.device) != "partition":
         return ""
-    uuid = words_of(host, home).get("ID_FS_UUID")
+    uuid = udev_properties_for_mount(host, home).get("ID_FS_UUID")
     if not uuid or home.file_system == "btrfs":
         return ""
     try:
@@ -113,39 +115,39 @@ def _has_uuid(host: Host, partition: Path, uuid: str) -> bool:
     if partition.name.startswith(_NO_DISKS) or any(partition.glob("holders/*")):
         return False
     number = (partition / "dev").read_text("ascii").strip()
-    words = udev_words(host, number)
+    words = read_udev_properties(host, number)
     if isinstance(words, Unknown) or words.get("ID_FS_UUID") != uuid:
         return False
-    return remote_part(host, Mount("/", "", "", number)) == ""
+    return find_remote_storage(host, Mount("/", "", "", number)) == ""
 
 
 # --- the entries of a menu ------------------------------------------------------------------
 
 
-def without_other_disks(host: Host, menu: Menu) -> Menu:
+def flag_entries_on_other_disks(host: Host, menu: Menu) -> Menu:
     """Put in doubt the entries whose files are on a file system that is not this host's.
 
     The first entry's file system is assumed to be the host's if the host's ids are unknown, or if
     no entry uses an id because all name a device or a file.
     """
-    mounts = {mount.device for mount in known_mounts(host) if mount.place in {"/", "/boot"}}
-    found = {device: udev_words(host, device) for device in mounts}
+    mounts = {mount.device for mount in mounts_or_empty(host) if mount.place in {"/", "/boot"}}
+    found = {device: read_udev_properties(host, device) for device in mounts}
     words = {device: {} if isinstance(w, Unknown) else w for device, w in found.items()}
     partitions = {w.get("ID_PART_ENTRY_UUID", ""): device for device, w in words.items()}
     named = [entry.disk for entry in menu.entries if entry.disk]
     has_ids = any(disk[0] not in "(/" for disk in named)
     if has_ids and words and all(known.get("ID_FS_UUID") for known in words.values()):
         own = {w["ID_FS_UUID"]: device for device, w in words.items()}
-        own |= {_label_of(w): device for device, w in words.items()}
+        own |= {_file_system_label(w): device for device, w in words.items()}
     else:
         own = {disk: disk for disk in named[:1]}
-    devices = _own_devices(host, menu.entries, partitions | own)
+    devices = _host_grub_devices(host, menu.entries, partitions | own)
 
     def is_own(entry: MenuEntry) -> bool:
         if entry.disk in partitions:
             # Only some GRUBs search for a partition; the others keep the device set before.
-            return not entry.hint[0] or _device(entry.hint[0]) in devices
-        return entry.disk in own or _device(entry.disk) in devices
+            return not entry.hint[0] or _normalize_grub_device(entry.hint[0]) in devices
+        return entry.disk in own or _normalize_grub_device(entry.disk) in devices
 
     entries = []
     for entry in menu.entries:
@@ -158,7 +160,9 @@ def without_other_disks(host: Host, menu: Menu) -> Menu:
     return replace(menu, entries=tuple(entries))
 
 
-def _own_devices(host: Host, entries: Sequence[MenuEntry], own: Mapping[str, str]) -> set[str]:
+def _host_grub_devices(
+    host: Host, entries: Sequence[MenuEntry], own: Mapping[str, str]
+) -> set[str]:
     """Return GRUB's names of the devices that certainly hold a file system of this host.
 
     The names come from the menu: grub-mkconfig writes a device before each search. `own` maps each
@@ -166,14 +170,14 @@ def _own_devices(host: Host, entries: Sequence[MenuEntry], own: Mapping[str, str
     """
     names = defaultdict(set)
     for device, disk in {entry.hint for entry in entries if all(entry.hint)}:
-        names[own.get(disk, disk)].add(_device(device))
+        names[own.get(disk, disk)].add(_normalize_grub_device(device))
     ours = [names.pop(system, set()) for system in set(own.values())]
     others = set(chain.from_iterable(names.values()))
     agreed = set(chain.from_iterable(devices for devices in ours if len(devices) == 1))
-    return {device for device in agreed - others if _is_unambiguous(host, device)}
+    return {device for device in agreed - others if _is_device_name_stable(host, device)}
 
 
-def _is_unambiguous(host: Host, device: str) -> bool:
+def _is_device_name_stable(host: Host, device: str) -> bool:
     """Return whether no other disk can have this name at the next boot.
 
     The firmware numbers the disks, and the hint only guesses that order. It is certain if only one
@@ -190,12 +194,12 @@ def _is_unambiguous(host: Host, device: str) -> bool:
     return bool(comma) and numbers.count(number) <= 1
 
 
-def _device(name: str) -> str:
+def _normalize_grub_device(name: str) -> str:
     """Return a device as GRUB writes it in paths, without the kind of its partition table."""
     return "({})".format(_PARTITION.sub(r"\1,\2", name.strip("()")))
 
 
-def _label_of(words: Mapping[str, str]) -> str:
+def _file_system_label(words: Mapping[str, str]) -> str:
     """Return the label of a file system; udev's unencoded label has `_` for a blank."""
     encoded = words.get("ID_FS_LABEL_ENC", "").encode("utf-8", "surrogateescape")
     label = _ENCODED.sub(lambda match: bytes.fromhex(match[1].decode()), encoded)

@@ -14,32 +14,43 @@ from trialboot.core.loaders.menu import (
     SAVED,
     Menu,
     MenuEntry,
-    Resolved,
-    has_once,
-    obstacles,
+    ResolvedEntry,
+    may_have_one_shot,
+    unattended_boot_obstacles,
     wanted_entry,
 )
 from trialboot.core.loaders.saved_entry import with_default
 from trialboot.host.files import remove_durably, remove_if_empty
-from trialboot.host.journals import why_delayed
+from trialboot.host.journals import why_grub_sees_writes_late
 from trialboot.loaders import own_entry, own_menu
 from trialboot.loaders.boot_files import GRUB_CFG, GRUB_FOLDER
-from trialboot.loaders.entries import check_bootable, check_kept, listed, replaced_file
+from trialboot.loaders.entries import (
+    check_bootable,
+    check_kept_files_exist,
+    require_entry,
+    write_with_rollback,
+)
 from trialboot.loaders.errors import naming
-from trialboot.loaders.grub_cfg import Draft, against_drafting, delete_draft, drafting, languages
+from trialboot.loaders.grub_cfg import (
+    GrubCfgDraft,
+    delete_draft,
+    open_draft,
+    possible_menu_locales,
+    regeneration_obstacles,
+)
 from trialboot.loaders.interface import Loader
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE, format_for_grub, with_carrier
-from trialboot.loaders.menu_files import parse_grub, read_menu
+from trialboot.loaders.menu_files import parse_grub_menu, read_menu
 from trialboot.loaders.one_shots.boot_next import BootNext
 from trialboot.loaders.one_shots.carriers import (
-    carrier_for,
-    carrier_in,
-    other_carriers,
-    record_loss,
-    retire,
+    carrier_used_by_menu,
+    choose_carrier,
+    installed_extra_carriers,
+    record_if_one_shot_lost,
+    remove_unused_carrier,
 )
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
-from trialboot.loaders.one_shots.lost import forget_lost
+from trialboot.loaders.one_shots.lost import clear_failed_carriers
 
 _MKCONFIG_SECONDS: Final = 300.0
 _OTHER_DEFAULT: Final = (
@@ -61,37 +72,37 @@ class Grub(Loader):
 
     def _set_once(self, menu: Menu, entry: MenuEntry) -> None:
         """Set the one-shot in the carrier that the menu reads, and delete those of others."""
-        record_loss(self.host, menu)
+        record_if_one_shot_lost(self.host, menu)
         menu = self._update_carrier(menu)
-        carrier = carrier_in(self.host, menu)
+        carrier = carrier_used_by_menu(self.host, menu)
         super()._set_once(menu, entry)
         if menu.carrier is None and (reasons := self.block.against()):
             raise LoaderError(f"the menu reads one-shots only from grubenv: {'; '.join(reasons)}")
-        for other in other_carriers(self.host, menu):
+        for other in installed_extra_carriers(self.host, menu):
             if other != carrier:
                 other.forget()
         carrier.set(entry.id)
 
-    def _against_entry(self, menu: Menu, entry: EntryId) -> Iterable[str]:
+    def _entry_obstacles(self, menu: Menu, entry: EntryId) -> Iterable[str]:
         try:
-            known = listed(menu, entry)
+            known = require_entry(menu, entry)
             check_bootable(self.host, known)
         except LoaderError as error:
             return (str(error),)
-        carrier = carrier_for(self.host)
-        if isinstance(carrier, BootNext) and (taken := carrier.why_taken()):
+        carrier = choose_carrier(self.host)
+        if isinstance(carrier, BootNext) and (taken := carrier.why_boot_next_in_use()):
             return (taken,)
-        return obstacles(menu, known)
+        return unattended_boot_obstacles(menu, known)
 
     def forget_once(self) -> None:
         """Delete a one-shot from all carriers. Raises `LoaderError` if one may still be set."""
         self.block.forget()
         menu = read_menu(self.host)
-        record_loss(self.host, menu)
-        for carrier in other_carriers(self.host, menu):
+        record_if_one_shot_lost(self.host, menu)
+        for carrier in installed_extra_carriers(self.host, menu):
             carrier.forget()
         menu = read_menu(self.host)
-        if isinstance(menu, Menu) and has_once(menu):
+        if isinstance(menu, Menu) and may_have_one_shot(menu):
             # If `once_doubt` is empty, the carrier's disk returned an error a moment ago.
             raise LoaderError(menu.once_doubt or f"«{menu.once}» is still set to boot once")
 
@@ -102,18 +113,20 @@ class Grub(Loader):
 
     def install(self, kept: KeptBoot) -> EntryId:
         """Make a kept boot set the known-good entry, which is the first of the menu."""
-        carrier = carrier_for(self.host)
+        carrier = choose_carrier(self.host)
         words = {} if isinstance(carrier, Unknown) else carrier.words()
-        check_kept(self.host, kept)
+        check_kept_files_exist(self.host, kept)
         script = with_carrier(format_for_grub(kept), words)
         menu = read_menu(self.host)
-        is_edited = isinstance(menu, Menu) and bool(own_entry.edits(self.host, menu, kept))
-        self._make_entry(menu, kept.boot_set.fingerprint, script, force=is_edited)
+        is_edited = isinstance(menu, Menu) and bool(
+            own_entry.find_foreign_edits(self.host, menu, kept)
+        )
+        self._install_entry_if_changed(menu, kept.boot_set.fingerprint, script, force=is_edited)
         return KNOWN_GOOD
 
     def remove(self) -> None:
         """Restore the host's own menu and default, including its saved default."""
-        for carrier in other_carriers(self.host, read_menu(self.host)):
+        for carrier in installed_extra_carriers(self.host, read_menu(self.host)):
             carrier.remove()
         self.block.give_back()
         path = self.host.path(KNOWN_GOOD_FILE)
@@ -122,40 +135,44 @@ class Grub(Loader):
             # Search the text, which works even if the menu cannot be parsed.
             has_entry = _OUR_ENTRY.encode() in self.host.path(GRUB_CFG).read_bytes()
         if has_entry:
-            self._regenerate(Fingerprint(""))
+            self._regenerate_menu(Fingerprint(""))
         else:
             delete_draft(self.host)
-        own_menu.forget(self.host)
-        forget_lost(self.host)
+        own_menu.delete_backup(self.host)
+        clear_failed_carriers(self.host)
         remove_if_empty(path.parent)
 
     def refresh(self) -> None:
         """Generate the menu again from the host's settings, check it, and rename it into place."""
-        self._regenerate(Fingerprint(self.state().known_good))
+        self._regenerate_menu(Fingerprint(self.state().known_good))
 
-    def _one_shot(self) -> tuple[str, tuple[str, ...]]:
-        carrier, by_hand = carrier_for(self.host), against_drafting(self.host)
+    def _one_shot_support(self) -> tuple[str, tuple[str, ...]]:
+        carrier, by_hand = choose_carrier(self.host), regeneration_obstacles(self.host)
         if isinstance(carrier, Unknown):
             return "", (*by_hand, *self.block.against(), carrier.why)
         return carrier.description, by_hand
 
-    def _notes(self, menu: Menu, carrier: str) -> tuple[str, ...]:
+    def _protection_notes(self, menu: Menu, carrier: str) -> tuple[str, ...]:
         notes = []
-        if own_menu.is_edited(self.host):
+        if own_menu.was_edited_by_hand(self.host):
             notes.append(
                 f"{own_menu.COPY} is the menu from before trialboot, which update-grub would not "
                 "make; disarming restores it, unless another one was made meanwhile"
             )
         wanted = wanted_entry(menu)
-        lost = own_menu.read_lost(self.host, wanted.entry) if isinstance(wanted, Resolved) else ()
+        lost = (
+            own_menu.read_dropped_items(self.host, wanted.entry)
+            if isinstance(wanted, ResolvedEntry)
+            else ()
+        )
         if lost:
-            notes.append(own_menu.describe_lost(lost))
+            notes.append(own_menu.describe_dropped_items(lost))
         if carrier not in {"", self.block.description}:
             notes.append(f"a candidate is booted once through {carrier}")
-        notes.append(why_delayed(self.host, GRUB_FOLDER))
+        notes.append(why_grub_sees_writes_late(self.host, GRUB_FOLDER))
         return tuple(note for note in notes if note)
 
-    def _make_entry(
+    def _install_entry_if_changed(
         self,
         present: Menu | Unknown,
         fingerprint: Fingerprint,
@@ -170,51 +187,51 @@ class Grub(Loader):
         """
         path = self.host.path(KNOWN_GOOD_FILE)
         before = path.read_bytes() if path.exists() else None
-        if before == script and not force and self._is_installed(present, fingerprint):
+        if before == script and not force and self._has_valid_own_entry(present, fingerprint):
             return False
         if before is None and isinstance(present, Menu) and not present.known_good:
-            self._keep_own_menu(fingerprint)
-        with replaced_file(path, script):
-            self._regenerate(fingerprint)
+            self._back_up_host_menu(fingerprint)
+        with write_with_rollback(path, script):
+            self._regenerate_menu(fingerprint)
         used = present.carrier if isinstance(present, Menu) else None
         if used and self.state().carrier != used:
-            retire(self.host, used)
+            remove_unused_carrier(self.host, used)
         return True
 
     def _update_carrier(self, menu: Menu) -> Menu:
         """Make the menu read one-shots from the carrier that is preferred now."""
-        carrier = carrier_for(self.host)
+        carrier = choose_carrier(self.host)
         path = self.host.path(KNOWN_GOOD_FILE)
         if isinstance(carrier, Unknown) or not menu.known_good or not path.exists():
             return menu
         script = with_carrier(path.read_bytes(), carrier.words())
-        has_changed = self._make_entry(menu, Fingerprint(menu.known_good), script)
+        has_changed = self._install_entry_if_changed(menu, Fingerprint(menu.known_good), script)
         return self.state() if has_changed else menu
 
-    def _is_installed(self, menu: Menu | Unknown, fingerprint: Fingerprint) -> bool:
+    def _has_valid_own_entry(self, menu: Menu | Unknown, fingerprint: Fingerprint) -> bool:
         try:
-            self._check_ours(menu, fingerprint)
+            self._check_own_entry(menu, fingerprint)
         except LoaderError:
             return False
         return True
 
-    def _regenerate(self, fingerprint: Fingerprint) -> None:
+    def _regenerate_menu(self, fingerprint: Fingerprint) -> None:
         """Generate grub.cfg next to the old one, check it, and rename it into place.
 
         grub-mkconfig writes its output in place (`cat >`): after a power cut half of it would be
         missing. If another update-grub has written grub.cfg meanwhile, the draft is generated
         again.
         """
-        with drafting(self.host) as draft:
+        with open_draft(self.host) as draft:
             is_published = False
             while not is_published:
-                self._make(draft, fingerprint, read_menu(self.host))
+                self._generate_draft(draft, fingerprint, read_menu(self.host))
                 if not fingerprint:
-                    draft.replace_text(own_menu.own_menu(self.host, draft.text()))
+                    draft.replace_text(own_menu.menu_to_restore(self.host, draft.text()))
                 is_published = draft.publish()
 
-    def _make(
-        self, draft: Draft, fingerprint: Fingerprint, present: Menu | Unknown
+    def _generate_draft(
+        self, draft: GrubCfgDraft, fingerprint: Fingerprint, present: Menu | Unknown
     ) -> Menu | Unknown:
         """Generate a menu, check it and return it.
 
@@ -222,34 +239,38 @@ class Grub(Loader):
         in the host's locale first, then in others, until the host's own default is unchanged.
         """
         made: Menu | Unknown = present
-        for words in (*(["env", *locale] for locale in languages(self.host)), []):
+        for words in (*(["env", *locale] for locale in possible_menu_locales(self.host)), []):
             command = [*words, "grub-mkconfig", "-o", draft.shown]
             self.host.run(command, timeout=_MKCONFIG_SECONDS)
             self.host.run(["grub-script-check", draft.shown])
             text = draft.text()
-            made = parse_grub(self.host, Script(GRUB_CFG, text), self.block.values())
+            made = parse_grub_menu(self.host, Script(GRUB_CFG, text), self.block.values())
             if fingerprint or _OUR_ENTRY in text:
-                self._check_ours(made, fingerprint)
+                self._check_own_entry(made, fingerprint)
             if fingerprint:
-                self._check_written(made)
-            if _boots_as(present, made):
+                self._check_entry_unmodified(made)
+            if _has_same_default_kernel(present, made):
                 break
         return made
 
-    def _keep_own_menu(self, known_good: Fingerprint) -> None:
+    def _back_up_host_menu(self, known_good: Fingerprint) -> None:
         """Keep the host's own menu, before ours replaces it for the first time."""
-        with drafting(self.host) as draft:
+        with open_draft(self.host) as draft:
             present = read_menu(self.host)
-            made = self._make(draft, Fingerprint(""), present)
-            if not _boots_as(present, made):
+            made = self._generate_draft(draft, Fingerprint(""), present)
+            if not _has_same_default_kernel(present, made):
                 raise LoaderError(_OTHER_DEFAULT)
             # What the host's default entry has now, and would not have in a menu of ours.
             wanted = [wanted_entry(menu) for menu in (present, made) if isinstance(menu, Menu)]
-            entries = [found.entry for found in wanted if isinstance(found, Resolved)]
-            lost = own_menu.lost_by(*entries) if len(entries) == len((present, made)) else ()
-            own_menu.keep(self.host, draft.text(), known_good, lost)
+            entries = [found.entry for found in wanted if isinstance(found, ResolvedEntry)]
+            lost = (
+                own_menu.diff_dropped_items(*entries)
+                if len(entries) == len((present, made))
+                else ()
+            )
+            own_menu.save_backup(self.host, draft.text(), known_good, lost)
 
-    def _check_ours(self, menu: Menu | Unknown, fingerprint: Fingerprint) -> None:
+    def _check_own_entry(self, menu: Menu | Unknown, fingerprint: Fingerprint) -> None:
         """Raise `LoaderError` if a menu lacks our entry for a boot set, or has one for none."""
         if isinstance(menu, Unknown):
             raise LoaderError(f"grub-mkconfig: {menu.why}")
@@ -258,7 +279,7 @@ class Grub(Loader):
             raise LoaderError(f"grub-mkconfig wrote {known_good}, not {fingerprint or 'none'}")
         if not fingerprint:
             return
-        ours = listed(menu, KNOWN_GOOD)
+        ours = require_entry(menu, KNOWN_GOOD)
         check_bootable(self.host, ours)
         if ours.place != (0,):
             raise LoaderError(
@@ -272,13 +293,13 @@ class Grub(Loader):
                 "that is read after trialboot.cfg sets it"
             )
 
-    def _check_written(self, menu: Menu | Unknown) -> None:
+    def _check_entry_unmodified(self, menu: Menu | Unknown) -> None:
         """Raise `LoaderError` if the known-good's entry in a draft differs from known-good.sh."""
         for why in own_entry.edits_in_draft(self.host, menu) if isinstance(menu, Menu) else ():
             raise LoaderError(f"grub-mkconfig: the known-good is not as it was kept, {why}")
 
 
-def _boots_as(present: Menu | Unknown, made: Menu | Unknown) -> bool:
+def _has_same_default_kernel(present: Menu | Unknown, made: Menu | Unknown) -> bool:
     """Return whether the host's default boots the same kernel; True if `present` is unknown."""
     return isinstance(present, Unknown) or _wanted_kernel(made) == _wanted_kernel(present)
 

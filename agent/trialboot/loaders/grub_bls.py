@@ -12,8 +12,8 @@ from typing import ClassVar, Final
 
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.loaders.blscfg import padded_options
-from trialboot.core.loaders.grub_lexer import as_script
+from trialboot.core.loaders.blscfg import pad_options_for_grub_bug
+from trialboot.core.loaders.grub_lexer import quote_command_line
 from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.core.loaders.menu import GRUB_BLS, KNOWN_GOOD, SAVED, Menu, MenuEntry
 from trialboot.core.loaders.saved_entry import (
@@ -25,7 +25,7 @@ from trialboot.core.loaders.saved_entry import (
 )
 from trialboot.core.safety import ENVIRONMENT_BLOCK
 from trialboot.host.files import remove_durably
-from trialboot.host.journals import checkpoint_journal, why_delayed
+from trialboot.host.journals import checkpoint_journal, why_grub_sees_writes_late
 from trialboot.loaders.boot_files import (
     BOOT_SETS,
     ENTRIES,
@@ -35,17 +35,21 @@ from trialboot.loaders.boot_files import (
 )
 from trialboot.loaders.entries import (
     check_bootable,
-    check_kept,
-    check_owner,
-    listed_known_good,
-    replaced_file,
+    check_kept_files_exist,
+    check_menu_loader,
+    require_known_good_entry,
+    write_with_rollback,
 )
-from trialboot.loaders.errors import known, naming
+from trialboot.loaders.errors import naming, require_known
 from trialboot.loaders.interface import Loader
-from trialboot.loaders.known_good_file import remove_file, write_for_hook
-from trialboot.loaders.menu_files import host_path, read_menu
-from trialboot.loaders.one_shots.environment_block import against_block, give_back, write_block
-from trialboot.loaders.one_shots.second_block import forget_second_once
+from trialboot.loaders.known_good_file import remove_known_good_file, write_for_hook
+from trialboot.loaders.menu_files import read_menu, to_host_path
+from trialboot.loaders.one_shots.environment_block import (
+    env_block_obstacles,
+    give_back,
+    write_block,
+)
+from trialboot.loaders.one_shots.second_block import clear_second_block_one_shot
 
 _ENTRY: Final = f"/boot/{ENTRIES}/{KNOWN_GOOD}.conf"
 _MAX_LINKS: Final = 8
@@ -76,24 +80,24 @@ class GrubBls(Loader):
                 f"GRUB_DEFAULT is «{menu.default_spec}», not saved: set it in /etc/default/grub "
                 "and run grub2-mkconfig"
             )
-        self._write(with_default(self._environment(), entry.id))
+        self._write_grubenv(with_default(self._read_grubenv(), entry.id))
 
     def _set_once(self, menu: Menu, entry: MenuEntry) -> None:
         super()._set_once(menu, entry)
-        self._write({**with_fallback(self._environment()), ONCE: entry.id})
+        self._write_grubenv({**with_fallback(self._read_grubenv()), ONCE: entry.id})
 
     def forget_once(self) -> None:
         """Delete a one-shot."""
-        values = self._environment()
-        forget_second_once(self.host, OTHER_GRUB_CFG, values)
+        values = self._read_grubenv()
+        clear_second_block_one_shot(self.host, OTHER_GRUB_CFG, values)
         left = without_fallback(values)
         if left.pop(ONCE, "") or left.get(FALLBACK) != values.get(FALLBACK):
-            self._write(left)
+            self._write_grubenv(left)
 
     def install(self, kept: KeptBoot) -> EntryId:
         """Make a kept boot set the known-good entry."""
         path = self.host.path(_ENTRY)
-        with replaced_file(path, self._entry(kept)):
+        with write_with_rollback(path, self._format_known_good_entry(kept)):
             with naming(_ENTRY):
                 checkpoint_journal(self.host, path.parent)
                 checkpoint_journal(self.host, self.host.path(BOOT_SETS))
@@ -103,26 +107,31 @@ class GrubBls(Loader):
 
     def remove(self) -> None:
         """Restore the host's own menu and default, including its saved default."""
-        check_owner(read_menu(self.host), GRUB_BLS)
-        give_back(self.host, self._block())
+        check_menu_loader(read_menu(self.host), GRUB_BLS)
+        give_back(self.host, self._require_grubenv_path())
         path = self.host.path(_ENTRY)
         with naming(_ENTRY):
             if remove_durably(path):
                 checkpoint_journal(self.host, path.parent)
-            remove_file(self.host)
+            remove_known_good_file(self.host)
 
-    def _one_shot(self) -> tuple[str, tuple[str, ...]]:
+    def _one_shot_support(self) -> tuple[str, tuple[str, ...]]:
         # This grub.cfg has no script of ours that guards it: if GRUB could not clear the one-shot,
         # a candidate that fails would boot again and again.
-        return ENVIRONMENT_BLOCK, against_block(self.host, self._find_block())
+        return ENVIRONMENT_BLOCK, env_block_obstacles(self.host, self._find_grubenv_path())
 
-    def _notes(self, _menu: Menu, _carrier: str) -> tuple[str, ...]:
-        notes = _UNTRIED, _ORDER, _UNLOADED, why_delayed(self.host, f"/boot/{ENTRIES}")
+    def _protection_notes(self, _menu: Menu, _carrier: str) -> tuple[str, ...]:
+        notes = (
+            _UNTRIED,
+            _ORDER,
+            _UNLOADED,
+            why_grub_sees_writes_late(self.host, f"/boot/{ENTRIES}"),
+        )
         return tuple(note for note in notes if note)
 
     # --- the environment block
 
-    def _find_block(self) -> str | Unknown:
+    def _find_grubenv_path(self) -> str | Unknown:
         """Return the path of the block: with UEFI /boot/grub2 has a link to the ESP."""
         path = Path(OTHER_GRUB_ENVIRONMENT)
         for _ in range(_MAX_LINKS):
@@ -132,41 +141,41 @@ class GrubBls(Loader):
             path = Path(normpath(path.parent / on_host.readlink()))
         return Unknown(f"{OTHER_GRUB_ENVIRONMENT} is a link that leads nowhere")
 
-    def _block(self) -> str:
-        path = known(self._find_block())
+    def _require_grubenv_path(self) -> str:
+        path = require_known(self._find_grubenv_path())
         if not self.host.path(path).parent.is_dir():
             raise LoaderError(f"{path}: its folder is not there")
         return path
 
-    def _environment(self) -> dict[str, str]:
-        return known(read_environment(self.host, self._block()))
+    def _read_grubenv(self) -> dict[str, str]:
+        return require_known(read_environment(self.host, self._require_grubenv_path()))
 
-    def _write(self, values: Mapping[str, str]) -> None:
-        write_block(self.host, self._block(), values)
+    def _write_grubenv(self, values: Mapping[str, str]) -> None:
+        write_block(self.host, self._require_grubenv_path(), values)
 
     # --- our entry
 
-    def _entry(self, kept: KeptBoot) -> bytes:
-        check_kept(self.host, kept)
-        options = known(as_script(kept.command_line))
+    def _format_known_good_entry(self, kept: KeptBoot) -> bytes:
+        check_kept_files_exist(self.host, kept)
+        options = require_known(quote_command_line(kept.command_line))
         if "$" in kept.command_line or "\n" in kept.command_line:
             raise LoaderError(f"versions of GRUB differ over «$» in: {kept.command_line}")
-        boot = self._boot_for_grub()
+        boot = self._grub_path_of_boot_dir()
         files = [(key, boot + path.removeprefix("/boot")) for key, path in kept.named_files]
         lines = (
             f"title trialboot: known-good {kept.boot_set.release} (kept)",
             f"version {kept.boot_set.release}",
             *(f"{key} {path}" for key, path in files),
-            f"options {padded_options(dict(files)['linux'], options)}",
+            f"options {pad_options_for_grub_bug(dict(files)['linux'], options)}",
             "grub_users $grub_users",
             "grub_arg --unrestricted",
         )
         return "".join(f"{line}\n" for line in lines).encode("utf-8", "surrogateescape")
 
-    def _boot_for_grub(self) -> str:
+    def _grub_path_of_boot_dir(self) -> str:
         """Return GRUB's path of /boot, from another entry: empty, /boot, or a subvolume's path."""
         for entry in self.state().entries:
-            path = str(host_path(self.host, entry.kernel))
+            path = str(to_host_path(self.host, entry.kernel))
             below = path.removeprefix("/boot") if path.startswith("/boot/") else ""
             if entry.id != KNOWN_GOOD and below and entry.kernel.endswith(below):
                 return entry.kernel.removesuffix(below)
@@ -175,7 +184,7 @@ class GrubBls(Loader):
     # --- checks
 
     def _check_installed(self, kept: KeptBoot) -> None:
-        entry = listed_known_good(self.state(), kept.boot_set.fingerprint)
+        entry = require_known_good_entry(self.state(), kept.boot_set.fingerprint)
         if entry.arguments.split() != kept.command_line.split():
             raise LoaderError(
                 f"GRUB would hand over «{entry.arguments}», not «{kept.command_line}»"

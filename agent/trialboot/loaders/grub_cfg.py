@@ -35,7 +35,7 @@ _MAX_DRAFTS: Final = 3
 Stamp: TypeAlias = tuple[int, int, int] | None
 
 
-def against_drafting(host: Host) -> tuple[str, ...]:
+def regeneration_obstacles(host: Host) -> tuple[str, ...]:
     """Return why grub.cfg may not be generated; a missing one is reported when it is read."""
     place = host.path(GRUB_CFG)
     try:
@@ -52,7 +52,7 @@ def against_drafting(host: Host) -> tuple[str, ...]:
 
 
 @dataclass(slots=True)
-class Draft:
+class GrubCfgDraft:
     """A new menu next to grub.cfg, and the stamp of grub.cfg when the draft was started."""
 
     host: Host
@@ -71,7 +71,7 @@ class Draft:
     def publish(self) -> bool:
         """Replace grub.cfg with the draft; return False if grub.cfg has changed meanwhile."""
         draft, final = self.host.path(self.shown), self.host.path(GRUB_CFG)
-        now = _stamp(self.host)
+        now = _grub_cfg_stat_signature(self.host)
         if now != self.before:
             self.before, self.tries = now, self.tries + 1
             if self.tries > _MAX_DRAFTS:
@@ -89,9 +89,9 @@ class Draft:
 
 
 @contextmanager
-def drafting(host: Host) -> Iterator[Draft]:
+def open_draft(host: Host) -> Iterator[GrubCfgDraft]:
     """Start a draft that may replace grub.cfg. Raises `LoaderError`."""
-    for why in against_drafting(host):
+    for why in regeneration_obstacles(host):
         raise LoaderError(why)
     try:
         with _locked_draft(host) as draft:
@@ -101,14 +101,14 @@ def drafting(host: Host) -> Iterator[Draft]:
 
 
 @contextmanager
-def _locked_draft(host: Host) -> Iterator[Draft]:
+def _locked_draft(host: Host) -> Iterator[GrubCfgDraft]:
     """Lock out other drafts of ours, and delete the draft at the end. Raises `OSError`."""
     lock, draft = host.path(_LOCK), host.path(_DRAFT)
     lock.parent.mkdir(parents=True, exist_ok=True)
     with lock.open("w") as file:
         fcntl.flock(file, fcntl.LOCK_EX)
         try:
-            yield Draft(host, _DRAFT, _stamp(host))
+            yield GrubCfgDraft(host, _DRAFT, _grub_cfg_stat_signature(host))
         finally:
             draft.unlink(missing_ok=True)
             draft.with_name(f"{draft.name}.new").unlink(missing_ok=True)
@@ -120,28 +120,28 @@ def delete_draft(host: Host) -> None:
         pass
 
 
-def languages(host: Host) -> tuple[tuple[str, ...], ...]:
+def possible_menu_locales(host: Host) -> tuple[tuple[str, ...], ...]:
     """Return the locales in which the host's menu may have been generated, as env(1) arguments.
 
     First come the variables as a login or a package run sets them. Then each locale as `LC_ALL`,
     which somebody may have set by hand: for a menu on a text console, grub-mkconfig otherwise
     writes English.
     """
-    files = [_locale_in(host, file) for file in _LOCALES]
+    files = [_read_locale_variables(host, file) for file in _LOCALES]
     together = {name: value for file in files for name, value in file.items()}
-    known = [file for file in (together, *reversed(files)) if _locale_of(file)]
+    known = [file for file in (together, *reversed(files)) if _message_locale(file)]
     as_set = [
         tuple(f"{name}={file.get(name, '')}" for name in (*_LOCALE_NAMES, _LANGUAGE))
         for file in known
     ]
     by_hand = [
-        (f"{_LOCALE_NAMES[0]}={_locale_of(file)}", f"{_LANGUAGE}={file.get(_LANGUAGE, '')}")
+        (f"{_LOCALE_NAMES[0]}={_message_locale(file)}", f"{_LANGUAGE}={file.get(_LANGUAGE, '')}")
         for file in known
     ]
     return tuple(dict.fromkeys((*as_set, *by_hand)))
 
 
-def _locale_in(host: Host, file: str) -> dict[str, str]:
+def _read_locale_variables(host: Host, file: str) -> dict[str, str]:
     """Return the locale variables that a file sets; empty if it cannot be read."""
     try:
         lines = host.read_text(file).splitlines()
@@ -150,12 +150,12 @@ def _locale_in(host: Host, file: str) -> dict[str, str]:
     return {match[1]: match[3] for match in map(_LOCALE_LINE.fullmatch, lines) if match}
 
 
-def _locale_of(values: Mapping[str, str]) -> str:
+def _message_locale(values: Mapping[str, str]) -> str:
     """Return the locale of messages; empty if none is set."""
     return next(filter(None, map(values.get, _LOCALE_NAMES)), "")
 
 
-def _stamp(host: Host) -> Stamp:
+def _grub_cfg_stat_signature(host: Host) -> Stamp:
     """Return a value that changes with grub.cfg; `cat >` keeps the inode, a rename does not."""
     try:
         status = host.path(GRUB_CFG).stat()

@@ -10,25 +10,25 @@ from typing import Final
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.bls import FILE_LIMIT
 from trialboot.core.loaders.menu import KNOWN_GOOD, Menu
-from trialboot.core.loaders.own_entry import copied_word, without_copied_words
+from trialboot.core.loaders.own_entry import find_copied_argument, strip_copied_arguments
 from trialboot.host.door import Host
 from trialboot.host.files import write_durably
 from trialboot.loaders.boot_files import (
     ENTRIES,
     distinct_folders,
-    is_there,
-    names_in,
+    list_file_names,
+    path_exists,
     read_text,
 )
 from trialboot.loaders.errors import naming
-from trialboot.loaders.systemd_boot_files import ESP_OR_BOOT, read_systemd_boot
+from trialboot.loaders.systemd_boot_files import ESP_OR_BOOT, read_systemd_boot_menu
 
 _COMMAND_LINES: Final = ("/etc/kernel/cmdline", "/usr/lib/kernel/cmdline", "/etc/default/grub")
 """Files that new boot entries take their arguments from."""
 _IMAGES: Final = "EFI/Linux"
 
 
-def clean_entries(host: Host) -> tuple[str, ...]:
+def strip_inherited_arguments(host: Host) -> tuple[str, ...]:
     """Remove the arguments from all boot entries except ours; return the changed files.
 
     Raises `LoaderError`.
@@ -36,20 +36,20 @@ def clean_entries(host: Host) -> tuple[str, ...]:
     return tuple(
         path
         for folder in distinct_folders(host, ESP_OR_BOOT)
-        for path in _files(host, f"{folder}/{ENTRIES}", ".conf")
-        if not path.endswith(f"/{KNOWN_GOOD}.conf") and _clean(host, path)
+        for path in _list_files(host, f"{folder}/{ENTRIES}", ".conf")
+        if not path.endswith(f"/{KNOWN_GOOD}.conf") and _clean_entry_file(host, path)
     )
 
 
-def _files(host: Host, folder: str, ending: str) -> Iterator[str]:
-    names = names_in(host, folder, ending)
+def _list_files(host: Host, folder: str, ending: str) -> Iterator[str]:
+    names = list_file_names(host, folder, ending)
     yield from () if isinstance(names, Unknown) else (f"{folder}/{name}" for name in names)
 
 
-def _clean(host: Host, path: str) -> bool:
+def _clean_entry_file(host: Host, path: str) -> bool:
     place = host.path(path)
     text = read_text(place, path, limit=FILE_LIMIT)
-    clean = text if isinstance(text, Unknown) else without_copied_words(text)
+    clean = text if isinstance(text, Unknown) else strip_copied_arguments(text)
     if isinstance(clean, Unknown) or clean == text:
         return False
     with naming(path):
@@ -58,27 +58,27 @@ def _clean(host: Host, path: str) -> bool:
     return True
 
 
-def find_copies(host: Host) -> tuple[str, ...]:
+def inherited_argument_warnings(host: Host) -> tuple[str, ...]:
     """Return a message for each file that has these arguments and that we must not write."""
-    return (*_in_settings(host), *_in_images(host))
+    return (*_settings_file_warnings(host), *_uki_warnings(host))
 
 
-def _in_settings(host: Host) -> Iterator[str]:
-    for path in (*_COMMAND_LINES, *_files(host, "/etc/default/grub.d", ".cfg")):
+def _settings_file_warnings(host: Host) -> Iterator[str]:
+    for path in (*_COMMAND_LINES, *_list_files(host, "/etc/default/grub.d", ".cfg")):
         text = read_text(host.path(path), path, limit=FILE_LIMIT)
-        if word := "" if isinstance(text, Unknown) else copied_word(text):
+        if word := "" if isinstance(text, Unknown) else find_copied_argument(text):
             yield (
                 f"{path} has «{word}», which is for the known-good's own entry: delete such "
                 "arguments there, because each new kernel gets them"
             )
 
 
-def _in_images(host: Host) -> Iterator[str]:
-    if not any(is_there(host, f"{folder}/{_IMAGES}") for folder in ESP_OR_BOOT):
+def _uki_warnings(host: Host) -> Iterator[str]:
+    if not any(path_exists(host, f"{folder}/{_IMAGES}") for folder in ESP_OR_BOOT):
         return
-    menu = read_systemd_boot(host)
+    menu = read_systemd_boot_menu(host)
     for entry in menu.entries if isinstance(menu, Menu) else ():
-        if word := entry.image and copied_word(entry.arguments):
+        if word := entry.image and find_copied_argument(entry.arguments):
             yield (
                 f"the unified kernel image {entry.name} has «{word}», which is for the "
                 "known-good's own entry: write this host's arguments to /etc/kernel/cmdline, and "

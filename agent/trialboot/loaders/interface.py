@@ -8,18 +8,18 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import EntryId
 from trialboot.core.loaders.kept_boot import KeptBoot
-from trialboot.core.loaders.menu import Menu, MenuEntry, without_once
+from trialboot.core.loaders.menu import Menu, MenuEntry, without_one_shot
 from trialboot.core.protection import Protection
-from trialboot.core.safety import protection
+from trialboot.core.safety import assess_protection
 from trialboot.host.door import Host
 from trialboot.loaders.entries import (
-    against_kernel,
     check_bootable,
-    check_owner,
-    check_reached,
-    listed,
+    check_menu_loader,
+    check_next_boot_is,
+    require_entry,
+    truncated_kernel_errors,
 )
-from trialboot.loaders.errors import known
+from trialboot.loaders.errors import require_known
 from trialboot.loaders.fips import against_running_kernel
 from trialboot.loaders.menu_files import read_menu
 from trialboot.loaders.safety_facts import read_safety_facts
@@ -35,50 +35,50 @@ class Loader(ABC):
 
     def state(self) -> Menu:
         """Return the menu, its default and its one-shot as they are on disk now."""
-        menu = known(read_menu(self.host))
-        check_owner(menu, self.name)
+        menu = require_known(read_menu(self.host))
+        check_menu_loader(menu, self.name)
         return menu
 
     def make_default(self, entry: EntryId) -> None:
         """Boot this entry from now on; the host's own setting is saved."""
         menu = self.state()
-        wanted = listed(menu, entry)
+        wanted = require_entry(menu, entry)
         check_bootable(self.host, wanted)
         self._set_default(menu, wanted)
-        check_reached(without_once(self.state()), entry)
+        check_next_boot_is(without_one_shot(self.state()), entry)
 
     def boot_once(self, entry: EntryId) -> None:
         """Boot this entry the next time, and the default after that."""
         menu = self.state()
-        wanted = listed(menu, entry)
+        wanted = require_entry(menu, entry)
         check_bootable(self.host, wanted)
         self._set_once(menu, wanted)
-        check_reached(self.state(), entry)
+        check_next_boot_is(self.state(), entry)
 
     def against(self, menu: Menu, entry: EntryId) -> tuple[str, ...]:
         """Return why this entry cannot be booted once on this host; empty if it can."""
-        _, against_any = self._one_shot()
-        by_kernel = against_kernel(self.host, menu, entry)
-        return (*against_any, *by_kernel, *self._against_entry(menu, entry))
+        _, against_any = self._one_shot_support()
+        by_kernel = truncated_kernel_errors(self.host, menu, entry)
+        return (*against_any, *by_kernel, *self._entry_obstacles(menu, entry))
 
     def protection(self, menu: Menu) -> Protection:
         """Return what this host can survive with this loader and its menu."""
-        carrier, against = self._one_shot()
+        carrier, against = self._one_shot_support()
         if not menu.known_good:  # a kept kernel has an HMAC file of its own
             against += against_running_kernel(self.host)
         facts = read_safety_facts(self.host, menu, carrier=carrier, against_once=against)
-        return protection(facts, self._notes(menu, carrier))
+        return assess_protection(facts, self._protection_notes(menu, carrier))
 
     @abstractmethod
-    def _one_shot(self) -> tuple[str, tuple[str, ...]]:
+    def _one_shot_support(self) -> tuple[str, tuple[str, ...]]:
         """Return a description of the one-shot's carrier, and why no one-shot can be set."""
 
-    def _against_entry(self, _menu: Menu, _entry: EntryId) -> Iterable[str]:
+    def _entry_obstacles(self, _menu: Menu, _entry: EntryId) -> Iterable[str]:
         """Return further reasons why this entry cannot be booted once."""
         return ()
 
     @abstractmethod
-    def _notes(self, menu: Menu, carrier: str) -> tuple[str, ...]:
+    def _protection_notes(self, menu: Menu, carrier: str) -> tuple[str, ...]:
         """Return notes for the operator about this protection."""
 
     @abstractmethod

@@ -9,12 +9,12 @@ from collections.abc import Mapping
 from typing import Final
 
 from trialboot.core.boot_set import BootSet
-from trialboot.core.loaders.grub_lexer import as_script
+from trialboot.core.loaders.grub_lexer import quote_command_line
 from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.host.door import Host
 from trialboot.host.files import make_folder, remove_durably, remove_if_empty, write_durably
 from trialboot.loaders.boot_files import BOOT_SETS
-from trialboot.loaders.errors import known
+from trialboot.loaders.errors import require_known
 
 KNOWN_GOOD_FILE: Final = f"{BOOT_SETS}/known-good.sh"
 _FOR_HOOK: Final = (
@@ -28,14 +28,14 @@ _FOR_GRUB: Final = (
 def write_for_hook(host: Host, boot_set: BootSet) -> None:
     """Write the file for the hook alone. Raises `OSError`."""
     values = {"RELEASE": boot_set.release, "FINGERPRINT": boot_set.fingerprint}
-    path, content = host.path(KNOWN_GOOD_FILE), _FOR_HOOK + _lines(values)
+    path, content = host.path(KNOWN_GOOD_FILE), _FOR_HOOK + _format_shell_variables(values)
     if path.exists() and path.read_bytes() == content:
         return
     make_folder(path.parent)
     write_durably(path, content, mode=0o644)
 
 
-def remove_file(host: Host) -> None:
+def remove_known_good_file(host: Host) -> None:
     """Remove the file, and its folder if that is empty then. Raises `OSError`."""
     path = host.path(KNOWN_GOOD_FILE)
     remove_durably(path)
@@ -50,17 +50,17 @@ def format_for_grub(kept: KeptBoot) -> bytes:
         "KERNEL": kept.kernel,
         "INITRDS": " ".join(kept.initrds),
         **({"DEVICETREE": kept.devicetree} if kept.devicetree else {}),
-        "COMMAND_LINE": known(as_script(kept.command_line)),
+        "COMMAND_LINE": require_known(quote_command_line(kept.command_line)),
     }
-    return _FOR_GRUB + _lines(values)
+    return _FOR_GRUB + _format_shell_variables(values)
 
 
 def with_carrier(content: bytes, words: Mapping[str, str]) -> bytes:
     """Return the file for GRUB's entry with another carrier of one-shots."""
     kept = (line for line in content.splitlines(keepends=True) if not line.startswith(b"CARRIER"))
-    return b"".join(kept) + _lines(words)
+    return b"".join(kept) + _format_shell_variables(words)
 
 
-def _lines(values: Mapping[str, str]) -> bytes:
+def _format_shell_variables(values: Mapping[str, str]) -> bytes:
     lines = (f"{name}={shlex.quote(value)}\n" for name, value in values.items())
     return "".join(lines).encode("utf-8", "surrogateescape")

@@ -11,8 +11,8 @@ from typing import Final
 
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.boot_path import Instead
-from trialboot.core.loaders.grub import Script, names_boot_entries, parse_menu, sourced_files
+from trialboot.core.loaders.boot_path import MenuDiversion
+from trialboot.core.loaders.grub import Script, parse_menu, sourced_files, uses_blscfg
 from trialboot.core.loaders.grub_environment import SECOND_BLOCK
 from trialboot.core.loaders.menu import (
     GRUB,
@@ -26,8 +26,13 @@ from trialboot.core.loaders.menu import (
 from trialboot.core.loaders.saved_entry import ONCE
 from trialboot.host.door import Host
 from trialboot.host.mounts import Mount
-from trialboot.loaders.actual_menu import OtherMenu, OwnMenu, lead_back, read_other_menu
-from trialboot.loaders.board_menus import is_without_grub, read_board_menu
+from trialboot.loaders.actual_menu import (
+    ForeignGrubMenu,
+    HostGrubMenu,
+    find_foreign_menu,
+    grub_reinstall_command,
+)
+from trialboot.loaders.board_menus import read_board_menu, uses_board_boot_loader
 from trialboot.loaders.boot_files import (
     BOOT_SETS,
     FIRMWARE,
@@ -35,22 +40,22 @@ from trialboot.loaders.boot_files import (
     GRUB_ENVIRONMENT,
     OTHER_GRUB_CFG,
     OTHER_GRUB_ENVIRONMENT,
-    is_there,
-    known_mounts,
+    mounts_or_empty,
+    path_exists,
     read_entry_files,
     read_environment,
     read_text,
 )
-from trialboot.loaders.errors import answering, known
-from trialboot.loaders.found_disks import without_other_disks
-from trialboot.loaders.one_shots.carriers import read_once
-from trialboot.loaders.one_shots.second_block import with_second_block
+from trialboot.loaders.errors import require_known, unknown_on_loader_error
+from trialboot.loaders.found_disks import flag_entries_on_other_disks
+from trialboot.loaders.one_shots.carriers import read_carrier_one_shot
+from trialboot.loaders.one_shots.second_block import merge_second_block
 from trialboot.loaders.systemd_boot_files import (
     ESP_OR_BOOT,
     SETTINGS,
     boot_partition,
     read_loader_info,
-    read_systemd_boot,
+    read_systemd_boot_menu,
 )
 
 KEPT_FIRMWARE: Final = "/usr/lib/trialboot/kept"
@@ -75,31 +80,31 @@ _CFG_LIMIT: Final = 1024 * 1024
 
 def read_menu(host: Host) -> Menu | Unknown:
     """Read the menu of this host's boot loader."""
-    loader = _loader(host)
+    loader = _detect_loader(host)
     if isinstance(loader, Unknown):
         return read_board_menu(host) or loader
-    return read_systemd_boot(host) if loader == SYSTEMD_BOOT else _read_grub(host, loader)
+    return read_systemd_boot_menu(host) if loader == SYSTEMD_BOOT else _read_grub(host, loader)
 
 
-def boot_sets(host: Host) -> str:
+def kept_boot_sets_dir(host: Host) -> str:
     """Return the folder of the kept boot sets, on a file system that the boot loader reads."""
-    if _loader(host) != SYSTEMD_BOOT:
+    if _detect_loader(host) != SYSTEMD_BOOT:
         return BOOT_SETS
     return f"{boot_partition(host)}/trialboot"
 
 
-def menu_place(host: Host) -> str:
+def menu_location(host: Host) -> str:
     """Return a path on the file system that has the boot loader's menu, without links."""
-    loader = _loader(host)
+    loader = _detect_loader(host)
     if isinstance(loader, Unknown) or loader == SYSTEMD_BOOT:
-        return boot_sets(host)
+        return kept_boot_sets_dir(host)
     return f"/{os.path.relpath(host.path(loader).resolve(), host.path('/').resolve())}"
 
 
-def _loader(host: Host) -> str | Unknown:
+def _detect_loader(host: Host) -> str | Unknown:
     """Return `systemd-boot`, or the path of GRUB's menu."""
-    grub = _grub_menu(host)
-    settings = [f for f in ESP_OR_BOOT if is_there(host, f"{f}/{SETTINGS}")]
+    grub = _find_grub_cfg(host)
+    settings = [f for f in ESP_OR_BOOT if path_exists(host, f"{f}/{SETTINGS}")]
     loader = read_loader_info(host)
     if isinstance(loader, Unknown):
         if grub and settings:
@@ -110,19 +115,19 @@ def _loader(host: Host) -> str | Unknown:
     if loader and not loader.startswith("GRUB"):
         return Unknown(f"the boot loader «{loader}» is not understood")
     if grub:
-        return Unknown(f"{grub} was left behind") if is_without_grub(host) else grub
+        return Unknown(f"{grub} was left behind") if uses_board_boot_loader(host) else grub
     others = ", ".join((*_GRUB_FILES[1:], *(f"{f}/{SETTINGS}" for f in ESP_OR_BOOT)))
     return Unknown(f"{GRUB_CFG}: No such file, nor is there any of {others}")
 
 
-def _grub_menu(host: Host) -> str:
+def _find_grub_cfg(host: Host) -> str:
     """Return the path of GRUB's menu; empty without one.
 
     Where the ESP has a menu, one in /boot/grub2 was made by mistake (`grub2-mkconfig -o`), and
     GRUB does not read it. With RHEL 9 the file on the ESP only leads to /boot/grub2.
     """
-    first, *others = [path for path in _GRUB_FILES if is_there(host, path)] or [""]
-    if _ON_ESP in others and is_there(host, FIRMWARE):
+    first, *others = [path for path in _GRUB_FILES if path_exists(host, path)] or [""]
+    if _ON_ESP in others and path_exists(host, FIRMWARE):
         place = host.path(_ON_ESP)
         text = read_text(place, _ON_ESP, limit=_CFG_LIMIT)
         has_entries = isinstance(text, str) and ("menuentry" in text or "blscfg" in text)
@@ -131,19 +136,19 @@ def _grub_menu(host: Host) -> str:
     return first
 
 
-def host_path(host: Host, path: str) -> str | Unknown:
+def to_host_path(host: Host, path: str) -> str | Unknown:
     """Return the host's path of a file that the menu names.
 
     GRUB's paths start at the file system of /boot: with a separate /boot they lack `/boot`, and on
     btrfs they begin with the subvolume, on ZFS with the dataset and `@`.
     """
-    mounts = known_mounts(host)
+    mounts = mounts_or_empty(host)
     places = [f"/boot{path}", path]
     # A unit's sandbox may mount a folder on itself: then its root ends with its name.
     if mounts and all(m.place != _BOOT or m.root.endswith(_BOOT) for m in mounts):
         places.reverse()  # /vmlinuz and /boot/vmlinuz may be links to two kernels
-    for place in chain(places, _in_subvolumes(mounts, path)):
-        if path.startswith("/") and is_there(host, place):
+    for place in chain(places, _subvolume_paths(mounts, path)):
+        if path.startswith("/") and path_exists(host, place):
             return place
     return Unknown(f"{path} is neither below /boot nor below /")
 
@@ -156,7 +161,7 @@ def main_initrd(host: Host, entry: MenuEntry) -> str | Unknown:
     """
     sizes: dict[str, int] = {}
     for path in entry.initrds:
-        place = host_path(host, path)
+        place = to_host_path(host, path)
         if isinstance(place, Unknown):
             return place
         try:
@@ -166,7 +171,7 @@ def main_initrd(host: Host, entry: MenuEntry) -> str | Unknown:
     return max(sizes, key=sizes.__getitem__, default="")
 
 
-def _in_subvolumes(mounts: Sequence[Mount], path: str) -> Iterator[str]:
+def _subvolume_paths(mounts: Sequence[Mount], path: str) -> Iterator[str]:
     """Yield the paths on this host of a file that is named from the root of its file system."""
     for mount in mounts:
         if mount.place in {"/", "/boot"} and path.startswith(f"{mount.root}/"):
@@ -180,37 +185,37 @@ def _in_subvolumes(mounts: Sequence[Mount], path: str) -> Iterator[str]:
 
 def _read_grub(host: Host, cfg: str) -> Menu | Unknown:
     """Read GRUB's menu with the files that it sources, and with its boot entries."""
-    if is_there(host, _PROXMOX):
+    if path_exists(host, _PROXMOX):
         why = "proxmox-boot-tool gives GRUB another menu, on a partition that is not mounted"
         return Unknown(f"{_PROXMOX} is there: {why}")
-    found = _followed(host, cfg)
-    if isinstance(found, Instead):
+    found = _find_effective_menu(host, cfg)
+    if isinstance(found, MenuDiversion):
         return Unknown(f"{found.found}; «{found.remedy}» changes that")
     return _read_cfg(host, found)
 
 
-def read_instead(host: Host) -> Instead | None:
+def read_menu_diversion(host: Host) -> MenuDiversion | None:
     """Return the menu that GRUB reads instead of the host's own; None if there is none."""
-    cfg = _loader(host)
-    if isinstance(cfg, Unknown) or cfg == SYSTEMD_BOOT or is_there(host, _PROXMOX):
+    cfg = _detect_loader(host)
+    if isinstance(cfg, Unknown) or cfg == SYSTEMD_BOOT or path_exists(host, _PROXMOX):
         return None
-    found = _followed(host, cfg)
-    return found if isinstance(found, Instead) else None
+    found = _find_effective_menu(host, cfg)
+    return found if isinstance(found, MenuDiversion) else None
 
 
-def _followed(host: Host, cfg: str) -> str | Instead:
+def _find_effective_menu(host: Host, cfg: str) -> str | MenuDiversion:
     """Return the path of the menu that GRUB reads, or a menu that no tool of this host writes.
 
     The result is `cfg` unless GRUB certainly reads another menu.
     """
-    other = read_other_menu(OwnMenu(host, cfg, host_path))
+    other = find_foreign_menu(HostGrubMenu(host, cfg, to_host_path))
     if other is None or other.path in _GRUB_FILES:
         return other.path if other else cfg
-    found = f"GRUB reads {_described(host, other)}, and not {cfg}"
-    return Instead(found, lead_back(host, cfg, other))
+    found = f"GRUB reads {_describe_foreign_menu(host, other)}, and not {cfg}"
+    return MenuDiversion(found, grub_reinstall_command(host, cfg, other))
 
 
-def _described(host: Host, other: OtherMenu) -> str:
+def _describe_foreign_menu(host: Host, other: ForeignGrubMenu) -> str:
     """Describe a menu by its location, and by what it boots if it is on this host."""
     if not other.path:
         return f"the menu of another system ({other.found_by}), to which {other.led_by} leads"
@@ -223,19 +228,19 @@ def _described(host: Host, other: OtherMenu) -> str:
     return f"{other.path}, which boots {boots}"
 
 
-@answering
+@unknown_on_loader_error
 def _read_cfg(host: Host, cfg: str) -> Menu:
     block = _ENVIRONMENTS.get(cfg) or f"{cfg.rpartition('/')[0]}/grubenv"
-    environment = known(read_environment(host, block))
-    text = known(read_text(host.path(cfg), cfg, limit=_CFG_LIMIT))
-    menu = known(parse_grub(host, Script(cfg, text), environment))
+    environment = require_known(read_environment(host, block))
+    text = require_known(read_text(host.path(cfg), cfg, limit=_CFG_LIMIT))
+    menu = require_known(parse_grub_menu(host, Script(cfg, text), environment))
     if menu.loader == GRUB and cfg != GRUB_CFG:
         menu = replace(menu, loader=GRUB2)
-    return _with_once(host, menu, environment)
+    return _with_carrier_one_shot(host, menu, environment)
 
 
-@answering
-def parse_grub(host: Host, main: Script, environment: Mapping[str, str]) -> Menu:
+@unknown_on_loader_error
+def parse_grub_menu(host: Host, main: Script, environment: Mapping[str, str]) -> Menu:
     """Parse a menu of GRUB with the files of this host that it sources, and its boot entries."""
     scripts = [main]
     for script in scripts:
@@ -246,25 +251,25 @@ def parse_grub(host: Host, main: Script, environment: Mapping[str, str]) -> Menu
             raise LoaderError(f"{main.name} sources more than {_MAX_SOURCED} files")
         if sum(len(each.text) for each in scripts) > _CFG_LIMIT:
             raise LoaderError(f"{main.name} and what it sources have more than {_CFG_LIMIT} bytes")
-    has_boot_entries = any(names_boot_entries(script.text) for script in scripts)
-    entries = known(read_entry_files(host, [_BOOT])) if has_boot_entries else None
-    variables = known(with_second_block(host, scripts, environment))
-    platform = "efi" if is_there(host, FIRMWARE) else ""
-    menu = known(parse_menu(scripts, variables, entries, platform=platform))
-    return without_other_disks(host, menu)
+    has_boot_entries = any(uses_blscfg(script.text) for script in scripts)
+    entries = require_known(read_entry_files(host, [_BOOT])) if has_boot_entries else None
+    variables = require_known(merge_second_block(host, scripts, environment))
+    platform = "efi" if path_exists(host, FIRMWARE) else ""
+    menu = require_known(parse_menu(scripts, variables, entries, platform=platform))
+    return flag_entries_on_other_disks(host, menu)
 
 
 def _read_sourced(host: Host, cfg: str, name: str) -> Script:
     """Read a file that the menu sources; one that is missing is empty."""
     if "/" in name:
-        place = host_path(host, name)
+        place = to_host_path(host, name)
         path, shown = (None if isinstance(place, Unknown) else host.path(place)), name
     else:
         path, shown = host.path(cfg).resolve().with_name(name), f"{name} beside {cfg}"
-    return Script(shown, known(read_text(path, shown, limit=_CFG_LIMIT)) if path else "")
+    return Script(shown, require_known(read_text(path, shown, limit=_CFG_LIMIT)) if path else "")
 
 
-def _with_once(host: Host, menu: Menu, environment: Mapping[str, str]) -> Menu:
+def _with_carrier_one_shot(host: Host, menu: Menu, environment: Mapping[str, str]) -> Menu:
     """Return the menu with the one-shot of its carrier, if that is not GRUB's own block.
 
     On such a host GRUB cannot write its own block, so a `next_entry` may stay there forever, and
@@ -273,6 +278,6 @@ def _with_once(host: Host, menu: Menu, environment: Mapping[str, str]) -> Menu:
     """
     if menu.carrier is None:
         return menu
-    once, doubt = read_once(host, menu.carrier)
+    once, doubt = read_carrier_one_shot(host, menu.carrier)
     second = menu.once if SECOND_BLOCK in environment and not environment.get(ONCE) else ""
-    return replace(menu, once=known(once) or second, once_doubt=doubt)
+    return replace(menu, once=require_known(once) or second, once_doubt=doubt)

@@ -13,7 +13,7 @@ import hashlib
 from typing import Final
 
 from trialboot.core.boot_set import BootSet, Fingerprint
-from trialboot.core.command_line import lost_words, plain_command_line
+from trialboot.core.command_line import normalize_command_line, removed_arguments
 from trialboot.core.loaders.menu import MenuEntry
 from trialboot.host.door import Host
 from trialboot.host.files import remove_draft, remove_durably, write_durably
@@ -42,35 +42,37 @@ A menu from before the installation lacks this text, which does not count as an 
 """
 
 
-def keep(host: Host, made: str, known_good: Fingerprint, lost: tuple[str, ...]) -> None:
+def save_backup(host: Host, made: str, known_good: Fingerprint, lost: tuple[str, ...]) -> None:
     """Copy grub.cfg, and record the hash of grub-mkconfig's output. Raises `LoaderError`.
 
-    `lost` is the result of `lost_by`, and may be empty.
+    `lost` is the result of `diff_dropped_items`, and may be empty.
     """
     with naming(COPY):
         if lost:
             text = "\n".join((known_good, *lost))
-            write_durably(host.path(_LOST), _encoded(text), mode=0o644)
+            write_durably(host.path(_LOST), _encode(text), mode=0o644)
         else:
             host.path(_LOST).unlink(missing_ok=True)
         own = host.path(GRUB_CFG)
         write_durably(host.path(COPY), own.read_bytes(), mode=own.stat().st_mode & 0o777)
-        write_durably(host.path(_GENERATED_HASH), _hash(_encoded(made)), mode=0o644)
+        write_durably(host.path(_GENERATED_HASH), _hash_menu(_encode(made)), mode=0o644)
 
 
-def lost_by(before: MenuEntry, after: MenuEntry) -> tuple[str, ...]:
+def diff_dropped_items(before: MenuEntry, after: MenuEntry) -> tuple[str, ...]:
     """Return the kernel of `before`, and what `after` lacks of it; empty if nothing is lost.
 
     `root=` is ignored: grub-mkconfig detects it, and may name the device differently than the disk
     image did.
     """
-    words = lost_words(plain_command_line(before.arguments), after.arguments)
+    words = removed_arguments(normalize_command_line(before.arguments), after.arguments)
     initrds = (f"{_INITRD}{file}" for file in before.initrds if file not in after.initrds)
     lost = (*(word for word in words if not word.startswith("root=")), *initrds)
     return (before.kernel, *lost) if lost else ()
 
 
-def read_lost(host: Host, entry: MenuEntry, good: BootSet | None = None) -> tuple[str, ...]:
+def read_dropped_items(
+    host: Host, entry: MenuEntry, good: BootSet | None = None
+) -> tuple[str, ...]:
     """Return what this entry has lost since the host's own menu was replaced by one of ours.
 
     With `good`, return only what leaving this known-good would lose. That is nothing once another
@@ -86,12 +88,12 @@ def read_lost(host: Host, entry: MenuEntry, good: BootSet | None = None) -> tupl
     return tuple(
         item
         for item in lost
-        if _is_missing(item, entry.initrds, entry.arguments)
-        and not (good and _is_missing(item, None, good.command_line))
+        if _entry_lacks_item(item, entry.initrds, entry.arguments)
+        and not (good and _entry_lacks_item(item, None, good.command_line))
     )
 
 
-def describe_lost(lost: tuple[str, ...]) -> str:
+def describe_dropped_items(lost: tuple[str, ...]) -> str:
     """Return a message about what the host's default entry has lost, and how to restore it."""
     is_initrd = all(item.startswith(_INITRD) for item in lost)
     where = "GRUB_EARLY_INITRD_LINUX_CUSTOM" if is_initrd else "GRUB_CMDLINE_LINUX"
@@ -101,32 +103,32 @@ def describe_lost(lost: tuple[str, ...]) -> str:
     )
 
 
-def _is_missing(item: str, initrds: tuple[str, ...] | None, arguments: str) -> bool:
+def _entry_lacks_item(item: str, initrds: tuple[str, ...] | None, arguments: str) -> bool:
     """Return whether an entry lacks an argument or an initrd; None stands for any initrds."""
     if not item.startswith(_INITRD):
-        return bool(lost_words(item, arguments))
+        return bool(removed_arguments(item, arguments))
     return initrds is not None and item.removeprefix(_INITRD) not in initrds
 
 
-def is_edited(host: Host) -> bool:
+def was_edited_by_hand(host: Host) -> bool:
     """Return whether the host's own menu differed from grub-mkconfig's output."""
     try:
-        return _hash(host.path(COPY).read_bytes()) != host.path(_GENERATED_HASH).read_bytes()
+        return _hash_menu(host.path(COPY).read_bytes()) != host.path(_GENERATED_HASH).read_bytes()
     except OSError:
         return False
 
 
-def own_menu(host: Host, made: str) -> bytes:
+def menu_to_restore(host: Host, made: str) -> bytes:
     """Return the host's own menu: the copy, if grub-mkconfig's output is unchanged."""
     try:
-        if host.path(_GENERATED_HASH).read_bytes() == _hash(_encoded(made)):
+        if host.path(_GENERATED_HASH).read_bytes() == _hash_menu(_encode(made)):
             return host.path(COPY).read_bytes()
     except OSError:
         pass  # older versions kept no copy
-    return _encoded(made)
+    return _encode(made)
 
 
-def forget(host: Host) -> None:
+def delete_backup(host: Host) -> None:
     """Delete the copy, unless it has manual edits that grub.cfg lacks.
 
     It may be called again after a power cut, and without a copy.
@@ -146,14 +148,14 @@ def _has_unsaved_edits(host: Host) -> bool:
 
     If the hash file is missing, an earlier `forget` kept the copy because of such edits.
     """
-    if host.path(_GENERATED_HASH).exists() and not is_edited(host):
+    if host.path(_GENERATED_HASH).exists() and not was_edited_by_hand(host):
         return False
     return host.path(COPY).read_bytes() != host.path(GRUB_CFG).read_bytes()
 
 
-def _encoded(text: str) -> bytes:
+def _encode(text: str) -> bytes:
     return text.encode("utf-8", "surrogateescape")
 
 
-def _hash(content: bytes) -> bytes:
+def _hash_menu(content: bytes) -> bytes:
     return f"{hashlib.sha256(content.replace(_NO_ENTRY, b'')).hexdigest()}\n".encode()

@@ -8,9 +8,9 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import Menu, MenuEntry, wanted_entry
 from trialboot.core.safety import SafetyFacts
-from trialboot.core.trial.drill_boot import Reset
+from trialboot.core.trial.drill_boot import ResetFacts
 from trialboot.host.door import Host
-from trialboot.host.mounts import mount_of, remote_part
+from trialboot.host.mounts import find_remote_storage, mount_containing
 from trialboot.loaders.menu_files import main_initrd
 
 WATCHDOG_IN_INITRD: Final = "/etc/trialboot/watchdog-in-initrd"
@@ -30,38 +30,40 @@ def read_safety_facts(
     return SafetyFacts(
         carrier=carrier,
         against_once=against_once,
-        running=_running(host),
+        running=_read_running_command_line(host),
         following=entry if isinstance(entry, Unknown) else entry.arguments,
-        watchdogs=watchdogs(host),
-        watchdog_seconds=watchdog_seconds(host),
-        early_watchdog=entry if isinstance(entry, Unknown) else _starts_watchdog(host, entry),
+        watchdogs=read_watchdog_identities(host),
+        watchdog_seconds=read_watchdog_timeout(host),
+        early_watchdog=entry
+        if isinstance(entry, Unknown)
+        else _entry_starts_watchdog(host, entry),
     )
 
 
-def read_reset(host: Host, command_line: str | Unknown) -> Reset:
+def read_reset_facts(host: Host, command_line: str | Unknown) -> ResetFacts:
     """Read what decides whether a failure of this boot, on this command line, ends in a reset."""
-    root = mount_of(host, "/")
-    return Reset(
+    root = mount_containing(host, "/")
+    return ResetFacts(
         command_line=command_line,
-        watchdogs=watchdogs(host),
-        watchdog_seconds=watchdog_seconds(host),
-        remote_root=root if isinstance(root, Unknown) else remote_part(host, root),
+        watchdogs=read_watchdog_identities(host),
+        watchdog_seconds=read_watchdog_timeout(host),
+        remote_root=root if isinstance(root, Unknown) else find_remote_storage(host, root),
     )
 
 
-def _running(host: Host) -> str | Unknown:
+def _read_running_command_line(host: Host) -> str | Unknown:
     try:
         return host.read_text("/proc/cmdline").strip()
     except HostError as error:
         return Unknown(str(error))
 
 
-def _starts_watchdog(host: Host, entry: MenuEntry) -> bool | Unknown:
+def _entry_starts_watchdog(host: Host, entry: MenuEntry) -> bool | Unknown:
     place = main_initrd(host, entry)
-    return place if isinstance(place, Unknown) else early_watchdog(host, place)
+    return place if isinstance(place, Unknown) else initrd_starts_watchdog(host, place)
 
 
-def watchdogs(host: Host) -> tuple[str, ...] | Unknown:
+def read_watchdog_identities(host: Host) -> tuple[str, ...] | Unknown:
     """Return the identity of each watchdog device."""
     try:
         files = sorted(host.path("/sys/class/watchdog").glob("*/identity"))
@@ -70,7 +72,7 @@ def watchdogs(host: Host) -> tuple[str, ...] | Unknown:
         return Unknown(f"/sys/class/watchdog: {error.strerror}")
 
 
-def watchdog_seconds(host: Host, name: str = "RuntimeWatchdogUSec") -> float | Unknown:
+def read_watchdog_timeout(host: Host, name: str = "RuntimeWatchdogUSec") -> float | Unknown:
     """Return systemd's RuntimeWatchdogSec; 0 is off. `name` may be `RebootWatchdogUSec`.
 
     Infinity means `default`: systemd keeps the device's own timeout. Before version 250 there was
@@ -87,7 +89,7 @@ def watchdog_seconds(host: Host, name: str = "RuntimeWatchdogUSec") -> float | U
     return math.inf if version and int(version[1]) >= _DEFAULT_SINCE else 0.0
 
 
-def early_watchdog(host: Host, initrd: str) -> bool | Unknown:
+def initrd_starts_watchdog(host: Host, initrd: str) -> bool | Unknown:
     """Return whether an initrd starts the watchdog: it was built after the switch was set.
 
     `initrd` is a path of the host; empty if the boot has none.

@@ -14,48 +14,48 @@ from typing import ClassVar, Final
 from trialboot.core.command_line import is_fips
 from trialboot.core.errors import HostError, LoaderError
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.loaders.bls import is_bad
+from trialboot.core.loaders.bls import has_no_tries_left
 from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.core.loaders.menu import KNOWN_GOOD, SYSTEMD_BOOT, Menu, MenuEntry
 from trialboot.core.loaders.systemd_boot import (
     ENTRY_DEFAULT,
     ENTRY_ONE_SHOT,
     OURS,
-    format_before,
-    known_good_file,
-    pattern_of,
+    format_known_good_entry,
+    format_original_settings,
+    pattern_for_entry,
 )
 from trialboot.host.efi_variables import VARIABLES
 from trialboot.host.files import make_folder, remove_durably, remove_if_empty, write_durably
-from trialboot.host.mounts import mount_of, mounts_of
-from trialboot.loaders.after_failure import against_fallback
+from trialboot.host.mounts import mount_containing, read_mounts
+from trialboot.loaders.after_failure import firmware_fallback_warnings
 from trialboot.loaders.boot_files import ENTRIES, has_dracut
 from trialboot.loaders.entries import (
     check_bootable,
-    check_kept,
-    listed_known_good,
-    replaced_file,
+    check_kept_files_exist,
+    require_known_good_entry,
+    write_with_rollback,
 )
-from trialboot.loaders.errors import known, naming
+from trialboot.loaders.errors import naming, require_known
 from trialboot.loaders.interface import Loader
-from trialboot.loaders.known_good_file import remove_file, write_for_hook
-from trialboot.loaders.menu_files import boot_sets
+from trialboot.loaders.known_good_file import remove_known_good_file, write_for_hook
+from trialboot.loaders.menu_files import kept_boot_sets_dir
 from trialboot.loaders.one_shots.efi_variable import (
     ONE_SHOT,
-    forget_once,
-    set_once,
+    clear_one_shot,
+    set_one_shot,
     set_variable,
 )
 from trialboot.loaders.systemd_boot_files import (
     BEFORE_FILE,
     boot_partition,
     has_secure_boot,
-    prefers_entries,
-    read_before,
     read_loader_features,
     read_loader_info,
+    read_original_settings,
     read_variable,
-    started_from,
+    supports_preferred_entry,
+    unmounted_loader_partition,
 )
 
 _DEFAULT: Final = "LoaderEntryDefault"
@@ -76,63 +76,65 @@ class SystemdBoot(Loader):
 
     def _set_default(self, _: Menu, entry: MenuEntry) -> None:
         if entry.id == KNOWN_GOOD:
-            self._store_before()
+            self._save_original_settings()
         set_variable(self.host, _DEFAULT, entry.name)
-        if prefers_entries(self.host):
+        if supports_preferred_entry(self.host):
             set_variable(self.host, _PREFERRED, entry.name)
 
     def _set_once(self, menu: Menu, entry: MenuEntry) -> None:
         super()._set_once(menu, entry)
-        pattern = pattern_of(menu.entries, entry, self._value("LoaderInfo"))
-        set_once(self.host, pattern, entry.id)
+        pattern = pattern_for_entry(menu.entries, entry, self._read_variable("LoaderInfo"))
+        set_one_shot(self.host, pattern, entry.id)
 
     def forget_once(self) -> None:
         """Delete a one-shot."""
         self.state()
-        forget_once(self.host)
+        clear_one_shot(self.host)
 
     def install(self, kept: KeptBoot) -> EntryId:
         """Make a kept boot set the known-good entry."""
-        for why in (*self._against_partition(), *self._against_fips(kept.command_line)):
+        for why in (*self._partition_obstacles(), *self._fips_obstacles(kept.command_line)):
             raise LoaderError(why)
         path = self._entry_path()
-        with replaced_file(path, self._entry(kept)):
+        with write_with_rollback(path, self._format_entry_file(kept)):
             with naming(str(path)):
                 write_for_hook(self.host, kept.boot_set)
-            check_bootable(self.host, listed_known_good(self.state(), kept.boot_set.fingerprint))
+            check_bootable(
+                self.host, require_known_good_entry(self.state(), kept.boot_set.fingerprint)
+            )
         return KNOWN_GOOD
 
     def remove(self) -> None:
         """Restore the host's own menu and default: first the variables, then delete our entry."""
         self.state()
-        before = known(read_before(self.host))
-        if self._value(_DEFAULT).lower() == OURS:
-            if not self._value(_LAST):
+        before = require_known(read_original_settings(self.host))
+        if self._read_variable(_DEFAULT).lower() == OURS:
+            if not self._read_variable(_LAST):
                 set_variable(self.host, _LAST, before.last)
             set_variable(self.host, _DEFAULT, before.default)
-        if self._value(_PREFERRED).lower() == OURS:
+        if self._read_variable(_PREFERRED).lower() == OURS:
             set_variable(self.host, _PREFERRED, before.preferred)
         try:
-            for path in (self._entry_path(), self._before_path()):
+            for path in (self._entry_path(), self._original_settings_path()):
                 remove_durably(path)
-            remove_if_empty(self._before_path().parent)
-            remove_file(self.host)
+            remove_if_empty(self._original_settings_path().parent)
+            remove_known_good_file(self.host)
         except OSError as error:
             raise LoaderError(f"{error.filename}: {error.strerror}") from error
 
     # --- what a one-shot needs
 
-    def _one_shot(self) -> tuple[str, tuple[str, ...]]:
-        return ONE_SHOT, tuple(self._against_one_shot())
+    def _one_shot_support(self) -> tuple[str, tuple[str, ...]]:
+        return ONE_SHOT, tuple(self._one_shot_obstacles())
 
-    def _notes(self, _menu: Menu, _carrier: str) -> tuple[str, ...]:
-        return (_NOTE, *against_fallback(self.host))
+    def _protection_notes(self, _menu: Menu, _carrier: str) -> tuple[str, ...]:
+        return (_NOTE, *firmware_fallback_warnings(self.host))
 
-    def _against_entry(self, menu: Menu, entry: EntryId) -> Iterator[str]:
+    def _entry_obstacles(self, menu: Menu, entry: EntryId) -> Iterator[str]:
         if menu.waits:
             yield menu.waits
         for named in (each for each in menu.entries if each.id == entry):
-            if is_bad(named.name):
+            if has_no_tries_left(named.name):
                 yield f"«{named.name}» has no tries left: systemd-boot considers it bad"
             if named.image is not None and has_secure_boot(self.host):
                 yield (
@@ -140,25 +142,25 @@ class SystemdBoot(Loader):
                     "initrd cannot be kept apart from it"
                 )
 
-    def _against_one_shot(self) -> Iterator[str]:
+    def _one_shot_obstacles(self) -> Iterator[str]:
         """Yield why a one-shot would not be reliable."""
         info = read_loader_info(self.host)
         if isinstance(info, Unknown):
             yield f"the EFI variables cannot be read: {info.why}"
         elif not info:
             yield "the loader did not say that it is systemd-boot: this boot was not by UEFI"
-        yield from self._against_variables()
+        yield from self._efivarfs_obstacles()
         features = read_loader_features(self.host)
         if isinstance(features, Unknown):
             yield f"what this systemd-boot can do is not known: {features.why}"
         else:
             lacking = [name for bit, name in _FEATURES.items() if not features & bit]
             yield from (f"this systemd-boot does not support {name}" for name in lacking)
-        yield from self._against_partition()
+        yield from self._partition_obstacles()
         with suppress(HostError):  # `install` checks the command line of what is kept
-            yield from self._against_fips(self.host.read_text("/proc/cmdline"))
+            yield from self._fips_obstacles(self.host.read_text("/proc/cmdline"))
 
-    def _against_fips(self, command_line: str) -> Iterator[str]:
+    def _fips_obstacles(self, command_line: str) -> Iterator[str]:
         """Yield why a kept kernel would halt: systemd-boot passes no `BOOT_IMAGE=` to name it."""
         if is_fips(command_line) and has_dracut(self.host):
             yield (
@@ -166,9 +168,9 @@ class SystemdBoot(Loader):
                 "systemd-boot the known-good would halt"
             )
 
-    def _against_variables(self) -> Iterator[str]:
+    def _efivarfs_obstacles(self) -> Iterator[str]:
         """Check the file system's own options: the snapshot worker's /sys is always read-only."""
-        mounts = mounts_of(self.host)
+        mounts = read_mounts(self.host)
         if isinstance(mounts, Unknown):
             yield f"whether {VARIABLES} may be written is not known: {mounts.why}"
             return
@@ -178,52 +180,52 @@ class SystemdBoot(Loader):
         elif mounted[-1].is_read_only:
             yield f"{VARIABLES} is mounted read-only"
 
-    def _against_partition(self) -> Iterator[str]:
+    def _partition_obstacles(self) -> Iterator[str]:
         folder = boot_partition(self.host)
-        mount = mount_of(self.host, folder)
+        mount = mount_containing(self.host, folder)
         if isinstance(mount, Unknown):
             yield f"the file system of {folder} is not known: {mount.why}"
         elif mount.place != folder or mount.file_system != _FAT:
             yield f"{folder} is not a mounted partition that systemd-boot reads"
-        elif started := started_from(self.host):
+        elif started := unmounted_loader_partition(self.host):
             yield f"systemd-boot was started from the partition {started}, which is not mounted"
 
     # --- variables
 
-    def _value(self, name: str) -> str:
+    def _read_variable(self, name: str) -> str:
         """Return the value of a variable; empty if it is not set."""
-        return known(read_variable(self.host, name))
+        return require_known(read_variable(self.host, name))
 
-    def _store_before(self) -> None:
+    def _save_original_settings(self) -> None:
         """Store the host's own settings on disk, before ours replace them."""
-        default, preferred = self._value(_DEFAULT), self._value(_PREFERRED)
-        before = stored = known(read_before(self.host))
+        default, preferred = self._read_variable(_DEFAULT), self._read_variable(_PREFERRED)
+        before = stored = require_known(read_original_settings(self.host))
         if default.lower() != OURS:
-            before = replace(before, default=default, last=self._value(_LAST))
+            before = replace(before, default=default, last=self._read_variable(_LAST))
         if preferred.lower() != OURS:
             before = replace(before, preferred=preferred)
         if before == stored:
             return
-        path = self._before_path()
+        path = self._original_settings_path()
         with naming(str(path)):
             make_folder(path.parent)
-            write_durably(path, format_before(before).encode(), mode=0o644)
+            write_durably(path, format_original_settings(before).encode(), mode=0o644)
 
     # --- files
 
     def _entry_path(self) -> Path:
         return self.host.path(f"{boot_partition(self.host)}/{ENTRIES}/{OURS}")
 
-    def _before_path(self) -> Path:
-        return self.host.path(f"{boot_sets(self.host)}/{BEFORE_FILE}")
+    def _original_settings_path(self) -> Path:
+        return self.host.path(f"{kept_boot_sets_dir(self.host)}/{BEFORE_FILE}")
 
-    def _entry(self, kept: KeptBoot) -> bytes:
-        check_kept(self.host, kept)
+    def _format_entry_file(self, kept: KeptBoot) -> bytes:
+        check_kept_files_exist(self.host, kept)
         # The loader's paths begin at the partition.
         partition = boot_partition(self.host)
         files = [(key, path.removeprefix(partition)) for key, path in kept.named_files]
         try:
-            text = known_good_file(kept.boot_set.release, files, kept.command_line)
+            text = format_known_good_entry(kept.boot_set.release, files, kept.command_line)
             return text.encode("utf-8", "surrogateescape")
         except ValueError as error:
             raise LoaderError(str(error)) from error

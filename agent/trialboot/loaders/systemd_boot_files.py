@@ -14,17 +14,17 @@ from trialboot.core.loaders.systemd_boot import (
     NOTHING_BEFORE,
     OURS,
     VARIABLE_LIMIT,
-    Before,
-    Choices,
-    has_counted_ids,
-    image_of,
-    menu_of,
-    parse_before,
-    parse_default,
+    EntrySelectionSettings,
+    OriginalLoaderSettings,
+    build_menu,
+    entry_image_path,
+    ids_have_boot_counters,
+    parse_default_setting,
+    parse_entry_ids,
     parse_features,
-    parse_names,
-    parse_variable,
-    why_it_waits,
+    parse_original_settings,
+    parse_string_variable,
+    why_menu_waits,
 )
 from trialboot.core.loaders.uki import (
     TEXT_LIMIT,
@@ -37,21 +37,21 @@ from trialboot.core.loaders.uki import (
 from trialboot.host import efi_variables
 from trialboot.host.door import Host
 from trialboot.host.efi_variables import VARIABLES
-from trialboot.host.mounts import udev_words
+from trialboot.host.mounts import read_udev_properties
 from trialboot.loaders.boot_files import (
     BLOCK_LIMIT,
     ENTRIES,
     FIRMWARE,
     distinct_folders,
-    is_there,
-    known_mounts,
-    named_files,
-    names_in,
-    read_content,
+    list_file_names,
+    list_files_in_folders,
+    mounts_or_empty,
+    path_exists,
     read_entry_files,
+    read_limited_bytes,
     read_text,
 )
-from trialboot.loaders.errors import answering, known
+from trialboot.loaders.errors import require_known, unknown_on_loader_error
 
 BEFORE_FILE: Final = "systemd-boot-before.json"
 """In the folder of the kept boot sets: what systemd-boot's variables held before ours."""
@@ -79,30 +79,30 @@ def boot_partition(host: Host) -> str:
 
     Without such a partition it is /boot.
     """
-    folders = _partitions(host, _BOOT_OR_ESP)
-    return next((f for f in folders if is_there(host, f"{f}/{ENTRIES}")), _BOOT_OR_ESP[0])
+    folders = _loader_partitions(host, _BOOT_OR_ESP)
+    return next((f for f in folders if path_exists(host, f"{f}/{ENTRIES}")), _BOOT_OR_ESP[0])
 
 
-def started_from(host: Host) -> str:
+def unmounted_loader_partition(host: Host) -> str:
     """Return the id of the partition that systemd-boot was started from, if it is not mounted.
 
     A second disk may have an ESP of its own, with other entries. Empty also if it is not known.
     """
     started = read_variable(host, "LoaderDevicePartUUID")
-    devices = {m.place: m.device for m in known_mounts(host) if m.place in ESP_OR_BOOT}
-    words = [udev_words(host, device) for device in devices.values()]
+    devices = {m.place: m.device for m in mounts_or_empty(host) if m.place in ESP_OR_BOOT}
+    words = [read_udev_properties(host, device) for device in devices.values()]
     ids = ["" if isinstance(w, Unknown) else w.get("ID_PART_ENTRY_UUID", "") for w in words]
     if isinstance(started, Unknown) or not ids or "" in ids or started.lower() in ids:
         return ""
     return started
 
 
-def _partitions(host: Host, folders: Sequence[str]) -> list[str]:
+def _loader_partitions(host: Host, folders: Sequence[str]) -> list[str]:
     """Return the folders that are partitions which systemd-boot reads, each once.
 
     /boot on another file system may have the entries of another loader.
     """
-    kinds = {mount.place: mount.file_system for mount in known_mounts(host)}
+    kinds = {mount.place: mount.file_system for mount in mounts_or_empty(host)}
     read = [folder for folder in folders if kinds.get(folder) in _READ] if kinds else folders
     return distinct_folders(host, read)
 
@@ -115,7 +115,7 @@ def read_loader_info(host: Host) -> str | Unknown:
 def read_loader_features(host: Host) -> int | Unknown:
     """Return LoaderFeatures: one bit for each feature of the loader."""
     shown = f"{VARIABLES}/LoaderFeatures-{LOADER_VENDOR}"
-    raw = read_content(host.path(shown), shown, limit=VARIABLE_LIMIT)
+    raw = read_limited_bytes(host.path(shown), shown, limit=VARIABLE_LIMIT)
     return raw if isinstance(raw, Unknown) else parse_features(raw)
 
 
@@ -127,42 +127,44 @@ def has_secure_boot(host: Host) -> bool:
         return True
 
 
-def read_before(host: Host) -> Before | Unknown:
+def read_original_settings(host: Host) -> OriginalLoaderSettings | Unknown:
     """Return the host's own values of systemd-boot's variables; none without the file."""
     shown = f"{boot_partition(host)}/trialboot/{BEFORE_FILE}"
     text = read_text(host.path(shown), shown, limit=FILE_LIMIT)
     if isinstance(text, Unknown) or not text:
         return text or NOTHING_BEFORE
-    before = parse_before(text)
+    before = parse_original_settings(text)
     return Unknown(f"{shown}: {before.why}") if isinstance(before, Unknown) else before
 
 
-@answering
-def read_systemd_boot(host: Host) -> Menu:
+@unknown_on_loader_error
+def read_systemd_boot_menu(host: Host) -> Menu:
     """Read the menu: files of the partition, and the variables that choose among them."""
-    folders = [] if started_from(host) else _partitions(host, ESP_OR_BOOT)
-    files = known(read_entry_files(host, folders))
-    images = known(named_files(host, folders, _IMAGES, ".efi"))
-    choices = _read_choices(host, folders)
-    shown = [f for f in files if not (image := image_of(f)) or is_there(host, image)]
-    unified = [_image_file(host, *place) for place in images]
-    return menu_of(shown, [image for image in unified if image], choices)
+    folders = [] if unmounted_loader_partition(host) else _loader_partitions(host, ESP_OR_BOOT)
+    files = require_known(read_entry_files(host, folders))
+    images = require_known(list_files_in_folders(host, folders, _IMAGES, ".efi"))
+    choices = _read_selection_settings(host, folders)
+    shown = [f for f in files if not (image := entry_image_path(f)) or path_exists(host, image)]
+    unified = [_read_uki_file(host, *place) for place in images]
+    return build_menu(shown, [image for image in unified if image], choices)
 
 
-def _image_file(host: Host, folder: str, name: str) -> ImageFile | None:
+def _read_uki_file(host: Host, folder: str, name: str) -> ImageFile | None:
     """Read a file of `EFI/Linux`; None if systemd-boot does not show it."""
     path = f"{folder}/{_IMAGES}/{name}"
-    image = _read_image(host, path)
+    image = _read_uki_headers(host, path)
     if image is None:
         return None
     # Files that add to the image's command line or initrd (systemd-stub(7)).
-    additions = [p for p in (f"{path}.extra.d", f"{folder}/{_ADDITIONS}") if names_in(host, p, "")]
+    additions = [
+        p for p in (f"{path}.extra.d", f"{folder}/{_ADDITIONS}") if list_file_names(host, p, "")
+    ]
     if additions:
         image = Unknown(f"{additions[0]} adds to it, which is not read yet")
     return ImageFile(name=name, folder=folder, image=image)
 
 
-def _read_image(host: Host, path: str) -> UnifiedImage | Unknown | None:
+def _read_uki_headers(host: Host, path: str) -> UnifiedImage | Unknown | None:
     """Read only the headers and text sections of a unified kernel image."""
     try:
         with host.path(path).open("rb") as file:
@@ -182,44 +184,44 @@ def _read_image(host: Host, path: str) -> UnifiedImage | Unknown | None:
     return parse_image(sections, *texts)
 
 
-def read_settings(host: Host) -> str | Unknown:
+def read_loader_conf(host: Host) -> str | Unknown:
     """Return loader.conf; empty without one."""
-    return _settings(host, _partitions(host, ESP_OR_BOOT))
+    return _read_loader_conf_in(host, _loader_partitions(host, ESP_OR_BOOT))
 
 
-def _settings(host: Host, folders: Sequence[str]) -> str | Unknown:
+def _read_loader_conf_in(host: Host, folders: Sequence[str]) -> str | Unknown:
     places = [f"{folder}/{SETTINGS}" for folder in folders or ESP_OR_BOOT]
-    place = next((place for place in places if is_there(host, place)), places[-1])
+    place = next((place for place in places if path_exists(host, place)), places[-1])
     return read_text(host.path(place), place, limit=FILE_LIMIT)
 
 
-def _read_choices(host: Host, folders: Sequence[str]) -> Choices:
-    settings = known(_settings(host, folders))
-    values = [known(read_variable(host, name)) for name in _VARIABLES]
+def _read_selection_settings(host: Host, folders: Sequence[str]) -> EntrySelectionSettings:
+    settings = require_known(_read_loader_conf_in(host, folders))
+    values = [require_known(read_variable(host, name)) for name in _VARIABLES]
     default, once, last, booted, preferred, timeout = values
-    follows_preferred = prefers_entries(host)
-    return Choices(
+    follows_preferred = supports_preferred_entry(host)
+    return EntrySelectionSettings(
         architecture=host.architecture.efi,
-        file=parse_default(settings),
+        file=parse_default_setting(settings),
         preferred=preferred if follows_preferred else "",
-        file_preferred=parse_default(settings, "preferred") if follows_preferred else "",
-        is_counted=_has_counted_ids(host),
+        file_preferred=parse_default_setting(settings, "preferred") if follows_preferred else "",
+        is_counted=_loader_ids_have_counters(host),
         default=default,
         once=once,
         last=last,
         booted=booted,
-        before=known(read_before(host)),
-        waits=why_it_waits(settings, timeout),
+        before=require_known(read_original_settings(host)),
+        waits=why_menu_waits(settings, timeout),
     )
 
 
-def prefers_entries(host: Host) -> bool:
+def supports_preferred_entry(host: Host) -> bool:
     """Return whether this systemd-boot supports LoaderEntryPreferred; True if unknown."""
     features = read_loader_features(host)
     return isinstance(features, Unknown) or bool(features & ENTRY_PREFERRED)
 
 
-def why_not_by_variables(host: Host) -> str:
+def why_variables_block_known_good(host: Host) -> str:
     """Return the variable that keeps systemd-boot from booting our entry, or an empty string.
 
     Used when the loader's partition cannot be read. The result is also empty for another loader,
@@ -227,10 +229,10 @@ def why_not_by_variables(host: Host) -> str:
     """
     info = read_loader_info(host)
     is_other = isinstance(info, str) and not info.startswith(SYSTEMD_BOOT)
-    if is_other or not names_in(host, VARIABLES, ""):
+    if is_other or not list_file_names(host, VARIABLES, ""):
         return ""
     wanted = {"LoaderEntryOneShot": "", "LoaderEntryDefault": OURS}
-    if prefers_entries(host):
+    if supports_preferred_entry(host):
         wanted["LoaderEntryPreferred"] = OURS
     for name, ours in wanted.items():
         value = read_variable(host, name)
@@ -241,27 +243,27 @@ def why_not_by_variables(host: Host) -> str:
     return ""
 
 
-def _has_counted_ids(host: Host) -> bool | None:
+def _loader_ids_have_counters(host: Host) -> bool | None:
     shown = f"{VARIABLES}/LoaderEntries-{LOADER_VENDOR}"
-    names = read_content(host.path(shown), shown, limit=BLOCK_LIMIT)
+    names = read_limited_bytes(host.path(shown), shown, limit=BLOCK_LIMIT)
     info = read_loader_info(host)
-    return has_counted_ids(
+    return ids_have_boot_counters(
         "" if isinstance(info, Unknown) else info,
-        () if isinstance(names, Unknown) else parse_names(names),
+        () if isinstance(names, Unknown) else parse_entry_ids(names),
     )
 
 
 def read_variable(host: Host, name: str) -> str | Unknown:
     """Read one of the loader's EFI variables; empty if it is not set, or if there is no EFI."""
-    if not is_there(host, FIRMWARE):
+    if not path_exists(host, FIRMWARE):
         return ""
     shown = f"{VARIABLES}/{name}-{LOADER_VENDOR}"
-    content = read_content(host.path(shown), shown, limit=VARIABLE_LIMIT)
+    content = read_limited_bytes(host.path(shown), shown, limit=VARIABLE_LIMIT)
     if isinstance(content, Unknown):
         return content
     if not content:
-        others = names_in(host, VARIABLES, "")
+        others = list_file_names(host, VARIABLES, "")
         is_mounted = isinstance(others, list) and bool(others)  # firmware always has variables
         return "" if is_mounted else Unknown(f"{VARIABLES} shows no variable")
-    value = parse_variable(content)
+    value = parse_string_variable(content)
     return Unknown(f"{shown}: {value.why}") if isinstance(value, Unknown) else value

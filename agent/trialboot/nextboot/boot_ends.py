@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.facts import BootId
-from trialboot.core.trial.boot_end import EndedBoot, Evidence, with_evidence
+from trialboot.core.trial.boot_end import EndedBoot, Evidence, record_boot_ends
 from trialboot.core.trial.values import Trial
 from trialboot.host.door import Host
 from trialboot.readers.crashes import read_dumps, was_reset_by_watchdog
@@ -18,24 +18,24 @@ from trialboot.writers import store
 UPTIMES: Final = f"{store.STATE}/uptimes"
 
 
-def record_ends(host: Host, trial: Trial) -> None:
+def store_boot_ends(host: Host, trial: Trial) -> None:
     """Add the boots before this one to the record, unless that was done. Raises `StoreError`."""
-    boot, before = host.boot_id(), store.load_ends(host)
+    boot, before = host.boot_id(), store.load_boot_ends(host)
     if before and before.boot == boot:
         return
     files = [path for path in host.path(UPTIMES).glob("*") if path.stem != boot]
     found = Evidence(
-        boots=_ended_boots(files),
+        boots=_read_ended_boots(files),
         dumps=read_dumps(host),
         by_watchdog=was_reset_by_watchdog(host),
         after_drill=trial.drill is not None and trial.drill.entry is not None,
     )
-    store.ENDS.save(host, with_evidence(before, found, boot, host.moment()))
+    store.ENDS.save(host, record_boot_ends(before, found, boot, host.moment()))
     for path in files:
         store.remove(host, f"{UPTIMES}/{path.name}")
 
 
-def _ended_boots(files: list[Path]) -> tuple[EndedBoot, ...]:
+def _read_ended_boots(files: list[Path]) -> tuple[EndedBoot, ...]:
     """Return the boots, the oldest first. After a restart of the unit its newer file counts."""
     found = []
     for path in files:

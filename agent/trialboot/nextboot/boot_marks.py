@@ -14,7 +14,7 @@ from trialboot.core.facts import BootId, Unknown
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.marks import Foretold, Mark, parse_mark
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as
+from trialboot.host.files import reraise_oserror_as
 from trialboot.host.records import Record
 from trialboot.writers import store
 
@@ -45,40 +45,40 @@ def _read_mark(path: Path) -> Mark | Unknown:
     return parse_mark(text, boot, Timestamp(changed.isoformat()))
 
 
-def read_foretold(host: Host, running: BootId) -> Foretold | None:
+def read_boot_prediction(host: Host, running: BootId) -> Foretold | None:
     """Return the previous boot's prediction for this one; None if it made none."""
     foretold = FORETOLD.load(host)
     return foretold if isinstance(foretold, Foretold) and foretold.boot != running else None
 
 
-def foretell(host: Host, foretold: Foretold) -> None:
+def save_boot_prediction(host: Host, foretold: Foretold) -> None:
     """Store what is to boot next, and have the next boots leave marks. Raises `StoreError`."""
     FORETOLD.save(host, foretold)
     _make_folder(host)
 
 
-def renew_marks(host: Host) -> None:
+def reset_boot_marks(host: Host) -> None:
     """Delete the marks and the prediction for a new one-shot, and let later boots leave marks.
 
     Raises `StoreError`.
     """
-    _forget_boots(host)
+    _delete_marks_and_prediction(host)
     _make_folder(host)
 
 
-def end_marks(host: Host) -> None:
+def disable_boot_marks(host: Host) -> None:
     """Delete marks, prediction and folder, so that boots leave no marks. Raises `StoreError`."""
-    _forget_boots(host)
+    _delete_marks_and_prediction(host)
     with suppress(OSError):  # it does not exist, or contains a foreign file
         host.path(MARKS).rmdir()
 
 
-def _forget_boots(host: Host) -> None:
+def _delete_marks_and_prediction(host: Host) -> None:
     marks = (f"{MARKS}/{file.name}" for file in host.path(MARKS).glob("*"))
     for path in (FORETOLD, *marks):
         store.remove(host, path)
 
 
 def _make_folder(host: Host) -> None:
-    with errors_as(StoreError, MARKS):
+    with reraise_oserror_as(StoreError, MARKS):
         host.path(MARKS).mkdir(mode=0o700, parents=True, exist_ok=True)

@@ -10,10 +10,10 @@ from typing import Final
 
 from trialboot.config import Mode, read_mode
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.command_line import plain_command_line, without_word, word_of
+from trialboot.core.command_line import argument_value, normalize_command_line, without_argument
 from trialboot.core.errors import HostError, StoreError
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.loaders.booted_entry import entry_of, is_own_start
+from trialboot.core.loaders.booted_entry import find_booted_entry, is_booted_by_own_entry
 from trialboot.core.loaders.menu import (
     BOOT_WORD,
     KEXEC_WORD,
@@ -28,11 +28,16 @@ from trialboot.core.trial.values import Trial
 from trialboot.core.words import Phase
 from trialboot.host.records import Record
 from trialboot.loaders import menu_files as bootmenu
-from trialboot.loaders.one_shots.kexec import Kexec
-from trialboot.nextboot.boot_marks import read_foretold
-from trialboot.nextboot.detail import NextBootContext, module_files, read_detail, read_kept
-from trialboot.nextboot.read_errors import known, try_read
-from trialboot.nextboot.way_back import lost_partition
+from trialboot.loaders.one_shots.kexec import KexecCarrier
+from trialboot.nextboot.boot_marks import read_boot_prediction
+from trialboot.nextboot.detail import (
+    NextBootContext,
+    hash_module_files,
+    read_boot_detail,
+    read_kept_boot_detail,
+)
+from trialboot.nextboot.read_errors import require_known, try_read
+from trialboot.nextboot.way_back import unmounted_boot_partition
 from trialboot.readers.kernel import parse_build
 from trialboot.writers import store
 from trialboot.writers.vault import boot_sets
@@ -47,10 +52,10 @@ def read_booted_set(
     context: NextBootContext, trial: Trial, *, remember: bool
 ) -> BootedSet | Unknown:
     """Return what this boot loaded, and store it if `remember` is set."""
-    stored = _load(context)
+    stored = _load_stored_booted_set(context)
     booted: BootedSet | Unknown
     if stored:
-        booted = _replacement(context, trial, stored) or stored
+        booted = _provisional_replacement(context, trial, stored) or stored
     else:
         booted = try_read(lambda: _find_booted_set(context, trial))
     if remember and isinstance(booted, BootedSet) and booted is not stored:
@@ -61,7 +66,7 @@ def read_booted_set(
     return booted
 
 
-def _load(context: NextBootContext) -> BootedSet | None:
+def _load_stored_booted_set(context: NextBootContext) -> BootedSet | None:
     for record in _RECORDS:
         stored = record.load(context.host)
         if isinstance(stored, BootedSet) and stored.boot == context.kernel.boot:
@@ -69,15 +74,17 @@ def _load(context: NextBootContext) -> BootedSet | None:
     return None
 
 
-def _replacement(context: NextBootContext, trial: Trial, stored: BootedSet) -> BootedSet | None:
+def _provisional_replacement(
+    context: NextBootContext, trial: Trial, stored: BootedSet
+) -> BootedSet | None:
     """Return a provisional boot set for an armed host that can no longer keep what it booted."""
     if trial.pinned or read_mode(context.host) is not Mode.ARMED:
         return None
     # Not `stored.entry`: the menu's first entry keeps its id when it gets a newer kernel.
-    entry = try_read(lambda: _entry_for(context, _loader_command_line(context)))
+    entry = try_read(lambda: _entry_for_command_line(context, _loader_command_line(context)))
     if isinstance(entry, Unknown):
         return None
-    present = read_detail(context, entry)
+    present = read_boot_detail(context, entry)
     if isinstance(present, Unknown) or present.boot_set == stored.detail.boot_set:
         return None
     why = f"the files of {present.boot_set.release} have changed since this boot"
@@ -92,28 +99,30 @@ def _find_provisional(
     if trial.pinned or isinstance(context.menu, Unknown):
         return None
     menu, runs = context.menu, context.kernel
-    wanted = try_read(lambda: known(read_detail(context, known(wanted_entry(menu)).entry)))
+    wanted = try_read(
+        lambda: require_known(read_boot_detail(context, require_known(wanted_entry(menu)).entry))
+    )
     if isinstance(wanted, Unknown) or not can_be_provisional(
         present, wanted, context.snapshot, release=runs.release, build=parse_build(runs.version)
     ):
         return None
-    return replace(_booted_set(context, entry, present), provisional=why)
+    return replace(_make_booted_set(context, entry, present), provisional=why)
 
 
 def _find_booted_set(context: NextBootContext, trial: Trial) -> BootedSet:
     """Return what this boot loaded. Raises `HostError`."""
     line = _loader_command_line(context)
-    fingerprint = word_of(line, BOOT_WORD)
+    fingerprint = argument_value(line, BOOT_WORD)
     selected = context.menu.booted if isinstance(context.menu, Menu) else ""
-    if isinstance(fingerprint, Unknown) or is_own_start(line, selected) is False:
+    if isinstance(fingerprint, Unknown) or is_booted_by_own_entry(line, selected) is False:
         return _find_by_entry(context, line, trial)
-    kept = known(boot_sets.load(context.host, Fingerprint(fingerprint)))
-    detail, runs = known(read_kept(context, kept)), context.kernel
+    kept = require_known(boot_sets.load(context.host, Fingerprint(fingerprint)))
+    detail, runs = require_known(read_kept_boot_detail(context, kept)), context.kernel
     if kept.release != runs.release:
         raise HostError(f"{runs.release} runs with the command line of the kept {kept.release}")
     if detail.build and detail.build != parse_build(runs.version):
         raise HostError(f"another build of {runs.release} runs than the kept one")
-    return _booted_set(context, KNOWN_GOOD, detail)
+    return _make_booted_set(context, KNOWN_GOOD, detail)
 
 
 def _loader_command_line(context: NextBootContext) -> str:
@@ -124,40 +133,42 @@ def _loader_command_line(context: NextBootContext) -> str:
     line = context.kernel.command_line
     if not context.kernel.by_kexec:
         return line
-    if not known(Kexec(context.host).has_started(context.kernel)):
+    if not require_known(KexecCarrier(context.host).has_started(context.kernel)):
         raise HostError("it was started by kexec, not by the boot loader: no trial")
-    return without_word(line, KEXEC_WORD)
+    return without_argument(line, KEXEC_WORD)
 
 
 def _find_by_entry(context: NextBootContext, line: str, trial: Trial) -> BootedSet:
-    if found := _find_foretold(context, line, trial):
+    if found := _find_predicted_candidate(context, line, trial):
         return found
-    menu_entry = _entry_for(context, line)
-    entry, detail = menu_entry.id, read_detail(context, menu_entry)
+    menu_entry = _entry_for_command_line(context, line)
+    entry, detail = menu_entry.id, read_boot_detail(context, menu_entry)
     if isinstance(detail, Unknown):
-        return _find_candidate(context, entry, trial) or known(detail)
-    if why := _changed_since_boot(context, menu_entry, detail):
+        return _find_candidate(context, entry, trial) or require_known(detail)
+    if why := _describe_change_since_boot(context, menu_entry, detail):
         return (
             _find_candidate(context, entry, trial)
             or _find_provisional(context, trial, entry, detail, why.removesuffix(_UNTIL_REBOOT))
-            or known(Unknown(why))
+            or require_known(Unknown(why))
         )
-    return _booted_set(context, entry, detail)
+    return _make_booted_set(context, entry, detail)
 
 
-def _entry_for(context: NextBootContext, line: str) -> MenuEntry:
+def _entry_for_command_line(context: NextBootContext, line: str) -> MenuEntry:
     """Return the menu entry with this command line. Raises `HostError`."""
-    menu = known(context.menu)
-    entry = known(entry_of(menu, line))
+    menu = require_known(context.menu)
+    entry = require_known(find_booted_entry(menu, line))
     return next(each for each in menu.entries if each.id == entry)
 
 
-def _find_foretold(context: NextBootContext, line: str, trial: Trial) -> BootedSet | None:
+def _find_predicted_candidate(
+    context: NextBootContext, line: str, trial: Trial
+) -> BootedSet | None:
     """Return the armed candidate if it was due to boot and a boot partition is not mounted."""
-    if trial.candidate is None or not lost_partition(context.host):
+    if trial.candidate is None or not unmounted_boot_partition(context.host):
         return None
-    foretold = read_foretold(context.host, context.kernel.boot)
-    is_alike = plain_command_line(line) == trial.candidate.boot_set.command_line
+    foretold = read_boot_prediction(context.host, context.kernel.boot)
+    is_alike = normalize_command_line(line) == trial.candidate.boot_set.command_line
     if foretold is None or not foretold.once or not is_alike:
         return None
     return _find_candidate(context, foretold.entry, trial)
@@ -173,27 +184,29 @@ def _find_candidate(context: NextBootContext, entry: EntryId, trial: Trial) -> B
         return None
     if candidate.boot_set.release != context.kernel.release:
         return None
-    detail = read_kept(context, candidate.boot_set)
-    return None if isinstance(detail, Unknown) else _booted_set(context, entry, detail)
+    detail = read_kept_boot_detail(context, candidate.boot_set)
+    return None if isinstance(detail, Unknown) else _make_booted_set(context, entry, detail)
 
 
-def _booted_set(context: NextBootContext, entry: EntryId, detail: BootDetail) -> BootedSet:
+def _make_booted_set(context: NextBootContext, entry: EntryId, detail: BootDetail) -> BootedSet:
     return BootedSet(
         boot=context.kernel.boot, entry=entry, detail=detail, settings=context.snapshot.settings
     )
 
 
-def _changed_since_boot(context: NextBootContext, entry: MenuEntry, detail: BootDetail) -> str:
+def _describe_change_since_boot(
+    context: NextBootContext, entry: MenuEntry, detail: BootDetail
+) -> str:
     """Return which file has changed since this boot, by ctime; empty if none has."""
     if detail.boot_set.release != context.kernel.release:
         return f"{entry.kernel} is {detail.boot_set.release}, but {context.kernel.release} runs"
     for path in entry.files:
-        place = bootmenu.host_path(context.host, path)
+        place = bootmenu.to_host_path(context.host, path)
         if isinstance(place, Unknown):
             return place.why
         if context.host.path(place).stat().st_ctime > context.kernel.boot_time:
             return f"{place} has changed since this boot{_UNTIL_REBOOT}"
-    modules_now = try_read(lambda: module_files(context, context.kernel.release))
+    modules_now = try_read(lambda: hash_module_files(context, context.kernel.release))
     for name, tree in (("firmware", detail.firmware), ("module", modules_now)):
         if isinstance(tree, Unknown):
             return tree.why

@@ -7,16 +7,16 @@ from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import VaultError
 from trialboot.core.facts import Unknown
 from trialboot.core.file_tree import tree_identity
-from trialboot.core.loaders.menu import KNOWN_GOOD, SYSTEMD_BOOT, Menu, against_default
+from trialboot.core.loaders.menu import KNOWN_GOOD, SYSTEMD_BOOT, Menu, why_default_not_pinned
 from trialboot.core.nextboot.snapshot import BootDetail
 from trialboot.core.trial.events import BootPartitionFull
-from trialboot.core.trial.values import Trial, default_of
+from trialboot.core.trial.values import Trial, pinned_boot_set
 from trialboot.host.door import Host
-from trialboot.host.hashes import cached_sha256, is_module, read_tree
+from trialboot.host.hashes import cached_sha256, hash_tree, is_kernel_module_path
 from trialboot.loaders import own_entry
-from trialboot.nextboot.detail import NextBootContext, read_kept
-from trialboot.nextboot.read_errors import known, try_read
-from trialboot.nextboot.way_back import lost_partition
+from trialboot.nextboot.detail import NextBootContext, read_kept_boot_detail
+from trialboot.nextboot.read_errors import require_known, try_read
+from trialboot.nextboot.way_back import unmounted_boot_partition
 from trialboot.writers.vault import (
     fips,
     layout,
@@ -36,18 +36,18 @@ def find_damage(
 
     No damage is reported while its partition is not mounted.
     """
-    good = default_of(trial)
-    if good is None or not trial.pinned or lost_partition(context.host):
+    good = pinned_boot_set(trial)
+    if good is None or not trial.pinned or unmounted_boot_partition(context.host):
         return ()
     if good != trial.known_good:
-        base = read_kept(context, good)
+        base = read_kept_boot_detail(context, good)
     return tuple(
         why
         for why in (
-            *_changed_files(context, good),
+            *_boot_file_damage(context, good),
             *_initrd_damage(context, good),
-            _missing_hmac(context.host, good),
-            _changed_firmware(context, good, base),
+            _hmac_damage(context.host, good),
+            _firmware_damage(context, good, base),
             *_modules_damage(context, good),
             *_menu_damage(context, good),
         )
@@ -55,7 +55,7 @@ def find_damage(
     )
 
 
-def find_crowding(context: NextBootContext, trial: Trial) -> BootPartitionFull | None:
+def detect_full_boot_partition(context: NextBootContext, trial: Trial) -> BootPartitionFull | None:
     """Return an event if the previous known-good uses space that package runs need.
 
     Also if it was already deleted to make space for a candidate, so that nothing returns to it.
@@ -65,7 +65,7 @@ def find_crowding(context: NextBootContext, trial: Trial) -> BootPartitionFull |
         return None
     folders = [parts.boot_folder(context.host, kept.fingerprint) for kept in (good, before)]
     has_good, has_before = (try_read(folder.exists) for folder in folders)
-    why = try_read(lambda: room.against_packages(*folders))
+    why = try_read(lambda: room.why_no_space_for_updates(*folders))
     if has_good is True and has_before is False:
         why = "its files are gone from the vault"
     if isinstance(why, Unknown) or not why:
@@ -73,23 +73,23 @@ def find_crowding(context: NextBootContext, trial: Trial) -> BootPartitionFull |
     return BootPartitionFull(at=context.snapshot.taken_at, fingerprint=before.fingerprint, why=why)
 
 
-def find_lack(host: Host, trial: Trial, wanted: BootSet) -> tuple[str, ...]:
+def vault_space_obstacles(host: Host, trial: Trial, wanted: BootSet) -> tuple[str, ...]:
     """Return why the wanted boot set could not be kept, if there still is no space for it."""
     lack = trial.lack
     if lack is None or lack.fingerprint != wanted.fingerprint:
         return ()
-    free = try_read(lambda: room.free_at(host, lack.place))
+    free = try_read(lambda: room.free_bytes(host, lack.place))
     return () if isinstance(free, Unknown) or free >= lack.enough else (lack.why,)
 
 
-def _changed_files(context: NextBootContext, good: BootSet) -> tuple[str, ...]:
-    wanted = parts.boot_parts(context.host, good.fingerprint)
+def _boot_file_damage(context: NextBootContext, good: BootSet) -> tuple[str, ...]:
+    wanted = parts.boot_file_hashes(context.host, good.fingerprint)
     if isinstance(wanted, Unknown):
         return (wanted.why,)
-    return tuple(_changed_file(context, path, identity) for path, identity in wanted)
+    return tuple(_why_file_damaged(context, path, identity) for path, identity in wanted)
 
 
-def _changed_file(context: NextBootContext, path: str, identity: str) -> str:
+def _why_file_damaged(context: NextBootContext, path: str, identity: str) -> str:
     if try_read(lambda: context.host.exists(path)) is False:
         return f"{path} is gone"
     current = try_read(lambda: cached_sha256(context.host.path(path), context.cache))
@@ -104,24 +104,28 @@ def _initrd_damage(context: NextBootContext, good: BootSet) -> Iterator[str]:
     Those that dracut would overwrite are repaired before it runs. The one that the kernel may not
     find is the second initrd, which mounts the kept firmware and modules.
     """
-    shared = try_read(lambda: own_files.shared_initrds(context.host, good.fingerprint))
+    shared = try_read(lambda: own_files.hard_linked_initrds(context.host, good.fingerprint))
     for path in () if isinstance(shared, Unknown) else shared:
         yield f"the kept {path.name} is hard-linked to a file that dracut overwrites"
     # GRUB pads each initrd.
     if isinstance(context.menu, Menu) and context.menu.loader == SYSTEMD_BOOT:
-        misplaced = try_read(lambda: second_initrd.is_misplaced(context.host, good.fingerprint))
+        misplaced = try_read(
+            lambda: second_initrd.is_second_initrd_misaligned(context.host, good.fingerprint)
+        )
         yield f"the kernel does not find the kept {parts.SECOND}" if misplaced is True else ""
 
 
-def _missing_hmac(host: Host, good: BootSet) -> str:
+def _hmac_damage(host: Host, good: BootSet) -> str:
     why = try_read(
-        lambda: fips.why_it_halts(host, known(parts.read_manifest(host, good.fingerprint)))
+        lambda: fips.why_fips_boot_would_halt(
+            host, require_known(parts.read_manifest(host, good.fingerprint))
+        )
     )
     return "" if isinstance(why, Unknown) else why
 
 
-def _changed_firmware(context: NextBootContext, good: BootSet, base: BootDetail | Unknown) -> str:
-    folder = layout.firmware_of(good.fingerprint)
+def _firmware_damage(context: NextBootContext, good: BootSet, base: BootDetail | Unknown) -> str:
+    folder = layout.kept_firmware_path(good.fingerprint)
     if try_read(lambda: context.host.exists(folder)) is False:
         return f"{folder} is gone"
     if isinstance(base, Unknown) or tree_identity(base.firmware) == good.firmware:
@@ -134,12 +138,14 @@ def _modules_damage(context: NextBootContext, good: BootSet) -> Iterator[str]:
 
     By hash: the kept modules are links, and some tools write to files in place.
     """
-    folder, names = context.host.path(layout.modules_of(good)), None
-    kept = try_read(lambda: read_tree(folder, cache=context.cache, links=context.links))
+    folder, names = context.host.path(layout.kept_modules_path(good)), None
+    kept = try_read(lambda: hash_tree(folder, cache=context.cache, links=context.links))
     if not isinstance(kept, Unknown):  # an old version kept it without modules
         names = tuple(name for name, _ in kept.files)
-        modules = replace(kept, files=tuple(file for file in kept.files if is_module(file[0])))
-        yield linked_modules.damage_of(context.host, good, modules)
+        modules = replace(
+            kept, files=tuple(file for file in kept.files if is_kernel_module_path(file[0]))
+        )
+        yield linked_modules.why_kept_modules_damaged(context.host, good, modules)
     try:
         lost = module_trees.missing_modules(context.host, good, names)
     except VaultError as error:
@@ -163,11 +169,11 @@ def _menu_damage(context: NextBootContext, good: BootSet) -> tuple[str, ...]:
         if any(entry.id == KNOWN_GOOD for entry in menu.entries):
             return ("its boot entry no longer names its boot set",)
         return ("the boot menu has no entry for the known-good any more",)
-    against = against_default(menu)
+    against = why_default_not_pinned(menu)
     default = () if isinstance(against, Unknown) else (against,)
     try:
         kept = parts.boot_files(context.host, good.fingerprint)
     except VaultError:
-        return default  # reported by `_changed_files`
-    edits = try_read(lambda: own_entry.edits(context.host, menu, kept))
+        return default  # reported by `_boot_file_damage`
+    edits = try_read(lambda: own_entry.find_foreign_edits(context.host, menu, kept))
     return default if isinstance(edits, Unknown) else (*edits, *default)

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from dataclasses import field, replace
 
 from trialboot.core.boot_set import BootSet, initrd_identity
-from trialboot.core.command_line import plain_command_line
+from trialboot.core.command_line import normalize_command_line
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.file_tree import Tree, tree_identity
@@ -14,16 +14,16 @@ from trialboot.core.nextboot.facts import ModuleTree
 from trialboot.core.nextboot.snapshot import BootDetail, Snapshot
 from trialboot.host.bind_mounts import MODULES
 from trialboot.host.door import Host
-from trialboot.host.hashes import MODULE_ENDINGS, Cache, Links, cached_sha256, read_tree
-from trialboot.host.module_links import with_linked
+from trialboot.host.hashes import MODULE_ENDINGS, Cache, Links, cached_sha256, hash_tree
+from trialboot.host.module_links import resolve_external_module_links
 from trialboot.loaders import menu_files as bootmenu
-from trialboot.nextboot.read_errors import known, try_read
+from trialboot.nextboot.read_errors import require_known, try_read
 from trialboot.readers import firmware_files, initrd, kernel, kernel_files, modules
 from trialboot.writers.vault import boot_sets, layout, linked_modules, parts
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class HashedFiles:
+class HashingContext:
     """A host and its cache of file hashes, which reading extends."""
 
     host: Host
@@ -32,7 +32,7 @@ class HashedFiles:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class NextBootContext(HashedFiles):
+class NextBootContext(HashingContext):
     """What all readers of boot sets need: the snapshot, the menu, and the cache of hashes."""
 
     kernel: Kernel
@@ -47,7 +47,7 @@ class NextBootContext(HashedFiles):
 
 
 @dataclass(frozen=True, slots=True)
-class _Loaded:
+class _EntryContents:
     """What a menu entry would load now: its files, the kernel's banner, and the boot set."""
 
     files: list[str]
@@ -55,59 +55,59 @@ class _Loaded:
     boot_set: BootSet
 
 
-def read_detail(context: NextBootContext, entry: MenuEntry) -> BootDetail | Unknown:
+def read_boot_detail(context: NextBootContext, entry: MenuEntry) -> BootDetail | Unknown:
     """Read and hash the files that a menu entry would load now."""
-    return try_read(lambda: _read_detail(context, entry))
+    return try_read(lambda: _read_boot_detail(context, entry))
 
 
-def _read_detail(context: NextBootContext, entry: MenuEntry) -> BootDetail:
-    firmware = known(context.snapshot.firmware)
-    loaded = _read_loaded(context, entry, firmware, context.kernel.release)
+def _read_boot_detail(context: NextBootContext, entry: MenuEntry) -> BootDetail:
+    firmware = require_known(context.snapshot.firmware)
+    loaded = _read_entry_contents(context, entry, firmware, context.kernel.release)
     release, initrds = loaded.boot_set.release, () if entry.image else loaded.files[1:]
-    damages = (initrd.read_damage(context.host, file, context.cache) for file in initrds)
+    damages = (initrd.read_initrd_damage(context.host, file, context.cache) for file in initrds)
     return BootDetail(
         boot_set=loaded.boot_set,
-        firmware=_as_asked_for(context, firmware),
-        modules=_module_tree(context, release, f"{MODULES}/{release}"),
-        options=kernel_files.read_options(context.host, release),
+        firmware=_ignore_unused_empty_firmware(context, firmware),
+        modules=_read_module_tree(context, release, f"{MODULES}/{release}"),
+        options=kernel_files.read_kernel_config_options(context.host, release),
         microcode=Unknown("that of a unified kernel image is not read yet")
         if entry.image
-        else try_read(lambda: _microcode(context, initrds)),
+        else try_read(lambda: _read_microcode(context, initrds)),
         build=kernel.parse_build(loaded.banner),
         initrd_damage=next((each for each in damages if each and isinstance(each, str)), ""),
         has_second_start=bool(entry.again),
     )
 
 
-def read_boot_set(source: HashedFiles, entry: MenuEntry) -> BootSet | Unknown:
+def read_boot_set(source: HashingContext, entry: MenuEntry) -> BootSet | Unknown:
     """Return the boot set that a menu entry would load now."""
 
     def read() -> BootSet:
         firmware = firmware_files.read_firmware(source.host, source.cache, source.links)
-        return _read_loaded(source, entry, firmware).boot_set
+        return _read_entry_contents(source, entry, firmware).boot_set
 
     return try_read(read)
 
 
-def read_kept(context: NextBootContext, kept: BootSet) -> BootDetail | Unknown:
+def read_kept_boot_detail(context: NextBootContext, kept: BootSet) -> BootDetail | Unknown:
     """Read a boot set from the vault."""
-    return try_read(lambda: _read_kept(context, kept))
+    return try_read(lambda: _read_kept_boot_detail(context, kept))
 
 
-def _read_kept(context: NextBootContext, kept: BootSet) -> BootDetail:
-    folder = context.host.path(layout.firmware_of(kept.fingerprint))
-    modules_kept = layout.modules_of(kept)
+def _read_kept_boot_detail(context: NextBootContext, kept: BootSet) -> BootDetail:
+    folder = context.host.path(layout.kept_firmware_path(kept.fingerprint))
+    modules_kept = layout.kept_modules_path(kept)
     if not context.host.exists(modules_kept):  # an old version kept it without modules
         modules_kept = f"/lib/modules/{kept.release}"
-    initrds = parts.initrds_of(context.host, kept)
+    initrds = parts.kept_initrd_paths(context.host, kept)
     image = parts.boot_folder(context.host, kept.fingerprint) / layout.KERNEL
     banner = kernel_files.read_banner(image, 0, kept.kernel, context.cache)
     return BootDetail(
         boot_set=kept,
-        firmware=read_tree(folder, cache=context.cache, links=context.links),
-        modules=_module_tree(context, kept.release, modules_kept),
-        options=kernel_files.read_options(context.host, kept.release),
-        microcode=try_read(lambda: _microcode(context, known(initrds))),
+        firmware=hash_tree(folder, cache=context.cache, links=context.links),
+        modules=_read_module_tree(context, kept.release, modules_kept),
+        options=kernel_files.read_kernel_config_options(context.host, kept.release),
+        microcode=try_read(lambda: _read_microcode(context, require_known(initrds))),
         build="" if isinstance(banner, Unknown) else kernel.parse_build(banner),
     )
 
@@ -115,20 +115,20 @@ def _read_kept(context: NextBootContext, kept: BootSet) -> BootDetail:
 # --- what an entry loads: all of this raises `OSError` and `HostError` ---------------------------
 
 
-def _read_loaded(
-    source: HashedFiles, entry: MenuEntry, firmware: Tree, running: str = ""
-) -> _Loaded:
+def _read_entry_contents(
+    source: HashingContext, entry: MenuEntry, firmware: Tree, running: str = ""
+) -> _EntryContents:
     def hashed(path: str, part: tuple[int, int] | None = None) -> str:
         return cached_sha256(source.host.path(path), source.cache, part)
 
-    files = files_of(source.host, entry)
+    files = entry_file_paths(source.host, entry)
     if entry.image:
         # The vault keeps a section as a file with the same content, and so with the same hash.
         hashes = [hashed(files[0], part) for part in entry.image.files.values()]
     else:
         hashes = [hashed(file) for file in files]
     offset = entry.image.linux.offset if entry.image else 0
-    banner = known(
+    banner = require_known(
         kernel_files.read_banner(source.host.path(files[0]), offset, hashes[0], source.cache)
     )
     release = banner.split(" ", 1)[0]
@@ -137,60 +137,64 @@ def _read_loaded(
         modules = tree_identity(Tree(files=()))
     else:
         modules = _modules_identity(source, release, folder)
-    device_tree = entry.devicetree and known(bootmenu.host_path(source.host, entry.devicetree))
+    device_tree = entry.devicetree and require_known(
+        bootmenu.to_host_path(source.host, entry.devicetree)
+    )
     boot_set = BootSet(
         release=release,
         kernel=hashes[0],
         initrd=initrd_identity(hashes[1:]),
         modules=modules,
         firmware=tree_identity(firmware),
-        command_line=plain_command_line(entry.arguments),
+        command_line=normalize_command_line(entry.arguments),
         devicetree=hashed(device_tree) if device_tree else "",
     )
-    return _Loaded(files, banner, boot_set)
+    return _EntryContents(files, banner, boot_set)
 
 
-def files_of(host: Host, entry: MenuEntry) -> list[str]:
+def entry_file_paths(host: Host, entry: MenuEntry) -> list[str]:
     """Return the kernel of an entry and the initrds that its boot loader will load.
 
     If one initrd is missing, GRUB loads none (grub-core/loader/linux.c, grub_initrd_init) and
     starts the kernel anyway. An initrd is known to be missing only if its path is in the kernel's
     folder.
     """
-    files = [known(bootmenu.host_path(host, entry.kernel))]
+    files = [require_known(bootmenu.to_host_path(host, entry.kernel))]
     for path in entry.initrds:
-        place = bootmenu.host_path(host, path)
+        place = bootmenu.to_host_path(host, path)
         is_beside = path.rpartition("/")[0] == entry.kernel.rpartition("/")[0]
         if isinstance(place, Unknown) and is_beside:
             return files[:1]
-        files.append(known(place))
+        files.append(require_known(place))
     return files
 
 
-def module_files(source: HashedFiles, release: str) -> Tree:
+def hash_module_files(source: HashingContext, release: str) -> Tree:
     """Return the modules of a release with their hashes, including the targets of links.
 
     Raises `OSError`.
     """
     folder = f"{MODULES}/{release}"
-    return with_linked(source.host, folder, _modules_in(source, folder), source.cache)
+    return resolve_external_module_links(
+        source.host, folder, _hash_modules_in(source, folder), source.cache
+    )
 
 
-def _modules_in(source: HashedFiles, folder: str) -> Tree:
+def _hash_modules_in(source: HashingContext, folder: str) -> Tree:
     place = source.host.path(folder)
-    return read_tree(place, cache=source.cache, links=source.links, endings=MODULE_ENDINGS)
+    return hash_tree(place, cache=source.cache, links=source.links, endings=MODULE_ENDINGS)
 
 
-def _modules_identity(source: HashedFiles, release: str, folder: str) -> str:
-    tree = _modules_in(source, folder)
-    whole = with_linked(source.host, folder, tree, source.cache)
+def _modules_identity(source: HashingContext, release: str, folder: str) -> str:
+    tree = _hash_modules_in(source, folder)
+    whole = resolve_external_module_links(source.host, folder, tree, source.cache)
     if whole is tree:
         return tree_identity(tree)
-    kept = boot_sets.kept(source.host)
-    return linked_modules.identity_of(source.host, kept, release, tree, whole)
+    kept = boot_sets.list_kept(source.host)
+    return linked_modules.module_tree_identity(source.host, kept, release, tree, whole)
 
 
-def _as_asked_for(context: NextBootContext, firmware: Tree) -> Tree:
+def _ignore_unused_empty_firmware(context: NextBootContext, firmware: Tree) -> Tree:
     """Return the firmware tree; an empty one counts as unchanged if no module requests firmware.
 
     The only sign of when the folder was deleted is the time of its parent folder, which installing
@@ -203,10 +207,10 @@ def _as_asked_for(context: NextBootContext, firmware: Tree) -> Tree:
     return replace(firmware, newest_change=0)
 
 
-def _module_tree(context: NextBootContext, release: str, folder: str) -> ModuleTree:
+def _read_module_tree(context: NextBootContext, release: str, folder: str) -> ModuleTree:
     if release != context.kernel.release and _lacks_modules(context.host, release, folder):
         return ModuleTree(release=release, names=(), builtin=())
-    return known(
+    return require_known(
         modules.read_module_tree(
             context.host,
             release,
@@ -222,13 +226,15 @@ def _lacks_modules(host: Host, release: str, folder: str) -> bool:
     """Return whether a kernel was built with modules, and none of them are installed."""
     if host.exists(folder):
         return False
-    options = kernel_files.read_options(host, release)
+    options = kernel_files.read_kernel_config_options(host, release)
     return not isinstance(options, Unknown) and "m" in dict(options).values()
 
 
-def _microcode(context: NextBootContext, initrds: Iterable[str]) -> tuple[tuple[str, str], ...]:
+def _read_microcode(
+    context: NextBootContext, initrds: Iterable[str]
+) -> tuple[tuple[str, str], ...]:
     """Read the microcode of all initrds. Of two files with one name the kernel uses the first."""
     files: dict[str, str] = {}
     for path in initrds:
-        files = {**dict(known(initrd.read_microcode(context.host, path))), **files}
+        files = {**dict(require_known(initrd.read_microcode(context.host, path))), **files}
     return tuple(sorted(files.items()))

@@ -9,15 +9,15 @@ from trialboot.core.errors import StoreError
 from trialboot.core.trial.drill import Order
 from trialboot.core.trial.values import Trial
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as
+from trialboot.host.files import reraise_oserror_as
 from trialboot.host.records import Record
 from trialboot.writers import store
 
 ORDER: Final = Record(f"{store.STATE}/drill.json", Order)
 
 
-@errors_as(StoreError)
-def store_order(host: Host, trial: Trial) -> None:
+@reraise_oserror_as(StoreError)
+def save_drill_order(host: Host, trial: Trial) -> None:
     """Store the order for the trial's drill, or delete it if there is none. Raises `StoreError`.
 
     Call it before the boot loader gets the one-shot.
@@ -26,11 +26,11 @@ def store_order(host: Host, trial: Trial) -> None:
     if drill is None:
         if host.exists(ORDER):
             ORDER.remove(host)
-    elif read_order(host, trial) is None:
+    elif read_drill_order(host, trial) is None:
         ORDER.save(host, Order(at=drill.at, boot=drill.boot))
 
 
-def read_order(host: Host, trial: Trial) -> Order | None:
+def read_drill_order(host: Host, trial: Trial) -> Order | None:
     """Return the order for the trial's drill, with the boot that obeyed it, if any; or None."""
     drill = trial.drill
     order = ORDER.load(host) if drill else None

@@ -2,54 +2,53 @@
 
 from trialboot.config import read_config
 from trialboot.core.boot_set import UNREAD, BootSet
-from trialboot.core.command_line import word_of
+from trialboot.core.command_line import argument_value
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ConfigError, HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
-from trialboot.core.loaders.booted_entry import is_own_start
+from trialboot.core.loaders.booted_entry import is_booted_by_own_entry
 from trialboot.core.loaders.menu import (
     FIRMWARE_WORD,
     KNOWN_GOOD,
     Menu,
     MenuEntry,
-    has_once,
+    may_have_one_shot,
     next_entry,
-    once_of,
+    one_shot_entry,
     wanted_entry,
 )
 from trialboot.core.nextboot.boot_programs import BootPrograms
-from trialboot.core.nextboot.change import Change, shortened
-from trialboot.core.nextboot.compare import changes, objections
-from trialboot.core.nextboot.sentence import NOTHING_SEEN, sentence
-from trialboot.core.nextboot.snapshot import (
-    BootDetail,
-    BootedSet,
-    OtherChanges,
-    Snapshot,
-)
-from trialboot.core.protection import Protection, against_least
+from trialboot.core.nextboot.change import Change, truncate_changes
+from trialboot.core.nextboot.compare import list_boot_changes, list_objections
+from trialboot.core.nextboot.sentence import NOTHING_SEEN, summarize_changes
+from trialboot.core.nextboot.snapshot import BootDetail, BootedSet, FactsOutsideBootSet, Snapshot
+from trialboot.core.protection import Protection, minimum_protection_errors
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice, Trial
 from trialboot.features.fleet.candidate import read_candidate
-from trialboot.features.rehearsal.last_result import Rehearsed, read_rehearsed
-from trialboot.host.bind_mounts import left_uncovered, second_initrd_ran
+from trialboot.features.rehearsal.last_result import RehearsedChanges, read_rehearsed_changes
+from trialboot.host.bind_mounts import kept_trees_not_mounted, second_initrd_ran
 from trialboot.host.door import Host
 from trialboot.host.hashes import Cache, Links
 from trialboot.loaders import menu_files as bootmenu
 from trialboot.loaders import own_menu
-from trialboot.loaders.choice import is_controlled, loader_of
+from trialboot.loaders.choice import is_writable_loader, loader_for_menu
 from trialboot.nextboot import snapshot
 from trialboot.nextboot.booted import read_booted_set
-from trialboot.nextboot.contract import read_why_no_trial
-from trialboot.nextboot.damage import find_crowding, find_damage, find_lack
-from trialboot.nextboot.detail import NextBootContext, read_detail, read_kept
+from trialboot.nextboot.contract import read_contract_obstacle
+from trialboot.nextboot.damage import (
+    detect_full_boot_partition,
+    find_damage,
+    vault_space_obstacles,
+)
+from trialboot.nextboot.detail import NextBootContext, read_boot_detail, read_kept_boot_detail
 from trialboot.nextboot.kept_boots import read_kept_boots
-from trialboot.nextboot.last_start import read_last_start
-from trialboot.nextboot.read_errors import known, try_read
+from trialboot.nextboot.last_start import read_last_boot_facts
+from trialboot.nextboot.read_errors import require_known, try_read
 from trialboot.nextboot.started_programs import read_signed_kernels, read_started_programs
 from trialboot.nextboot.used_modules import read_used_modules
-from trialboot.nextboot.waiting import is_waiting
+from trialboot.nextboot.waiting import is_candidate_waiting
 from trialboot.readers import initrd, modules
 from trialboot.writers import hash_cache
 
@@ -71,36 +70,43 @@ def read_outlook(
     if isinstance(taken.kernel, Unknown):
         raise HostError(f"the running kernel cannot be read: {taken.kernel.why}")
     used = read_used_modules(host, taken, remember=remember)
-    context = _context(host, taken.kernel, taken, cache, {} if links is None else links, used=used)
+    context = _build_context(
+        host, taken.kernel, taken, cache, {} if links is None else links, used=used
+    )
     booted = read_booted_set(context, trial, remember=remember)
     started = read_started_programs(context, remember=remember)
     runs = booted if isinstance(booted, Unknown) else booted.detail
-    loader = loader_of(host, context.menu)
-    protection = try_read(lambda: known(loader).protection(known(context.menu)))
-    wanted = try_read(lambda: _wanted(context))
+    loader = loader_for_menu(host, context.menu)
+    protection = try_read(lambda: require_known(loader).protection(require_known(context.menu)))
+    wanted = try_read(lambda: _read_wanted_boot(context))
     after = wanted if isinstance(wanted, Unknown) else wanted.detail
     # The next boot is compared with the known-good, or without one, with what runs.
     good = trial.known_good if trial.pinned else None
-    base = read_kept(context, good) if good else runs
+    base = read_kept_boot_detail(context, good) if good else runs
     rows = try_read(
-        lambda: _changes(
-            context, trial, known(base), known(wanted), booted=booted, started=started
+        lambda: _read_changes(
+            context,
+            trial,
+            require_known(base),
+            require_known(wanted),
+            booted=booted,
+            started=started,
         )
     )
     candidate = read_candidate(host, taken, base, after, rows)
-    tried = Rehearsed(rows)
+    tried = RehearsedChanges(rows)
     if rows and not isinstance(rows, Unknown) and not isinstance(after, Unknown):
         now = None if isinstance(runs, Unknown) else runs.boot_set.fingerprint
-        tried = read_rehearsed(host, after.boot_set.fingerprint, rows, candidate, runs=now)
+        tried = read_rehearsed_changes(host, after.boot_set.fingerprint, rows, candidate, runs=now)
     rows = tried.rows
     provisional = _why_provisional(booted, good)
-    unseen = (*filter(None, [provisional]), *_not_seen(context, base, after))
+    unseen = (*filter(None, [provisional]), *_describe_unread_parts(context, base, after))
     if isinstance(rows, Unknown):
         text = f"What the next boot changes is not known: {rows.why}."
     else:
-        text = NOTHING_SEEN if unseen and not rows else sentence(rows)
-    waiting = trial.candidate if is_waiting(host, trial) else None
-    start = read_last_start(host, context.kernel, context.menu, trial)
+        text = NOTHING_SEEN if unseen and not rows else summarize_changes(rows)
+    waiting = trial.candidate if is_candidate_waiting(host, trial) else None
+    start = read_last_boot_facts(host, context.kernel, context.menu, trial)
     return Outlook(
         taken_at=taken.taken_at,
         boot=context.kernel.boot,
@@ -116,22 +122,24 @@ def read_outlook(
             objections=_objections(context, trial, wanted, rows),
             obstacles=_obstacles(context, trial, protection, wanted, rows),
         ),
-        next_entry=try_read(lambda: known(next_entry(known(context.menu))).entry.id),
+        next_entry=try_read(
+            lambda: require_known(next_entry(require_known(context.menu))).entry.id
+        ),
         once_pending=waiting is not None
-        or (isinstance(context.menu, Menu) and has_once(context.menu)),
-        changes=rows if isinstance(rows, Unknown) else shortened(rows),
+        or (isinstance(context.menu, Menu) and may_have_one_shot(context.menu)),
+        changes=rows if isinstance(rows, Unknown) else truncate_changes(rows),
         sentence=text,
         protection=protection,
-        controlled=not isinstance(context.menu, Menu) or is_controlled(context.menu),
+        controlled=not isinstance(context.menu, Menu) or is_writable_loader(context.menu),
         evidence=taken.evidence,
-        once=_once_or_waiting(context, trial, wanted, waiting),
+        once=_one_shot_or_waiting_candidate(context, trial, wanted, waiting),
         # A waiting candidate has no one-shot, so a failed one-shot was not for it.
         instead="" if waiting else start.instead,
         unproven=start.unproven,
         needed_by=start.needed_by,
         misled=start.misled,
         damage=find_damage(context, trial, base),
-        crowded=find_crowding(context, trial),
+        crowded=detect_full_boot_partition(context, trial),
         not_seen=unseen,
         parts=candidate.parts if candidate else (),
         like=candidate.like if candidate else "",
@@ -147,11 +155,11 @@ def read_outlook_now(host: Host, trial: Trial) -> Outlook:
     """Read a snapshot and return its outlook; nothing is stored. Raises `HostError`."""
     links: Links = {}
     cache = hash_cache.load(host)
-    taken = snapshot.take(host, cache, links)
+    taken = snapshot.take_snapshot(host, cache, links)
     return read_outlook(host, trial, taken, cache, links, remember=False)
 
 
-def _context(
+def _build_context(
     host: Host, runs: Kernel, taken: Snapshot, cache: Cache, links: Links, *, used: tuple[str, ...]
 ) -> NextBootContext:
     loaded = () if isinstance(taken.modules, Unknown) else taken.modules
@@ -172,26 +180,26 @@ def _context(
 
 
 @dataclass(frozen=True, slots=True)
-class _Wanted:
+class _WantedBoot:
     entry: MenuEntry
     detail: BootDetail
     fell_back: str
     """Why the first entry of the menu boots, although the default names another one; or empty."""
 
 
-def _wanted(context: NextBootContext) -> _Wanted:
+def _read_wanted_boot(context: NextBootContext) -> _WantedBoot:
     """Return what the host itself would boot next. Raises `HostError`."""
-    resolved = known(wanted_entry(known(context.menu)))
+    resolved = require_known(wanted_entry(require_known(context.menu)))
     lost = resolved.fell_back and resolved.spec
-    return _Wanted(
+    return _WantedBoot(
         entry=resolved.entry,
-        detail=known(read_detail(context, resolved.entry)),
+        detail=require_known(read_boot_detail(context, resolved.entry)),
         fell_back=resolved.why if lost else "",
     )
 
 
-def _once_or_waiting(
-    context: NextBootContext, trial: Trial, wanted: _Wanted | Unknown, waiting: Choice | None
+def _one_shot_or_waiting_candidate(
+    context: NextBootContext, trial: Trial, wanted: _WantedBoot | Unknown, waiting: Choice | None
 ) -> Choice | Unknown | None:
     """Return the boot loader's one-shot or, without one, the waiting candidate.
 
@@ -200,15 +208,15 @@ def _once_or_waiting(
     """
 
     def read_once() -> Choice | None:
-        menu = known(context.menu)
-        once, found = known(once_of(menu)), next_entry(menu)
+        menu = require_known(context.menu)
+        once, found = require_known(one_shot_entry(menu)), next_entry(menu)
         if once is None:
             return None
         if isinstance(found, Unknown):
             return Choice(entry=once, boot_set=UNREAD)
-        if isinstance(wanted, _Wanted) and wanted.entry == found.entry:
+        if isinstance(wanted, _WantedBoot) and wanted.entry == found.entry:
             return Choice(entry=once, boot_set=wanted.detail.boot_set)
-        detail = read_detail(context, found.entry)
+        detail = read_boot_detail(context, found.entry)
         boot_set = UNREAD if isinstance(detail, Unknown) else detail.boot_set
         return Choice(entry=once, boot_set=boot_set)
 
@@ -219,7 +227,7 @@ def _once_or_waiting(
 
 
 def _objections(
-    context: NextBootContext, trial: Trial, wanted: _Wanted, rows: tuple[Change, ...] | Unknown
+    context: NextBootContext, trial: Trial, wanted: _WantedBoot, rows: tuple[Change, ...] | Unknown
 ) -> tuple[str, ...]:
     """Return why the wanted boot set must not be tried.
 
@@ -229,24 +237,28 @@ def _objections(
     if isinstance(rows, Unknown):
         return ()
     if trial.known_good is None or not trial.pinned:
-        return objections(rows)
-    lost = own_menu.read_lost(context.host, wanted.entry, trial.known_good)
-    return (*objections(rows), own_menu.describe_lost(lost)) if lost else objections(rows)
+        return list_objections(rows)
+    lost = own_menu.read_dropped_items(context.host, wanted.entry, trial.known_good)
+    return (
+        (*list_objections(rows), own_menu.describe_dropped_items(lost))
+        if lost
+        else list_objections(rows)
+    )
 
 
 def _obstacles(
     context: NextBootContext,
     trial: Trial,
     protection: Protection | Unknown,
-    wanted: _Wanted,
+    wanted: _WantedBoot,
     rows: tuple[Change, ...] | Unknown,
 ) -> tuple[str, ...]:
     """Return why this host cannot try the wanted boot set, whatever its operator allows."""
-    lack = find_lack(context.host, trial, wanted.detail.boot_set)
+    lack = vault_space_obstacles(context.host, trial, wanted.detail.boot_set)
     if not rows:  # the guard of a probation needs a one-shot, too
         return _loader_obstacles(context, protection, wanted.entry) if trial.probation else lack
     against = _loader_obstacles(context, protection, wanted.entry)
-    no_trial = read_why_no_trial(context.host)
+    no_trial = read_contract_obstacle(context.host)
     return (*against, *lack, *([no_trial] if no_trial else []))
 
 
@@ -254,7 +266,7 @@ def _loader_obstacles(
     context: NextBootContext, protection: Protection | Unknown, entry: MenuEntry
 ) -> tuple[str, ...]:
     """Return why the boot loader cannot try an entry, or protects too little while it does."""
-    menu, loader = context.menu, loader_of(context.host, context.menu)
+    menu, loader = context.menu, loader_for_menu(context.host, context.menu)
     if isinstance(menu, Unknown) or isinstance(loader, Unknown):
         return ()  # trialboot does not write this boot loader: the host stays in observe mode
     try:
@@ -264,36 +276,36 @@ def _loader_obstacles(
     reasons = try_read(lambda: loader.against(menu, entry.id))
     against = (reasons.why,) if isinstance(reasons, Unknown) else reasons
     # A boot loader without a one-shot reports that twice: for the host and for the entry.
-    return tuple(dict.fromkeys((*against_least(protection, least), *against)))
+    return tuple(dict.fromkeys((*minimum_protection_errors(protection, least), *against)))
 
 
 # --- what changes -----------------------------------------------------------------------------
 
 
-def _changes(
+def _read_changes(
     context: NextBootContext,
     trial: Trial,
     base: BootDetail,
-    wanted: _Wanted,
+    wanted: _WantedBoot,
     *,
     booted: BootedSet | Unknown,
     started: BootPrograms | Unknown,
 ) -> tuple[Change, ...]:
     taken = context.snapshot
-    ahead = OtherChanges(
+    ahead = FactsOutsideBootSet(
         # If it is not known what this boot loaded, its first settings are not known either.
         settings_then=taken.settings if isinstance(booted, Unknown) else booted.settings,
-        stale=_stale(context, wanted),
-        once=_once(context.menu, trial, wanted),
+        stale=_inputs_newer_than_initrd(context, wanted),
+        once=_foreign_one_shot_title(context.menu, trial, wanted),
         fell_back=wanted.fell_back,
         programs_then=started,
         signed=read_signed_kernels(context, booted, wanted.entry),
         used_modules=context.used_modules,
     )
-    return changes(base, wanted.detail, taken, ahead)
+    return list_boot_changes(base, wanted.detail, taken, ahead)
 
 
-def _once(menu: Menu | Unknown, trial: Trial, wanted: _Wanted) -> str:
+def _foreign_one_shot_title(menu: Menu | Unknown, trial: Trial, wanted: _WantedBoot) -> str:
     """Return which entry somebody else's one-shot boots before `wanted`; or empty."""
     if isinstance(menu, Unknown) or not menu.once:
         return ""
@@ -304,11 +316,17 @@ def _once(menu: Menu | Unknown, trial: Trial, wanted: _Wanted) -> str:
     return "" if resolved.entry.id in ours else resolved.entry.title
 
 
-def _stale(context: NextBootContext, wanted: _Wanted) -> tuple[str, ...] | Unknown:
+def _inputs_newer_than_initrd(
+    context: NextBootContext, wanted: _WantedBoot
+) -> tuple[str, ...] | Unknown:
     place = bootmenu.main_initrd(context.host, wanted.entry)
     if isinstance(place, Unknown):
         return place
-    return initrd.read_stale(context.host, place, wanted.detail.boot_set.release) if place else ()
+    return (
+        initrd.find_sources_newer_than_initrd(context.host, place, wanted.detail.boot_set.release)
+        if place
+        else ()
+    )
 
 
 def _why_provisional(booted: BootedSet | Unknown, good: BootSet | None) -> str:
@@ -323,7 +341,7 @@ def _why_provisional(booted: BootedSet | Unknown, good: BootSet | None) -> str:
     )
 
 
-def _not_seen(
+def _describe_unread_parts(
     context: NextBootContext, base: BootDetail | Unknown, after: BootDetail | Unknown
 ) -> tuple[str, ...]:
     """Return what could not be read and might show more changes: the list may be incomplete."""
@@ -345,20 +363,21 @@ def _not_seen(
             ]
     unknown = [f"{name}: {part.why}" for name, part in parts if isinstance(part, Unknown)]
     unread = () if isinstance(after, Unknown) else after.modules.unread
-    return (*_not_bound(context), *unknown, *taken.equipment.unread, *unread)
+    return (*_missing_bind_mount_warnings(context), *unknown, *taken.equipment.unread, *unread)
 
 
-def _not_bound(context: NextBootContext) -> tuple[str, ...]:
+def _missing_bind_mount_warnings(context: NextBootContext) -> tuple[str, ...]:
     """Return which trees of the running known-good may not be the kept ones; or nothing."""
     line, menu = context.kernel.command_line, context.menu
     selected = menu.booted if isinstance(menu, Menu) else ""
-    is_ours = is_own_start(line, selected) is not False
-    if not is_ours or isinstance(word_of(line, FIRMWARE_WORD), Unknown):
+    is_ours = is_booted_by_own_entry(line, selected) is not False
+    if not is_ours or isinstance(argument_value(line, FIRMWARE_WORD), Unknown):
         return ()
     if second_initrd_ran(context.host):
         why = "some may be the packages' own (dmesg | grep trialboot)"
         return tuple(
-            f"{kind} of the known-good that runs: {why}" for kind in left_uncovered(context.host)
+            f"{kind} of the known-good that runs: {why}"
+            for kind in kept_trees_not_mounted(context.host)
         )
     why = "its initrd runs no hook of initramfs-tools or dracut, so they may be the packages' own"
     return (f"firmware and modules of the known-good that runs: {why}",)

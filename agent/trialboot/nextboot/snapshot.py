@@ -22,10 +22,10 @@ from trialboot.readers import (
 from trialboot.readers.equipment import inventory
 
 
-def take(host: Host, cache: Cache, links: Links | None = None) -> Snapshot:
+def take_snapshot(host: Host, cache: Cache, links: Links | None = None) -> Snapshot:
     """Read all facts about a host except its network, which needs more privileges.
 
-    New hashes are added to `cache`; `links` is passed to `read_tree`.
+    New hashes are added to `cache`; `links` is passed to `hash_tree`.
     """
     taken_at = host.moment()
     running = kernel.read_kernel(host)
@@ -35,7 +35,9 @@ def take(host: Host, cache: Cache, links: Links | None = None) -> Snapshot:
         by_rpm = rpmdb.read_rpm_packages(host)
         installed = by_rpm if isinstance(by_rpm, tuple) else installed
     by_uefi = host.exists("/sys/firmware/efi")
-    read_programs = boot_programs.read_esp_programs if by_uefi else boot_programs.read_boot_sectors
+    read_programs = (
+        boot_programs.read_esp_programs if by_uefi else boot_programs.read_bios_grub_programs
+    )
     loaded = (
         running
         if isinstance(running, Unknown)
@@ -47,11 +49,11 @@ def take(host: Host, cache: Cache, links: Links | None = None) -> Snapshot:
         modules=loaded,
         firmware=try_read(lambda: firmware_files.read_firmware(host, cache, links)),
         packages=installed,
-        condition=replace(database.condition, unfinished=rpmdb.read_unfinished(host)),
+        condition=replace(database.condition, unfinished=rpmdb.read_unfinished_transactions(host)),
         equipment=inventory.read_equipment(host),
         dkms=dkms.read_dkms(host),
         settings=settings.read_settings(host),
         boot_next=efi.read_boot_next(host),
         programs=read_programs(host, cache),
-        evidence=evidence.read_evidence(host),
+        evidence=evidence.read_next_boot_hints(host),
     )

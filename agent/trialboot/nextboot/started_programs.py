@@ -13,7 +13,7 @@ from trialboot.core.nextboot.boot_programs import BootPrograms, SignedKernels
 from trialboot.core.nextboot.snapshot import BootedSet, StartedPrograms
 from trialboot.host.hashes import cached_sha256
 from trialboot.host.records import Record
-from trialboot.loaders.menu_files import host_path
+from trialboot.loaders.menu_files import to_host_path
 from trialboot.nextboot.detail import NextBootContext
 from trialboot.nextboot.read_errors import try_read
 from trialboot.readers.boot_programs import read_is_signed
@@ -31,7 +31,7 @@ def read_started_programs(context: NextBootContext, *, remember: bool) -> BootPr
         return stored.programs
     if isinstance(now, Unknown):
         return now
-    changed = try_read(lambda: _changed_since_boot(context, now))
+    changed = try_read(lambda: _describe_change_since_boot(context, now))
     if changed:
         return changed if isinstance(changed, Unknown) else Unknown(changed)
     if remember:
@@ -55,7 +55,9 @@ def read_signed_kernels(
         return None
     # Match by hash, not by entry: GRUB's first entry has the same id for each newest kernel.
     image = booted.detail.boot_set.kernel
-    entry = next((each for each in menu.entries if _kernel_of(context, each) == image), None)
+    entry = next(
+        (each for each in menu.entries if _entry_kernel_hash(context, each) == image), None
+    )
     running = _is_signed(context, entry) if entry else None
     after = _is_signed(context, following)
     if running is None or after is None:
@@ -63,8 +65,8 @@ def read_signed_kernels(
     return SignedKernels(running=running, following=after)
 
 
-def _kernel_of(context: NextBootContext, entry: MenuEntry) -> str | Unknown:
-    place = host_path(context.host, entry.kernel)
+def _entry_kernel_hash(context: NextBootContext, entry: MenuEntry) -> str | Unknown:
+    place = to_host_path(context.host, entry.kernel)
     if isinstance(place, Unknown):
         return place
     part = entry.image.linux if entry.image else None
@@ -72,17 +74,17 @@ def _kernel_of(context: NextBootContext, entry: MenuEntry) -> str | Unknown:
 
 
 def _is_signed(context: NextBootContext, entry: MenuEntry) -> bool | None:
-    place = host_path(context.host, entry.kernel)
+    place = to_host_path(context.host, entry.kernel)
     signed = place if isinstance(place, Unknown) else read_is_signed(context.host, place)
     return None if isinstance(signed, Unknown) else signed
 
 
-def _changed_since_boot(context: NextBootContext, programs: BootPrograms) -> str:
+def _describe_change_since_boot(context: NextBootContext, programs: BootPrograms) -> str:
     """Return which file was written after this boot; empty if none. Raises `OSError`.
 
     Boot sectors have no timestamp, but grub-install writes the modules at the same time.
     """
-    files = [each.place for each in programs.programs if not each.is_on_disk]
+    files = [each.place for each in programs.programs if not each.is_in_boot_sectors]
     if programs.modules:
         files.append(f"{programs.modules.folder}/normal.mod")
     for file in files:

@@ -6,7 +6,7 @@ from typing import Final
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.snapshot import Snapshot
-from trialboot.core.nextboot.used_modules import UsedModule, updated
+from trialboot.core.nextboot.used_modules import UsedModule, update_used_modules
 from trialboot.host.door import Host
 from trialboot.host.records import Record
 from trialboot.writers import store
@@ -21,7 +21,9 @@ def read_used_modules(host: Host, taken: Snapshot, *, remember: bool) -> tuple[s
     """
     stored = _RECORD.load(host)
     loaded = () if isinstance(taken.modules, Unknown) else taken.modules
-    used = updated(stored if isinstance(stored, tuple) else (), loaded, host.now().date())
+    used = update_used_modules(
+        stored if isinstance(stored, tuple) else (), loaded, host.now().date()
+    )
     if remember and used != (stored or ()):
         with suppress(StoreError):  # on a full disk the modules in use now still count
             if isinstance(stored, Unknown):

@@ -3,7 +3,7 @@
 from trialboot.config import read_config
 from trialboot.core.errors import ConfigError
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.armed import still_waits
+from trialboot.core.gate.armed import is_awaiting_permission
 from trialboot.core.gate.one_shot import FleetSettings, must_ask
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Phase
@@ -11,7 +11,7 @@ from trialboot.host.door import Host
 from trialboot.writers import store
 
 
-def asks_others(host: Host) -> bool:
+def needs_fleet_permission(host: Host) -> bool:
     """Return whether a reboot needs permission here: a board was seen, or a lock is set."""
     return must_ask(store.load_membership(host), _read_settings(host))
 
@@ -24,9 +24,11 @@ def _read_settings(host: Host) -> FleetSettings | Unknown:
     return FleetSettings(has_lock=bool(config.fleet.lock), node_enabled=config.node.enabled)
 
 
-def is_waiting(host: Host, trial: Trial) -> bool:
+def is_candidate_waiting(host: Host, trial: Trial) -> bool:
     """Return whether the armed candidate waits for a reboot with permission."""
     if trial.phase is not Phase.ARMED:
         return False
     waiting = store.WAITING.load(host)
-    return still_waits(trial, waiting, store.load_membership(host), asks=asks_others(host))
+    return is_awaiting_permission(
+        trial, waiting, store.load_membership(host), asks=needs_fleet_permission(host)
+    )

@@ -9,20 +9,20 @@ from typing import Final
 from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.errors import VaultError
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.menu import Menu, without_once
+from trialboot.core.loaders.menu import Menu, without_one_shot
 from trialboot.core.trial import marks
-from trialboot.core.trial.standstill import why_not_known_good
+from trialboot.core.trial.standstill import why_reset_may_miss_known_good
 from trialboot.core.trial.values import Trial
 from trialboot.host.door import Host
 from trialboot.host.hashes import cached_sha256
-from trialboot.host.mounts import Mount, mount_of
+from trialboot.host.mounts import Mount, mount_containing
 from trialboot.loaders import own_entry
-from trialboot.loaders.boot_files import names_in
+from trialboot.loaders.boot_files import list_file_names
 from trialboot.loaders.choice import read_loader
-from trialboot.loaders.menu_files import boot_sets, menu_place
-from trialboot.loaders.systemd_boot_files import why_not_by_variables
-from trialboot.nextboot.boot_marks import FORETOLD, marked_boots, read_foretold
-from trialboot.nextboot.read_errors import known, try_read
+from trialboot.loaders.menu_files import kept_boot_sets_dir, menu_location
+from trialboot.loaders.systemd_boot_files import why_variables_block_known_good
+from trialboot.nextboot.boot_marks import FORETOLD, marked_boots, read_boot_prediction
+from trialboot.nextboot.read_errors import require_known, try_read
 from trialboot.readers.efi import read_boot_next
 from trialboot.writers import hash_cache
 from trialboot.writers.vault import boot_sets as vault
@@ -37,7 +37,7 @@ def read_loader_menu(host: Host) -> Menu | Unknown:
     return found if isinstance(found, Unknown) else found[1]
 
 
-def why_not_whole(host: Host, trial: Trial | Unknown | None) -> str:
+def why_known_good_damaged(host: Host, trial: Trial | Unknown | None) -> str:
     """Return what is wrong with the known-good, or an empty string. Compares its files by hash."""
     if not isinstance(trial, Trial) or trial.known_good is None:
         return "there is no known-good"
@@ -53,50 +53,61 @@ def why_not_whole(host: Host, trial: Trial | Unknown | None) -> str:
 
 def boot_partitions(host: Host) -> tuple[str, ...]:
     """Return where menu and kept boot sets are mounted, unless that is the root file system."""
-    mounts = [mount_of(host, path) for path in (boot_sets(host), menu_place(host))]
+    mounts = [
+        mount_containing(host, path) for path in (kept_boot_sets_dir(host), menu_location(host))
+    ]
     places = dict.fromkeys(mount.place for mount in mounts if isinstance(mount, Mount))
     return tuple(place for place in places if place != "/")
 
 
-def find_behind(host: Host, menu: Menu, good: BootSet | None) -> Fingerprint | None:
+def verified_fallback_fingerprint(
+    host: Host, menu: Menu, good: BootSet | None
+) -> Fingerprint | None:
     """Return the known-good if it boots after the one-shot, intact and unchanged."""
     if good is None or not menu.once:
         return None
-    return good.fingerprint if try_read(lambda: _leads_to(host, menu, good)) is True else None
+    return (
+        good.fingerprint
+        if try_read(lambda: _default_boots_intact_set(host, menu, good)) is True
+        else None
+    )
 
 
-def _leads_to(host: Host, menu: Menu, good: BootSet) -> bool:
+def _default_boots_intact_set(host: Host, menu: Menu, good: BootSet) -> bool:
     """Return whether the default boots a kept boot set. Cached hashes are trusted."""
     try:
         kept = parts.boot_files(host, good.fingerprint)
     except VaultError:
         return False
-    files, cache = known(parts.boot_parts(host, good.fingerprint)), hash_cache.load(host)
+    files, cache = (
+        require_known(parts.boot_file_hashes(host, good.fingerprint)),
+        hash_cache.load(host),
+    )
     if any(cached_sha256(host.path(path), cache) != sha256 for path, sha256 in files):
         return False
     edits = own_entry.edits_in_menu(host, menu, kept)
-    return not (edits or why_not_known_good(without_once(menu), "", good))
+    return not (edits or why_reset_may_miss_known_good(without_one_shot(menu), "", good))
 
 
 # --- in the boot after it -------------------------------------------------------------------
 
 
-def lost_partition(host: Host) -> str:
+def unmounted_boot_partition(host: Host) -> str:
     """Return which boot partition was mounted at the last shutdown and is not now; or empty."""
     foretold = FORETOLD.load(host)
     places = foretold.partitions if isinstance(foretold, marks.Foretold) else ()
-    return next((place for place in places if _is_lost(host, place)), "")
+    return next((place for place in places if _is_unmounted(host, place)), "")
 
 
-def _is_lost(host: Host, place: str) -> bool:
-    names_in(host, place, "")  # an automount mounts it now, if it can
-    mount = mount_of(host, place)
+def _is_unmounted(host: Host, place: str) -> bool:
+    list_file_names(host, place, "")  # an automount mounts it now, if it can
+    mount = mount_containing(host, place)
     if isinstance(mount, Unknown):
         return False
     return mount.place != place or mount.file_system == _AUTOMOUNT
 
 
-def why_not_back(host: Host, good: BootSet | None) -> str:
+def why_blind_rollback_unsafe(host: Host, good: BootSet | None) -> str:
     """Return why a reboot may not start the known-good, without reading the boot loader's files.
 
     Empty if the last shutdown confirmed that it does. The firmware's variables are read now.
@@ -106,7 +117,7 @@ def why_not_back(host: Host, good: BootSet | None) -> str:
         return next_by_firmware.why
     if next_by_firmware:
         return f"{next_by_firmware} is to be booted once"
-    foretold = read_foretold(host, boot)
-    return marks.why_not_back(foretold, good, boot, marked_boots(host)) or why_not_by_variables(
-        host
-    )
+    foretold = read_boot_prediction(host, boot)
+    return marks.why_rollback_unconfirmed(
+        foretold, good, boot, marked_boots(host)
+    ) or why_variables_block_known_good(host)

@@ -13,11 +13,11 @@ from trialboot.core.nextboot.boot_programs import BootProgram, BootPrograms, Gru
 from trialboot.host import efi_variables
 from trialboot.host.door import Host
 from trialboot.host.hashes import Cache, cached_sha256
-from trialboot.host.mounts import device_path, disks_below, mount_of
-from trialboot.host.sectors import read_written_sectors
-from trialboot.loaders.actual_menu import read_disk_image
-from trialboot.loaders.esps import esp_of, read_esps, read_image
-from trialboot.loaders.firmware_entries import read_order, read_started
+from trialboot.host.mounts import device_path, disks_below, mount_containing
+from trialboot.host.sectors import read_sectors_uncached
+from trialboot.loaders.actual_menu import read_grub_core_image
+from trialboot.loaders.esps import find_esp_for_option, read_booted_grub_image, read_esps
+from trialboot.loaders.firmware_entries import read_boot_order_entries, read_current_boot_entry
 
 _SHIM: Final = "605dab50-e046-4300-abb6-3dd810dd8b23"
 """Vendor of shim's variables (SHIM_LOCK_GUID)."""
@@ -41,11 +41,11 @@ def read_esp_programs(host: Host, cache: Cache) -> BootPrograms | Unknown:
     something other than GRUB was started.
     """
     try:
-        is_verified = _is_verified(host)
-        files = _started_files(host)
+        is_verified = _is_secure_boot_enforced(host)
+        files = _efi_files_started_at_boot(host)
         programs = tuple(_read_program(host, f, cache, is_verified=is_verified) for f in files)
-        grub = (host, host.architecture.grub, "core.efi", cache, grub_image.build_of_program)
-        modules = _read_modules(*grub) if programs else None
+        grub = (host, host.architecture.grub, "core.efi", cache, grub_image.efi_image_build_hash)
+        modules = _read_grub_modules(*grub) if programs else None
         level = efi_variables.read(host, "SbatLevelRT", _SHIM) or b""
     except OSError as error:
         return Unknown(f"{error.filename or 'the ESP'}: {error.strerror}")
@@ -67,20 +67,20 @@ def read_is_signed(host: Host, path: str) -> bool | Unknown:
     return headers.is_signed if headers else Unknown(f"{path} is not a UEFI program")
 
 
-def _is_verified(host: Host) -> bool:
+def _is_secure_boot_enforced(host: Host) -> bool:
     """Return whether Secure Boot is on, and the owner has not disabled verification in shim."""
     by_firmware = efi_variables.read(host, "SecureBoot") == b"\1"
     return by_firmware and efi_variables.read(host, "MokSBStateRT", _SHIM) != b"\1"
 
 
-def _started_files(host: Host) -> tuple[str, ...]:
+def _efi_files_started_at_boot(host: Host) -> tuple[str, ...]:
     """Return the file that the firmware started and the GRUB it led to; often the same file."""
-    image = read_image(host)
+    image = read_booted_grub_image(host)
     if isinstance(image, Unknown):
         return ()
-    started, esps = read_started(host), read_esps(host)
-    entries = [started] if started else read_order(host)
-    options = (entry.option for entry in entries if esp_of(entry.option, esps))
+    started, esps = read_current_boot_entry(host), read_esps(host)
+    entries = [started] if started else read_boot_order_entries(host)
+    options = (entry.option for entry in entries if find_esp_for_option(entry.option, esps))
     first = next((option.file for option in options), "") or f"/{host.architecture.removable}"
     # vfat is case-insensitive: an entry may spell the same file differently.
     paths = {path.lower(): f"{image.esp.place}{path}" for path in (first, image.path)}
@@ -92,31 +92,31 @@ def _read_program(host: Host, place: str, cache: Cache, *, is_verified: bool) ->
     content, size = cached_sha256(path, cache), path.stat().st_size
     with path.open("rb") as file:
         headers = pe.parse_headers(file.read(pe.HEAD))
-        damage = _damage(headers, size, is_verified=is_verified)
+        damage = _describe_pe_damage(headers, size, is_verified=is_verified)
         if headers is None or damage:
             return BootProgram(place=place, content=content, damage=damage)
-        texts = pe.Part(headers.texts, _MAX_SECTION) if headers.texts else None
-        sections = pe.long_names(headers.sections, _read_part(file, texts))
-        about = _read_part(file, sections.get(".sbat")).decode("utf-8", "replace")
-        level = _read_part(file, sections.get(".sbatlevel"))
+        texts = pe.FileRange(headers.texts, _MAX_SECTION) if headers.texts else None
+        sections = pe.resolve_long_names(headers.sections, _read_pe_section(file, texts))
+        about = _read_pe_section(file, sections.get(".sbat")).decode("utf-8", "replace")
+        level = _read_pe_section(file, sections.get(".sbatlevel"))
     # The owner may have requested another level for the next boot (mokutil --set-sbat-policy).
     has_policy = efi_variables.read(host, "SbatPolicy", _SHIM) is not None
     loads_modules = not headers.is_signed and size < _MONOLITHIC_BYTES
 
     def build() -> str:
-        return grub_image.build_of_program(path.read_bytes())
+        return grub_image.efi_image_build_hash(path.read_bytes())
 
     return BootProgram(
         place=place,
         content=content,
         version=sbat.parse_version(about),
-        build=_build_of(content, cache, build) if loads_modules else "",
+        build=_cached_grub_build(content, cache, build) if loads_modules else "",
         generations=sbat.parse_generations(about),
         revokes="" if has_policy else sbat.parse_automatic_level(level),
     )
 
 
-def _damage(headers: pe.PeHeaders | None, size: int, *, is_verified: bool) -> str:
+def _describe_pe_damage(headers: pe.PeHeaders | None, size: int, *, is_verified: bool) -> str:
     """Return why the firmware would not start this file; empty if no damage is found."""
     if headers is None:
         return "no program" if size else "empty"
@@ -124,47 +124,49 @@ def _damage(headers: pe.PeHeaders | None, size: int, *, is_verified: bool) -> st
     return "cut short" if size < max(headers.end, signed_end) else ""
 
 
-def _read_part(file: BinaryIO, part: pe.Part | None) -> bytes:
+def _read_pe_section(file: BinaryIO, part: pe.FileRange | None) -> bytes:
     if part is None:
         return b""
     file.seek(part.offset)
     return file.read(min(part.size, _MAX_SECTION))
 
 
-def read_boot_sectors(host: Host, cache: Cache) -> BootPrograms | Unknown:
+def read_bios_grub_programs(host: Host, cache: Cache) -> BootPrograms | Unknown:
     """Return the GRUB of each disk below /boot, and its modules.
 
     A disk that boots something other than GRUB is left out. Other disks are not read: a pod's
     volume may hold a whole machine, with a GRUB of its own.
     """
-    mount = mount_of(host, "/boot/grub")
+    mount = mount_containing(host, "/boot/grub")
     if isinstance(mount, Unknown):
         return mount
     try:
-        modules = _read_modules(host, "i386-pc", "core.img", cache, grub_image.build_of)
+        modules = _read_grub_modules(
+            host, "i386-pc", "core.img", cache, grub_image.bios_image_build_hash
+        )
         disks = disks_below(host, mount) if modules else ()
-        found = [_read_disk(host, device_path(disk), cache) for disk in disks]
+        found = [_read_grub_on_disk(host, device_path(disk), cache) for disk in disks]
     except OSError as error:
         return Unknown(f"{error.filename or 'a boot sector'}: {error.strerror}")
     return BootPrograms(programs=tuple(filter(None, found)), modules=modules)
 
 
-def _read_disk(host: Host, disk: str, cache: Cache) -> BootProgram | None:
+def _read_grub_on_disk(host: Host, disk: str, cache: Cache) -> BootProgram | None:
     try:
-        boot_sector = read_written_sectors(host, disk, 0, SECTOR)
+        boot_sector = read_sectors_uncached(host, disk, 0, SECTOR)
     except OSError as error:
         if error.errno in _NOT_STARTED:
             return None
         raise
-    image = read_disk_image(host, disk, boot_sector)
+    image = read_grub_core_image(host, disk, boot_sector)
     if not image:
         return None
     content = hashlib.sha256(image).hexdigest()
-    build = _build_of(content, cache, lambda: grub_image.build_of(image))
+    build = _cached_grub_build(content, cache, lambda: grub_image.bios_image_build_hash(image))
     return BootProgram(place=disk, content=content, build=build)
 
 
-def _read_modules(
+def _read_grub_modules(
     host: Host, platform: str, image: str, cache: Cache, build_of: Callable[[bytes], str]
 ) -> GrubModules | None:
     """Return the modules of a platform, such as `i386-pc`; None if there are none.
@@ -184,11 +186,11 @@ def _read_modules(
         with place.open("rb") as file:
             return build_of(file.read(_MAX_IMAGE))
 
-    made = _build_of(cached_sha256(place, cache), cache, build)
+    made = _cached_grub_build(cached_sha256(place, cache), cache, build)
     return GrubModules(folder=folder, content=content, build=made)
 
 
-def _build_of(content: str, cache: Cache, build: Callable[[], str]) -> str:
+def _cached_grub_build(content: str, cache: Cache, build: Callable[[], str]) -> str:
     """Return the GRUB build of the image with this hash; cached, because unpacking is slow."""
     key = f"grub:{content}"
     if key not in cache:

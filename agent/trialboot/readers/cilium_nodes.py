@@ -10,7 +10,7 @@ from typing import Any, Final
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.peers import Peer
 from trialboot.host.door import Host
-from trialboot.host.reading import printable, read_whole
+from trialboot.host.reading import read_with_size_limit, sanitize_line
 
 PATH: Final = "/run/cilium/state/nodes.json"
 _MAX_BYTES: Final = 8 << 20
@@ -21,7 +21,7 @@ _KEYS: Final = frozenset({"Name", "IPAddresses", "Type", "IP", "IPv4HealthIP", "
 def read_cilium_nodes(host: Host) -> tuple[Peer, ...] | Unknown:
     """Read all nodes, including this one; empty on a host without the file."""
     try:
-        return parse_nodes(read_whole(host.path(PATH), _MAX_BYTES))
+        return parse_nodes(read_with_size_limit(host.path(PATH), _MAX_BYTES))
     except FileNotFoundError:
         return ()
     except OSError as error:
@@ -32,17 +32,17 @@ def parse_nodes(raw: bytes) -> tuple[Peer, ...] | Unknown:
     """Return each node with the addresses of its `cilium_host` and of its health endpoint."""
     try:
         nodes = json.loads(raw, object_hook=lambda one: {k: one[k] for k in _KEYS & one.keys()})
-        return tuple(map(_peer, nodes))
+        return tuple(map(_parse_peer, nodes))
     except (ValueError, TypeError, KeyError, AttributeError, RecursionError):
         return Unknown(f"{PATH}: not a list of nodes")
 
 
-def _peer(node: Any) -> Peer:
+def _parse_peer(node: Any) -> Peer:
     routers = (
         one.get("IP") for one in node.get("IPAddresses") or () if one["Type"] == "CiliumInternalIP"
     )
     addresses = (*routers, node.get("IPv4HealthIP"), node.get("IPv6HealthIP"))
     return Peer(
-        name=printable(str(node["Name"])),
+        name=sanitize_line(str(node["Name"])),
         addresses=tuple(one for one in addresses if one and isinstance(one, str)),
     )

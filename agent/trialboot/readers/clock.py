@@ -10,7 +10,7 @@ _TIMEDATE: Final = "org.freedesktop.timedate1"
 _SECONDS: Final = 5.0
 
 
-def read_synchronised(host: Host) -> bool | Unknown:
+def is_ntp_synchronised(host: Host) -> bool | Unknown:
     """Return systemd's NTPSynchronized, which is based on the kernel's error estimate."""
     place = (_TIMEDATE, "/org/freedesktop/timedate1", "org.freedesktop.DBus.Properties", "Get")
     try:

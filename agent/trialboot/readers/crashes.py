@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.facts import Keepers
-from trialboot.core.formats.panic_log import PANIC, panic_lines, release_of
+from trialboot.core.formats.panic_log import PANIC, crashed_kernel_release, panic_lines
 from trialboot.core.sha256 import sha256
 from trialboot.core.trial.boot_end import Dump
 from trialboot.host.door import Host
@@ -29,11 +29,11 @@ def read_dumps(host: Host) -> tuple[Dump, ...]:
 
     pstore also saves an oops that the kernel survives, so its logs count only with a panic.
     """
-    of_kdump = {path for name in _KDUMP_LOGS for path in _files(host, _KDUMP, name)}
-    of_pstore = {path for folder in _PSTORE for path in _files(host, folder, "**/dmesg*")}
+    of_kdump = {path for name in _KDUMP_LOGS for path in _glob_or_empty(host, _KDUMP, name)}
+    of_pstore = {path for folder in _PSTORE for path in _glob_or_empty(host, folder, "**/dmesg*")}
     parts = {path for path in of_pstore if path.with_name(_JOINED) in of_pstore - {path}}
     dumps = []
-    for path in sorted(of_kdump | (of_pstore - parts), key=_changed_at)[-_MAX_FILES:]:
+    for path in sorted(of_kdump | (of_pstore - parts), key=_mtime_sort_key)[-_MAX_FILES:]:
         with suppress(OSError):
             raw = read_tail(path, _MAX_BYTES)
             log = raw.decode(errors="replace")
@@ -41,47 +41,51 @@ def read_dumps(host: Host) -> tuple[Dump, ...]:
                 # By content: systemd-pstore may archive the same log at each boot.
                 identity = sha256(raw)[:16]
                 dumps.append(
-                    Dump(identity=identity, release=release_of(log), lines=panic_lines(log))
+                    Dump(
+                        identity=identity,
+                        release=crashed_kernel_release(log),
+                        lines=panic_lines(log),
+                    )
                 )
     return tuple(dumps)
 
 
 def was_reset_by_watchdog(host: Host) -> bool:
     """Return whether a watchdog's driver reports that it caused the last reset."""
-    return any(status & _CARD_RESET for status in _boot_statuses(host))
+    return any(status & _CARD_RESET for status in _watchdog_boot_statuses(host))
 
 
-def read_keepers(host: Host) -> Keepers:
+def read_crash_capture_support(host: Host) -> Keepers:
     """Return what would keep evidence of the next crash."""
-    backend = _attribute(host.path("/sys/module/pstore/parameters/backend"))
+    backend = _read_sysfs_or_empty(host.path("/sys/module/pstore/parameters/backend"))
     return Keepers(
         pstore="" if backend == "(null)" else backend,
-        kdump=_attribute(host.path("/sys/kernel/kexec_crash_loaded")) == "1",
-        watchdog=any(True for _ in _boot_statuses(host)),
+        kdump=_read_sysfs_or_empty(host.path("/sys/kernel/kexec_crash_loaded")) == "1",
+        watchdog=any(True for _ in _watchdog_boot_statuses(host)),
     )
 
 
-def _boot_statuses(host: Host) -> Iterator[int]:
-    for path in _files(host, "/sys/class/watchdog", "*/bootstatus"):
+def _watchdog_boot_statuses(host: Host) -> Iterator[int]:
+    for path in _glob_or_empty(host, "/sys/class/watchdog", "*/bootstatus"):
         with suppress(ValueError):
-            yield int(_attribute(path))
+            yield int(_read_sysfs_or_empty(path))
 
 
-def _attribute(path: Path) -> str:
+def _read_sysfs_or_empty(path: Path) -> str:
     try:
         return read_attribute(path).decode(errors="replace").strip()
     except OSError:
         return ""
 
 
-def _files(host: Host, folder: str, pattern: str) -> list[Path]:
+def _glob_or_empty(host: Host, folder: str, pattern: str) -> list[Path]:
     try:
         return list(host.path(folder).glob(pattern))
     except OSError:
         return []
 
 
-def _changed_at(path: Path) -> tuple[float, Path]:
+def _mtime_sort_key(path: Path) -> tuple[float, Path]:
     try:
         return path.stat().st_mtime, path
     except OSError:

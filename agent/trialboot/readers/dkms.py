@@ -20,23 +20,24 @@ def read_dkms(host: Host) -> tuple[Dkms, ...] | Unknown:
     if not host.exists(_FOLDER):
         return ()
     try:
-        return tuple(sorted(set(_built(os.fspath(host.path(_FOLDER))))))
+        return tuple(sorted(set(_find_built_modules(os.fspath(host.path(_FOLDER))))))
     except OSError as error:
         return Unknown(f"{error.filename}: {error.strerror}")
 
 
-def _built(root: str) -> Iterator[Dkms]:
-    for name in _folders(root):
-        for version in _folders(f"{root}/{name}"):
-            for release in _folders(f"{root}/{name}/{version}"):
+def _find_built_modules(root: str) -> Iterator[Dkms]:
+    for name in _list_subfolders(root):
+        for version in _list_subfolders(f"{root}/{name}"):
+            for release in _list_subfolders(f"{root}/{name}/{version}"):
                 architectures = f"{root}/{name}/{version}/{release}"
                 if any(
-                    "module" in _folders(f"{architectures}/{a}") for a in _folders(architectures)
+                    "module" in _list_subfolders(f"{architectures}/{a}")
+                    for a in _list_subfolders(architectures)
                 ):
                     yield Dkms(name=name, version=version, release=release)
 
 
-def _folders(path: str) -> list[str]:
+def _list_subfolders(path: str) -> list[str]:
     """Return the folders in a folder, without links such as `source` or `kernel-RELEASE-ARCH`."""
     with os.scandir(path) as entries:
         return [entry.name for entry in entries if entry.is_dir(follow_symlinks=False)]

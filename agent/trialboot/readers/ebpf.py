@@ -46,7 +46,7 @@ _CGROUP: Final = {
 }  # fmt: skip
 
 
-class _Place(NamedTuple):
+class _AttachPoint(NamedTuple):
     """A place to query, and the attach types that it accepts, by number."""
 
     name: str
@@ -57,8 +57,8 @@ class _Place(NamedTuple):
     """Errors that mean that this one place accepts no such program."""
 
 
-_ROOT_CGROUP: Final = _Place("cgroup:root", "cgroup", "cgroup", _CGROUP)
-_OWN_NETNS: Final = _Place("netns:self", "netns", "netns", _NETNS)
+_ROOT_CGROUP: Final = _AttachPoint("cgroup:root", "cgroup", "cgroup", _CGROUP)
+_OWN_NETNS: Final = _AttachPoint("netns:self", "netns", "netns", _NETNS)
 # The pod's end of a netkit pair can only be queried through the host's end (EACCES); a single
 # device has no pair (EOPNOTSUPP). netkit_dev_fetch() in drivers/net/netkit.c.
 _NO_PRIMARY: Final = (errno.EACCES, errno.EOPNOTSUPP)
@@ -66,7 +66,7 @@ _NO_PRIMARY: Final = (errno.EACCES, errno.EOPNOTSUPP)
 _NO_SUCH_VERDICT: Final = (errno.EBUSY, errno.EOPNOTSUPP)
 
 
-class _Attached(NamedTuple):
+class _AttachedProgramId(NamedTuple):
     """A program at a place, by its id."""
 
     place: str
@@ -78,7 +78,7 @@ class _Attached(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class _Kernel:
+class _KernelAccess:
     """The functions that call the kernel, and the attach types that it does not know."""
 
     syscall: bpf.Syscall
@@ -91,7 +91,7 @@ def read_attachments(
     host: Host,
     *,
     syscall: bpf.Syscall = bpf.bpf,
-    exchange: netlink.Netlink = netlink.exchange,
+    exchange: netlink.Netlink = netlink.send_and_receive,
     cgroup: str | None = None,  # a folder of cgroup2 to read instead of its root
 ) -> tuple[Attachment, ...] | Unknown:
     """Read every program attached to links, root cgroup, network namespace, netfilter, sockmaps.
@@ -99,18 +99,18 @@ def read_attachments(
     Sockmaps and netfilter links are those of the whole host: bpf(2) does not show to which network
     namespace they belong.
     """
-    kernel = _Kernel(syscall, exchange, host.sleep)
+    kernel = _KernelAccess(syscall, exchange, host.sleep)
     try:
         root = cgroup or parse_cgroup_root(host.read_text("/proc/self/mountinfo"))
         attached = (
-            *_on_links(kernel),
+            *_programs_on_interfaces(kernel),
             # Nothing can be attached to a tree that is not mounted.
             *(_query_file(kernel, host.path(root), _ROOT_CGROUP) if root else ()),
             *_query_file(kernel, host.path("/proc/self/ns/net"), _OWN_NETNS),
-            *_in_netfilter(kernel),
-            *_in_sockmaps(kernel),
+            *_programs_in_netfilter(kernel),
+            *_programs_in_sockmaps(kernel),
         )
-        return tuple(sorted(set(_attachments(syscall, attached))))
+        return tuple(sorted(set(_resolve_program_names(syscall, attached))))
     except HostError as error:
         return Unknown(str(error))
     except OSError as error:
@@ -122,12 +122,12 @@ def read_attachments(
 def parse_filter(body: bytes) -> tuple[int, str] | None:
     """Return program id and filter name in one RTM_NEWTFILTER message; None if it has no eBPF."""
     message = netlink.parse_attributes(body, 20)
-    if netlink.text(message.get(1, b"")) != "bpf":
+    if netlink.decode_c_string(message.get(1, b"")) != "bpf":
         return None
     options = netlink.parse_attributes(message.get(2, b""))
     if _BPF_ID not in options:  # the row of a priority has no options, classic BPF has no id
         return None
-    return netlink.unpack("=I", options[_BPF_ID])[0], netlink.text(options.get(7, b""))
+    return netlink.unpack("=I", options[_BPF_ID])[0], netlink.decode_c_string(options.get(7, b""))
 
 
 def parse_cgroup_root(mountinfo: str) -> str | None:
@@ -156,27 +156,31 @@ def parse_netfilter(info: bytes) -> tuple[int, str] | None:
     return program, f"{_FAMILIES.get(family, family)}/{name}"
 
 
-def _on_links(kernel: _Kernel) -> Iterator[_Attached]:
+def _programs_on_interfaces(kernel: _KernelAccess) -> Iterator[_AttachedProgramId]:
     places = {}
     for link in rtnetlink.read_links(kernel.exchange, kernel.sleep):
         place = places[link.number] = f"dev:{link.name}"
-        yield from (_Attached(place, "xdp", "", "xdp", id_) for id_ in link.xdp)
-        yield from _query(kernel, link.number, _Place(place, "skb", "tcx", _TCX))
+        yield from (_AttachedProgramId(place, "xdp", "", "xdp", id_) for id_ in link.xdp)
+        yield from _query_attach_point(
+            kernel, link.number, _AttachPoint(place, "skb", "tcx", _TCX)
+        )
         if link.kind == "netkit":
-            netkit = _Place(place, "skb", "netkit", _NETKIT, _NO_PRIMARY)
-            yield from _query(kernel, link.number, netkit)
-    for qdisc in netlink.dump(kernel.exchange, GET_QDISC, bytes(20), kernel.sleep):
+            netkit = _AttachPoint(place, "skb", "netkit", _NETKIT, _NO_PRIMARY)
+            yield from _query_attach_point(kernel, link.number, netkit)
+    for qdisc in netlink.request_dump(kernel.exchange, GET_QDISC, bytes(20), kernel.sleep):
         (number,) = netlink.unpack("=4xi", qdisc)
-        kind = netlink.text(netlink.parse_attributes(qdisc, 20).get(1, b""))
+        kind = netlink.decode_c_string(netlink.parse_attributes(qdisc, 20).get(1, b""))
         for direction in _DIRECTIONS.get(kind, ()) if number in places else ():
-            for program, label in _filters(kernel, number, _PARENTS[direction]):
-                yield _Attached(places[number], "skb", direction, "tc", program, label)
+            for program, label in _read_tc_bpf_filters(kernel, number, _PARENTS[direction]):
+                yield _AttachedProgramId(places[number], "skb", direction, "tc", program, label)
 
 
-def _filters(kernel: _Kernel, number: int, parent: int) -> Iterator[tuple[int, str]]:
+def _read_tc_bpf_filters(
+    kernel: _KernelAccess, number: int, parent: int
+) -> Iterator[tuple[int, str]]:
     body = struct.pack("=BxHiIII", 0, 0, number, 0, parent, 0)
     try:
-        bodies = netlink.dump(kernel.exchange, GET_FILTER, body, kernel.sleep)
+        bodies = netlink.request_dump(kernel.exchange, GET_FILTER, body, kernel.sleep)
     except OSError as error:
         if error.errno not in (*bpf.NO_SUCH_PLACE, errno.EINVAL):  # EINVAL: the qdisc went away
             raise
@@ -184,45 +188,51 @@ def _filters(kernel: _Kernel, number: int, parent: int) -> Iterator[tuple[int, s
     yield from filter(None, map(parse_filter, bodies))
 
 
-def _in_netfilter(kernel: _Kernel) -> Iterator[_Attached]:
-    for id_ in bpf.ids(kernel.syscall, bpf.LINKS):
+def _programs_in_netfilter(kernel: _KernelAccess) -> Iterator[_AttachedProgramId]:
+    for id_ in bpf.iter_object_ids(kernel.syscall, bpf.LINKS):
         info = bpf.read_info(kernel.syscall, bpf.LINKS, id_)
         link = parse_netfilter(info) if info else None
         if link:
             program, hook = link
-            yield _Attached("netns:self", "netfilter", hook, "netfilter", program)
+            yield _AttachedProgramId("netns:self", "netfilter", hook, "netfilter", program)
 
 
-def _in_sockmaps(kernel: _Kernel) -> Iterator[_Attached]:
-    for id_ in bpf.ids(kernel.syscall, bpf.MAPS):
+def _programs_in_sockmaps(kernel: _KernelAccess) -> Iterator[_AttachedProgramId]:
+    for id_ in bpf.iter_object_ids(kernel.syscall, bpf.MAPS):
         info = bpf.read_info(kernel.syscall, bpf.MAPS, id_)
         if info and struct.unpack_from("=I", info)[0] in _SOCKMAPS:
             name = f"map:{bpf.map_name(info)}"
-            place = _Place(name, "sockmap", "sockmap", _SOCKMAP, _NO_SUCH_VERDICT)
+            place = _AttachPoint(name, "sockmap", "sockmap", _SOCKMAP, _NO_SUCH_VERDICT)
             yield from _query_and_close(
                 kernel, bpf.open_object(kernel.syscall, bpf.MAPS, id_), place
             )
 
 
-def _query_file(kernel: _Kernel, path: Path, place: _Place) -> list[_Attached]:
+def _query_file(
+    kernel: _KernelAccess, path: Path, place: _AttachPoint
+) -> list[_AttachedProgramId]:
     return _query_and_close(kernel, os.open(path, os.O_RDONLY | os.O_CLOEXEC), place)
 
 
-def _query_and_close(kernel: _Kernel, descriptor: int | None, place: _Place) -> list[_Attached]:
+def _query_and_close(
+    kernel: _KernelAccess, descriptor: int | None, place: _AttachPoint
+) -> list[_AttachedProgramId]:
     if descriptor is None:  # it went away meanwhile
         return []
     try:
-        return list(_query(kernel, descriptor, place))
+        return list(_query_attach_point(kernel, descriptor, place))
     finally:
         os.close(descriptor)
 
 
-def _query(kernel: _Kernel, target: int, place: _Place) -> Iterator[_Attached]:
+def _query_attach_point(
+    kernel: _KernelAccess, target: int, place: _AttachPoint
+) -> Iterator[_AttachedProgramId]:
     for kind, direction in place.kinds.items():
         if kind in kernel.unknown:
             continue
         try:
-            programs = bpf.query(kernel.syscall, target, kind)
+            programs = bpf.query_attached_programs(kernel.syscall, target, kind)
         except OSError as error:
             if error.errno == errno.EINVAL:  # this kernel is older than the type: no place has it
                 kernel.unknown.add(kind)
@@ -230,10 +240,12 @@ def _query(kernel: _Kernel, target: int, place: _Place) -> Iterator[_Attached]:
                 raise
             continue
         for id_ in programs:
-            yield _Attached(place.name, place.hook, direction, place.via, id_)
+            yield _AttachedProgramId(place.name, place.hook, direction, place.via, id_)
 
 
-def _attachments(syscall: bpf.Syscall, attached: tuple[_Attached, ...]) -> Iterator[Attachment]:
+def _resolve_program_names(
+    syscall: bpf.Syscall, attached: tuple[_AttachedProgramId, ...]
+) -> Iterator[Attachment]:
     programs = {each.program for each in attached}
     infos = {id_: bpf.read_info(syscall, bpf.PROGRAMS, id_) for id_ in programs}
     names = {id_: bpf.program_name(info) for id_, info in infos.items() if info}

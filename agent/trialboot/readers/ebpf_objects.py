@@ -15,7 +15,7 @@ from typing import Final
 
 from trialboot.core.facts import ProgramSize, Unknown
 from trialboot.core.regex import regex
-from trialboot.core.verify.cni import pod_class
+from trialboot.core.verify.cni import classify_pod_link
 from trialboot.core.verify.facts import BpfObjects
 from trialboot.host import bpf
 from trialboot.host.door import Host
@@ -31,22 +31,22 @@ _LINK_TYPES: Final = (
 )  # fmt: skip
 
 
-def read_objects(host: Host, *, syscall: bpf.Syscall = bpf.bpf) -> BpfObjects | Unknown:
+def read_bpf_objects(host: Host, *, syscall: bpf.Syscall = bpf.bpf) -> BpfObjects | Unknown:
     """Read all programs, maps and links of the host, and the pins in its bpffs."""
     try:
-        programs = list(_infos(syscall, bpf.PROGRAMS))
+        programs = list(_iter_object_infos(syscall, bpf.PROGRAMS))
         return BpfObjects(
             programs=len(programs),
-            largest=_largest(programs),
-            maps=_count(map(bpf.map_name, _infos(syscall, bpf.MAPS))),
-            links=_count(map(_link_type, _infos(syscall, bpf.LINKS))),
+            largest=_largest_programs(programs),
+            maps=_count_by_name(map(bpf.map_name, _iter_object_infos(syscall, bpf.MAPS))),
+            links=_count_by_name(map(_link_type, _iter_object_infos(syscall, bpf.LINKS))),
             pins=_read_pins(host.path(_PINS)),
         )
     except OSError as error:
         return Unknown(f"{error.filename}: {error.strerror}")
 
 
-def _largest(programs: Iterable[bytes]) -> tuple[ProgramSize, ...]:
+def _largest_programs(programs: Iterable[bytes]) -> tuple[ProgramSize, ...]:
     """Return the programs with the most instructions to verify, the largest first.
 
     Of programs with the same name, such as those of all pods, only the largest counts.
@@ -59,16 +59,18 @@ def _largest(programs: Iterable[bytes]) -> tuple[ProgramSize, ...]:
     return tuple(ProgramSize(program=name, verified_instructions=n) for name, n in largest)
 
 
-def pin_class(path: str) -> str:
+def normalize_pin_path(path: str) -> str:
     """Replace the parts that a reboot renumbers by `*`: pods' interfaces, numbers, hashes."""
-    return _WORD.sub(lambda word: pod_class(word[0]) or _NUMBER.sub("*", word[0]), path)
+    return _WORD.sub(lambda word: classify_pod_link(word[0]) or _NUMBER.sub("*", word[0]), path)
 
 
-def _infos(syscall: bpf.Syscall, kind: bpf.ObjectKind) -> Iterator[bytes]:
-    return filter(None, (bpf.read_info(syscall, kind, id_) for id_ in bpf.ids(syscall, kind)))
+def _iter_object_infos(syscall: bpf.Syscall, kind: bpf.ObjectKind) -> Iterator[bytes]:
+    return filter(
+        None, (bpf.read_info(syscall, kind, id_) for id_ in bpf.iter_object_ids(syscall, kind))
+    )
 
 
-def _count(names: Iterable[str]) -> tuple[tuple[str, int], ...]:
+def _count_by_name(names: Iterable[str]) -> tuple[tuple[str, int], ...]:
     return tuple(sorted(Counter(names).items()))
 
 
@@ -79,16 +81,16 @@ def _link_type(info: bytes) -> str:
 
 def _read_pins(folder: Path) -> tuple[str, ...]:
     """Return the classes of the pins among at most `MAX_PINS` entries of the bpffs."""
-    entries = list(islice(_entries(folder), MAX_PINS + 1))
+    entries = list(islice(_walk_folder(folder), MAX_PINS + 1))
     paths = (os.path.relpath(path, folder) for path, is_folder in entries if not is_folder)
     names = (os.fsencode(path).decode(errors="replace") for path in paths)
-    pins = {pin_class(f"{_PINS}/{name}") for name in names}
+    pins = {normalize_pin_path(f"{_PINS}/{name}") for name in names}
     if len(entries) > MAX_PINS:
         pins.add(f"... and what is beyond {MAX_PINS} entries")
     return tuple(sorted(pins))
 
 
-def _entries(folder: Path) -> Iterator[tuple[str, bool]]:
+def _walk_folder(folder: Path) -> Iterator[tuple[str, bool]]:
     """Yield the path of everything below a folder, and whether it is a folder."""
     waiting = [os.fspath(folder)]
     while waiting:

@@ -1,7 +1,12 @@
 """Reads BootNext: what the UEFI firmware will start once instead of the boot loader."""
 
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.efi import is_ours, parse_description, parse_number, parse_option
+from trialboot.core.loaders.efi import (
+    is_own_load_option,
+    parse_boot_number,
+    parse_description,
+    parse_load_option,
+)
 from trialboot.host import efi_variables
 from trialboot.host.door import Host
 
@@ -17,19 +22,23 @@ def read_boot_next(host: Host) -> str | Unknown:
         current = efi_variables.read(host, "BootCurrent")
         if wanted is None:
             return ""
-        number = parse_number(wanted)
+        number = parse_boot_number(wanted)
         if isinstance(number, Unknown):
             return Unknown(f"BootNext: {number.why}")
-        if current is not None and parse_number(current) == number:
+        if current is not None and parse_boot_number(current) == number:
             return ""
         name = f"Boot{number:04X}"
         option = efi_variables.read(host, name)
     except OSError as error:
         return Unknown(f"EFI variables: {error.strerror}")
-    return "" if option is not None and is_ours(parse_option(option)) else _describe(name, option)
+    return (
+        ""
+        if option is not None and is_own_load_option(parse_load_option(option))
+        else _describe_boot_option(name, option)
+    )
 
 
-def _describe(name: str, option: bytes | None) -> str | Unknown:
+def _describe_boot_option(name: str, option: bytes | None) -> str | Unknown:
     if option is None:
         return Unknown(f"BootNext names {name}, which the firmware does not have")
     description = parse_description(option)

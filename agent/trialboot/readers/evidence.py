@@ -13,18 +13,18 @@ from collections.abc import Iterator
 from typing import Final
 
 from trialboot.host.door import Host
-from trialboot.loaders.inherited import find_copies
+from trialboot.loaders.inherited import inherited_argument_warnings
 
 _FLAGS: Final = ("/run/reboot-required", "/var/run/reboot-required")
 _MAX_BYTES: Final = 64 << 10
 
 
-def read_evidence(host: Host) -> tuple[str, ...]:
+def read_next_boot_hints(host: Host) -> tuple[str, ...]:
     """Return a sentence per file that asks for a reboot or has the known-good's parameters."""
-    return (*_flags(host), *find_copies(host))
+    return (*_describe_reboot_required_files(host), *inherited_argument_warnings(host))
 
 
-def _flags(host: Host) -> Iterator[str]:
+def _describe_reboot_required_files(host: Host) -> Iterator[str]:
     """Yield a sentence for each file that asks for a reboot, with the packages that wrote it."""
     seen: list[os.stat_result] = []
     for flag in _FLAGS:
@@ -37,7 +37,7 @@ def _flags(host: Host) -> Iterator[str]:
             continue
         # /var/run is a link to /run nearly everywhere.
         if not any(os.path.samestat(status, other) for other in seen):
-            yield f"{flag} is there{_packages(host, flag)}"
+            yield f"{flag} is there{_format_requesting_packages(host, flag)}"
         seen.append(status)
 
 
@@ -47,7 +47,7 @@ def parse_packages(text: str) -> tuple[str, ...]:
     return tuple(dict.fromkeys(line for line in lines if line))
 
 
-def _packages(host: Host, flag: str) -> str:
+def _format_requesting_packages(host: Host, flag: str) -> str:
     try:
         with host.path(f"{flag}.pkgs").open("rb") as file:
             names = parse_packages(file.read(_MAX_BYTES).decode(errors="replace"))

@@ -3,7 +3,7 @@
 from trialboot.core.file_tree import Tree
 from trialboot.host.bind_mounts import FIRMWARE
 from trialboot.host.door import Host
-from trialboot.host.hashes import Cache, Links, read_tree
+from trialboot.host.hashes import Cache, Links, hash_tree
 
 
 def read_firmware(host: Host, cache: Cache, links: Links | None) -> Tree:
@@ -13,5 +13,5 @@ def read_firmware(host: Host, cache: Cache, links: Links | None) -> Tree:
     """
     folder = host.path(FIRMWARE)
     if folder.exists() or folder.is_symlink():
-        return read_tree(folder, cache=cache, links=links)
+        return hash_tree(folder, cache=cache, links=links)
     return Tree(files=(), newest_change=int(folder.parent.stat().st_ctime))

@@ -22,8 +22,8 @@ from trialboot.core.verify.host_facts import (
 from trialboot.core.verify.host_promises import KERNEL_FAULTS, KERNEL_WARNINGS
 from trialboot.host.bind_mounts import MODULES
 from trialboot.host.door import Host
-from trialboot.host.mounts import devices_below, is_remote_disk, mounts_of, udev_words
-from trialboot.host.raid import members_below
+from trialboot.host.mounts import devices_below, is_remote_disk, read_mounts, read_udev_properties
+from trialboot.host.raid import raid_members_below
 
 _T = TypeVar("_T")
 _CONTAINER_MARKS: Final = ("/run/systemd/container", "/run/.containerenv", "/.dockerenv")
@@ -46,20 +46,22 @@ _ATTACHED_DISKS: Final = ("loop", "nbd", "rbd", "drbd", "ublk")
 
 def read_host_state(host: Host) -> HostState:
     """Return the state of the host. A part that cannot be read is Unknown."""
-    mounts, boot_mounts = _read_mounts(host), _read_part(host, _boot_mounts)
+    mounts, boot_mounts = _read_mounts(host), _collect_or_unknown(host, _read_enabled_mount_units)
     if any(os.path.lexists(host.path(mark)) for mark in _CONTAINER_MARKS):
         return HostState(mounts=mounts, boot_mounts=boot_mounts)
     return HostState(
-        devices=_read_part(host, _devices),
+        devices=_collect_or_unknown(host, _read_bus_devices),
         mounts=mounts,
         boot_mounts=boot_mounts,
-        raids=_read_part(host, _raids),
-        boot_raids=_read_part(host, _boot_raids),
-        kernel=_read_part(host, _kernel_values),
+        raids=_collect_or_unknown(host, _read_active_raids),
+        boot_raids=_collect_or_unknown(host, _read_mdadm_conf_uuids),
+        kernel=_collect_or_unknown(host, _read_taint_and_fault_counters),
     )
 
 
-def _read_part(host: Host, read: Callable[[Host], Iterator[_T]]) -> tuple[_T, ...] | Unknown:
+def _collect_or_unknown(
+    host: Host, read: Callable[[Host], Iterator[_T]]
+) -> tuple[_T, ...] | Unknown:
     try:
         return tuple(read(host))
     except OSError as error:
@@ -68,7 +70,7 @@ def _read_part(host: Host, read: Callable[[Host], Iterator[_T]]) -> tuple[_T, ..
         return Unknown(str(error))
 
 
-def _text(file: Path) -> str:
+def _read_text_or_empty(file: Path) -> str:
     """Return the text of a file; empty if it is not there. Raises `OSError`."""
     try:
         return file.read_text("utf-8", "replace").strip()
@@ -76,7 +78,7 @@ def _text(file: Path) -> str:
         return ""
 
 
-def _entries(folder: Path) -> list[Path]:
+def _list_folder(folder: Path) -> list[Path]:
     """Return the entries of a folder, sorted; none if it is not there. Raises `OSError`."""
     try:
         return sorted(folder.iterdir())
@@ -84,9 +86,9 @@ def _entries(folder: Path) -> list[Path]:
         return []
 
 
-def _number(file: Path) -> int:
+def _read_leading_number(file: Path) -> int:
     """Return the number with which a file begins. Raises `ValueError` and `OSError`."""
-    first = _text(file).partition(" ")[0]
+    first = _read_text_or_empty(file).partition(" ")[0]
     if not first.isdecimal():
         raise ValueError(f"{file} holds no number")
     return int(first)
@@ -101,16 +103,18 @@ def parse_assignments(text: str) -> dict[str, str]:
 # --- devices ------------------------------------------------------------------------------------
 
 
-def _devices(host: Host) -> Iterator[BusDevice]:
+def _read_bus_devices(host: Host) -> Iterator[BusDevice]:
     from_pod: dict[str, bool] = {}
     for bus in _BUSES:
-        for folder in _entries(host.path(f"/sys/bus/{bus}/devices")):
-            event = parse_assignments(_text(folder / "uevent"))
+        for folder in _list_folder(host.path(f"/sys/bus/{bus}/devices")):
+            event = parse_assignments(_read_text_or_empty(folder / "uevent"))
             if "MODALIAS" not in event:  # it was just unplugged
                 continue
             driver = event.get("DRIVER", "")
             if driver not in from_pod:
-                from_pod[driver] = bool(driver) and _is_from_pod(host, folder / "driver/module")
+                from_pod[driver] = bool(driver) and _is_module_loaded_by_pod(
+                    host, folder / "driver/module"
+                )
             yield BusDevice(
                 address=folder.name,
                 alias=event["MODALIAS"],
@@ -120,12 +124,12 @@ def _devices(host: Host) -> Iterator[BusDevice]:
             )
 
 
-def _is_from_pod(host: Host, module: Path) -> bool:
+def _is_module_loaded_by_pod(host: Host, module: Path) -> bool:
     """Return whether a loaded module was built outside the kernel and has no file on the host."""
-    if "O" not in _text(module / "taint"):
+    if "O" not in _read_text_or_empty(module / "taint"):
         return False
-    release = _text(host.path("/proc/sys/kernel/osrelease"))
-    index = _text(host.path(f"{MODULES}/{release}/modules.dep"))
+    release = _read_text_or_empty(host.path("/proc/sys/kernel/osrelease"))
+    index = _read_text_or_empty(host.path(f"{MODULES}/{release}/modules.dep"))
     return not has_module_file(index, module.resolve().name)
 
 
@@ -148,7 +152,7 @@ def has_module_file(index: str, module: str) -> bool:
 
 def _read_mounts(host: Host) -> tuple[MountedFileSystem, ...] | Unknown:
     """Return the mounts of PID 1: a unit's sandbox adds mounts and hides others."""
-    mounts = mounts_of(host, process="1")
+    mounts = read_mounts(host, process="1")
     if isinstance(mounts, Unknown):
         return mounts
     return tuple(
@@ -162,19 +166,21 @@ def _read_mounts(host: Host) -> tuple[MountedFileSystem, ...] | Unknown:
     )
 
 
-def _boot_mounts(host: Host) -> Iterator[BootMount]:
+def _read_enabled_mount_units(host: Host) -> Iterator[BootMount]:
     """Yield the mount units that a target pulls in: not `noauto`, automounts or masked units."""
     names = {
         link.name
         for folder in _ENABLING_FOLDERS
-        for target in _entries(host.path(folder))
+        for target in _list_folder(host.path(folder))
         if target.name.endswith((".target.wants", ".target.requires"))
-        for link in _entries(target)
+        for link in _list_folder(target)
         if link.suffix == ".mount"
     }
     for name in sorted(names):
         files = (host.path(f"{folder}/{name}") for folder in _UNIT_FOLDERS)
-        unit = parse_assignments(next((_text(f) for f in files if os.path.lexists(f)), ""))
+        unit = parse_assignments(
+            next((_read_text_or_empty(f) for f in files if os.path.lexists(f)), "")
+        )
         if "Where" in unit:
             yield BootMount(
                 place=os.path.normpath(unit["Where"].replace("%%", "%")),
@@ -185,11 +191,14 @@ def _boot_mounts(host: Host) -> Iterator[BootMount]:
 # --- RAIDs --------------------------------------------------------------------------------------
 
 
-def _raids(host: Host) -> Iterator[RaidArray]:
-    for folder in _entries(host.path("/sys/block")):
+def _read_active_raids(host: Host) -> Iterator[RaidArray]:
+    for folder in _list_folder(host.path("/sys/block")):
         if not folder.name.startswith("md"):
             continue
-        number, state = _text(folder / "dev"), _text(folder / "md/array_state")
+        number, state = (
+            _read_text_or_empty(folder / "dev"),
+            _read_text_or_empty(folder / "md/array_state"),
+        )
         uuid = _array_uuid(host, folder, number)
         if not uuid or state in {"", "clear", "inactive"}:
             continue
@@ -197,10 +206,10 @@ def _raids(host: Host) -> Iterator[RaidArray]:
         yield RaidArray(
             uuid=uuid,
             name=folder.name,
-            level=_text(folder / "md/level"),
-            size=_number(folder / "md/raid_disks"),
-            in_sync=tuple(one.name for one in members_below(host, number) if one.is_in_sync),
-            is_rebuilding=_text(folder / "md/sync_action") == "recover",
+            level=_read_text_or_empty(folder / "md/level"),
+            size=_read_leading_number(folder / "md/raid_disks"),
+            in_sync=tuple(one.name for one in raid_members_below(host, number) if one.is_in_sync),
+            is_rebuilding=_read_text_or_empty(folder / "md/sync_action") == "recover",
             is_on_local_disks=not any(
                 is_remote_disk(disk) or disk.name.startswith(_ATTACHED_DISKS) for disk in below
             ),
@@ -209,9 +218,9 @@ def _raids(host: Host) -> Iterator[RaidArray]:
 
 def _array_uuid(host: Host, folder: Path, number: str) -> str:
     """Return an array's UUID. udev is asked first: the kernel lacks that of a firmware RAID."""
-    words = udev_words(host, number)
+    words = read_udev_properties(host, number)
     from_udev = "" if isinstance(words, Unknown) else words.get("MD_UUID", "")
-    return parse_uuid(from_udev or _text(folder / "md/uuid"))
+    return parse_uuid(from_udev or _read_text_or_empty(folder / "md/uuid"))
 
 
 def parse_uuid(text: str) -> str:
@@ -222,19 +231,21 @@ def parse_uuid(text: str) -> str:
     return ":".join(digits[start : start + 8] for start in range(0, _UUID_DIGITS, 8))
 
 
-def _boot_raids(host: Host) -> Iterator[str]:
+def _read_mdadm_conf_uuids(host: Host) -> Iterator[str]:
     for name in _MDADM_FILES:
-        for file in (host.path(f"/etc/{name}"), *_entries(host.path(f"/etc/{name}.d"))):
+        for file in (host.path(f"/etc/{name}"), *_list_folder(host.path(f"/etc/{name}.d"))):
             if file.suffix == ".conf":
-                yield from filter(None, map(parse_uuid, _ARRAY_UUID.findall(_text(file))))
+                yield from filter(
+                    None, map(parse_uuid, _ARRAY_UUID.findall(_read_text_or_empty(file)))
+                )
 
 
 # --- the kernel ---------------------------------------------------------------------------------
 
 
-def _kernel_values(host: Host) -> Iterator[tuple[str, int]]:
-    yield "tainted", _number(host.path("/proc/sys/kernel/tainted"))
+def _read_taint_and_fault_counters(host: Host) -> Iterator[tuple[str, int]]:
+    yield "tainted", _read_leading_number(host.path("/proc/sys/kernel/tainted"))
     for event in (*KERNEL_FAULTS, *KERNEL_WARNINGS):
         for name in event.counters:
             if host.exists(f"/sys/kernel/{name}"):
-                yield name, _number(host.path(f"/sys/kernel/{name}"))
+                yield name, _read_leading_number(host.path(f"/sys/kernel/{name}"))

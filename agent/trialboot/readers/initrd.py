@@ -10,11 +10,17 @@ from typing import Final
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.formats.compressed import is_cut
-from trialboot.core.formats.newc import HEADER, TRAILER, Member, member_at, name_of
+from trialboot.core.formats.compressed import is_truncated
+from trialboot.core.formats.newc import (
+    HEADER,
+    TRAILER,
+    CpioMember,
+    decode_member_name,
+    parse_member_header,
+)
 from trialboot.host.bind_mounts import MODULES
 from trialboot.host.door import Host
-from trialboot.host.hashes import Cache, key_of
+from trialboot.host.hashes import Cache, file_cache_key
 
 _MICROCODE: Final = "kernel/x86/microcode/"
 """The folder that the kernel searches for microcode (Documentation/arch/x86/microcode.rst)."""
@@ -40,14 +46,14 @@ def read_microcode(host: Host, path: str) -> tuple[tuple[str, str], ...] | Unkno
     """
     try:
         with host.path(path).open("rb") as file:
-            return tuple(_Archives(file.fileno()).microcode().items())
+            return tuple(_EarlyCpioReader(file.fileno()).microcode().items())
     except OSError as error:
         return Unknown(f"{path}: {error.strerror}")
     except HostError as error:
         return Unknown(f"{path}: {error}")
 
 
-def read_damage(host: Host, path: str, cache: Cache) -> str | Unknown:
+def read_initrd_damage(host: Host, path: str, cache: Cache) -> str | Unknown:
     """Return `empty` or `cut short` for an initrd as a full /boot leaves it; otherwise "".
 
     The result is cached, because checking a gzip initrd means unpacking it.
@@ -55,28 +61,30 @@ def read_damage(host: Host, path: str, cache: Cache) -> str | Unknown:
     try:
         with host.path(path).open("rb") as file:
             status = os.fstat(file.fileno())
-            key = f"initrd:{key_of(status)}"
+            key = f"initrd:{file_cache_key(status)}"
             if key not in cache:
-                cache[key] = _damage(file.fileno(), status.st_size)
+                cache[key] = _detect_damage(file.fileno(), status.st_size)
             return cache[key]
     except OSError as error:
         return Unknown(f"{path}: {error.strerror}")
 
 
-def _damage(descriptor: int, size: int) -> str:
+def _detect_damage(descriptor: int, size: int) -> str:
     if not os.pread(descriptor, _CHUNK, 0).strip(b"\0"):  # zeros are left by a power cut
         return "empty"
-    archives = _Archives(descriptor)
+    archives = _EarlyCpioReader(descriptor)
     try:
         archives.microcode()
     except HostError as error:
         return _CUT if _CUT in str(error) else ""
     if archives.end >= size and not archives.has_trailer:
         return _CUT
-    return _CUT if is_cut(partial(os.pread, descriptor), archives.end, size) else ""
+    return _CUT if is_truncated(partial(os.pread, descriptor), archives.end, size) else ""
 
 
-def read_stale(host: Host, path: str, release: str) -> tuple[str, ...] | Unknown:
+def find_sources_newer_than_initrd(
+    host: Host, path: str, release: str
+) -> tuple[str, ...] | Unknown:
     """Describe the sources of an initrd that changed after it was built.
 
     Neither the change times of firmware files nor the initrd's ctime count: hard links change
@@ -107,7 +115,7 @@ def _newer_sources(host: Host, release: str, made_ns: int) -> Iterator[str]:
 
 
 @dataclass(slots=True)
-class _Archives:
+class _EarlyCpioReader:
     """The uncompressed archives at the start of a file, read piece by piece up to a limit."""
 
     descriptor: int
@@ -121,18 +129,18 @@ class _Archives:
         """Hash each microcode file; of duplicate names use the first, as the kernel does."""
         hashes: dict[str, str] = {}
         for member in self._members():
-            name = name_of(self._read(member.name_at, member.name_size))
+            name = decode_member_name(self._read_within_limit(member.name_at, member.name_size))
             self.has_trailer = name == TRAILER
             vendor_file = name.removeprefix(_MICROCODE)
             if vendor_file != name and member.size and vendor_file not in hashes:
-                hashes[vendor_file] = self._sha256(member)
+                hashes[vendor_file] = self._hash_member(member)
         return hashes
 
-    def _members(self) -> Iterator[Member]:
+    def _members(self) -> Iterator[CpioMember]:
         size, at = os.fstat(self.descriptor).st_size, 0
         for _ in range(_MEMBER_LIMIT):
-            header = self._read(at, HEADER)
-            member = member_at(header, at)
+            header = self._read_within_limit(at, HEADER)
+            member = parse_member_header(header, at)
             self.end = at
             if member is None:
                 return
@@ -143,28 +151,28 @@ class _Archives:
             if member.content_at + member.size > size:
                 raise HostError(f"the archive is {_CUT} at byte {size}")
             yield member
-            at = self._skip_padding(member.next_at)
+            at = self._skip_padding(member.next_offset)
         raise HostError(f"the archive has more than {_MEMBER_LIMIT} members")
 
     def _skip_padding(self, at: int) -> int:
         """Return the offset after zeros, at a multiple of four bytes: headers begin only there."""
         wanted = _ALIGNMENT
         while True:
-            piece = self._read(at, wanted)
+            piece = self._read_within_limit(at, wanted)
             zeros = len(piece) - len(piece.lstrip(b"\0"))
             at += zeros - zeros % _ALIGNMENT
             if zeros < wanted:
                 return at
             wanted = _CHUNK
 
-    def _sha256(self, member: Member) -> str:
+    def _hash_member(self, member: CpioMember) -> str:
         digest = hashlib.sha256()
         end = member.content_at + member.size
         for at in range(member.content_at, end, _CHUNK):
-            digest.update(self._read(at, min(_CHUNK, end - at)))
+            digest.update(self._read_within_limit(at, min(_CHUNK, end - at)))
         return digest.hexdigest()
 
-    def _read(self, at: int, count: int) -> bytes:
+    def _read_within_limit(self, at: int, count: int) -> bytes:
         self.bytes_left -= count
         if self.bytes_left < 0:
             raise HostError(f"more than {_BYTES_LIMIT} bytes of it would have to be read")

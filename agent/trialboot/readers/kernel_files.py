@@ -13,7 +13,7 @@ from trialboot.core.nextboot.kernel_config import parse_options
 from trialboot.host.door import Host
 from trialboot.host.hashes import Cache
 from trialboot.host.kmod import unpack_gzip, unpack_xz, unpack_zstd
-from trialboot.host.reading import read_whole
+from trialboot.host.reading import read_with_size_limit
 
 _MAX_KERNEL: Final = 256 << 20
 """The maximum size of an unpacked kernel, in bytes; Ubuntu's for arm64 has 70 MiB."""
@@ -38,12 +38,12 @@ def read_banner(image: Path, offset: int, content: str, cache: Cache) -> str | U
             offset += kernel_image.kernel_offset(file.read(kernel_image.HEAD))
             file.seek(offset)
             head = file.read(kernel_image.HEAD)
-            packed = kernel_image.find_packed(head)
+            packed = kernel_image.find_compressed_kernel(head)
             if packed is None and not kernel_image.is_plain_image(head):
                 return kernel_image.parse_x86_banner(head)
             key = f"banner:{content}"
             if key not in cache:
-                banner = _search(file, offset, packed)
+                banner = _search_for_banner(file, offset, packed)
                 if isinstance(banner, Unknown):
                     return banner
                 cache[key] = banner
@@ -52,27 +52,29 @@ def read_banner(image: Path, offset: int, content: str, cache: Cache) -> str | U
         return Unknown(f"{image}: {error.strerror}")
 
 
-def _search(file: BinaryIO, offset: int, packed: kernel_image.Packed | None) -> str | Unknown:
+def _search_for_banner(
+    file: BinaryIO, offset: int, packed: kernel_image.CompressedKernel | None
+) -> str | Unknown:
     if packed is None:
         with (
             mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as whole,
             memoryview(whole) as view,
             view[offset:] as image,
         ):
-            return kernel_image.banner_in(image)
+            return kernel_image.find_version_banner(image)
     unpack = _UNPACKERS.get(packed.form)
     if unpack is None:
         return Unknown(f"the kernel image is packed by {packed.form}, which is not read yet")
     file.seek(offset + packed.offset)
     try:
-        return kernel_image.banner_in(
+        return kernel_image.find_version_banner(
             unpack(file.read(_MAX_KERNEL if packed.size is None else packed.size))
         )
     except HostError as error:
         return Unknown(f"the kernel image: {error}")
 
 
-def read_options(host: Host, release: str) -> tuple[tuple[str, str], ...] | Unknown:
+def read_kernel_config_options(host: Host, release: str) -> tuple[tuple[str, str], ...] | Unknown:
     """Read the options that `core.nextboot.kernel_config` names: (name, value), sorted.
 
     An option that the configuration does not name is left out. The kernel package installs the
@@ -90,7 +92,7 @@ def read_options(host: Host, release: str) -> tuple[tuple[str, str], ...] | Unkn
         place = next((place for place in places if host.path(place).is_file()), None)
         if place is None:
             return Unknown(f"{places[0]}: no configuration of this kernel is there")
-        raw = read_whole(host.path(place), _MAX_CONFIG)
+        raw = read_with_size_limit(host.path(place), _MAX_CONFIG)
     except OSError as error:
         return Unknown(f"configuration of kernel {release}: {error.strerror}")
     return tuple(sorted(parse_options(raw.decode(errors="replace")).items()))

@@ -21,18 +21,18 @@ from trialboot.core.facts import Unknown
 from trialboot.core.formats import elf
 from trialboot.core.nextboot.facts import Driver, Module, ModuleFile, ModuleTree
 from trialboot.core.nextboot.used_modules import IN_TREE
-from trialboot.core.record import parse
+from trialboot.core.record import parse_record
 from trialboot.core.regex import regex
 from trialboot.host import kmod
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as, opened
-from trialboot.host.hashes import Cache, is_module, key_of
+from trialboot.host.files import open_fd, reraise_oserror_as
+from trialboot.host.hashes import Cache, file_cache_key, is_kernel_module_path
 from trialboot.host.kmod import MAX_MODULE_BYTES, unpack_gzip, unpack_xz, unpack_zstd
-from trialboot.host.reading import read_attribute, read_whole
+from trialboot.host.reading import read_attribute, read_with_size_limit
 
 _T = TypeVar("_T")
 _FACTS: Final[Any] = tuple[str, str, str, bool, tuple[str, ...], tuple[str, ...], tuple[str, ...]]
-"""The type of a file's cache entry: see `_read_cached`."""
+"""The type of a file's cache entry: see `_read_module_cached`."""
 
 _UNPACK: Final[Mapping[str, Callable[[bytes], memoryview]]] = {
     ".xz": unpack_xz,
@@ -69,16 +69,18 @@ def read_loaded_modules(
     """
     folder = f"/lib/modules/{release}"
     try:
-        loaded = parse_loaded(_text(host, "/proc/modules"))
-        paths = _dependencies(host, release, folder)
+        loaded = parse_proc_modules(_read_text_file(host, "/proc/modules"))
+        paths = _read_module_paths(host, release, folder)
     except HostError as error:
         return Unknown(str(error))
-    read = partial(_read_in_tree, os.fspath(host.path(folder)), {} if cache is None else cache)
+    read = partial(
+        _read_module_in_tree, os.fspath(host.path(folder)), {} if cache is None else cache
+    )
     found = (
-        _read_loaded(host, name, uses, read(name, paths[name]) if name in paths else None)
+        _read_loaded_module(host, name, uses, read(name, paths[name]) if name in paths else None)
         for name, uses in sorted(loaded.items())
     )
-    return tuple(replace(one, path=_path_of(one, paths, read)) for one in found)
+    return tuple(replace(one, path=_find_module_file_path(one, paths, read)) for one in found)
 
 
 def read_module_tree(
@@ -99,11 +101,13 @@ def read_module_tree(
     """
     folder = folder or f"/lib/modules/{release}"
     try:
-        paths = _dependencies(host, release, folder)
+        paths = _read_module_paths(host, release, folder)
         builtin = _parse_file(host, f"{folder}/modules.builtin", parse_builtin)
     except HostError as error:
         return Unknown(str(error))
-    read = partial(_read_in_tree, os.fspath(host.path(folder)), {} if cache is None else cache)
+    read = partial(
+        _read_module_in_tree, os.fspath(host.path(folder)), {} if cache is None else cache
+    )
     files = {paths[name]: read(name, paths[name]) for name in sorted(set(names) & set(paths))}
     lost = {path for path, file in files.items() if file == _NOT_THERE}
     return ModuleTree(
@@ -123,13 +127,13 @@ def read_module_tree(
 def read_modaliases(host: Host) -> tuple[str, ...] | Unknown:
     """Read the modalias of every device below /sys/devices, sorted, each once."""
     try:
-        aliases = set(_modaliases(os.fspath(host.path(_DEVICES))))
+        aliases = set(_walk_modaliases(os.fspath(host.path(_DEVICES))))
     except OSError as error:
         return Unknown(f"{error.filename}: {error.strerror}")
     return tuple(sorted(aliases - {""}))
 
 
-def parse_loaded(text: str) -> dict[str, tuple[int, tuple[str, ...]]]:
+def parse_proc_modules(text: str) -> dict[str, tuple[int, tuple[str, ...]]]:
     """Return how often each module in `/proc/modules` is in use, and by which other modules.
 
     Raises `HostError` on a name that no module can have.
@@ -148,7 +152,7 @@ def parse_loaded(text: str) -> dict[str, tuple[int, tuple[str, ...]]]:
 
 
 @functools.lru_cache(maxsize=2)  # a kept tree has the same text as the installed one
-def parse_dependencies(text: str) -> Mapping[str, str]:
+def parse_modules_dep(text: str) -> Mapping[str, str]:
     """Return the path of each module in `modules.dep`, below the tree. Raises `HostError`."""
     return _parse_paths(text, lambda line: line.rpartition(":")[0], "run depmod")
 
@@ -163,7 +167,7 @@ def _parse_paths(text: str, path_in: Callable[[str], str], advice: str) -> dict[
     paths = {}
     for number, line in enumerate(text.splitlines(), 1):
         path = path_in(line)
-        if is_module(path):
+        if is_kernel_module_path(path):
             paths[_module_name(path)] = path
         elif line.strip():
             raise HostError(f"line {number} names no module: {advice}")
@@ -190,7 +194,7 @@ def parse_module(piece: elf.Piece, size: int) -> ModuleFile | Unknown:
         build_id=build_id,
         signed=tail == elf.SIGNATURE,
         firmware=tuple(sorted(set(words.get("firmware", ())))),
-        parameters=elf.parse_parameters(words),
+        parameters=elf.parse_module_parameters(words),
         protocols=tuple(sorted(a for a in words.get("alias", ()) if a.startswith(_PROTOCOL))),
     )
 
@@ -198,27 +202,27 @@ def parse_module(piece: elf.Piece, size: int) -> ModuleFile | Unknown:
 # --- text files -------------------------------------------------------------------------------
 
 
-def _dependencies(host: Host, release: str, tree: str) -> Mapping[str, str]:
+def _read_module_paths(host: Host, release: str, tree: str) -> Mapping[str, str]:
     if not host.exists(tree):
         raise HostError(f"{release} has no modules: there is no {tree}")
     path = f"{tree}/modules.dep"
     if not host.exists(path):
         raise HostError(f"depmod has not run for {release}: there is no {path}")
-    return _parse_file(host, path, parse_dependencies)
+    return _parse_file(host, path, parse_modules_dep)
 
 
 def _parse_file(host: Host, path: str, parse_text: Callable[[str], _T]) -> _T:
-    text = _text(host, path)
+    text = _read_text_file(host, path)
     try:
         return parse_text(text)
     except HostError as error:
         raise HostError(f"{path}: {error}") from error
 
 
-def _text(host: Host, path: str) -> str:
+def _read_text_file(host: Host, path: str) -> str:
     """Read a text of at most `MAX_MODULE_BYTES` bytes. Raises `HostError`."""
-    with errors_as(HostError, path):
-        raw = read_whole(host.path(path), MAX_MODULE_BYTES)
+    with reraise_oserror_as(HostError, path):
+        raw = read_with_size_limit(host.path(path), MAX_MODULE_BYTES)
     if b"\0" in raw:
         raise HostError(f"{path} is damaged: it is not text")
     return raw.decode(errors="replace")
@@ -232,25 +236,25 @@ def _module_name(path: str) -> str:
 # --- loaded modules ---------------------------------------------------------------------------
 
 
-def _read_loaded(
+def _read_loaded_module(
     host: Host, name: str, uses: tuple[int, tuple[str, ...]], file: ModuleFile | Unknown | None
 ) -> Module:
     folder = os.fspath(host.path(f"/sys/module/{name}"))
-    build_id = elf.parse_build_id(_attribute(f"{folder}/notes/{_NOTES}"))
+    build_id = elf.parse_build_id(_read_sysfs_or_empty(f"{folder}/notes/{_NOTES}"))
     return Module(
         name=name,
         firmware=file if isinstance(file, Unknown) else file.firmware if file else (),
         protocols=file.protocols if isinstance(file, ModuleFile) else (),
         references=uses[0],
         users=uses[1],
-        version=_attribute(f"{folder}/version").decode(errors="replace").strip(),
-        srcversion=_attribute(f"{folder}/srcversion").decode(errors="replace").strip(),
+        version=_read_sysfs_or_empty(f"{folder}/version").decode(errors="replace").strip(),
+        srcversion=_read_sysfs_or_empty(f"{folder}/srcversion").decode(errors="replace").strip(),
         build_id=build_id if isinstance(build_id, str) else "",
-        is_live_patch=_LIVE_PATCH in _attribute(f"{folder}/taint"),
+        is_live_patch=_LIVE_PATCH in _read_sysfs_or_empty(f"{folder}/taint"),
     )
 
 
-def _path_of(
+def _find_module_file_path(
     module: Module, paths: Mapping[str, str], read: Callable[[str, str], ModuleFile | Unknown]
 ) -> str:
     """Return the path of a loaded module's file in its kernel's tree; empty if it has none.
@@ -270,7 +274,7 @@ def _path_of(
     return next((file.path for file in same), "")
 
 
-def _attribute(path: str) -> bytes:
+def _read_sysfs_or_empty(path: str) -> bytes:
     """Read one attribute of a module; empty if it has none, as most modules have no version."""
     try:
         return read_attribute(path)
@@ -281,38 +285,40 @@ def _attribute(path: str) -> bytes:
 # --- module files -----------------------------------------------------------------------------
 
 
-def _read_in_tree(folder: str, cache: Cache, name: str, path: str) -> ModuleFile | Unknown:
+def _read_module_in_tree(folder: str, cache: Cache, name: str, path: str) -> ModuleFile | Unknown:
     """Read the file of a module, whose path is relative to the folder of its kernel's tree."""
     if path.startswith("/") or ".." in path.split("/"):
         return Unknown("it is outside the kernel's tree")
     try:
-        return _read_cached(f"{folder}/{path}", cache, name, path)
+        return _read_module_cached(f"{folder}/{path}", cache, name, path)
     except HostError as error:
         return Unknown(str(error))
     except OSError as error:
         return Unknown(str(error.strerror))
 
 
-def _read_cached(place: str, cache: Cache, name: str, path: str) -> ModuleFile | Unknown:
+def _read_module_cached(place: str, cache: Cache, name: str, path: str) -> ModuleFile | Unknown:
     """Read a module file, but only once while it does not change.
 
     The cache may be shared with file hashes, because module keys have their own prefix.
     """
-    known = cache.get(f"module:{key_of(os.stat(place))}", "")  # noqa: PTH116  no Path: hundreds of files
-    if cached := _from_cache(known, name, path):
+    known = cache.get(f"module:{file_cache_key(os.stat(place))}", "")  # noqa: PTH116  no Path: hundreds of files
+    if cached := _parse_cache_entry(known, name, path):
         return cached
-    with opened(place, os.O_RDONLY | os.O_NONBLOCK) as descriptor:
+    with open_fd(place, os.O_RDONLY | os.O_NONBLOCK) as descriptor:
         status = os.fstat(descriptor)
-        file = _read_file(descriptor, status, path.rpartition(".")[2])
+        file = _read_open_module_file(descriptor, status, path.rpartition(".")[2])
     if isinstance(file, Unknown):
         return file
     words = (file.version, file.srcversion, file.build_id)
     facts = (*words, file.signed, file.firmware, file.parameters, file.protocols)
-    cache[f"module:{key_of(status)}"] = json.dumps(facts)
+    cache[f"module:{file_cache_key(status)}"] = json.dumps(facts)
     return replace(file, name=name, path=path)
 
 
-def _read_file(descriptor: int, status: os.stat_result, ending: str) -> ModuleFile | Unknown:
+def _read_open_module_file(
+    descriptor: int, status: os.stat_result, ending: str
+) -> ModuleFile | Unknown:
     """Read an open module file. Raises `OSError`, and `HostError` if it cannot be unpacked."""
     if not stat.S_ISREG(status.st_mode):
         return Unknown("it is not a regular file")
@@ -327,10 +333,10 @@ def _read_file(descriptor: int, status: os.stat_result, ending: str) -> ModuleFi
 
 
 @functools.lru_cache(maxsize=1024)  # a kept file is the installed one, in another tree
-def _from_cache(text: str, name: str, path: str) -> ModuleFile | None:
+def _parse_cache_entry(text: str, name: str, path: str) -> ModuleFile | None:
     """Parse a value of the cache; None if it is invalid, so that the file is read again."""
     try:
-        facts = parse(_FACTS, json.loads(text))
+        facts = parse_record(_FACTS, json.loads(text))
     except (ValueError, RecursionError):
         return None
     version, srcversion, build_id, signed, firmware, parameters, protocols = facts
@@ -356,30 +362,30 @@ def _read_drivers(
     if isinstance(aliases, Unknown):
         return aliases
     try:
-        drivers = kmod.look_up(folder, sorted(set(aliases)), known=cache)
+        drivers = kmod.resolve_module_aliases(folder, sorted(set(aliases)), known=cache)
     except HostError as error:
         return Unknown(f"drivers of {release}: {error}")
     return tuple(Driver(alias=alias, modules=modules) for alias, modules in drivers)
 
 
-def _modaliases(top: str) -> Iterator[str]:
+def _walk_modaliases(top: str) -> Iterator[str]:
     """Yield the modaliases in sysfs. Raises `OSError`, but not for devices unplugged meanwhile."""
     waiting = [(top, "", _MAX_DEPTH)]
     while waiting:
         folder, below, depth = waiting.pop()
         if depth == 0:
             raise OSError(errno.ELOOP, "devices are nested too deeply", folder)
-        for entry in _entries(folder, is_top=folder == top):
+        for entry in _list_sysfs_folder(folder, is_top=folder == top):
             name = entry.name
             if entry.is_dir(follow_symlinks=False):
                 inner = f"{below}/{name}" if below else name
                 if name not in _NO_DEVICE_BELOW and inner not in _NO_DEVICE_IN:
                     waiting.append((entry.path, inner, depth - 1))
             elif name == "modalias":
-                yield _modalias(entry.path)
+                yield _read_modalias(entry.path)
 
 
-def _entries(folder: str, *, is_top: bool) -> list[os.DirEntry[str]]:
+def _list_sysfs_folder(folder: str, *, is_top: bool) -> list[os.DirEntry[str]]:
     try:
         with os.scandir(folder) as entries:
             return list(entries)
@@ -389,7 +395,7 @@ def _entries(folder: str, *, is_top: bool) -> list[os.DirEntry[str]]:
         return []
 
 
-def _modalias(path: str) -> str:
+def _read_modalias(path: str) -> str:
     try:
         return read_attribute(path).decode(errors="replace").strip("\n\0 ")
     except OSError as error:

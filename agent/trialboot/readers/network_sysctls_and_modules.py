@@ -7,7 +7,7 @@ from typing import Final
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.nextboot.network_modules import is_of_networks
+from trialboot.core.nextboot.network_modules import is_network_module
 from trialboot.core.verify.facts import Sysctl
 from trialboot.host.door import Host
 from trialboot.host.reading import read_attribute
@@ -39,7 +39,7 @@ def read_sysctls(host: Host, links: Sequence[str]) -> tuple[Sysctl, ...] | Unkno
         return Unknown(f"{_FOLDER}/net cannot be read")
     settings, path = [], ""
     try:
-        for path in _paths(links):
+        for path in _sysctl_paths(links):
             with suppress(FileNotFoundError, NotADirectoryError):
                 value = " ".join(read_attribute(f"{root}/{path}").decode(errors="replace").split())
                 # As sysctl(8) writes it: a dot within a part, as in `eth0.100`, becomes `/`.
@@ -50,7 +50,7 @@ def read_sysctls(host: Host, links: Sequence[str]) -> tuple[Sysctl, ...] | Unkno
     return tuple(sorted(settings))
 
 
-def _paths(links: Sequence[str]) -> Iterator[str]:
+def _sysctl_paths(links: Sequence[str]) -> Iterator[str]:
     yield from _ONCE
     for link in dict.fromkeys((*_ALL_LINKS, *links)):
         # The name must not lead out of the folder.
@@ -67,4 +67,4 @@ def read_network_modules(host: Host) -> tuple[str, ...] | Unknown:
     except HostError as error:
         return Unknown(str(error))
     names = (line.partition(" ")[0] for line in lines)
-    return tuple(sorted(name for name in names if is_of_networks(name)))
+    return tuple(sorted(name for name in names if is_network_module(name)))

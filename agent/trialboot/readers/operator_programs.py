@@ -8,9 +8,9 @@ from typing import Final
 
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import HostError
-from trialboot.core.verify.operator_checks import CheckLevel, shown
+from trialboot.core.verify.operator_checks import CheckLevel, sanitize_output
 from trialboot.host.door import Host
-from trialboot.host.trusted import why_not_run
+from trialboot.host.trusted import why_program_cannot_run
 
 CHECKS: Final = "/etc/trialboot/checks.d"
 NOTIFIERS: Final = "/etc/trialboot/notify.d"
@@ -37,25 +37,25 @@ def read_checks(host: Host) -> tuple[CheckProgram, ...]:
     """List the checks, the required ones first. Raises `HostError`."""
     return tuple(
         CheckProgram(
-            name=f"{level}.d/" + shown(os.fsencode(path.name)).replace("\n", "?"),
+            name=f"{level}.d/" + sanitize_output(os.fsencode(path.name)).replace("\n", "?"),
             level=level,
             path=path,
-            refusal=why_not_run(host, path),
+            refusal=why_program_cannot_run(host, path),
         )
         for level in CheckLevel
-        for path in _files(host, f"{CHECKS}/{level}.d")
+        for path in _list_visible_files(host, f"{CHECKS}/{level}.d")
     )
 
 
 def read_notifiers(host: Host) -> tuple[OperatorProgram, ...]:
     """List the executable files; other files are their configuration. Raises `HostError`."""
     return tuple(
-        OperatorProgram(name=path.name, path=path, refusal=why_not_run(host, path))
-        for path in _files(host, NOTIFIERS, _is_executable)
+        OperatorProgram(name=path.name, path=path, refusal=why_program_cannot_run(host, path))
+        for path in _list_visible_files(host, NOTIFIERS, _is_executable)
     )
 
 
-def _files(
+def _list_visible_files(
     host: Host, folder: str, is_wanted: Callable[[Path], bool] = lambda _: True
 ) -> list[Path]:
     """Return a folder's entries sorted by name, without `.hidden` files. Raises `HostError`."""

@@ -11,9 +11,9 @@ from typing import Final
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Package, Unknown
 from trialboot.core.packages.transaction import Condition, HalfDone, HistoryRecord
-from trialboot.core.timestamp import NEVER, Timestamp, timestamp_of
+from trialboot.core.timestamp import NEVER, Timestamp, to_timestamp
 from trialboot.host.door import Host
-from trialboot.host.reading import read_whole
+from trialboot.host.reading import read_with_size_limit
 
 FOLDER: Final = "/var/lib/dpkg"
 STATUS: Final = f"{FOLDER}/status"
@@ -34,30 +34,30 @@ _UNPACKED: Final = frozenset(
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Database:
+class DpkgDatabase:
     """The package database at one moment."""
 
     packages: tuple[Package, ...] | Unknown
     condition: Condition
 
 
-def read_database(host: Host) -> Database:
+def read_database(host: Host) -> DpkgDatabase:
     """Read the packages and the condition of the database; the status file is read once."""
     raw = _read_status(host)
     packages, half_done = (raw, raw) if isinstance(raw, Unknown) else parse_status(raw)
-    return Database(
+    return DpkgDatabase(
         packages=packages,
         condition=Condition(
             half_done=half_done if host.exists(FOLDER) else (),
-            updates=_read_updates(host),
-            history=_read_history(host),
+            updates=_list_dpkg_update_files(host),
+            history=_read_last_apt_history_record(host),
         ),
     )
 
 
 def _read_status(host: Host) -> bytes | Unknown:
     try:
-        raw = read_whole(host.path(STATUS), _MAX_STATUS_BYTES)
+        raw = read_with_size_limit(host.path(STATUS), _MAX_STATUS_BYTES)
     except OSError as error:
         return Unknown(f"{STATUS}: {error.strerror}")
     if raw.count(b"\nPackage: ") > _MAX_PACKAGES:
@@ -75,13 +75,13 @@ def parse_status(raw: bytes) -> tuple[tuple[Package, ...], tuple[HalfDone, ...]]
     half_done: list[tuple[str, str, str]] = []
     for paragraph in raw.split(b"\n\n"):
         lines = b"\n%b\n" % paragraph
-        state = _field(lines, b"\nStatus: ").rpartition(b" ")[2]
-        name = _field(lines, b"\nPackage: ").decode(errors="replace")
+        state = _control_field_value(lines, b"\nStatus: ").rpartition(b" ")[2]
+        name = _control_field_value(lines, b"\nPackage: ").decode(errors="replace")
         if not state or not name:
             continue
-        architecture = _field(lines, b"\nArchitecture: ").decode(errors="replace")
+        architecture = _control_field_value(lines, b"\nArchitecture: ").decode(errors="replace")
         if state in _UNPACKED:
-            version = _field(lines, b"\nVersion: ").decode(errors="replace")
+            version = _control_field_value(lines, b"\nVersion: ").decode(errors="replace")
             unpacked.append((name, architecture, version))
         if state not in _FINISHED:
             half_done.append((name, architecture, state.decode(errors="replace")))
@@ -91,11 +91,11 @@ def parse_status(raw: bytes) -> tuple[tuple[Package, ...], tuple[HalfDone, ...]]
     )
 
 
-def _field(lines: bytes, key: bytes) -> bytes:
+def _control_field_value(lines: bytes, key: bytes) -> bytes:
     return lines.partition(key)[2].partition(b"\n")[0]
 
 
-def _read_updates(host: Host) -> tuple[str, ...] | Unknown:
+def _list_dpkg_update_files(host: Host) -> tuple[str, ...] | Unknown:
     """Return the files of dpkg's update journal, which dpkg merges into the status file."""
     try:
         names = [entry.name for entry in host.path(UPDATES).iterdir()]
@@ -106,11 +106,11 @@ def _read_updates(host: Host) -> tuple[str, ...] | Unknown:
     return tuple(sorted(name for name in names if name.isdecimal()))
 
 
-def _read_history(host: Host) -> HistoryRecord | Unknown | None:
+def _read_last_apt_history_record(host: Host) -> HistoryRecord | Unknown | None:
     try:
-        tail = _tail(host, _TAIL)
+        tail = _read_apt_history_tail(host, _TAIL)
         if len(tail) == _TAIL and _START not in tail:
-            tail = _tail(host, _LONG_TAIL)
+            tail = _read_apt_history_tail(host, _LONG_TAIL)
     except FileNotFoundError:
         return None
     except OSError as error:
@@ -118,7 +118,7 @@ def _read_history(host: Host) -> HistoryRecord | Unknown | None:
     return parse_history(tail)
 
 
-def _tail(host: Host, size: int) -> bytes:
+def _read_apt_history_tail(host: Host, size: int) -> bytes:
     with host.path(HISTORY).open("rb") as file:
         file.seek(max(0, file.seek(0, os.SEEK_END) - size))
         return file.read(size)
@@ -134,7 +134,7 @@ def parse_history(tail: bytes) -> HistoryRecord | Unknown | None:
         return Unknown(f"{HISTORY}: no record is found") if record.strip() else None
     start, *lines = record.decode(errors="replace").split("\n")
     values = {key: value for key, _, value in (line.partition(": ") for line in lines)}
-    moment = _utc(start)
+    moment = _local_time_to_utc(start)
     if not moment:
         return Unknown(f"{HISTORY}: {start[:40]!r} is no time")
     return HistoryRecord(
@@ -146,10 +146,10 @@ def parse_history(tail: bytes) -> HistoryRecord | Unknown | None:
     )
 
 
-def _utc(local: str) -> Timestamp:
+def _local_time_to_utc(local: str) -> Timestamp:
     """Turn apt's local time into RFC 3339 in UTC; empty if it is invalid."""
     try:
         seconds = time.mktime(time.strptime(local.strip(), "%Y-%m-%d %H:%M:%S"))
-        return timestamp_of(datetime.fromtimestamp(seconds, timezone.utc))
+        return to_timestamp(datetime.fromtimestamp(seconds, timezone.utc))
     except (ValueError, OverflowError, OSError):
         return NEVER

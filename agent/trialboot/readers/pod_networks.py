@@ -15,11 +15,11 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.regex import regex
-from trialboot.core.verify.cni import NODE_DEVICES, pod_class
+from trialboot.core.verify.cni import NODE_DEVICES, classify_pod_link
 from trialboot.core.verify.proof import Means, Way
 from trialboot.host.door import Host
-from trialboot.host.netlink import exchange
-from trialboot.host.netns import Namespace, namespace_of, own_inode
+from trialboot.host.netlink import send_and_receive
+from trialboot.host.netns import Namespace, namespace_of, own_namespace_inode
 from trialboot.host.processes import list_pids
 from trialboot.host.rtnetlink import LinkEntry, namespace_id, read_links
 
@@ -40,7 +40,7 @@ _NAMED: Final = regex(r"^(\d+)\t(\S+?) *:", re.MULTILINE)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Pod:
+class PodNetworkEndpoint:
     """One namespace on the pod network of this node."""
 
     kind: str
@@ -59,10 +59,10 @@ class Pod:
     """Names of its processes, except `pause`, which only holds the pod's namespaces."""
 
 
-def read_pods(host: Host) -> tuple[Pod, ...] | Unknown:
+def read_pods(host: Host) -> tuple[PodNetworkEndpoint, ...] | Unknown:
     """Read the pods; a CNI's own endpoint comes first, because no network policy applies to it."""
     try:
-        ends = parse_host_ends(read_links(exchange, host.sleep))
+        ends = parse_host_ends(read_links(send_and_receive, host.sleep))
         namespaces = _read_namespaces(host) if ends else {}
         readings = (_read_pod(host, processes, ends) for processes in namespaces.values())
         pods = [pod for pod in islice(readings, _MAX_NAMESPACES) if pod]
@@ -78,7 +78,8 @@ def parse_host_ends(links: Iterable[LinkEntry]) -> HostEnds:
     return {
         link.peer_namespace: (link.name, link.peer)
         for link in links
-        if link.peer_namespace is not None and (link.name in NODE_DEVICES or pod_class(link.name))
+        if link.peer_namespace is not None
+        and (link.name in NODE_DEVICES or classify_pod_link(link.name))
     }
 
 
@@ -87,7 +88,7 @@ def parse_gateway(routes: str, routes6: str) -> str:
 
     The arguments are the contents of /proc/net/route and /proc/net/ipv6_route.
     """
-    for _, network, hop in _routes(routes):
+    for _, network, hop in _parse_ipv4_routes(routes):
         if int(hop) and not network.prefixlen:
             return str(hop)
     for row in routes6.splitlines():
@@ -105,7 +106,9 @@ def parse_address(local: str, routes: str, links: str, index: int) -> str:
     """
     name = dict(_NAMED.findall(links)).get(str(index))
     others = [
-        network for link, network, _ in _routes(routes) if network.prefixlen and link != name
+        network
+        for link, network, _ in _parse_ipv4_routes(routes)
+        if network.prefixlen and link != name
     ]
     for address in map(IPv4Address, dict.fromkeys(_LOCAL.findall(local))):
         if not address.is_loopback and not any(address in network for network in others):
@@ -122,7 +125,7 @@ def parse_address6(addresses: str, index: int) -> str:
     return ""
 
 
-def parse_service(environment: bytes) -> Way | None:
+def parse_api_service_from_environ(environment: bytes) -> Way | None:
     """Return the API server's Service from /proc/PID/environ; nothing else in it is kept."""
     variables = dict(entry.partition(b"=")[::2] for entry in environment.split(b"\0"))
     try:
@@ -133,7 +136,7 @@ def parse_service(environment: bytes) -> Way | None:
     return Way(means=Means.TCP, address=address, port=port) if 0 < port < 1 << 16 else None
 
 
-def _routes(table: str) -> Iterator[tuple[str, IPv4Network, IPv4Address]]:
+def _parse_ipv4_routes(table: str) -> Iterator[tuple[str, IPv4Network, IPv4Address]]:
     """Yield link, network and gateway of each IPv4 route that is not a reject route."""
     for row in table.splitlines()[1:]:
         link, destination, gateway, flags, _, _, _, mask = row.split()[:8]
@@ -150,20 +153,22 @@ def _read_namespaces(host: Host) -> dict[int, list[Namespace]]:
         with suppress(FileNotFoundError, ProcessLookupError):  # the process has ended
             namespace = namespace_of(host, pid)
             namespaces.setdefault(namespace.inode, []).append(namespace)
-    namespaces.pop(own_inode(host), None)
+    namespaces.pop(own_namespace_inode(host), None)
     return namespaces
 
 
-def _read_pod(host: Host, processes: Sequence[Namespace], ends: HostEnds) -> Pod | None:
+def _read_pod(
+    host: Host, processes: Sequence[Namespace], ends: HostEnds
+) -> PodNetworkEndpoint | None:
     """Read the pod of one namespace; None if it belongs to no pod, or no longer exists."""
     try:
-        number = namespace_id(exchange, processes[0].pid)
+        number = namespace_id(send_and_receive, processes[0].pid)
     except ProcessLookupError:
         return None
     if number is None or number not in ends:
         return None
     link, index = ends[number]
-    names = _read_names(host, processes)
+    names = _read_process_names(host, processes)
     namespace = next((one for one, name in names.items() if name != _HOLDER), processes[0])
 
     def read_table(table: str) -> str:
@@ -176,8 +181,8 @@ def _read_pod(host: Host, processes: Sequence[Namespace], ends: HostEnds) -> Pod
         parse_address(read_table("fib_trie"), routes, read_table("igmp"), index),
         parse_address6(read_table("if_inet6"), index),
     )
-    return Pod(
-        kind=pod_class(link) or link,
+    return PodNetworkEndpoint(
+        kind=classify_pod_link(link) or link,
         link=link,
         index=index,
         gateway=parse_gateway(routes, read_table("ipv6_route")),
@@ -187,7 +192,7 @@ def _read_pod(host: Host, processes: Sequence[Namespace], ends: HostEnds) -> Pod
     )
 
 
-def _read_names(host: Host, processes: Sequence[Namespace]) -> dict[Namespace, str]:
+def _read_process_names(host: Host, processes: Sequence[Namespace]) -> dict[Namespace, str]:
     names = {}
     for process in processes[:_MAX_PROCESSES]:
         with suppress(HostError):  # it has ended

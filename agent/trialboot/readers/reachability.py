@@ -15,7 +15,7 @@ from itertools import chain
 from typing import Final
 
 from trialboot.core.dataclass import dataclass
-from trialboot.core.formats.dns import response_error, reverse_query
+from trialboot.core.formats.dns import build_ptr_query, response_error
 from trialboot.core.verify.proof import Means, Way
 from trialboot.host.door import Host
 from trialboot.host.sockets import open_socket
@@ -41,7 +41,7 @@ class Door:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Attempt:
+class _PendingProbe:
     """One socket that waits for an answer."""
 
     way: Way
@@ -52,14 +52,14 @@ class _Attempt:
     """Reads the answer: empty if the address was reached, or why not; None if it is not ours."""
 
 
-def reach(host: Host, ways: Sequence[Way], door: Door, seconds: float) -> dict[Way, str]:
+def probe_addresses(host: Host, ways: Sequence[Way], door: Door, seconds: float) -> dict[Way, str]:
     """Try all addresses for up to `seconds`. Each result is empty if reached, or says why not.
 
     Raises `HostError` if this process may not send such packets at all.
     """
     results = dict.fromkeys(ways, SILENCE)
     with ExitStack() as sockets:
-        waiting = [one for way in ways for one in _attempts(way, door, results, sockets)]
+        waiting = [one for way in ways for one in _start_probes(way, door, results, sockets)]
         until = host.monotonic() + seconds
         while waiting and (left := until - host.monotonic()) > 0:
             reading = [attempt.socket for attempt in waiting if not attempt.writes]
@@ -75,59 +75,63 @@ def reach(host: Host, ways: Sequence[Way], door: Door, seconds: float) -> dict[W
     return results
 
 
-def _attempts(
+def _start_probes(
     way: Way, door: Door, results: dict[Way, str], sockets: ExitStack
-) -> Iterator[_Attempt]:
+) -> Iterator[_PendingProbe]:
     """Start the one or two attempts for an address. An error becomes the result of the address."""
     try:
         match way.means:
             case Means.TCP | Means.CONNECT:
-                yield _connection(way, sockets)
+                yield _start_tcp_connect(way, sockets)
             case Means.DNS:
-                yield _query(way, sockets)
+                yield _send_dns_query(way, sockets)
             case Means.PING | Means.ECHO:
-                yield _echo(way, way.address, 0, sockets)
+                yield _send_icmp_echo(way, way.address, 0, sockets)
             case Means.SERVICE:
                 results[way] = "no process of a pod has its address in its environment"
             case Means.GATEWAY if not door.gateway:
                 results[way] = "the pod has no gateway"
             case Means.GATEWAY:
-                yield from _gateway_attempts(way, door, sockets)
+                yield from _start_gateway_probes(way, door, sockets)
     except OSError as error:
         results[way] = error.strerror or str(error)
 
 
-def _gateway_attempts(way: Way, door: Door, sockets: ExitStack) -> Iterator[_Attempt]:
-    yield _echo(way, door.gateway, door.index, sockets)
-    if _family(door.gateway) is socket.AF_INET:
-        yield _arp(way, door, sockets)
+def _start_gateway_probes(way: Way, door: Door, sockets: ExitStack) -> Iterator[_PendingProbe]:
+    yield _send_icmp_echo(way, door.gateway, door.index, sockets)
+    if _address_family(door.gateway) is socket.AF_INET:
+        yield _send_arp_request(way, door, sockets)
 
 
-def _connection(way: Way, sockets: ExitStack) -> _Attempt:
-    sock = sockets.enter_context(open_socket(_family(way.address), socket.SOCK_STREAM))
+def _start_tcp_connect(way: Way, sockets: ExitStack) -> _PendingProbe:
+    sock = sockets.enter_context(open_socket(_address_family(way.address), socket.SOCK_STREAM))
     if way.source:
         sock.bind((way.source, 0))
     problem = sock.connect_ex((way.address, way.port))
     if problem not in _CONNECTING:
         raise OSError(problem, os.strerror(problem))
-    return _Attempt(way=way, socket=sock, writes=True, answer=lambda: _connected(way, sock))
+    return _PendingProbe(
+        way=way, socket=sock, writes=True, answer=lambda: _read_connect_result(way, sock)
+    )
 
 
-def _connected(way: Way, sock: socket.socket) -> str:
+def _read_connect_result(way: Way, sock: socket.socket) -> str:
     problem = sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
     is_answer = not problem or (way.means is Means.TCP and problem == errno.ECONNREFUSED)
     return "" if is_answer else os.strerror(problem)
 
 
-def _query(way: Way, sockets: ExitStack) -> _Attempt:
-    sock = sockets.enter_context(open_socket(_family(way.address)))
+def _send_dns_query(way: Way, sockets: ExitStack) -> _PendingProbe:
+    sock = sockets.enter_context(open_socket(_address_family(way.address)))
     number = int.from_bytes(os.urandom(2), "big")
     sock.connect((way.address, way.port))
-    sock.send(reverse_query(way.name, number))
-    return _Attempt(way=way, socket=sock, writes=False, answer=lambda: _responded(sock, number))
+    sock.send(build_ptr_query(way.name, number))
+    return _PendingProbe(
+        way=way, socket=sock, writes=False, answer=lambda: _read_dns_reply(sock, number)
+    )
 
 
-def _responded(sock: socket.socket, number: int) -> str | None:
+def _read_dns_reply(sock: socket.socket, number: int) -> str | None:
     try:
         return response_error(sock.recv(_MAX_PACKET), number)
     except BlockingIOError:  # a datagram with a wrong checksum
@@ -136,12 +140,12 @@ def _responded(sock: socket.socket, number: int) -> str | None:
         return error.strerror or str(error)
 
 
-def _echo(way: Way, address: str, index: int, sockets: ExitStack) -> _Attempt:
+def _send_icmp_echo(way: Way, address: str, index: int, sockets: ExitStack) -> _PendingProbe:
     """Send an echo request. A reply with our token counts; for `ECHO` only one from the address.
 
     A request above the MTU leaves in fragments.
     """
-    family = _family(address)
+    family = _address_family(address)
     protocol = socket.IPPROTO_ICMP if family is socket.AF_INET else socket.IPPROTO_ICMPV6
     sock = sockets.enter_context(open_socket(family, socket.SOCK_RAW, protocol))
     if way.source:
@@ -158,13 +162,16 @@ def _echo(way: Way, address: str, index: int, sockets: ExitStack) -> _Attempt:
         sock.sendto(summed, (address, 0))
     else:  # the kernel adds the checksum of ICMPv6; a link-local address needs its link
         sock.sendto(packet, (address, 0, 0, index))
-    return _Attempt(
-        way=way, socket=sock, writes=False, answer=lambda: _echoed(sock, family, reply, token)
+    return _PendingProbe(
+        way=way,
+        socket=sock,
+        writes=False,
+        answer=lambda: _read_echo_reply(sock, family, reply, token),
     )
 
 
-def _echoed(sock: socket.socket, family: int, reply: int, token: bytes) -> str | None:
-    packet = _received(sock)
+def _read_echo_reply(sock: socket.socket, family: int, reply: int, token: bytes) -> str | None:
+    packet = _recv_or_empty(sock)
     if family == socket.AF_INET and packet:  # a raw IPv4 socket also returns the IP header
         packet = packet[(packet[0] & 0xF) * 4 :]
     return "" if packet[:1] == bytes([reply]) and packet[8:].startswith(token) else None
@@ -179,39 +186,41 @@ def checksum(packet: bytes) -> int:
     return ~total & 0xFFFF
 
 
-def _arp(way: Way, door: Door, sockets: ExitStack) -> _Attempt:
+def _send_arp_request(way: Way, door: Door, sockets: ExitStack) -> _PendingProbe:
     """Send an ARP request for the gateway: some CNIs use an address that ignores pings."""
     name = socket.if_indextoname(door.index)
-    own, gateway = _source(door.gateway), socket.inet_aton(door.gateway)
+    own, gateway = _source_address_for(door.gateway), socket.inet_aton(door.gateway)
     sock = sockets.enter_context(open_socket(socket.AF_PACKET, protocol=socket.htons(_ETH_P_ARP)))
     sock.bind((name, _ETH_P_ARP))
     mac = sock.getsockname()[4]
     fields = (_ETHERNET, 0x0800, 6, 4, _REQUEST, mac, own, bytes(6), gateway)
     sock.sendto(_ARP.pack(*fields), (name, _ETH_P_ARP, 0, 0, b"\xff" * 6))
-    return _Attempt(way=way, socket=sock, writes=False, answer=lambda: _replied(sock, gateway))
+    return _PendingProbe(
+        way=way, socket=sock, writes=False, answer=lambda: _read_arp_reply(sock, gateway)
+    )
 
 
-def _replied(sock: socket.socket, gateway: bytes) -> str | None:
-    packet = _received(sock)
+def _read_arp_reply(sock: socket.socket, gateway: bytes) -> str | None:
+    packet = _recv_or_empty(sock)
     if len(packet) < _ARP.size:
         return None
     _, _, _, _, operation, _, sender, _, _ = _ARP.unpack_from(packet)
     return "" if operation == _REPLY and sender == gateway else None
 
 
-def _source(address: str) -> bytes:
+def _source_address_for(address: str) -> bytes:
     """Return our own address on the route to `address`, without sending anything."""
     with open_socket(socket.AF_INET) as sock:
         sock.connect((address, 9))
         return socket.inet_aton(sock.getsockname()[0])
 
 
-def _received(sock: socket.socket) -> bytes:
+def _recv_or_empty(sock: socket.socket) -> bytes:
     try:
         return sock.recv(_MAX_PACKET)
     except OSError:  # nothing after all, or an ICMP error about the echo: no answer yet
         return b""
 
 
-def _family(address: str) -> socket.AddressFamily:
+def _address_family(address: str) -> socket.AddressFamily:
     return socket.AF_INET6 if ":" in address else socket.AF_INET

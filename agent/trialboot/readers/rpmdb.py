@@ -56,7 +56,9 @@ def read_rpm_packages(host: Host) -> tuple[Package, ...] | Unknown:
     for place in PLACES:
         if host.exists(f"{place}/{_DATABASE}"):
             database = host.path(f"{place}/{_DATABASE}")
-            found = read_rows(database, _HEADERS, parse_rows, (_MAX_HEADER, _MAX_PACKAGES + 1))
+            found = read_rows(
+                database, _HEADERS, parse_package_rows, (_MAX_HEADER, _MAX_PACKAGES + 1)
+            )
             return Unknown(f"rpm database: {found.why}") if isinstance(found, Unknown) else found
     for place in PLACES:
         for name in _OTHER_FORMATS:
@@ -65,7 +67,7 @@ def read_rpm_packages(host: Host) -> tuple[Package, ...] | Unknown:
     return Unknown("no rpm database")
 
 
-def parse_rows(rows: Iterable[tuple[Any, ...]]) -> tuple[Package, ...] | Unknown:
+def parse_package_rows(rows: Iterable[tuple[Any, ...]]) -> tuple[Package, ...] | Unknown:
     """Parse the headers in the table `Packages`, without `gpg-pubkey`, which is only a key."""
     packages = []
     for number, (header,) in enumerate(rows, 1):
@@ -81,7 +83,7 @@ def parse_rows(rows: Iterable[tuple[Any, ...]]) -> tuple[Package, ...] | Unknown
     return tuple(sorted(packages))
 
 
-def read_unfinished(host: Host) -> tuple[str, ...] | Unknown:
+def read_unfinished_transactions(host: Host) -> tuple[str, ...] | Unknown:
     """Return a sentence for each dnf whose newest transaction has not ended: killed, or running.
 
     Older transactions do not count: dnf never completes their records, but somebody who ran dnf
@@ -93,19 +95,23 @@ def read_unfinished(host: Host) -> tuple[str, ...] | Unknown:
             rows = read_rows(host.path(path), newest, tuple)
             if isinstance(rows, Unknown):
                 return Unknown(f"{path}: {rows.why}")
-            sentences.extend(parse_newest(program, row) for row in rows if row[3])
+            sentences.extend(
+                describe_unfinished_transaction(program, row) for row in rows if row[3]
+            )
     return tuple(sentences)
 
 
-def parse_newest(program: str, row: tuple[Any, ...]) -> str:
+def describe_unfinished_transaction(program: str, row: tuple[Any, ...]) -> str:
     """Turn a record that has not ended (id, start, command line) into a sentence."""
     number, begun, line, _ = row
     command = "".join(c if c.isprintable() else "?" for c in str(line or ""))
     shown = f" «{command[:_MAX_COMMAND]}»" if command else ""
-    return f"{program}'s transaction {number}{shown}, begun {_time(begun)}, has not ended"
+    return (
+        f"{program}'s transaction {number}{shown}, begun {_format_unix_time(begun)}, has not ended"
+    )
 
 
-def _time(seconds: Any) -> str:
+def _format_unix_time(seconds: Any) -> str:
     try:
         return datetime.fromtimestamp(seconds, timezone.utc).isoformat()
     except (TypeError, ValueError, OverflowError, OSError):

@@ -16,10 +16,10 @@ from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.facts import Setting
 from trialboot.core.regex import regex
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as
+from trialboot.host.files import reraise_oserror_as
 from trialboot.host.hashes import file_sha256
-from trialboot.host.reading import read_whole
-from trialboot.host.trees import paths_of
+from trialboot.host.reading import read_with_size_limit
+from trialboot.host.trees import list_tree_files
 
 _FOLDERS: Final = ("/etc", "/run", "/usr/local/lib", "/usr/lib", "/lib")
 _MAX_BYTES: Final = 1 << 20
@@ -53,10 +53,10 @@ def read_settings(host: Host) -> tuple[Setting, ...] | Unknown:
     """
     try:
         settings = (
-            *_last_values(host, "sysctl.d", "sysctl", parse_sysctl),
-            *_modprobe(host),
-            *_last_values(host, "modules-load.d", "load at boot", parse_load_at_boot),
-            *_files(host),
+            *_read_effective_settings(host, "sysctl.d", "sysctl", parse_sysctl),
+            *_read_modprobe_settings(host),
+            *_read_effective_settings(host, "modules-load.d", "load at boot", parse_modules_load),
+            *_hash_config_files(host),
         )
         return tuple(sorted(settings))
     except HostError as error:
@@ -65,16 +65,23 @@ def read_settings(host: Host) -> tuple[Setting, ...] | Unknown:
         return Unknown(f"{error.filename}: {error.strerror}")
 
 
-def read_manager_source(host: Host, key: str) -> str:
+def find_systemd_conf_drop_in(host: Host, key: str) -> str:
     """Return the drop-in that sets one of systemd's own settings; empty if none does.
 
     The last file by name wins, whatever its folder (systemd-system.conf(5)). Raises
     `HostError`.
     """
     sets = re.compile(rf"^[ \t]*{re.escape(key)}[ \t]*=", re.MULTILINE)
-    with errors_as(HostError):
-        files = _drop_ins(host, "systemd/system.conf.d")
-        return next((path for path in reversed(files) if sets.search(_text(host, path))), "")
+    with reraise_oserror_as(HostError):
+        files = _list_drop_ins(host, "systemd/system.conf.d")
+        return next(
+            (
+                path
+                for path in reversed(files)
+                if sets.search(_read_regular_file_or_empty(host, path))
+            ),
+            "",
+        )
 
 
 def parse_sysctl(text: str) -> tuple[tuple[str, str], ...]:
@@ -84,10 +91,12 @@ def parse_sysctl(text: str) -> tuple[tuple[str, str], ...]:
     value means that the key is not set. Other lines are skipped, as systemd-sysctl does.
     """
     pairs = []
-    for line in _lines(text, "#;"):
+    for line in _non_comment_lines(text, "#;"):
         key, equals, value = line.partition("=")
         if equals or line.startswith("-"):
-            pairs.append((_key(key.strip().removeprefix("-")), " ".join(value.split())))
+            pairs.append(
+                (_normalize_sysctl_key(key.strip().removeprefix("-")), " ".join(value.split()))
+            )
     return tuple((key, value) for key, value in pairs if key)
 
 
@@ -99,35 +108,35 @@ def parse_modprobe(text: str) -> tuple[tuple[str, str, str], ...]:
     `true` or `false` is left out.
     """
     rules = []
-    for line in _lines(text.replace("\\\n", " "), "#"):
+    for line in _non_comment_lines(text.replace("\\\n", " "), "#"):
         command, module, value = (*line.split(maxsplit=2), "", "")[:3]
         never_loads = command == "install" and _LOADS_NOTHING.fullmatch(value)
         if module and (never_loads or command in {"blacklist", "options"}):
             words = "" if command == "blacklist" else " ".join(value.split())
-            rules.append((command, _module(module), words))
+            rules.append((command, _normalize_module_name(module), words))
     return tuple(rules)
 
 
-def parse_load_at_boot(text: str) -> tuple[tuple[str, str], ...]:
+def parse_modules_load(text: str) -> tuple[tuple[str, str], ...]:
     """Return each module in a file of modules-load.d(5), with `_` for `-`, and the word `load`."""
-    return tuple((_module(line), "load") for line in _lines(text, "#;"))
+    return tuple((_normalize_module_name(line), "load") for line in _non_comment_lines(text, "#;"))
 
 
-def _last_values(
+def _read_effective_settings(
     host: Host, folder: str, kind: str, parse: Callable[[str], Iterable[tuple[str, str]]]
 ) -> Iterable[Setting]:
     """Read the files of one folder name; a later value of a subject replaces the earlier one."""
     settings: dict[str, Setting] = {}
-    for path in _drop_ins(host, folder):
-        for subject, value in parse(_text(host, path)):
+    for path in _list_drop_ins(host, folder):
+        for subject, value in parse(_read_regular_file_or_empty(host, path)):
             settings[subject] = Setting(kind=kind, subject=subject, value=value, source=path)
     return settings.values()
 
 
-def _modprobe(host: Host) -> Iterable[Setting]:
+def _read_modprobe_settings(host: Host) -> Iterable[Setting]:
     settings: dict[tuple[str, str], Setting] = {}
-    for path in _drop_ins(host, "modprobe.d"):
-        for command, module, words in parse_modprobe(_text(host, path)):
+    for path in _list_drop_ins(host, "modprobe.d"):
+        for command, module, words in parse_modprobe(_read_regular_file_or_empty(host, path)):
             kind = "modprobe option" if command == "options" else "blacklist"
             before = settings[kind, module].value if (kind, module) in settings else ""
             if command == "options":  # options of one module add up
@@ -142,38 +151,38 @@ def _modprobe(host: Host) -> Iterable[Setting]:
     return settings.values()
 
 
-def _files(host: Host) -> Iterator[Setting]:
+def _hash_config_files(host: Host) -> Iterator[Setting]:
     for name in _HASHED:
         top = host.path(name)
         paths = {name: top}
-        if _kind(top) == stat.S_IFDIR:
-            paths = {f"{name}/{below}": top / below for below in paths_of(top)}
+        if _file_type(top) == stat.S_IFDIR:
+            paths = {f"{name}/{below}": top / below for below in list_tree_files(top)}
         for shown, path in paths.items():
-            if _kind(path) == stat.S_IFREG:  # also through a link
+            if _file_type(path) == stat.S_IFREG:  # also through a link
                 yield Setting(kind="file", subject=shown, value=file_sha256(path))
 
 
-def _drop_ins(host: Host, folder: str) -> tuple[str, ...]:
+def _list_drop_ins(host: Host, folder: str) -> tuple[str, ...]:
     """Return the files of one kind in the order in which they are read. Raises `OSError`."""
     chosen: dict[str, str] = {}
     for top in _FOLDERS:
         place = host.path(f"{top}/{folder}")
-        paths = place.iterdir() if _kind(place) == stat.S_IFDIR else ()
+        paths = place.iterdir() if _file_type(place) == stat.S_IFDIR else ()
         for name in (path.name for path in paths):
             if name.endswith(".conf") and not name.startswith("."):
                 chosen.setdefault(name, f"{top}/{folder}/{name}")
     return tuple(chosen[name] for name in sorted(chosen))
 
 
-def _text(host: Host, path: str) -> str:
+def _read_regular_file_or_empty(host: Host, path: str) -> str:
     """Read a file of settings; empty if it is not a regular file. Raises `OSError`."""
     place = host.path(path)
-    if _kind(place) != stat.S_IFREG:
+    if _file_type(place) != stat.S_IFREG:
         return ""
-    return read_whole(place, _MAX_BYTES).decode(errors="replace")
+    return read_with_size_limit(place, _MAX_BYTES).decode(errors="replace")
 
 
-def _kind(path: Path) -> int:
+def _file_type(path: Path) -> int:
     """Return a path's type (S_IFREG ...) after links; 0 if nothing is there. Raises `OSError`."""
     try:
         return stat.S_IFMT(path.stat().st_mode)
@@ -181,17 +190,17 @@ def _kind(path: Path) -> int:
         return 0
 
 
-def _lines(text: str, comments: str) -> Iterator[str]:
+def _non_comment_lines(text: str, comments: str) -> Iterator[str]:
     lines = (line.strip() for line in text.split("\n"))
     return (line for line in lines if line and line[0] not in comments)
 
 
-def _key(key: str) -> str:
+def _normalize_sysctl_key(key: str) -> str:
     """Return a key with dots. If its first separator is a slash, slashes and dots are swapped."""
     first = re.search(r"[./]", key)
     dotted = key.translate(_SWAPPED) if first and first.group() == "/" else key
     return dotted.strip(".")
 
 
-def _module(name: str) -> str:
+def _normalize_module_name(name: str) -> str:
     return name.replace("-", "_")

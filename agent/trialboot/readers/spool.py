@@ -14,9 +14,9 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.dataclass import dataclass
-from trialboot.core.packages.note import Leader, Note
+from trialboot.core.packages.note import HookNote, Leader
 from trialboot.core.regex import regex
-from trialboot.core.timestamp import NEVER, Timestamp, timestamp_of
+from trialboot.core.timestamp import NEVER, Timestamp, to_timestamp
 from trialboot.host.door import Host
 from trialboot.host.file_locks import is_file_locked
 
@@ -31,14 +31,14 @@ _NUMBER: Final = regex(r"\d{1,10}", re.ASCII)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Spooled:
+class SpooledNotes:
     """Notes in the order in which they were written, and the names of their files."""
 
-    notes: tuple[Note, ...]
+    notes: tuple[HookNote, ...]
     files: tuple[str, ...]
 
 
-def read_notes(host: Host) -> Spooled:
+def read_notes(host: Host) -> SpooledNotes:
     """Read all notes. Remove them once the journal has them; notes read twice count once there."""
     notes, files = [], []
     for path in sorted(host.path(FOLDER).glob("*.ev")):
@@ -46,9 +46,9 @@ def read_notes(host: Host) -> Spooled:
         with suppress(OSError):
             if path.is_file():
                 changed = datetime.fromtimestamp(path.stat().st_mtime, timezone.utc)
-                notes.append(parse_note(_text_of(path), timestamp_of(changed)))
+                notes.append(parse_note(_read_note_text(path), to_timestamp(changed)))
                 files.append(path.name)
-    return Spooled(notes=in_order(notes), files=tuple(files))
+    return SpooledNotes(notes=sort_notes_chronologically(notes), files=tuple(files))
 
 
 def remove_notes(host: Host, files: Iterable[str]) -> None:
@@ -63,7 +63,7 @@ def remove_notes(host: Host, files: Iterable[str]) -> None:
                 draft.unlink()
 
 
-def _text_of(path: Path) -> str:
+def _read_note_text(path: Path) -> str:
     with path.open("rb") as file:
         raw = file.read(_MAX_NOTE_BYTES)
         if len(raw) == _MAX_NOTE_BYTES:
@@ -72,7 +72,7 @@ def _text_of(path: Path) -> str:
     return raw.decode("utf-8", errors="replace")
 
 
-def in_order(notes: Iterable[Note]) -> tuple[Note, ...]:
+def sort_notes_chronologically(notes: Iterable[HookNote]) -> tuple[HookNote, ...]:
     """Sort notes as they were written: by boot, and within a boot by uptime."""
     known = tuple(notes)
     first: dict[str, str] = {}
@@ -81,7 +81,7 @@ def in_order(notes: Iterable[Note]) -> tuple[Note, ...]:
     return tuple(sorted(known, key=lambda note: (first[note.boot], note.boot, note.at, note.pid)))
 
 
-def parse_note(text: str, time: Timestamp = NEVER) -> Note:
+def parse_note(text: str, time: Timestamp = NEVER) -> HookNote:
     """Parse the text of a note; `time` is when it was written.
 
     Unknown keys are ignored, and invalid values count as missing. `whole` is false for an
@@ -92,22 +92,24 @@ def parse_note(text: str, time: Timestamp = NEVER) -> Note:
     values = defaultdict(str, {key: value for key, _, value in pairs})
     chain = (word.partition(":") for word in values["chain"].split())
     uptime = values["up"]
-    return Note(
+    return HookNote(
         event=values["event"],
         boot=values["boot"],
         packages=tuple(value for key, _, value in pairs if key == "pkg"),
         whole=lines[-2:] == ["end", ""],
         at=float(uptime) if _SECONDS.fullmatch(uptime) else 0.0,
         time=time,
-        pid=_number(values["pid"]),
-        chain=tuple(Leader(pid=_number(pid), name=name) for pid, _, name in chain if _number(pid)),
+        pid=_int_or_zero(values["pid"]),
+        chain=tuple(
+            Leader(pid=_int_or_zero(pid), name=name) for pid, _, name in chain if _int_or_zero(pid)
+        ),
         action=values["action"],
         user=values["sudo_user"],
         command=values["command"],
     )
 
 
-def _number(word: str) -> int:
+def _int_or_zero(word: str) -> int:
     return int(word) if _NUMBER.fullmatch(word) else 0
 
 
@@ -117,7 +119,7 @@ _SLACK: Final = 1.0
 """The tolerance in seconds, because process start times are coarse."""
 
 
-def read_alive(host: Host, processes: Iterable[tuple[int, float]]) -> frozenset[int]:
+def find_live_pids(host: Host, processes: Iterable[tuple[int, float]]) -> frozenset[int]:
     """Return which processes still run, each given by pid and an uptime at which it ran.
 
     A process that started later only reuses the pid. If the start time cannot be read, the process
@@ -151,6 +153,6 @@ _LOCKS: Final = (
 """Files that dpkg, apt and rpm lock with fcntl(2) while they change their databases."""
 
 
-def is_locked(host: Host) -> bool:
+def is_package_database_locked(host: Host) -> bool:
     """Return whether a process has locked a package database; true if the check fails."""
     return any(is_file_locked(host.path(lock)) for lock in _LOCKS)

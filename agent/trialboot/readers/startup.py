@@ -27,13 +27,13 @@ _QUESTIONS: Final = "/run/systemd/ask-password"
 
 def is_active(host: Host, unit: str) -> bool | Unknown:
     """Return whether a unit is active; one that is still starting is not."""
-    state = _show(host, "ActiveState", unit)
+    state = _systemctl_show(host, "ActiveState", unit)
     return state if isinstance(state, Unknown) else state == "active"
 
 
-def is_waiting(host: Host, unit: str) -> bool | Unknown:
+def has_pending_job(host: Host, unit: str) -> bool | Unknown:
     """Return whether systemd has a job for a unit, running or waiting for other jobs."""
-    job = _show(host, "Job", unit)
+    job = _systemctl_show(host, "Job", unit)
     return job if isinstance(job, Unknown) else job not in {"", "0"}
 
 
@@ -46,35 +46,35 @@ def is_rebooting(host: Host) -> bool | Unknown:
     return any(job.split()[1:3] == ["reboot.target", "start"] for job in jobs.splitlines())
 
 
-def has_come_up(host: Host) -> bool | Unknown:
+def has_finished_booting(host: Host) -> bool | Unknown:
     """Return whether the system has finished starting.
 
     That is when systemd has no job left, or when the boot's target is reached: a job that delays
     boot-complete.target may wait for a verdict long after that.
     """
-    finished = _show(host, "FinishTimestampMonotonic")
-    reached = _show(host, "ActiveEnterTimestampMonotonic", "default.target")
+    finished = _systemctl_show(host, "FinishTimestampMonotonic")
+    reached = _systemctl_show(host, "ActiveEnterTimestampMonotonic", "default.target")
     for time in (finished, reached):
         if isinstance(time, Unknown):
             return time
     return not {finished, reached} <= {"", "0"}
 
 
-def is_updating(host: Host) -> bool | Unknown:
+def is_offline_update_boot(host: Host) -> bool | Unknown:
     """Return whether this boot is an offline update (systemd.offline-updates(7)).
 
     Its target is reached at the end: until then there is a job for it.
     """
     active = is_active(host, _UPDATE)
-    return is_waiting(host, _UPDATE) if active is False else active
+    return has_pending_job(host, _UPDATE) if active is False else active
 
 
-def is_password_asked(host: Host) -> bool:
+def is_password_prompt_pending(host: Host) -> bool:
     """Return whether the boot waits until somebody types a password."""
     return any(host.path(_QUESTIONS).glob("ask.*"))
 
 
-def read_need(host: Host) -> str:
+def read_special_boot_task(host: Host) -> str:
     """Return the special task of the next boot, which is then not a trial; empty if none.
 
     Early in that boot the files still exist, so the result describes the current boot.
@@ -85,7 +85,7 @@ def read_need(host: Host) -> str:
     return "an SELinux relabelling" if relabels else ""
 
 
-def _show(host: Host, name: str, *unit: str) -> str | Unknown:
+def _systemctl_show(host: Host, name: str, *unit: str) -> str | Unknown:
     try:
         return host.run([*_SHOW, f"--property={name}", *unit]).strip()
     except HostError as error:

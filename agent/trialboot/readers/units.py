@@ -10,9 +10,9 @@ from typing import Any
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.facts import Process, Unit, UnitState
-from trialboot.core.verify.refusals import best_quotes, quote_of
+from trialboot.core.verify.refusals import best_quotes, extract_refusal_quote
 from trialboot.host.door import Host
-from trialboot.host.processes import running, short
+from trialboot.host.processes import find_live_processes, truncate_to_comm
 from trialboot.host.systemd import unit_property
 
 
@@ -35,7 +35,7 @@ def _read_unit(host: Host, name: str) -> Unit:
     )
 
 
-def read_refusals(host: Host, names: Sequence[str], signs: Any) -> tuple[str, ...]:
+def read_refusals_from_journal(host: Host, names: Sequence[str], signs: Any) -> tuple[str, ...]:
     """Quote the refusals in this boot's log lines of these services that match `signs`.
 
     They only explain or hasten a failure, so an unreadable journal counts as empty.
@@ -47,14 +47,14 @@ def read_refusals(host: Host, names: Sequence[str], signs: Any) -> tuple[str, ..
             log = host.run(["journalctl", "--boot", f"--unit={name}", *options])
         except HostError:
             continue
-        lines += [quote_of(line) for line in log.splitlines() if signs.search(line)]
+        lines += [extract_refusal_quote(line) for line in log.splitlines() if signs.search(line)]
     return best_quotes(reversed(lines))
 
 
 def read_processes(host: Host, names: Sequence[str]) -> tuple[Process, ...] | Unknown:
     """Count the running processes of each name, as the kernel truncates it; without zombies."""
     try:
-        counts = Counter(process.name for process in running(host, names))
+        counts = Counter(process.name for process in find_live_processes(host, names))
     except HostError as error:
         return Unknown(str(error))
-    return tuple(Process(name=name, count=counts[short(name)]) for name in names)
+    return tuple(Process(name=name, count=counts[truncate_to_comm(name)]) for name in names)

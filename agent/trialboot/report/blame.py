@@ -6,11 +6,11 @@ from typing import Any
 from trialboot.core.words import SHARED, Control
 
 
-def last_control(state: Mapping[str, Any]) -> str | None:
+def last_known_good_comparison(state: Mapping[str, Any]) -> str | None:
     """Return what the known-good showed about the last failed trial; None if nothing."""
     return state["condemned"][-1].get("control") if state["condemned"] else None
 
 
-def is_blamed(failed: Mapping[str, Any]) -> bool:
+def is_change_to_blame(failed: Mapping[str, Any]) -> bool:
     """Return whether a failed trial counts against its boot set; older states say nothing else."""
     return failed.get("control") not in {*SHARED, Control.DOUBTED}

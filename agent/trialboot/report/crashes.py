@@ -3,46 +3,46 @@
 from datetime import datetime, timedelta
 from typing import Any
 
-from trialboot.core.timestamp import NEVER, Timestamp, timestamp_of
+from trialboot.core.timestamp import NEVER, Timestamp, to_timestamp
 from trialboot.core.trial.boot_end import BootEnd, Ends
-from trialboot.core.trial.probation import why_crashed
-from trialboot.core.trial.values import Trial, guard_of
+from trialboot.core.trial.probation import why_crashes_block_fleet
+from trialboot.core.trial.values import Trial, guard_one_shot
 
 
-def probation_of(trial: Trial, seconds: float) -> dict[str, Any] | None:
+def probation_to_json(trial: Trial, seconds: float) -> dict[str, Any] | None:
     """Return the probation of the known-good; None without one."""
     probation = trial.probation
     if probation is None:
         return None
     return {
         "since": probation.since,
-        "until": _later(probation.since, seconds),
-        "guarded": guard_of(trial) is not None,
+        "until": _add_seconds(probation.since, seconds),
+        "guarded": guard_one_shot(trial) is not None,
         "crashes": probation.crashes,
         "abrupt_ends": probation.abrupt_ends,
-        "holds_fleet": why_crashed(trial),
+        "holds_fleet": why_crashes_block_fleet(trial),
     }
 
 
-def _later(at: Timestamp, seconds: float) -> Timestamp:
+def _add_seconds(at: Timestamp, seconds: float) -> Timestamp:
     try:
-        return timestamp_of(
+        return to_timestamp(
             datetime.fromisoformat(at.replace("Z", "+00:00")) + timedelta(0, seconds)
         )
     except (ValueError, OverflowError):  # a damaged record
         return NEVER
 
 
-def crashes_of(ends: Ends | None) -> dict[str, Any]:
+def crashes_to_json(ends: Ends | None) -> dict[str, Any]:
     """Return the number of proven crashes by kernel release, and the last crash."""
     known = ends.ends if ends else ()
     last = next((end for end in reversed(known) if end.is_crash), None)
     counts = dict.fromkeys((end.release for end in known), 0)
     counts |= {each.release: each.count for each in ends.crashes} if ends else {}
-    return {"by_release": counts, "last": end_of(last) if last else None}
+    return {"by_release": counts, "last": boot_end_to_json(last) if last else None}
 
 
-def end_of(end: BootEnd) -> dict[str, Any]:
+def boot_end_to_json(end: BootEnd) -> dict[str, Any]:
     """Return the end of a boot as plain JSON values."""
     return {
         "boot": end.boot,

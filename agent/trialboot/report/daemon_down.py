@@ -16,7 +16,7 @@ STARTING: Final = "trialbootd is about to start; «trialboot status --watch» wa
 START: Final = "systemctl start trialbootd"
 
 
-def is_daemon_away(host: Host) -> bool:
+def is_daemon_down(host: Host) -> bool:
     """Return whether the daemon is not running; False if systemd's cgroups are not found.
 
     systemd deletes the control group of a service that has ended.
@@ -25,29 +25,29 @@ def is_daemon_away(host: Host) -> bool:
     return bool(slices) and not any(host.exists(f"{place}/trialbootd.service") for place in slices)
 
 
-def why_away(host: Host, since: str = "trialbootd does not run") -> str:
+def describe_daemon_down(host: Host, since: str = "trialbootd does not run") -> str:
     """Return the message that the daemon is not running, with advice except during a shutdown."""
     if is_shutting_down(host):
         return SHUTTING_DOWN
-    return STARTING if is_starting(host) else f"{since}; to do: {how_to_start(host)}"
+    return STARTING if is_daemon_starting(host) else f"{since}; to do: {daemon_start_advice(host)}"
 
 
-def is_starting(host: Host) -> bool:
+def is_daemon_starting(host: Host) -> bool:
     """Return whether systemd is about to start the daemon, as it is early in a boot."""
     from trialboot.readers import startup  # noqa: PLC0415  rarely needed
 
-    return startup.is_waiting(host, "trialbootd.service") is True
+    return startup.has_pending_job(host, "trialbootd.service") is True
 
 
 def is_shutting_down(host: Host) -> bool:
     """Return whether systemd reports a shutdown, which explains why the daemon has stopped."""
     from trialboot.readers import startup  # noqa: PLC0415  rarely needed
 
-    asked = (startup.is_waiting(host, _SHUTDOWN), startup.is_active(host, _SHUTDOWN))
+    asked = (startup.has_pending_job(host, _SHUTDOWN), startup.is_active(host, _SHUTDOWN))
     return True in asked
 
 
-def how_to_start(host: Host) -> str:
+def daemon_start_advice(host: Host) -> str:
     """Return how to start the daemon; a mistake in the configuration has to be corrected first."""
     if mistake := mistake_in_configuration(host):
         return f"correct the configuration, then «{START}»: {mistake}"

@@ -3,8 +3,8 @@
 from collections import Counter
 from typing import Any, Final
 
-from trialboot.core.gate.board import Asked, Entry, Permission, is_silent
-from trialboot.core.timestamp import NEVER, later
+from trialboot.core.gate.board import Asked, Entry, Permission, is_confirmation_overdue
+from trialboot.core.timestamp import NEVER, add_seconds
 from trialboot.core.words import Answer, Said
 
 MAX_ENTRIES: Final = 20
@@ -13,7 +13,7 @@ _WORST_FIRST: Final = (Said.WORSE, Said.REFUSED, Said.TRYING, Said.NEXT, Said.SO
 _NOT_ASKED: Final = Asked(at=NEVER, permission=Permission(answer=Answer.OFF, why=""))
 
 
-def fleet_of(asked: Asked | None, *, is_member: bool = False) -> dict[str, Any] | None:
+def fleet_answer_to_json(asked: Asked | None, *, is_member: bool = False) -> dict[str, Any] | None:
     """Return the fleet's last answer and its subject; None on a node without a board.
 
     A member that got no answer in this boot has neither an answer nor its time.
@@ -21,7 +21,7 @@ def fleet_of(asked: Asked | None, *, is_member: bool = False) -> dict[str, Any] 
     if asked is None and not is_member:
         return None
     is_answered, asked = asked is not None, asked or _NOT_ASKED
-    entries = sorted(asked.entries, key=_rank)
+    entries = sorted(asked.entries, key=_entry_sort_key)
     counts = Counter(entry.said for entry in entries)
     candidate, turn = asked.candidate, asked.return_turn
     return {
@@ -32,20 +32,20 @@ def fleet_of(asked: Asked | None, *, is_member: bool = False) -> dict[str, Any] 
         "changes": list(candidate.parts) if candidate else [],
         "like": candidate.like if candidate else "",
         "counts": {str(said): counts[said] for said in _WORST_FIRST},
-        "trying_since": _trying_since(asked),
-        "entries": [_row(entry, asked) for entry in entries[:MAX_ENTRIES]],
+        "trying_since": _result_awaited_since(asked),
+        "entries": [_entry_to_json(entry, asked) for entry in entries[:MAX_ENTRIES]],
         "mistakes": list(asked.mistakes),
-        "return_waits": turn.why if turn and not turn.is_given else "",
+        "return_waits": turn.why if turn and not turn.is_granted else "",
         "must_reserve": asked.must_reserve,
         "reserved_at": asked.reserved_at or None,
     }
 
 
-def _rank(entry: Entry) -> tuple[int, bool, str]:
+def _entry_sort_key(entry: Entry) -> tuple[int, bool, str]:
     return _WORST_FIRST.index(entry.said), not entry.soaking, entry.node
 
 
-def _row(entry: Entry, asked: Asked) -> dict[str, Any]:
+def _entry_to_json(entry: Entry, asked: Asked) -> dict[str, Any]:
     return {
         "node": entry.node,
         "says": str(entry.said),
@@ -53,13 +53,13 @@ def _row(entry: Entry, asked: Asked) -> dict[str, Any]:
         "why": entry.why,
         "shared": entry.shared,
         "soaking": entry.soaking,
-        "silent": is_silent(entry, asked.soak, asked.at),
+        "silent": is_confirmation_overdue(entry, asked.soak, asked.at),
         "changes": list(entry.candidate.parts),
         "like": entry.candidate.like,
     }
 
 
-def _trying_since(asked: Asked) -> str | None:
+def _result_awaited_since(asked: Asked) -> str | None:
     """Return since when a result for our waiting candidate has been awaited; None if none is.
 
     That is the start of the oldest running trial, or the end of a soak that is not confirmed.
@@ -67,5 +67,5 @@ def _trying_since(asked: Asked) -> str | None:
     if asked.fingerprint is None:  # then this node itself may be the one that tries it
         return None
     trials = [entry.at for entry in asked.entries if entry.is_under_way and entry.at]
-    soaks = (later(entry.at, asked.soak) for entry in asked.entries if entry.soaking)
+    soaks = (add_seconds(entry.at, asked.soak) for entry in asked.entries if entry.soaking)
     return min((*trials, *(end for end in soaks if end <= asked.at)), default=None)

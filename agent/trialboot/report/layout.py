@@ -24,7 +24,7 @@ from enum import Enum
 from typing import Final, NamedTuple, TextIO, TypeAlias
 
 from trialboot.core.plain_text import one_line, with_plain_quotes
-from trialboot.report.wrapping import WIDTH, fill
+from trialboot.report.wrapping import WIDTH, wrap_text
 
 _GAP: Final = "  "
 _NARROWEST: Final = 24
@@ -42,7 +42,7 @@ class Tone(Enum):
     FAINT = "2"
 
 
-class Toned(NamedTuple):
+class ColoredText(NamedTuple):
     """A word in color, and the plain text that directly follows it."""
 
     tone: Tone
@@ -52,7 +52,7 @@ class Toned(NamedTuple):
     """As the last cell of a row, it is cut after this many lines."""
 
 
-Cell: TypeAlias = str | Toned
+Cell: TypeAlias = str | ColoredText
 
 
 class Headline(NamedTuple):
@@ -96,32 +96,32 @@ class Style(NamedTuple):
     """Applied to each text before it is wrapped. A `Command` is passed in «these quotes»."""
 
 
-def good(word: str, rest: str = "") -> Toned:
+def good(word: str, rest: str = "") -> ColoredText:
     """Return a word in green: all is well."""
-    return Toned(Tone.GOOD, word, rest)
+    return ColoredText(Tone.GOOD, word, rest)
 
 
-def warning(word: str, rest: str = "") -> Toned:
+def warning(word: str, rest: str = "") -> ColoredText:
     """Return a word in yellow: it is waiting, not known, or worth a look."""
-    return Toned(Tone.WARNING, word, rest)
+    return ColoredText(Tone.WARNING, word, rest)
 
 
-def bad(word: str, rest: str = "") -> Toned:
+def bad(word: str, rest: str = "") -> ColoredText:
     """Return a word in red: it has failed, or needs a person."""
-    return Toned(Tone.BAD, word, rest)
+    return ColoredText(Tone.BAD, word, rest)
 
 
-def faint(text: str) -> Toned:
+def faint(text: str) -> ColoredText:
     """Return a text that the reader may skip."""
-    return Toned(Tone.FAINT, text)
+    return ColoredText(Tone.FAINT, text)
 
 
-def brief(cell: Cell, most: int) -> Toned:
+def limit_lines(cell: Cell, most: int) -> ColoredText:
     """Return a cell that is cut after `most` lines; with 0 it stays whole."""
-    return _toned(cell)._replace(most=most)
+    return _as_colored_text(cell)._replace(most=most)
 
 
-def style_of(stream: TextIO) -> Style:
+def detect_terminal_style(stream: TextIO) -> Style:
     """Return the style for a stream. NO_COLOR (no-color.org) and TERM=dumb turn color off."""
     if not stream.isatty():
         return Style()
@@ -149,9 +149,11 @@ def _block_lines(block: Block, style: Style) -> list[str]:
     if isinstance(block, Command):
         return _command_lines(block, style)
     if isinstance(block, Headline):
-        cell = _clean(Toned(block.tone, block.state, block.text and f": {block.text}"), style)
+        cell = _sanitize_cell(
+            ColoredText(block.tone, block.state, block.text and f": {block.text}"), style
+        )
         return _cell_lines(cell, style, "", _GAP, bold=True)
-    cell = _clean(block, style)
+    cell = _sanitize_cell(block, style)
     word = cell.word.lstrip()
     margin = cell.word.removesuffix(word)
     return _cell_lines(cell._replace(word=word), style, margin, margin + _GAP)
@@ -159,31 +161,31 @@ def _block_lines(block: Block, style: Style) -> list[str]:
 
 def _command_lines(block: Command, style: Style) -> list[str]:
     label, command = one_line(block.label), style.edit(f"«{one_line(block.command)}»")[1:-1]
-    shown = _paint(command, Tone.STRONG.value, style)
+    shown = _colorize(command, Tone.STRONG.value, style)
     if len(label) + len(command) < style.width:
         return [f"{label} {shown}".lstrip()]
-    return [*fill(label, style.width), f"{_GAP}{shown}"]
+    return [*wrap_text(label, style.width), f"{_GAP}{shown}"]
 
 
 def _table_lines(table: Table, style: Style) -> list[str]:
-    header = [[Toned(Tone.STRONG, name) for name in table.header]] if table.header else []
-    rows = [[_clean(cell, style) for cell in row] for row in (*header, *table.rows) if row]
+    header = [[ColoredText(Tone.STRONG, name) for name in table.header]] if table.header else []
+    rows = [[_sanitize_cell(cell, style) for cell in row] for row in (*header, *table.rows) if row]
     widths = [
-        max(_length(row[column]) for row in rows if column < len(row) - 1)
+        max(_cell_width(row[column]) for row in rows if column < len(row) - 1)
         for column in range(max(map(len, rows), default=0) - 1)
     ]
     return [line for row in rows for line in _row_lines(row, widths, table, style)]
 
 
-def _row_lines(row: list[Toned], widths: list[int], table: Table, style: Style) -> list[str]:
+def _row_lines(row: list[ColoredText], widths: list[int], table: Table, style: Style) -> list[str]:
     *cells, last = row
     most = last.most or table.most
     start = margin = " " * table.indent
     for cell, width in zip(cells, widths, strict=False):
-        text = _paint(cell.word, cell.tone.value, style) + cell.rest
-        start += with_plain_quotes(text) + " " * (width - _length(cell)) + _GAP
+        text = _colorize(cell.word, cell.tone.value, style) + cell.rest
+        start += with_plain_quotes(text) + " " * (width - _cell_width(cell)) + _GAP
         margin += " " * width + _GAP
-    if cells and style.width - len(margin) < min(_NARROWEST, _length(last)):
+    if cells and style.width - len(margin) < min(_NARROWEST, _cell_width(last)):
         below = " " * table.indent + _GAP
         return [start.rstrip(), *_cell_lines(last, style, below, below, most=most)]
     first, *others = _cell_lines(last, style, margin, margin, most=most)
@@ -191,33 +193,35 @@ def _row_lines(row: list[Toned], widths: list[int], table: Table, style: Style) 
 
 
 def _cell_lines(
-    cell: Toned, style: Style, first: str, others: str, *, most: int = 0, bold: bool = False
+    cell: ColoredText, style: Style, first: str, others: str, *, most: int = 0, bold: bool = False
 ) -> list[str]:
     """Wrap a cell, and color its word on as many lines as the word takes."""
     code = ";".join(filter(None, [Tone.STRONG.value * bold, cell.tone.value]))
     left = len(cell.word)
     lines = []
-    for line in fill(cell.word + cell.rest, style.width, first=first, others=others, most=most):
+    for line in wrap_text(
+        cell.word + cell.rest, style.width, first=first, others=others, most=most
+    ):
         text = line.lstrip()
         word, rest = text[:left], text[left:]
         left = max(0, left - len(text) - 1)
         margin = line.removesuffix(text)
-        lines.append(with_plain_quotes(margin + _paint(word, code, style) + rest))
+        lines.append(with_plain_quotes(margin + _colorize(word, code, style) + rest))
     return lines or [""]
 
 
-def _clean(cell: Cell, style: Style) -> Toned:
-    tone, word, rest, most = _toned(cell)
-    return Toned(tone, style.edit(one_line(word)), style.edit(one_line(rest)), most)
+def _sanitize_cell(cell: Cell, style: Style) -> ColoredText:
+    tone, word, rest, most = _as_colored_text(cell)
+    return ColoredText(tone, style.edit(one_line(word)), style.edit(one_line(rest)), most)
 
 
-def _toned(cell: Cell) -> Toned:
-    return Toned(Tone.PLAIN, cell) if isinstance(cell, str) else cell
+def _as_colored_text(cell: Cell) -> ColoredText:
+    return ColoredText(Tone.PLAIN, cell) if isinstance(cell, str) else cell
 
 
-def _length(cell: Toned) -> int:
+def _cell_width(cell: ColoredText) -> int:
     return len(cell.word) + len(cell.rest)
 
 
-def _paint(text: str, code: str, style: Style) -> str:
+def _colorize(text: str, code: str, style: Style) -> str:
     return f"\x1b[{code}m{text}\x1b[m" if style.color and code and text else text

@@ -20,7 +20,7 @@ from trialboot.core.timestamp import seconds_since
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.core.words import Level, Outcome, Phase, Risk
-from trialboot.report.blame import is_blamed
+from trialboot.report.blame import is_change_to_blame
 
 _State: TypeAlias = Mapping[str, Any]
 """The state file. Right after an upgrade the previous release wrote it, without newer keys."""
@@ -48,7 +48,7 @@ class Metric(NamedTuple):
     labels: tuple[str, ...] = ()
 
 
-class _Page(NamedTuple):
+class _StaticCollector(NamedTuple):
     """A collector for prometheus_client 0.9 and later, which accept any object with `collect`."""
 
     collect: Callable[[], Iterable[Any]]
@@ -56,14 +56,14 @@ class _Page(NamedTuple):
 
 def render(state: _State, now: float) -> bytes:
     """Return the page in the text format of Prometheus; `now` is Unix time in seconds."""
-    families = [_family(metric, {**state, "now": now}) for metric in METRICS]
+    families = [_build_metric_family(metric, {**state, "now": now}) for metric in METRICS]
     registry = CollectorRegistry()
-    registry.register(_Page(collect=lambda: families))
+    registry.register(_StaticCollector(collect=lambda: families))
     page: bytes = generate_latest(registry)
     return page
 
 
-def _family(metric: Metric, state: _State) -> Any:
+def _build_metric_family(metric: Metric, state: _State) -> Any:
     kind = CounterMetricFamily if metric.name.endswith("_total") else GaugeMetricFamily
     family = kind(metric.name, metric.says, labels=[*metric.labels])
     found = metric.read(state)
@@ -76,7 +76,7 @@ def _family(metric: Metric, state: _State) -> Any:
 # --- values -------------------------------------------------------------------------------------
 
 
-def _at(state: _State, *keys: str) -> Any:
+def _get_nested(state: _State, *keys: str) -> Any:
     """Return the value at a path of keys; None if one of them is missing or null."""
     value: Any = state
     for key in keys:
@@ -84,20 +84,20 @@ def _at(state: _State, *keys: str) -> Any:
     return value
 
 
-def _one_of(values: type[Word], current: str | None) -> _Samples:
+def _one_hot_samples(values: type[Word], current: str | None) -> _Samples:
     """Return a sample for each possible value: 1 for the current one, 0 for the others."""
     return {(str(value),): value == current for value in values}
 
 
-def _info(state: _State) -> _Samples:
-    releases = (_at(state, name, "release") or "" for name in ("running", "known_good"))
+def _info_samples(state: _State) -> _Samples:
+    releases = (_get_nested(state, name, "release") or "" for name in ("running", "known_good"))
     return {(state["version"], state["mode"], *releases): 1}
 
 
-def _boot_sets(state: _State) -> _Samples:
+def _boot_set_samples(state: _State) -> _Samples:
     newest = state["condemned"][::-1]
-    failed = dict.fromkeys(item["release"] for item in newest if is_blamed(item))
-    unproven = dict.fromkeys(item["release"] for item in newest if not is_blamed(item))
+    failed = dict.fromkeys(item["release"] for item in newest if is_change_to_blame(item))
+    unproven = dict.fromkeys(item["release"] for item in newest if not is_change_to_blame(item))
     releases = {
         "candidate": [state["candidate"]["release"]] if state["candidate"] else [],
         "condemned": list(failed)[:MAX_CONDEMNED],
@@ -107,12 +107,12 @@ def _boot_sets(state: _State) -> _Samples:
     return {(name, release): 1 for name, found in releases.items() for release in found}
 
 
-def _check_success(state: _State) -> _Samples:
-    answers = _at(state, "verdict", "checks") or {}
+def _check_success_samples(state: _State) -> _Samples:
+    answers = _get_nested(state, "verdict", "checks") or {}
     return {(c,): _ANSWERS[answers[c]] for c in CHECKS if answers.get(c) in _ANSWERS}
 
 
-def _check_undecided(state: _State) -> _Samples:
+def _check_undecided_samples(state: _State) -> _Samples:
     verdict = state["verdict"] or {}
     if "undecided" not in verdict:  # 0.2.0 has no such key
         return {}
@@ -120,39 +120,41 @@ def _check_undecided(state: _State) -> _Samples:
     return {(check,): check in verdict["undecided"] for check in busy}
 
 
-def _verified_instructions(state: _State) -> _Samples:
-    largest = _at(state, "verdict", "headroom") or ()
+def _verified_instruction_samples(state: _State) -> _Samples:
+    largest = _get_nested(state, "verdict", "headroom") or ()
     return {(size["program"],): size["verified_instructions"] for size in largest}
 
 
-def _crashes(state: _State) -> _Samples:
-    running = _at(state, "running", "release")
-    counts = _at(state, "crashes", "by_release")
+def _crash_count_samples(state: _State) -> _Samples:
+    running = _get_nested(state, "running", "release")
+    counts = _get_nested(state, "crashes", "by_release")
     if counts is None:
         return {}
     counts = {running: 0, **counts} if running else counts
     return {(release,): count for release, count in counts.items()}
 
 
-def _changes(state: _State) -> int | None:
-    rows = _at(state, "next", "changes")
+def _count_next_boot_changes(state: _State) -> int | None:
+    rows = _get_nested(state, "next", "changes")
     return None if rows is None else len(rows)
 
 
-def _risks(state: _State) -> _Samples:
-    rows = _at(state, "next", "changes")
+def _changes_by_risk_samples(state: _State) -> _Samples:
+    rows = _get_nested(state, "next", "changes")
     risks = () if rows is None else Risk
     return {(str(risk),): sum(row["risk"] == risk for row in rows) for risk in risks}
 
 
-def _fleet_answer(state: _State) -> _Samples:
+def _fleet_answer_samples(state: _State) -> _Samples:
     # A node without a rollout board has null; the state of an older version lacks the key.
     has_none = "fleet" in state and state["fleet"] is None
-    return _one_of(words.Answer, words.Answer.OFF if has_none else _at(state, "fleet", "answer"))
+    return _one_hot_samples(
+        words.Answer, words.Answer.OFF if has_none else _get_nested(state, "fleet", "answer")
+    )
 
 
-def _fleet_silence(state: _State) -> float | None:
-    since = _at(state, "fleet", "trying_since")  # that node may have ended its trial since
+def _fleet_silent_seconds(state: _State) -> float | None:
+    since = _get_nested(state, "fleet", "trying_since")  # that node may have ended its trial since
     return max(0.0, seconds_since(since, state["fleet"]["at"])) if since else None
 
 
@@ -162,7 +164,7 @@ METRICS: Final = (
     Metric(
         "trialboot_info",
         "What runs and what it would go back to",
-        _info,
+        _info_samples,
         ("version", "mode", "running", "known_good"),
     ),
     Metric(
@@ -170,19 +172,19 @@ METRICS: Final = (
         "1 for the kernel release of each boot set that is `candidate`, `condemned` (the newest "
         "eight releases), `unproven` (its trial failed, but it is not blamed) or `refused`; "
         "absent if none is",
-        _boot_sets,
+        _boot_set_samples,
         ("state", "release"),
     ),
     Metric(
         "trialboot_phase",
         "1 for the phase that the trial is in",
-        lambda state: _one_of(Phase, state["phase"]),
+        lambda state: _one_hot_samples(Phase, state["phase"]),
         ("phase",),
     ),
     Metric(
         "trialboot_verdict",
         "1 for the verdict on this boot; all 0 while there is none",
-        lambda state: _one_of(Outcome, _at(state, "verdict", "outcome")),
+        lambda state: _one_hot_samples(Outcome, _get_nested(state, "verdict", "outcome")),
         ("outcome",),
     ),
     Metric(
@@ -200,39 +202,39 @@ METRICS: Final = (
     Metric(
         "trialboot_protection",
         "1 for what this host can survive; all 0 while it is not known",
-        lambda state: _one_of(Level, _at(state, "next", "protection", "level")),
+        lambda state: _one_hot_samples(Level, _get_nested(state, "next", "protection", "level")),
         ("level",),
     ),
     Metric(
         "trialboot_check_success",
         "Last answer of a check on this boot: 1 pass, 0 fail; absent if it is not known, or if "
         "the check is off or had nothing to look at",
-        _check_success,
+        _check_success_samples,
         ("check",),
     ),
     Metric(
         "trialboot_check_undecided",
         "1 if a check could not try or decide all that it should, 0 if it could; absent if it is "
         "off or had nothing to look at",
-        _check_undecided,
+        _check_undecided_samples,
         ("check",),
     ),
     Metric(
         "trialboot_ebpf_verified_instructions",
         "How many of 1,000,000 allowed steps the verifier took for the three most expensive "
         "programs (kernel 5.16 and newer); above 400,000 the next kernel may refuse one",
-        _verified_instructions,
+        _verified_instruction_samples,
         ("program",),
     ),
     Metric(
         "trialboot_next_boot_changes",
         "Differences between the known-good and what the host would boot; absent if not known",
-        _changes,
+        _count_next_boot_changes,
     ),
     Metric(
         "trialboot_next_boot_risks",
         "Differences of the next boot by risk: `danger`, `caution`, `notice`; absent if not known",
-        _risks,
+        _changes_by_risk_samples,
         ("risk",),
     ),
     Metric(
@@ -261,20 +263,20 @@ METRICS: Final = (
         "1 for the fleet's last answer: `go` (a reboot tries the change that waits, or none "
         "waits), `wait`, `failed` (on another node), `away` (not reached, which is a no), `off` "
         "(this node asks no board); all 0 while it was not asked in this boot",
-        _fleet_answer,
+        _fleet_answer_samples,
         ("answer",),
     ),
     Metric(
         "trialboot_fleet_silent_seconds",
         "For how long another node had been trying what waits here when the fleet was asked "
         "last; absent if none did",
-        _fleet_silence,
+        _fleet_silent_seconds,
     ),
     Metric(
         "trialboot_last_package_transaction",
         "1 for the state of the newest package transaction: `open`, `closed`, `failed`, "
         "`interrupted`, `superseded`; all 0 while there is none",
-        lambda state: _one_of(State, (state["transactions"] or [{}])[-1].get("state")),
+        lambda state: _one_hot_samples(State, (state["transactions"] or [{}])[-1].get("state")),
         ("state",),
     ),
     Metric(
@@ -311,13 +313,13 @@ METRICS: Final = (
     Metric(
         "trialboot_crashes_total",
         "Panics and watchdog resets for which there is evidence, by kernel release",
-        _crashes,
+        _crash_count_samples,
         ("release",),
     ),
     Metric(
         "trialboot_probation_crashes",
         "Such crashes of the known-good since its blessing; absent outside its probation",
-        lambda state: _at(state, "probation", "crashes"),
+        lambda state: _get_nested(state, "probation", "crashes"),
     ),
     Metric(
         "trialboot_rollback_reboots_total",

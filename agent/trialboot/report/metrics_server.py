@@ -15,24 +15,24 @@ PATIENCE = 5.0
 _TYPE = "text/plain; version=0.0.4; charset=utf-8"
 
 
-def answer(request: bytes, read_page: Callable[[], bytes]) -> bytes:
+def handle_http_request(request: bytes, read_page: Callable[[], bytes]) -> bytes:
     """Return the whole response to the head of a request."""
     words = request.split(b"\r\n", 1)[0].split()
     if len(words) != 3 or not words[2].startswith(b"HTTP/"):  # noqa: PLR2004  method, path, version
-        return _response("400 Bad Request", b"not an HTTP request\n")
+        return _build_http_response("400 Bad Request", b"not an HTTP request\n")
     method, path = words[0], words[1].partition(b"?")[0]
     if method not in {b"GET", b"HEAD"}:
-        return _response("405 Method Not Allowed", b"GET or HEAD\n")
+        return _build_http_response("405 Method Not Allowed", b"GET or HEAD\n")
     if path != b"/metrics":
-        return _response("404 Not Found", b"only /metrics is here\n")
+        return _build_http_response("404 Not Found", b"only /metrics is here\n")
     try:
         page = read_page()
     except OSError:
-        return _response("503 Service Unavailable", b"no metrics were written yet\n")
-    return _response("200 OK", page, head_only=method == b"HEAD")
+        return _build_http_response("503 Service Unavailable", b"no metrics were written yet\n")
+    return _build_http_response("200 OK", page, head_only=method == b"HEAD")
 
 
-def _response(status: str, body: bytes, *, head_only: bool = False) -> bytes:
+def _build_http_response(status: str, body: bytes, *, head_only: bool = False) -> bytes:
     head = (
         f"HTTP/1.0 {status}\r\nContent-Type: {_TYPE}\r\nContent-Length: {len(body)}\r\n"
         "Connection: close\r\n\r\n"
@@ -49,7 +49,7 @@ class _Client:
         self._request = b""
         self._response = b""
 
-    def go_on(self, page: Callable[[], bytes]) -> int:
+    def continue_io(self, page: Callable[[], bytes]) -> int:
         """Read or write without blocking; return the event to wait for next, or 0 when done."""
         try:
             if not self._response:
@@ -58,7 +58,7 @@ class _Client:
                 is_whole = b"\r\n\r\n" in self._request or len(self._request) >= MAX_REQUEST
                 if piece and not is_whole:
                     return selectors.EVENT_READ
-                self._response = answer(self._request, page)
+                self._response = handle_http_request(self._request, page)
             sent = self.connection.send(self._response)
         except BlockingIOError:
             return selectors.EVENT_WRITE if self._response else selectors.EVENT_READ
@@ -86,7 +86,7 @@ def serve(listener: socket.socket, page: Callable[[], bytes]) -> None:
                 client: _Client | None = key.data
                 if client is None:
                     _accept(listener, selector, clients)
-                elif event := client.go_on(page):
+                elif event := client.continue_io(page):
                     selector.modify(client.connection, event, client)
                 else:
                     leave(client)

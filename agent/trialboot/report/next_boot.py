@@ -3,7 +3,14 @@
 from collections.abc import Mapping
 from typing import Any, Final
 
-from trialboot.core.words import KNOWN_GOOD, WAITS_FOR_CONTRACT, Area, Phase, Risk, shown
+from trialboot.core.words import (
+    KNOWN_GOOD,
+    WAITS_FOR_CONTRACT,
+    Area,
+    Phase,
+    Risk,
+    short_fingerprint,
+)
 
 _FIRST: Final[Mapping[str, str]] = {
     "one-shot": "The next boot loads {} once: somebody has set a one-shot.",
@@ -13,30 +20,30 @@ _FIRST: Final[Mapping[str, str]] = {
 """The sentence for each kind of override that boots before the known-good."""
 
 
-def named(choice: Mapping[str, Any] | None) -> str:
+def format_boot_set(choice: Mapping[str, Any] | None) -> str:
     """Return the release of a boot set, and the first digits of its fingerprint."""
     if not choice:
         return "not known"
-    return f"{choice['release']} ({shown(choice['fingerprint'])})"
+    return f"{choice['release']} ({short_fingerprint(choice['fingerprint'])})"
 
 
-def is_same(one: Mapping[str, Any] | None, other: Mapping[str, Any] | None) -> bool:
+def is_same_boot_set(one: Mapping[str, Any] | None, other: Mapping[str, Any] | None) -> bool:
     """Return whether two boot sets of the state are known, and the same."""
     if not one or not other:
         return False
     return bool(one["fingerprint"] == other["fingerprint"])
 
 
-def next_boot(state: Mapping[str, Any]) -> str:
+def describe_next_boot(state: Mapping[str, Any]) -> str:
     """Return what the next boot loads or changes, in one sentence."""
-    good = _known_good_sentence(state)
-    first = first_row(state)
+    good = _describe_known_good_boot(state)
+    first = find_default_override(state)
     if good and first:
         return _FIRST[first["subject"]].format(first["after"])
     return good or str(state["next"]["sentence"])
 
 
-def tells_after_reboot(state: Mapping[str, Any]) -> bool:
+def is_running_unknown_until_reboot(state: Mapping[str, Any]) -> bool:
     """Return whether it is not known what runs, and the next boot will show it."""
     outlook = state["next"]
     if state["running"] or not outlook:
@@ -44,19 +51,23 @@ def tells_after_reboot(state: Mapping[str, Any]) -> bool:
     return bool(outlook["wanted"]) and outlook["changes"] is None
 
 
-def is_held_back(state: Mapping[str, Any]) -> bool:
+def is_change_held_back(state: Mapping[str, Any]) -> bool:
     """Return whether this host wants another boot set than the known-good, which boots."""
-    return bool(why_known_good(state)) or (
-        is_left_on_kept(state) and bool(state["next"]["changes"])
+    return bool(why_known_good_boots_next(state)) or (
+        is_default_an_orphaned_kept_set(state) and bool(state["next"]["changes"])
     )
 
 
 def waits_for_fleet(state: Mapping[str, Any]) -> bool:
     """Return whether an armed candidate waits until the fleet lets this node try it."""
-    return state["phase"] == Phase.ARMED and bool(state["next"]) and bool(why_known_good(state))
+    return (
+        state["phase"] == Phase.ARMED
+        and bool(state["next"])
+        and bool(why_known_good_boots_next(state))
+    )
 
 
-def only_tries_nothing(state: Mapping[str, Any]) -> bool:
+def is_reboot_safe_but_useless(state: Mapping[str, Any]) -> bool:
     """Return whether the only reason against a reboot is that it would not try the change."""
     held_back = (state["next"] or {}).get("held_back")
     return bool(held_back) and state["may_reboot"]["reasons"] == [held_back]
@@ -70,7 +81,7 @@ def waits_for_one_shot(state: Mapping[str, Any]) -> bool:
     return any(f"«{outlook['loads']}»" in why for why in refused["obstacles"])
 
 
-def waits_for_contract(state: Mapping[str, Any]) -> str:
+def describe_wait_for_contract(state: Mapping[str, Any]) -> str:
     """Return what the change waits for if that is only this node's contract; otherwise empty."""
     refused = state["refused"]
     if not refused or refused["objections"] or len(refused["obstacles"]) != 1:
@@ -79,18 +90,18 @@ def waits_for_contract(state: Mapping[str, Any]) -> str:
     return str(why).removeprefix("it ") if why.startswith(WAITS_FOR_CONTRACT) else ""
 
 
-def _known_good_sentence(state: Mapping[str, Any]) -> str:
+def _describe_known_good_boot(state: Mapping[str, Any]) -> str:
     """Return why the known-good boots next; empty if it does not, or that needs no mention."""
     good, running = state["known_good"], state["running"]
-    why, damage = why_known_good(state), state["next"]["damage"]
-    if is_left_on_kept(state):
+    why, damage = why_known_good_boots_next(state), state["next"]["damage"]
+    if is_default_an_orphaned_kept_set(state):
         return "The next boot stays on the kept boot set: it is still the boot loader's default."
     if state["next"]["loads"] is None:
         return ""  # the boot loader's menu is not understood, or another menu is in effect
     is_default = state["pinned"] and state["phase"] != Phase.ARMED
     if is_default and damage and state["next"]["loads"] == KNOWN_GOOD:
-        return f"The next boot is to load the known-good {named(good)}, but {damage[0]}."
-    leaves = bool(good and running) and not is_same(good, running)
+        return f"The next boot is to load the known-good {format_boot_set(good)}, but {damage[0]}."
+    leaves = bool(good and running) and not is_same_boot_set(good, running)
     is_wanted = is_default and not state["next"]["changes"]
     if not why and not (leaves and is_wanted):
         return ""
@@ -99,25 +110,30 @@ def _known_good_sentence(state: Mapping[str, Any]) -> str:
         new = state["candidate"]["release"]
         name = "the changed boot set" if new == good["release"] else new
         why = why.rstrip(".")  # it is about the candidate
-        return f"The next boot {verb} the known-good {named(good)}, and {name} waits: {why}."
-    if waits := waits_for_contract(state):
+        return (
+            f"The next boot {verb} the known-good {format_boot_set(good)}, and {name} "
+            f"waits: {why}."
+        )
+    if waits := describe_wait_for_contract(state):
         why = f"{state['refused']['release']} {waits}"
-    return f"The next boot {verb} the known-good {named(good)}{f': {why}' if why else ''}."
+    return (
+        f"The next boot {verb} the known-good {format_boot_set(good)}{f': {why}' if why else ''}."
+    )
 
 
-def is_left_on_kept(state: Mapping[str, Any]) -> bool:
+def is_default_an_orphaned_kept_set(state: Mapping[str, Any]) -> bool:
     """Return whether a kept boot set is still the default, though the record of it was lost."""
     return bool(state["report_only"]) and state["next"]["loads"] == KNOWN_GOOD
 
 
-def why_known_good(state: Mapping[str, Any]) -> str:
+def why_known_good_boots_next(state: Mapping[str, Any]) -> str:
     """Return why the known-good boots next instead of the wanted boot set; or empty."""
     # Older state files have neither key. A recall asks for a reboot, so nothing is `held_back`.
     is_recalled = state["phase"] != Phase.ARMED and state["next"]["changes"]
     return str(state["next"].get("held_back") or (is_recalled and state.get("wants_reboot")) or "")
 
 
-def first_row(state: Mapping[str, Any]) -> Mapping[str, str] | None:
+def find_default_override(state: Mapping[str, Any]) -> Mapping[str, str] | None:
     """Return the change that boots before the loader's default; None if there is none."""
     for row in state["next"]["changes"] or ():
         if row["area"] == Area.LOADER and row["risk"] == Risk.DANGER and row["subject"] in _FIRST:

@@ -19,18 +19,25 @@ from trialboot.report.layout import (
     warning,
 )
 from trialboot.report.next_boot import (
-    first_row,
-    is_held_back,
-    is_left_on_kept,
-    is_same,
-    waits_for_contract,
+    describe_wait_for_contract,
+    find_default_override,
+    is_change_held_back,
+    is_default_an_orphaned_kept_set,
+    is_same_boot_set,
     waits_for_fleet,
-    why_known_good,
+    why_known_good_boots_next,
 )
-from trialboot.report.notice import against_protection
-from trialboot.report.rows import AT_REST, Row, first_of, labeled, name_of, refusal_rows
+from trialboot.report.notice import trial_protection_gaps
+from trialboot.report.rows import (
+    AT_REST,
+    Row,
+    abridge,
+    boot_set_display_name,
+    labeled_rows,
+    refusal_rows,
+)
 from trialboot.report.screens import Screen
-from trialboot.report.situation import NEEDS_YOU, situation_of
+from trialboot.report.situation import NEEDS_YOU, most_urgent_situation
 
 _MAX_ROWS: Final = 5
 """How many changes of one area, or reasons of one kind, are listed without --verbose."""
@@ -59,7 +66,7 @@ _MODALIAS: Final = regex(
 """The kernel's alias of a device, with vendor and device id (its scripts/mod/file2alias.c)."""
 
 
-class NextBoot(NamedTuple):
+class NextBootSummary(NamedTuple):
     """What the next boot loads, with the state word of that."""
 
     tone: Tone
@@ -69,107 +76,117 @@ class NextBoot(NamedTuple):
     is_held_back: bool = False
 
 
-def next_boot_of(state: Mapping[str, Any]) -> NextBoot:
+def summarize_next_boot(state: Mapping[str, Any]) -> NextBootSummary:
     """Return what the next boot loads, and why that is not the wanted boot set."""
     outlook = state["next"]
     if not outlook:
-        return _unknown("trialbootd has not looked yet")
-    if first := first_row(state):
+        return _unknown_summary("trialbootd has not looked yet")
+    if first := find_default_override(state):
         boots, why = _OVERRIDES[first["subject"]]
         title = first["after"].replace("«", "").replace("»", "")  # so that it can be wrapped
-        return NextBoot(Tone.WARNING, "OVERRIDDEN", boots.format(title), why)
-    if is_left_on_kept(state):
-        return NextBoot(Tone.WARNING, "HELD BACK", "the kept boot set", "it is still the default")
-    if outlook["loads"] is not None and (found := _known_good(state)):
+        return NextBootSummary(Tone.WARNING, "OVERRIDDEN", boots.format(title), why)
+    if is_default_an_orphaned_kept_set(state):
+        return NextBootSummary(
+            Tone.WARNING, "HELD BACK", "the kept boot set", "it is still the default"
+        )
+    if outlook["loads"] is not None and (found := _known_good_summary(state)):
         return found
     if outlook["changes"] is None:
         why = outlook["sentence"].partition("is not known: ")[2].removesuffix(".")
-        return _unknown(why)
-    return _wanted(state)
+        return _unknown_summary(why)
+    return _wanted_boot_set_summary(state)
 
 
-def _unknown(why: str) -> NextBoot:
-    return NextBoot(Tone.WARNING, "UNKNOWN", "not known", why)
+def _unknown_summary(why: str) -> NextBootSummary:
+    return NextBootSummary(Tone.WARNING, "UNKNOWN", "not known", why)
 
 
-def _known_good(state: Mapping[str, Any]) -> NextBoot | None:
+def _known_good_summary(state: Mapping[str, Any]) -> NextBootSummary | None:
     """Return the known-good if it boots in place of what is wanted or running, or is damaged."""
     outlook, good = state["next"], state["known_good"]
     if not good or not state["pinned"]:
         return None
     boots, is_default = f"{good['release']}, the known-good", state["phase"] != Phase.ARMED
     if is_default and outlook["damage"] and outlook["loads"] == KNOWN_GOOD:
-        return NextBoot(Tone.BAD, "DANGER", f"{boots}, which is damaged")
-    leaves = state["running"] and not is_same(good, state["running"])
+        return NextBootSummary(Tone.BAD, "DANGER", f"{boots}, which is damaged")
+    leaves = state["running"] and not is_same_boot_set(good, state["running"])
     word = "GOES BACK" if leaves else "HELD BACK"
-    if why := why_known_good(state).rstrip("."):
+    if why := why_known_good_boots_next(state).rstrip("."):
         if waits_for_fleet(state):
-            why = f"{name_of(state, state['candidate'])} waits: {why}"
-        elif waits := waits_for_contract(state):
-            why = f"{name_of(state, state['refused'])} {waits}"
-        return NextBoot(Tone.WARNING, word, boots, why, is_held_back=True)
-    is_wanted = not outlook["changes"] or is_same(good, outlook["wanted"])
-    return NextBoot(Tone.WARNING, word, boots) if leaves and is_default and is_wanted else None
+            why = f"{boot_set_display_name(state, state['candidate'])} waits: {why}"
+        elif waits := describe_wait_for_contract(state):
+            why = f"{boot_set_display_name(state, state['refused'])} {waits}"
+        return NextBootSummary(Tone.WARNING, word, boots, why, is_held_back=True)
+    is_wanted = not outlook["changes"] or is_same_boot_set(good, outlook["wanted"])
+    return (
+        NextBootSummary(Tone.WARNING, word, boots) if leaves and is_default and is_wanted else None
+    )
 
 
-def _wanted(state: Mapping[str, Any]) -> NextBoot:
+def _wanted_boot_set_summary(state: Mapping[str, Any]) -> NextBootSummary:
     outlook = state["next"]
-    new = name_of(state, outlook["wanted"])
+    new = boot_set_display_name(state, outlook["wanted"])
     if not outlook["changes"]:
         seen = ", as far as can be seen" if outlook["not_seen"] else ""
-        return NextBoot(Tone.GOOD, "NO CHANGE", f"the same as this boot{seen}")
+        return NextBootSummary(Tone.GOOD, "NO CHANGE", f"the same as this boot{seen}")
     is_danger = any(row["risk"] == Risk.DANGER for row in outlook["changes"])
     if state["phase"] == Phase.ARMED:
         tone, word, boots = Tone.GOOD, "TRIAL", f"{new}, once, as a trial"
     else:
         tone, word, boots = Tone.WARNING, "NO TRIAL", f"{new}, without a trial"
-        if is_same(
+        if is_same_boot_set(
             outlook["wanted"], state["known_good"] if state["pinned"] else state["running"]
         ):
             boots = f"{new} again, with changes that no trial covers"
-    return NextBoot(Tone.BAD, "DANGER", boots) if is_danger else NextBoot(tone, word, boots)
+    return (
+        NextBootSummary(Tone.BAD, "DANGER", boots)
+        if is_danger
+        else NextBootSummary(tone, word, boots)
+    )
 
 
 def next_screen(state: Mapping[str, Any], *, verbose: bool = False) -> Screen:
     """Return what boots next, how it differs, and what keeps it from being tried."""
-    following, outlook = next_boot_of(state), state["next"]
+    following, outlook = summarize_next_boot(state), state["next"]
     headline = Headline(following.tone, following.word, f"the next boot is {following.boots}")
     if not outlook:
         return Screen(headline, [Table([("reason", following.why)])])
     # A broken boot loader endangers the known-good too, and is never held back.
-    loader = [row for row in _changes(state) if row["area"] == Area.LOADER]
+    loader = [row for row in _pending_changes(state) if row["area"] == Area.LOADER]
     is_broken = any(row["risk"] == Risk.DANGER for row in loader)
     if is_broken or outlook["damage"] or state.get("half_installed"):  # not in older states
         headline = headline._replace(tone=Tone.BAD, state="DANGER")
     elif outlook.get("outdated"):  # not in older states
         headline = headline._replace(tone=Tone.WARNING, state="OUTDATED")
     facts = [*_obstacle_rows(state, following, verbose=verbose)]
-    told = "\n".join(_text(value) for _, value in facts)
-    changes = [*_change_rows(_changes(state), told, verbose=verbose)]
-    more = [*_trial_rows(state), *_remark_rows(outlook, told, verbose=verbose)]
-    width = max((len(_text(label)) for label, _ in (*facts, *changes, *more)), default=0)
+    told = "\n".join(_cell_text(value) for _, value in facts)
+    changes = [*_change_rows(_pending_changes(state), told, verbose=verbose)]
+    more = [*_trial_rows(state), *_unknown_and_hint_rows(outlook, told, verbose=verbose)]
+    width = max((len(_cell_text(label)) for label, _ in (*facts, *changes, *more)), default=0)
     above, diff, below = (
-        Table([(_padded(label, width), value) for label, value in rows])
+        Table([(_pad_label(label, width), value) for label, value in rows])
         for rows in (facts, changes, more)
     )
     title = (
-        "These changes are held back:" if changes and is_held_back(state) and not loader else ""
+        "These changes are held back:"
+        if changes and is_change_held_back(state) and not loader
+        else ""
     )
-    return Screen(headline, [above, "", title, diff, "", below], [*_advice(state)])
+    return Screen(headline, [above, "", title, diff, "", below], [*_advice_blocks(state)])
 
 
-def _text(cell: Cell) -> str:
+def _cell_text(cell: Cell) -> str:
     return cell if isinstance(cell, str) else cell.word
 
 
-def _padded(label: Cell, width: int) -> Cell:
+def _pad_label(label: Cell, width: int) -> Cell:
     if isinstance(label, str):
         return label.ljust(width)
     return label._replace(word=label.word.ljust(width))
 
 
 def _obstacle_rows(
-    state: Mapping[str, Any], following: NextBoot, *, verbose: bool
+    state: Mapping[str, Any], following: NextBootSummary, *, verbose: bool
 ) -> Iterator[Row]:
     outlook = state["next"]
     if outlook.get("outdated"):  # not in older states
@@ -177,8 +194,10 @@ def _obstacle_rows(
     if following.why:
         yield "reason", following.why
     yield from refusal_rows(state, verbose=verbose, lines=0)
-    yield from labeled(bad("damage"), (f"the known-good: {why}" for why in outlook["damage"]))
-    yield from labeled(bad("packages"), (row["what"] for row in state.get("half_installed", ())))
+    yield from labeled_rows(bad("damage"), (f"the known-good: {why}" for why in outlook["damage"]))
+    yield from labeled_rows(
+        bad("packages"), (row["what"] for row in state.get("half_installed", ()))
+    )
 
 
 def _trial_rows(state: Mapping[str, Any]) -> Iterator[Row]:
@@ -186,32 +205,37 @@ def _trial_rows(state: Mapping[str, Any]) -> Iterator[Row]:
         yield "rehearsal", state["next"]["rehearsed"].removeprefix("Rehearsed: ")
     if state["phase"] == Phase.ARMED and not waits_for_fleet(state):
         if state["next"]["loads"] is not None:
-            yield "way back", f"{name_of(state, state['known_good'])} stays the default"
+            yield (
+                "way back",
+                f"{boot_set_display_name(state, state['known_good'])} stays the default",
+            )
         if why := state.get("failed_before"):  # not in older states
             yield "retry", warning("it has failed here before", f": {why}")
-        yield from labeled("risk", against_protection(state)[:1])
-    elif _is_untried(state):
+        yield from labeled_rows("risk", trial_protection_gaps(state)[:1])
+    elif _is_unprotected_by_observe_mode(state):
         yield "way back", warning("none", " in observe mode")
 
 
-def _is_untried(state: Mapping[str, Any]) -> bool:
+def _is_unprotected_by_observe_mode(state: Mapping[str, Any]) -> bool:
     """Return whether only observe mode keeps a changed boot set from having a way back."""
     areas = {row["area"] for row in state["next"]["changes"] or ()}
     return state["mode"] == "observe" and not state["pinned"] and bool(areas - _OUTSIDE)
 
 
-def _remark_rows(outlook: Mapping[str, Any], told: str, *, verbose: bool) -> Iterator[Row]:
+def _unknown_and_hint_rows(
+    outlook: Mapping[str, Any], told: str, *, verbose: bool
+) -> Iterator[Row]:
     unknown = [why for why in (*outlook["unknown"], *outlook["not_seen"]) if why not in told]
-    yield from labeled("not known", first_of(unknown, _MAX_ROWS, verbose=verbose, lines=0))
-    yield from labeled("others say", first_of(outlook["evidence"], _MAX_ROWS, verbose=verbose))
+    yield from labeled_rows("not known", abridge(unknown, _MAX_ROWS, verbose=verbose, lines=0))
+    yield from labeled_rows("others say", abridge(outlook["evidence"], _MAX_ROWS, verbose=verbose))
 
 
-def _advice(state: Mapping[str, Any]) -> Iterator[Block]:
+def _advice_blocks(state: Mapping[str, Any]) -> Iterator[Block]:
     """Yield the advice of `status`, if it is about the next boot."""
     outlook = state["next"]
-    situation = situation_of(state)
+    situation = most_urgent_situation(state)
     if state["mode"] == "observe" and situation.word != NEEDS_YOU:
-        if _is_untried(state):
+        if _is_unprotected_by_observe_mode(state):
             yield Command("trialboot arm", "For a trial with a way back, run:")
     elif state["phase"] in AT_REST and (outlook["changes"] != [] or situation.word == NEEDS_YOU):
         yield from situation.advice("trialboot next")
@@ -220,11 +244,11 @@ def _advice(state: Mapping[str, Any]) -> Iterator[Block]:
 # --- the diff -----------------------------------------------------------------------------------
 
 
-def _changes(state: Mapping[str, Any]) -> list[Mapping[str, str]]:
+def _pending_changes(state: Mapping[str, Any]) -> list[Mapping[str, str]]:
     """Return the changes that are still to come, except the one in the headline."""
-    outlook, shown = state["next"], first_row(state)
+    outlook, shown = state["next"], find_default_override(state)
     rows = [row for row in outlook["changes"] or () if row != shown]
-    if is_same(outlook["wanted"], state["running"]) and is_held_back(state):
+    if is_same_boot_set(outlook["wanted"], state["running"]) and is_change_held_back(state):
         return [row for row in rows if row["area"] == Area.LOADER]  # the others run already
     return rows
 
@@ -237,18 +261,23 @@ def _change_rows(
         rows = [row for row in changes if row["area"] == area]
         minor = [] if verbose else [row for row in rows if _is_minor(row)]
         cells = [
-            cell for row in rows if verbose or not _is_minor(row) for cell in _cells(row, told)
+            cell
+            for row in rows
+            if verbose or not _is_minor(row)
+            for cell in _format_change_cells(row, told)
         ]
         if area != Area.COMMAND_LINE:
-            cells = first_of(cells, _MAX_ROWS, verbose=verbose, lines=0)
-        yield from labeled(_LABELS.get(area, area), [*cells, *_counted(area, minor)])
+            cells = abridge(cells, _MAX_ROWS, verbose=verbose, lines=0)
+        yield from labeled_rows(
+            _LABELS.get(area, area), [*cells, *_summarize_minor_changes(area, minor)]
+        )
 
 
 def _is_minor(change: Mapping[str, str]) -> bool:
-    return change["risk"] == Risk.NOTICE or bool(_module_verb(change))
+    return change["risk"] == Risk.NOTICE or bool(_module_change_kind(change))
 
 
-def _module_verb(change: Mapping[str, str]) -> str:
+def _module_change_kind(change: Mapping[str, str]) -> str:
     """Return what has happened to a module that is still there; empty for any other change."""
     if change["area"] != Area.MODULES:
         return ""
@@ -257,26 +286,29 @@ def _module_verb(change: Mapping[str, str]) -> str:
     return "rebuilt" if change["after"] == "rebuilt" else ""
 
 
-def _counted(area: str, changes: Sequence[Mapping[str, str]]) -> list[Cell]:
+def _summarize_minor_changes(area: str, changes: Sequence[Mapping[str, str]]) -> list[Cell]:
     other = "not used by this host" if area == Area.FIRMWARE else "minor"
     counts: Counter[str] = Counter()
     for change in changes:
         rest = _NOT_LISTED.fullmatch(change["subject"])
-        counts[_module_verb(change) or other] += int(rest[1]) if rest else 1
+        counts[_module_change_kind(change) or other] += int(rest[1]) if rest else 1
     text = ", ".join(f"{count} {kind}" for kind, count in counts.items())
     return [faint(f"{text} (--verbose)")] if changes else []
 
 
-def _cells(change: Mapping[str, str], told: str) -> list[Cell]:
+def _format_change_cells(change: Mapping[str, str], told: str) -> list[Cell]:
     """Return a change with its reason, unless the rows above already give the reason."""
     if change["area"] == Area.COMMAND_LINE:
-        return [*_argument_changes(change["before"], change["after"])]
+        return [*_diff_kernel_arguments(change["before"], change["after"])]
     why = f" ({change['why']})" if change["why"] and change["why"] not in told else ""
-    text = f"{_subject(change)}{_difference(change['before'], change['after'])}{why}"
+    text = (
+        f"{_format_subject_prefix(change)}"
+        f"{_format_before_after(change['before'], change['after'])}{why}"
+    )
     return [bad("DANGER", f" {text}") if change["risk"] == Risk.DANGER else text]
 
 
-def _subject(change: Mapping[str, str]) -> str:
+def _format_subject_prefix(change: Mapping[str, str]) -> str:
     subject = change["subject"]
     if subject == "release" or change["area"] == Area.INITRD:
         return ""
@@ -286,13 +318,13 @@ def _subject(change: Mapping[str, str]) -> str:
     return f"{subject}: "
 
 
-def _difference(before: str, after: str) -> str:
+def _format_before_after(before: str, after: str) -> str:
     if _HASH.fullmatch(before) and _HASH.fullmatch(after):
         return "changed"
     return after if before in _USUAL else f"{before} → {after}"
 
 
-def _argument_changes(before: str, after: str) -> list[str]:
+def _diff_kernel_arguments(before: str, after: str) -> list[str]:
     old, new = _ARGUMENT.findall(before), _ARGUMENT.findall(after)
     removed = [f"- {word}" for word in old if word not in new]
     added = [f"+ {word}" for word in new if word not in old]

@@ -3,17 +3,17 @@
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
-from trialboot.core.words import Phase, read_as
-from trialboot.report.blame import is_blamed
+from trialboot.core.words import Phase, phase_display_name
+from trialboot.report.blame import is_change_to_blame
 from trialboot.report.next_boot import (
-    named,
-    next_boot,
-    waits_for_contract,
+    describe_next_boot,
+    describe_wait_for_contract,
+    format_boot_set,
     waits_for_fleet,
     waits_for_one_shot,
 )
-from trialboot.report.summary import is_worse
-from trialboot.report.wrapping import WIDTH, fill
+from trialboot.report.summary import is_verdict_worse
+from trialboot.report.wrapping import WIDTH, wrap_text
 
 MAX_NOTICE: Final = 4
 """The maximum number of lines. The scripts that print the notice stop after one more."""
@@ -22,7 +22,7 @@ _THIS_BOOT: Final = "running command line"
 _UNPINNED: Final = "A pre-check failed, and nothing holds it back here"
 
 
-def against_protection(state: Mapping[str, Any]) -> list[str]:
+def trial_protection_gaps(state: Mapping[str, Any]) -> list[str]:
     """Return what the next boot would not recover from, if it is a trial."""
     if state["phase"] != Phase.ARMED or not state["next"] or waits_for_fleet(state):
         return []
@@ -30,9 +30,9 @@ def against_protection(state: Mapping[str, Any]) -> list[str]:
     return [why for why in state["next"]["protection"]["reasons"] if _THIS_BOOT not in why]
 
 
-def unprotected_lines(state: Mapping[str, Any]) -> list[str]:
+def protection_warning_lines(state: Mapping[str, Any]) -> list[str]:
     """Return, before a trial, which failure this host would not undo by itself."""
-    if not (reasons := against_protection(state)):
+    if not (reasons := trial_protection_gaps(state)):
         return []
     first, *others = reasons
     more = f" (and {len(others)} more: trialboot doctor)" if others else ""
@@ -44,7 +44,7 @@ def _damage_lines(state: Mapping[str, Any]) -> list[str]:
     outlook = state["next"]
     if not outlook:
         return []
-    shown = next_boot(state)
+    shown = describe_next_boot(state)
     return [f"The known-good is not whole: {w}." for w in outlook["damage"] if w not in shown]
 
 
@@ -60,45 +60,54 @@ def notice_lines(state: Mapping[str, Any]) -> list[str]:
     They are wrapped here, because nothing wraps them later. Each text is cut after two lines.
     """
     width = WIDTH - len(_PREFIX)
-    lines = [line for text in _notices(state) for line in fill(text, width, others="  ", most=2)]
+    lines = [
+        line
+        for text in _notices_by_urgency(state)
+        for line in wrap_text(text, width, others="  ", most=2)
+    ]
     if not lines:
         return []
     is_calm = state["phase"] in {Phase.STEADY, Phase.ARMED}
-    more = "status" if state["report_only"] or is_worse(state) else "next"
+    more = "status" if state["report_only"] or is_verdict_worse(state) else "next"
     end = f"more: trialboot {more if is_calm else 'why'}"
     return [f"{_PREFIX}{line}" for line in (*lines[:MAX_NOTICE], end)]
 
 
-def _notices(state: Mapping[str, Any]) -> Iterator[str]:
+def _notices_by_urgency(state: Mapping[str, Any]) -> Iterator[str]:
     """Yield what everybody at this host should know, the worst first."""
     outlook, refused = state["next"], state["refused"]
     is_calm = state["phase"] in {Phase.STEADY, Phase.ARMED}
     yield from (f"No reboot yet: {row['what']}." for row in state.get("half_installed", ()))
-    yield from _calm_notices(state) if is_calm else _trial_notices(state)
+    yield from _notices_outside_trial(state) if is_calm else _trial_notices(state)
     if outlook and (outlook["changes"] != [] or outlook["damage"]) and (is_calm or refused):
-        yield next_boot(state)
+        yield describe_next_boot(state)
     yield from _damage_lines(state)
     yield from _failed_before_lines(state) if state["phase"] == Phase.ARMED else ()
-    if refused and not waits_for_one_shot(state) and not waits_for_contract(state):
+    if refused and not waits_for_one_shot(state) and not describe_wait_for_contract(state):
         head = "It is not tried" if state["pinned"] or refused["obstacles"] else _UNPINNED
         yield f"{head}: {[*refused['obstacles'], *refused['objections']][0]}"
-    yield from unprotected_lines(state)
+    yield from protection_warning_lines(state)
 
 
-def _calm_notices(state: Mapping[str, Any]) -> Iterator[str]:
+def _notices_outside_trial(state: Mapping[str, Any]) -> Iterator[str]:
     if state["report_only"]:
         yield "the record could not be read: only reports are made"
-    if is_worse(state):
+    if is_verdict_worse(state):
         first, *others = state["verdict"]["reasons"]
         more = f" (and {len(others)} more)" if others else ""
         yield f"this node is worse than before: {first}{more}"
 
 
 def _trial_notices(state: Mapping[str, Any]) -> Iterator[str]:
-    yield f"{read_as(state['phase'])}: {state['meaning']}"
+    yield f"{phase_display_name(state['phase'])}: {state['meaning']}"
     if state["phase"] == Phase.TRIAL:
-        yield f"a reboot now would go back to the known-good {named(state['known_good'])}"
+        yield (
+            f"a reboot now would go back to the known-good {format_boot_set(state['known_good'])}"
+        )
     elif state["condemned"]:
         failed = state["condemned"][-1]
         why = failed["why"].removeprefix(f"{failed['release']} ")
-        yield f"{'failed' if is_blamed(failed) else 'not proven'}: {failed['release']}: {why}"
+        yield (
+            f"{'failed' if is_change_to_blame(failed) else 'not proven'}: "
+            f"{failed['release']}: {why}"
+        )

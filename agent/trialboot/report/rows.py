@@ -5,11 +5,15 @@ from typing import Any, Final, TypeAlias
 
 from trialboot.core.regex import regex
 from trialboot.core.words import Outcome, Phase
-from trialboot.report.layout import Cell, Toned, bad, brief, faint, good, warning
-from trialboot.report.next_boot import is_same, waits_for_contract, waits_for_one_shot
+from trialboot.report.layout import Cell, ColoredText, bad, faint, good, limit_lines, warning
+from trialboot.report.next_boot import (
+    describe_wait_for_contract,
+    is_same_boot_set,
+    waits_for_one_shot,
+)
 
 Row: TypeAlias = tuple[Cell, ...]
-ANSWERS: Final[Mapping[str, Toned]] = {
+ANSWERS: Final[Mapping[str, ColoredText]] = {
     "fail": bad("FAIL"),
     "no_verdict": warning("open"),
     "pass": good("pass"),
@@ -27,41 +31,45 @@ _TURNING_POINTS: Final = ("armed: ", "trial: ", "blessed: ", *_FAILED)
 """The prefixes of the moments that begin or end a trial."""
 
 
-def name_of(state: Mapping[str, Any], boot_set: Mapping[str, Any] | None) -> str:
+def boot_set_display_name(state: Mapping[str, Any], boot_set: Mapping[str, Any] | None) -> str:
     """Return the release of a boot set, marked if the known-good is another one of that name."""
     if not boot_set:
         return "an unknown boot set"
     known_good, release = state["known_good"], str(boot_set["release"])
-    is_twin = known_good and known_good["release"] == release and not is_same(known_good, boot_set)
+    is_twin = (
+        known_good
+        and known_good["release"] == release
+        and not is_same_boot_set(known_good, boot_set)
+    )
     return f"the changed {release}" if is_twin else release
 
 
-def when(at: str) -> str:
+def format_month_day_time(at: str) -> str:
     """Format a record's timestamp in UTC, without the year and the seconds."""
     return f"{at[5:10]} {at[11:16]}"
 
 
-def minutes(seconds: float) -> str:
+def format_minutes(seconds: float) -> str:
     """Format a duration as minutes and seconds."""
     return f"{int(seconds) // 60}:{int(seconds) % 60:02}"
 
 
-def labeled(label: Cell, values: Iterable[Cell]) -> Iterator[Row]:
+def labeled_rows(label: Cell, values: Iterable[Cell]) -> Iterator[Row]:
     """Yield a row for each value; only the first has the label."""
     for place, value in enumerate(values):
         yield ("" if place else label, value)
 
 
-def first_of(values: Sequence[Cell], most: int, *, verbose: bool, lines: int = 2) -> list[Cell]:
+def abridge(values: Sequence[Cell], most: int, *, verbose: bool, lines: int = 2) -> list[Cell]:
     """Return the first values, cut after some lines, and a count of the rest; or all, whole."""
     if verbose:
         return [*values]
     left = len(values) - most
     more = [faint(f"… and {left} more (--verbose)")] if left > 0 else []
-    return [*(brief(value, lines) for value in values[:most]), *more]
+    return [*(limit_lines(value, lines) for value in values[:most]), *more]
 
 
-def causes_first(reasons: Iterable[str]) -> list[str]:
+def sort_kernel_refusals_first(reasons: Iterable[str]) -> list[str]:
     """Return the reasons of a verdict, with the kernel's own refusals first."""
     ranked = sorted(reasons, key=lambda reason: not _REFUSAL.match(reason))
     # In front, «it» no longer follows the unit that it refers to.
@@ -70,18 +78,18 @@ def causes_first(reasons: Iterable[str]) -> list[str]:
     ]
 
 
-def last_turn(state: Mapping[str, Any]) -> Mapping[str, str] | None:
+def last_trial_start_or_end(state: Mapping[str, Any]) -> Mapping[str, str] | None:
     """Return the last moment that began or ended a trial; None if the story has none."""
     moments = reversed(state["story"])
     return next((each for each in moments if each["text"].startswith(_TURNING_POINTS)), None)
 
 
-def last_failure(state: Mapping[str, Any]) -> Mapping[str, Any] | None:
+def last_failed_boot_set(state: Mapping[str, Any]) -> Mapping[str, Any] | None:
     """Return the failed boot set if the last trial is the one that failed, or it was recalled."""
     if not state["condemned"]:
         return None
     failed: Mapping[str, Any] = state["condemned"][-1]
-    turn = last_turn(state)
+    turn = last_trial_start_or_end(state)
     if failed.get("recalled"):  # not in older states
         is_last = any(moment["text"] == failed["why"] for moment in state["story"])
         return failed if is_last and (not turn or turn["at"] <= failed["at"]) else None
@@ -90,34 +98,34 @@ def last_failure(state: Mapping[str, Any]) -> Mapping[str, Any] | None:
     return failed if state["phase"] in _AFTER_FAILURE else None
 
 
-def cause_of(failed: Mapping[str, Any]) -> list[str]:
+def failure_reasons(failed: Mapping[str, Any]) -> list[str]:
     """Return why a boot set failed: the cause first, then the other findings."""
     release, why = f"{failed['release']} ", failed["why"]
     own = f"it {why.removeprefix(release)}" if why.startswith(release) else why
-    return causes_first(failed.get("reasons", ())) or [own]
+    return sort_kernel_refusals_first(failed.get("reasons", ())) or [own]
 
 
-def findings_of(verdict: Mapping[str, Any] | None) -> list[str]:
+def verdict_findings(verdict: Mapping[str, Any] | None) -> list[str]:
     """Return what speaks against a boot, the cause first; empty if it is sound or not judged."""
     if not verdict or verdict["outcome"] == Outcome.SOUND:
         return []
-    return causes_first([*verdict["reasons"], *verdict["evidence"]])
+    return sort_kernel_refusals_first([*verdict["reasons"], *verdict["evidence"]])
 
 
 def refusal_rows(state: Mapping[str, Any], *, verbose: bool, lines: int = 3) -> Iterator[Row]:
     """Yield why a change is not tried, unless it only waits."""
     refused = state["refused"]
-    if refused and not waits_for_contract(state) and not waits_for_one_shot(state):
+    if refused and not describe_wait_for_contract(state) and not waits_for_one_shot(state):
         reasons = [*refused["obstacles"], *refused["objections"]]
         label = "not tried" if state["pinned"] else "pre-check"
-        yield from labeled(label, first_of(reasons, 3, verbose=verbose, lines=lines))
+        yield from labeled_rows(label, abridge(reasons, 3, verbose=verbose, lines=lines))
 
 
 def probation_rows(state: Mapping[str, Any]) -> Iterator[Row]:
     """Yield until when the known-good is on probation, and what has happened in it."""
     if not (probation := state.get("probation")):  # not in older states
         return
-    until = f"until {when(probation['until'])} UTC"
+    until = f"until {format_month_day_time(probation['until'])} UTC"
     crashes, others = probation["crashes"], probation["abrupt_ends"] - probation["crashes"]
     counts = [
         f"{crashes} crash{'es' * (crashes > 1)}" if crashes else "",
@@ -129,7 +137,7 @@ def probation_rows(state: Mapping[str, Any]) -> Iterator[Row]:
         yield "probation", f"{until}; no crash so far"
 
 
-def cordon_of(cluster: Mapping[str, Any]) -> Cell:
+def describe_cordon(cluster: Mapping[str, Any]) -> Cell:
     """Return who has cordoned the node, or that nobody has."""
     if cluster["foreign_cordon"]:
         whose = cluster.get("whose_cordon") or "cordoned by somebody else; left alone"

@@ -5,9 +5,9 @@ from typing import Any, NamedTuple
 
 from trialboot.core.words import Phase
 from trialboot.report.layout import Block, Headline
-from trialboot.report.next_boot import next_boot, only_tries_nothing
-from trialboot.report.notice import unprotected_lines
-from trialboot.report.situation import NOTHING, Situation, situation_of
+from trialboot.report.next_boot import describe_next_boot, is_reboot_safe_but_useless
+from trialboot.report.notice import protection_warning_lines
+from trialboot.report.situation import NOTHING, Situation, most_urgent_situation
 
 
 class Screen(NamedTuple):
@@ -26,15 +26,19 @@ class Screen(NamedTuple):
         return [stale.headline, *stale.advice(""), "", last, "", *self.body, "", *self.appendix]
 
 
-def reboot_lines(state: Mapping[str, Any]) -> list[str]:
+def format_may_reboot_answer(state: Mapping[str, Any]) -> list[str]:
     """Return whether this host may be rebooted, and if not, the reasons and what to do."""
     answer = state["may_reboot"]
     if answer["answer"]:
-        return ["yes: nothing speaks against a reboot", *unprotected_lines(state)]
-    situation = situation_of(state)
+        return ["yes: nothing speaks against a reboot", *protection_warning_lines(state)]
+    situation = most_urgent_situation(state)
     command = f" («{situation.command}»)" if situation.command else ""
     todo = [f"to do: {situation.todo or NOTHING}{command}"]
-    if only_tries_nothing(state):
-        return ["no: a reboot is safe, but tries no change", f"  {next_boot(state)}", *todo]
+    if is_reboot_safe_but_useless(state):
+        return [
+            "no: a reboot is safe, but tries no change",
+            f"  {describe_next_boot(state)}",
+            *todo,
+        ]
     lines = ["no:", *(f"  {why}" for why in answer["reasons"])]
     return lines if state["phase"] == Phase.ARMED or not situation.todo else [*lines, *todo]

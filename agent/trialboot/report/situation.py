@@ -9,18 +9,18 @@ from typing import Any, Final, NamedTuple
 from trialboot.core.gate.armed import IN_VAIN
 from trialboot.core.protection import FIRST_REBOOT
 from trialboot.core.words import Answer, Control, Outcome, Phase, Said
-from trialboot.report.blame import last_control
-from trialboot.report.layout import Block, Command, Headline, Tone, Toned, good
+from trialboot.report.blame import last_known_good_comparison
+from trialboot.report.layout import Block, ColoredText, Command, Headline, Tone, good
 from trialboot.report.next_boot import (
-    is_same,
-    tells_after_reboot,
-    waits_for_contract,
+    describe_wait_for_contract,
+    is_running_unknown_until_reboot,
+    is_same_boot_set,
     waits_for_fleet,
     waits_for_one_shot,
 )
 from trialboot.report.progress import VerifyProgress
-from trialboot.report.rows import AT_REST, minutes, name_of
-from trialboot.report.summary import has_crashed, is_worse
+from trialboot.report.rows import AT_REST, boot_set_display_name, format_minutes
+from trialboot.report.summary import has_crashed_on_probation, is_verdict_worse
 
 OK, READY, OBSERVING = "OK", "READY", "OBSERVING"
 WAITING, HELD, ON_TRIAL, RECOVERED = "WAITING", "HELD", "ON TRIAL", "RECOVERED"
@@ -70,15 +70,21 @@ class Situation(NamedTuple):
         if self.todo.startswith(NOTHING):
             yield good("Nothing to do", self.todo.removeprefix(NOTHING))
         elif self.todo:
-            yield Toned(Tone.STRONG, "To do", f": {self.todo}")
+            yield ColoredText(Tone.STRONG, "To do", f": {self.todo}")
         if self.command and self.command != screen:
             yield Command(self.command, "More:" if self.command in _SHOWING else "Run:")
 
 
-def situation_of(state: Mapping[str, Any], progress: VerifyProgress | None = None) -> Situation:
+def most_urgent_situation(
+    state: Mapping[str, Any], progress: VerifyProgress | None = None
+) -> Situation:
     """Return the most urgent thing that is true of this node."""
     is_at_rest = state["phase"] in AT_REST
-    found = next(_at_rest(state)) if is_at_rest else _in_trial(state, progress)
+    found = (
+        next(_situations_at_rest(state))
+        if is_at_rest
+        else _trial_or_rollback_situation(state, progress)
+    )
     for row in state.get("half_installed", ()):  # not in older states
         text = "packages are half installed" if is_at_rest else found.text
         todo = "finish the package run, and do not reboot before that"
@@ -93,20 +99,32 @@ def situation_of(state: Mapping[str, Any], progress: VerifyProgress | None = Non
 # --- from the trial's boot to the end of a rollback ----------------------------------------------
 
 
-def _in_trial(state: Mapping[str, Any], progress: VerifyProgress | None) -> Situation:
+def _trial_or_rollback_situation(
+    state: Mapping[str, Any], progress: VerifyProgress | None
+) -> Situation:
     if state["mode"] == "observe":
         return Situation(WAITING, "the boot loader is being given back to this host")
     if state["phase"] == Phase.TRIAL:
-        return _unsure(state) if state["verdict"] else _on_trial(state, progress)
-    return _condemned(state) if state["phase"] == Phase.CONDEMNED else _stranded(state)
+        return (
+            _unsure_trial_situation(state)
+            if state["verdict"]
+            else _running_trial_situation(state, progress)
+        )
+    return (
+        _failed_trial_situation(state)
+        if state["phase"] == Phase.CONDEMNED
+        else _stranded_situation(state)
+    )
 
 
-def _on_trial(state: Mapping[str, Any], progress: VerifyProgress | None) -> Situation:
-    new = name_of(state, state["candidate"])
+def _running_trial_situation(
+    state: Mapping[str, Any], progress: VerifyProgress | None
+) -> Situation:
+    new = boot_set_display_name(state, state["candidate"])
     todo = f"{NOTHING}: a trial that fails rolls back by itself"
     if not progress:
         return Situation(ON_TRIAL, f"{new} is being checked", todo, WATCH)
-    when = f"within {minutes(progress.left)}" if progress.left else "soon"
+    when = f"within {format_minutes(progress.left)}" if progress.left else "soon"
     answers = {answer for answer, _ in progress.checks.values()}
     if answers == {"pass"}:
         return Situation(ON_TRIAL, f"{new} passes all checks so far", todo, WATCH)
@@ -115,21 +133,22 @@ def _on_trial(state: Mapping[str, Any], progress: VerifyProgress | None) -> Situ
     return Situation(ON_TRIAL, f"{new} gets its verdict {when}", todo, WATCH)
 
 
-def _unsure(state: Mapping[str, Any]) -> Situation:
+def _unsure_trial_situation(state: Mapping[str, Any]) -> Situation:
     return Situation(
         NEEDS_YOU,
-        f"the trial of {name_of(state, state['candidate'])} is undecided, and does not roll back",
+        f"the trial of {boot_set_display_name(state, state['candidate'])} is undecided, and does "
+        "not roll back",
         "clear up the reasons: the node stays cordoned and is checked again. Or decide now: "
         f"keep it with «{_BLESS}», or roll back",
         _ROLL_BACK,
     )
 
 
-def _condemned(state: Mapping[str, Any]) -> Situation:
-    back, ended = name_of(state, state["known_good"]), _ended(state)
+def _failed_trial_situation(state: Mapping[str, Any]) -> Situation:
+    back, ended = boot_set_display_name(state, state["known_good"]), _describe_trial_end(state)
     if not state["known_good"]:
         return Situation(NEEDS_YOU, f"{ended}, and there is no known-good", "repair this boot")
-    if not is_same(state["known_good"], state["running"]):
+    if not is_same_boot_set(state["known_good"], state["running"]):
         todo = f"{NOTHING}: this node reboots by itself"
         return Situation(ROLLING_BACK, f"{ended}; {back} boots next", todo, WHY)
     if not state["verdict"]:
@@ -143,29 +162,36 @@ def _condemned(state: Mapping[str, Any]) -> Situation:
     )
 
 
-def _ended(state: Mapping[str, Any]) -> str:
+def _describe_trial_end(state: Mapping[str, Any]) -> str:
     """Return how the last trial ended, without blaming a change that may be innocent."""
-    new = name_of(state, state["condemned"][-1] if state["condemned"] else state["candidate"])
-    return f"{new} is in doubt" if last_control(state) == Control.DOUBTED else f"{new} failed"
+    new = boot_set_display_name(
+        state, state["condemned"][-1] if state["condemned"] else state["candidate"]
+    )
+    return (
+        f"{new} is in doubt"
+        if last_known_good_comparison(state) == Control.DOUBTED
+        else f"{new} failed"
+    )
 
 
-def _stranded(state: Mapping[str, Any]) -> Situation:
-    if last_control(state) == Control.NODE:
+def _stranded_situation(state: Mapping[str, Any]) -> Situation:
+    if last_known_good_comparison(state) == Control.NODE:
         return Situation(
             NEEDS_YOU,
             "the known-good has the same fault; the node stays cordoned",
-            f"look for the cause on this node{_or_packages(state)}; a device may need a power "
+            f"look for the cause on this node{_other_packages_hint(state)}; a device may "
+            "need a power "
             "cycle. Passing checks uncordon the node",
             WHY,
         )
-    if is_worse(state) and is_same(state["known_good"], state["running"]):
+    if is_verdict_worse(state) and is_same_boot_set(state["known_good"], state["running"]):
         text = "the known-good fails too; the node stays cordoned"
         return Situation(NEEDS_YOU, text, "repair this boot. Passing checks uncordon it", WHY)
     text = "no proven boot set is left; the node stays cordoned"
     return Situation(NEEDS_YOU, text, f"look at this node by hand, then «{_RETRY}»", WHY)
 
 
-def _or_packages(state: Mapping[str, Any]) -> str:
+def _other_packages_hint(state: Mapping[str, Any]) -> str:
     others = state.get("other_packages")  # not in older states
     return ", or in the other packages" if others and others["count"] != 0 else ""
 
@@ -173,35 +199,38 @@ def _or_packages(state: Mapping[str, Any]) -> str:
 # --- at rest -------------------------------------------------------------------------------------
 
 
-def _at_rest(state: Mapping[str, Any]) -> Iterator[Situation]:
+def _situations_at_rest(state: Mapping[str, Any]) -> Iterator[Situation]:
     """Yield what is true of a node outside a trial, the most urgent first; never nothing."""
-    yield from _broken(state)
+    yield from _broken_node_situations(state)
     if state["mode"] == "observe" and state["pinned"]:
         yield Situation(WAITING, "the boot loader is being given back to this host")
-    yield from _on_probation(state)
+    yield from _probation_situations(state)
     if state["refused"]:
-        yield _refused(state)
+        yield _refused_change_situation(state)
     if state["verdict"] and state["verdict"]["outcome"] == Outcome.UNSURE:
         text = "the checks cannot tell whether this boot is sound"
         yield Situation(ATTENTION, text, "clear up the reasons; it is checked again", _VERIFY)
     yield _BY_PHASE[Phase(state["phase"])](state)
 
 
-def _broken(state: Mapping[str, Any]) -> Iterator[Situation]:
+def _broken_node_situations(state: Mapping[str, Any]) -> Iterator[Situation]:
     if state["report_only"]:
         todo = "look at the record that was set aside, then start afresh"
         yield Situation(NEEDS_YOU, "trialboot only reports, and tries nothing", todo, _RETRY)
     if (state["next"] or {}).get("damage"):
         todo = "install the known-good's packages again, unless trialboot repairs it soon"
         yield Situation(NEEDS_YOU, "the known-good is damaged", todo)
-    if not is_worse(state):
+    if not is_verdict_worse(state):
         return
     text = "this node is worse than on its last sound boot"
     if state.get("drill") and state["drill"]["cut_off"]:
         yield Situation(ROLLING_BACK, state["drill"]["text"], f"{NOTHING}: it reboots by itself")
-    elif state["phase"] == Phase.RECOVERED and last_control(state) == Control.ELSEWHERE:
+    elif (
+        state["phase"] == Phase.RECOVERED
+        and last_known_good_comparison(state) == Control.ELSEWHERE
+    ):
         text = "the known-good has the same fault, which may lie outside this node"
-        todo = f"look for the cause in the cluster{_or_packages(state)}, then «{_RETRY}»"
+        todo = f"look for the cause in the cluster{_other_packages_hint(state)}, then «{_RETRY}»"
         yield Situation(NEEDS_YOU, text, todo, WHY)
     elif state["phase"] == Phase.ARMED:
         todo = "repair it before the reboot, or the change may be blamed"
@@ -210,21 +239,21 @@ def _broken(state: Mapping[str, Any]) -> Iterator[Situation]:
         yield Situation(NEEDS_YOU, text, "repair it; there is no change to roll back", _VERIFY)
 
 
-def _on_probation(state: Mapping[str, Any]) -> Iterator[Situation]:
-    back = name_of(state, state["known_good"])
+def _probation_situations(state: Mapping[str, Any]) -> Iterator[Situation]:
+    back = boot_set_display_name(state, state["known_good"])
     if state.get("wants_reboot") and state["phase"] != Phase.ARMED:  # not in older states
         todo = f"reboot into {back}, unless a reboot daemon does that"
         yield Situation(ATTENTION, state["wants_reboot"], todo, _REBOOT_IN_TURN)
-    if has_crashed(state) and state["phase"] == Phase.STEADY:
+    if has_crashed_on_probation(state) and state["phase"] == Phase.STEADY:
         todo = f"roll back if the change caused it. If not, run «{_RETRY}»"
         yield Situation(ATTENTION, f"{back} has crashed on probation", todo, _ROLL_BACK)
 
 
-def _refused(state: Mapping[str, Any]) -> Situation:
-    new = name_of(state, state["refused"])
+def _refused_change_situation(state: Mapping[str, Any]) -> Situation:
+    new = boot_set_display_name(state, state["refused"])
     if waits_for_one_shot(state):
         return Situation(WAITING, f"{new} is tried after somebody's one-shot", NOTHING, _NEXT)
-    if waits_for_contract(state):
+    if describe_wait_for_contract(state):
         return Situation(WAITING, f"{new} is tried once there is a contract", NOTHING, _NEXT)
     if state["refused"]["obstacles"]:
         return Situation(
@@ -237,29 +266,29 @@ def _refused(state: Mapping[str, Any]) -> Situation:
     if not state["pinned"]:
         todo = "install what is missing before the next reboot"
         return Situation(NEEDS_YOU, f"{text}, and nothing holds it back", todo, _NEXT)
-    if is_same(state["running"], state["refused"]):
+    if is_same_boot_set(state["running"], state["refused"]):
         todo = "reboot into the known-good, or keep what runs now"
         return Situation(ATTENTION, f"{text}, and was booted by hand", todo, _BLESS)
     todo = "install what is missing; «trialboot allow» tries the change without it"
     return Situation(ATTENTION, f"{text}, and is not tried", todo, _NEXT)
 
 
-def _steady(state: Mapping[str, Any]) -> Situation:
+def _steady_situation(state: Mapping[str, Any]) -> Situation:
     if hold := state.get("hold"):  # not in older states
         end = "the hold ends by itself" if hold["until"] else "«trialboot release» ends the hold"
         return Situation(HELD, "no change is tried", f"{NOTHING}: {end}")
     if drill := state.get("drill"):  # not in older states
         return Situation(WAITING, f"a drill is under way: {drill['text']}")
-    if tells_after_reboot(state):
+    if is_running_unknown_until_reboot(state):
         return Situation(ATTENTION, "what runs now is not known", FIRST_REBOOT)
     if state["next"] and state["next"]["changes"] is None:
         todo = "repair what cannot be read"
         return Situation(ATTENTION, "what the next boot changes is not known", todo, _NEXT)
-    return _calm(state)
+    return _nothing_pending_situation(state)
 
 
-def _calm(state: Mapping[str, Any]) -> Situation:
-    running = name_of(state, state["running"]) if state["running"] else "this boot"
+def _nothing_pending_situation(state: Mapping[str, Any]) -> Situation:
+    running = boot_set_display_name(state, state["running"]) if state["running"] else "this boot"
     if not state["verdict"]:
         return Situation(WAITING, f"{running} is being checked", command=WATCH)
     if state["mode"] == "observe":
@@ -270,10 +299,16 @@ def _calm(state: Mapping[str, Any]) -> Situation:
     return Situation(OK, f"{running} is sound")
 
 
-def _recovered(state: Mapping[str, Any]) -> Situation:
-    back, control = name_of(state, state["known_good"]), last_control(state)
+def _recovered_situation(state: Mapping[str, Any]) -> Situation:
+    back, control = (
+        boot_set_display_name(state, state["known_good"]),
+        last_known_good_comparison(state),
+    )
     if control in {Control.OVER, Control.NODE, Control.ELSEWHERE}:
-        text = f"{name_of(state, state['condemned'][-1])} is neither proven nor to blame"
+        text = (
+            f"{boot_set_display_name(state, state['condemned'][-1])} is neither proven "
+            "nor to blame"
+        )
         when = "the fault is over, so" if control == Control.OVER else "once the cause is known,"
         fleet = "; other nodes wait for that" if state.get("fleet") else ""
         return Situation(ATTENTION, text, f"{when} try the change again{fleet}", _RETRY)
@@ -281,13 +316,13 @@ def _recovered(state: Mapping[str, Any]) -> Situation:
     todo, command = brought.get("advice", "install a newer version of what failed"), WHY
     if f"«{brought.get('undo')}»" in todo:
         todo, command = todo.replace(f"«{brought['undo']}»", "this command"), brought["undo"]
-    return Situation(RECOVERED, f"{_ended(state)}; back on {back}", todo, command)
+    return Situation(RECOVERED, f"{_describe_trial_end(state)}; back on {back}", todo, command)
 
 
-def _armed(state: Mapping[str, Any]) -> Situation:
-    new = name_of(state, state["candidate"])
+def _armed_situation(state: Mapping[str, Any]) -> Situation:
+    new = boot_set_display_name(state, state["candidate"])
     if waits_for_fleet(state):
-        return _for_fleet(state["fleet"] or {}, new)
+        return _waiting_for_fleet_situation(state["fleet"] or {}, new)
     for why in state["may_reboot"]["reasons"]:
         return Situation(WAITING, f"{new} is to be tried", f"no reboot yet: {why}")
     fleet = state.get("fleet") or {}
@@ -300,11 +335,11 @@ def _armed(state: Mapping[str, Any]) -> Situation:
     )
 
 
-def _for_fleet(fleet: Mapping[str, Any], new: str) -> Situation:
+def _waiting_for_fleet_situation(fleet: Mapping[str, Any], new: str) -> Situation:
     entries, text = fleet.get("entries", ()), f"{new} waits, and the rollout has stopped"
     failures = [e for e in entries if e["says"] in {Said.WORSE, Said.REFUSED}]
     match fleet.get("answer"):
-        case Answer.WAIT if todo := _for_stalled_rollout(fleet):
+        case Answer.WAIT if todo := _stalled_rollout_advice(fleet):
             return Situation(ATTENTION, text, todo, _FLEET)
         case Answer.FAILED if failures and all(e.get("shared") for e in failures):
             todo = f"repair {failures[0]['node']}, then run «{_RETRY}» there"
@@ -320,7 +355,7 @@ def _for_fleet(fleet: Mapping[str, Any], new: str) -> Situation:
             return Situation(WAITING, f"{new} waits for this node's turn", todo, _FLEET)
 
 
-def _for_stalled_rollout(fleet: Mapping[str, Any]) -> str:
+def _stalled_rollout_advice(fleet: Mapping[str, Any]) -> str:
     """Return advice if waiting alone does not help; otherwise empty."""
     for entry in fleet["entries"]:
         if entry.get("silent"):  # not in older states
@@ -334,7 +369,7 @@ def _for_stalled_rollout(fleet: Mapping[str, Any]) -> str:
 
 
 _BY_PHASE: Final[Mapping[Phase, Callable[[Mapping[str, Any]], Situation]]] = {
-    Phase.STEADY: _steady,
-    Phase.ARMED: _armed,
-    Phase.RECOVERED: _recovered,
+    Phase.STEADY: _steady_situation,
+    Phase.ARMED: _armed_situation,
+    Phase.RECOVERED: _recovered_situation,
 }

@@ -13,28 +13,28 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Asked
 from trialboot.core.nextboot.change import Change
-from trialboot.core.packages.origin import brought_by, others_changed
-from trialboot.core.packages.transaction import Transaction, changed_count, describe
+from trialboot.core.packages.origin import find_boot_set_origin, non_boot_package_changes
+from trialboot.core.packages.transaction import Transaction, changed_count, describe_transaction
 from trialboot.core.protection import Protection
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.drill import CUT_OFF
-from trialboot.core.trial.may_reboot import known_half_installed
+from trialboot.core.trial.may_reboot import half_installed_if_current
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.reboot import boots_another, why_held_back
+from trialboot.core.trial.reboot import next_boot_differs, why_held_back
 from trialboot.core.trial.values import (
     Choice,
     Condemned,
     Trial,
-    default_of,
-    is_cut_off,
     is_known_good,
+    is_network_drill_active,
+    pinned_boot_set,
 )
 from trialboot.core.verify.verdict import CheckAnswer, Verdict, is_idle
 from trialboot.core.words import Control, Outcome, Phase
-from trialboot.report.crashes import crashes_of, probation_of
-from trialboot.report.fleet_state import fleet_of
-from trialboot.report.state_file import FORMAT, without_names
+from trialboot.report.crashes import crashes_to_json, probation_to_json
+from trialboot.report.fleet_state import fleet_answer_to_json
+from trialboot.report.state_file import FORMAT, to_untagged_json
 from trialboot.writers.store import Delivered
 
 MAX_TRANSACTIONS: Final = 10
@@ -60,7 +60,7 @@ _COMPARED: Final[Mapping[tuple[Phase, Control | None], str]] = {
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class View:
+class StateSources:
     """What the state file is made from."""
 
     at: Timestamp
@@ -102,7 +102,7 @@ class View:
     """Why the armed candidate has no permission; empty if it has, or none is armed."""
 
 
-def state_of(view: View) -> dict[str, Any]:
+def build_state_json(view: StateSources) -> dict[str, Any]:
     """Return the whole state as plain JSON values."""
     trial = view.trial
     return {
@@ -111,41 +111,43 @@ def state_of(view: View) -> dict[str, Any]:
         "at": view.at,
         "mode": view.mode,
         "phase": str(trial.phase),
-        "meaning": _meaning(view),
+        "meaning": _describe_phase(view),
         "boot": trial.boot,
         "boot_duration_seconds": view.boot_duration,
         "out_of_service_seconds": view.away,
         "report_only": trial.report_only,
         "trouble": list(view.trouble),
         "pinned": trial.pinned and not view.being_kept,
-        "known_good": _boot_set(trial.known_good),
-        "kept_entry": _kept_entry(view),
-        "previous": _boot_set(trial.previous),
-        "probation": probation_of(trial, view.probation_seconds),
-        "crashes": crashes_of(view.ends),
+        "known_good": _boot_set_to_json(trial.known_good),
+        "kept_entry": _kept_entry_to_json(view),
+        "previous": _boot_set_to_json(trial.previous),
+        "probation": probation_to_json(trial, view.probation_seconds),
+        "crashes": crashes_to_json(view.ends),
         "wants_reboot": trial.wants_reboot,
-        "hold": without_names(trial.hold) if trial.hold else None,
-        "drill": _drill(view),
-        "drilled": without_names(trial.drilled) if trial.drilled else None,
-        "running": _choice(trial.running),
-        "candidate": _choice(trial.candidate),
-        "failed_before": _failed_before(trial),
-        "condemned": [_condemned(item) for item in trial.condemned],
-        "brought": _brought(view),
-        "other_packages": _other_packages(view),
-        "refused": without_names(trial.refused) if trial.refused else None,
-        "verdict": _verdict(trial.judged),
+        "hold": to_untagged_json(trial.hold) if trial.hold else None,
+        "drill": _drill_to_json(view),
+        "drilled": to_untagged_json(trial.drilled) if trial.drilled else None,
+        "running": _choice_to_json(trial.running),
+        "candidate": _choice_to_json(trial.candidate),
+        "failed_before": _why_candidate_failed_before(trial),
+        "condemned": [_failed_boot_set_to_json(item) for item in trial.condemned],
+        "brought": _culprit_package_run_json(view),
+        "other_packages": _other_package_changes_json(view),
+        "refused": to_untagged_json(trial.refused) if trial.refused else None,
+        "verdict": _verdict_to_json(trial.judged),
         "verifying": view.verifying,
-        "next": _next(view),
+        "next": _next_boot_to_json(view),
         "may_reboot": {
             "answer": not view.against_reboot,
             "reasons": list(view.against_reboot),
         },
         "half_installed": [
-            without_names(row) for row in known_half_installed(view.outlook, view.outdated)
+            to_untagged_json(row) for row in half_installed_if_current(view.outlook, view.outdated)
         ],
-        "transactions": [_transaction(item) for item in view.transactions[-MAX_TRANSACTIONS:]],
-        "story": [without_names(moment) for moment in trial.story],
+        "transactions": [
+            _transaction_to_json(item) for item in view.transactions[-MAX_TRANSACTIONS:]
+        ],
+        "story": [to_untagged_json(moment) for moment in trial.story],
         "cluster": {
             "cordon_wished": view.desires_cordon,
             "cordoned": view.delivered.cordoned if view.delivered else None,
@@ -154,12 +156,12 @@ def state_of(view: View) -> dict[str, Any]:
             "seen_at": view.node_seen_at,
             "waiting": view.waiting,
         },
-        "fleet": fleet_of(view.asked, is_member=view.is_member),
+        "fleet": fleet_answer_to_json(view.asked, is_member=view.is_member),
         "counters": dict(view.counters),
     }
 
 
-def _meaning(view: View) -> str:
+def _describe_phase(view: StateSources) -> str:
     trial = view.trial
     if view.mode == "observe" and trial.pinned:
         return "the boot loader is being given back to this host"
@@ -172,21 +174,21 @@ def _meaning(view: View) -> str:
     return _COMPARED.get((trial.phase, control), _PHASES[trial.phase])
 
 
-def _kept_entry(view: View) -> dict[str, bool] | None:
+def _kept_entry_to_json(view: StateSources) -> dict[str, bool] | None:
     """Return whether our menu entry has booted what it holds now, and anything at all."""
-    good = default_of(view.trial)
+    good = pinned_boot_set(view.trial)
     if good is None or not view.trial.pinned or view.being_kept or view.outlook is None:
         return None
     boots = view.outlook.kept_boots
     return {"booted": good.fingerprint in boots, "ever_booted": bool(boots)}
 
 
-def _drill(view: View) -> dict[str, Any] | None:
+def _drill_to_json(view: StateSources) -> dict[str, Any] | None:
     """Return the pending drill; it is ready once the boot loader is set for it."""
     drill = view.trial.drill
     if drill is None:
         return None
-    cut_off = is_cut_off(view.trial)
+    cut_off = is_network_drill_active(view.trial)
     waits = f"the next boot ends in a {drill.failure.words} on purpose"
     return {
         "failure": str(drill.failure),
@@ -197,15 +199,15 @@ def _drill(view: View) -> dict[str, Any] | None:
     }
 
 
-def _failed_before(trial: Trial) -> str:
+def _why_candidate_failed_before(trial: Trial) -> str:
     """Return why the candidate has failed here before; empty if it has not."""
     wanted = trial.candidate.boot_set.fingerprint if trial.candidate else None
     blamed = (failed for failed in trial.forgiven if not failed.is_shared)
     return next((failed.why for failed in blamed if failed.fingerprint == wanted), "")
 
 
-def _condemned(failed: Condemned) -> dict[str, Any]:
-    row = without_names(replace(failed, comparison=None))
+def _failed_boot_set_to_json(failed: Condemned) -> dict[str, Any]:
+    row = to_untagged_json(replace(failed, comparison=None))
     return {
         **row,
         "control": str(failed.control) if failed.control else None,
@@ -213,7 +215,7 @@ def _condemned(failed: Condemned) -> dict[str, Any]:
     }
 
 
-def _other_packages(view: View) -> dict[str, Any] | None:
+def _other_package_changes_json(view: StateSources) -> dict[str, Any] | None:
     """Return what else changed since the last sound boot, if the known-good has failed too."""
     trial = view.trial
     if not trial.condemned:
@@ -223,14 +225,14 @@ def _other_packages(view: View) -> dict[str, Any] | None:
     is_back = trial.phase is Phase.STRANDED and running and is_known_good(trial, running)
     if not (failed.is_shared or (is_back and is_worse)):
         return None
-    rows = others_changed(view.transactions, view.last_sound_start, failed.at)
+    rows = non_boot_package_changes(view.transactions, view.last_sound_start, failed.at)
     if isinstance(rows, Unknown):
         return {"count": None, "changes": [], "unknown": rows.why}
-    changes = [without_names(row) for row in rows[:MAX_PACKAGES]]
+    changes = [to_untagged_json(row) for row in rows[:MAX_PACKAGES]]
     return {"count": len(rows), "changes": changes, "unknown": ""}
 
 
-def _brought(view: View) -> dict[str, str] | None:
+def _culprit_package_run_json(view: StateSources) -> dict[str, str] | None:
     """Return which package run brought the last failed boot set, and how to undo it.
 
     None while the boot set is not to blame: nobody is advised to remove it then.
@@ -242,7 +244,9 @@ def _brought(view: View) -> dict[str, str] | None:
     if failed.control not in {None, Control.PENDING}:
         return None
     new_kernel = good is None or good.release != failed.release
-    found = brought_by(view.transactions, failed.release, failed.at, new_kernel=new_kernel)
+    found = find_boot_set_origin(
+        view.transactions, failed.release, failed.at, new_kernel=new_kernel
+    )
     if found is None:
         return None
     run = found.run
@@ -250,7 +254,7 @@ def _brought(view: View) -> dict[str, str] | None:
     return {**fields, "advice": found.advice, "undo": found.undo, "hold": found.hold}
 
 
-def _transaction(item: Transaction) -> dict[str, Any]:
+def _transaction_to_json(item: Transaction) -> dict[str, Any]:
     return {
         "time": item.time,
         "manager": item.manager,
@@ -259,23 +263,27 @@ def _transaction(item: Transaction) -> dict[str, Any]:
         "command": item.command,
         "user": item.user,
         "changed": changed_count(item),
-        "text": describe(item),
+        "text": describe_transaction(item),
     }
 
 
-def _boot_set(boot_set: BootSet | None) -> dict[str, str] | None:
+def _boot_set_to_json(boot_set: BootSet | None) -> dict[str, str] | None:
     if boot_set is None:
         return None
     return {"release": boot_set.release, "fingerprint": boot_set.fingerprint}
 
 
-def _choice(choice: Choice | None) -> dict[str, str] | None:
+def _choice_to_json(choice: Choice | None) -> dict[str, str] | None:
     if choice is None:
         return None
-    return {**(_boot_set(choice.boot_set) or {}), "entry": choice.entry, "summary": choice.summary}
+    return {
+        **(_boot_set_to_json(choice.boot_set) or {}),
+        "entry": choice.entry,
+        "summary": choice.summary,
+    }
 
 
-def _verdict(verdict: Verdict | None) -> dict[str, Any] | None:
+def _verdict_to_json(verdict: Verdict | None) -> dict[str, Any] | None:
     if verdict is None:
         return None
     return {
@@ -283,7 +291,7 @@ def _verdict(verdict: Verdict | None) -> dict[str, Any] | None:
         "reasons": list(verdict.reasons),
         "notes": list(verdict.notes),
         "evidence": list(verdict.evidence),
-        "headroom": [without_names(size) for size in verdict.headroom],
+        "headroom": [to_untagged_json(size) for size in verdict.headroom],
         "checks": {check.name: str(check.answer) for check in verdict.checks},
         "undecided": {
             check.name: list(check.reasons)
@@ -294,7 +302,7 @@ def _verdict(verdict: Verdict | None) -> dict[str, Any] | None:
     }
 
 
-def _next(view: View) -> dict[str, Any] | None:
+def _next_boot_to_json(view: StateSources) -> dict[str, Any] | None:
     trial, outlook, no_permission = view.trial, view.outlook, view.no_permission
     if outlook is None:
         return None
@@ -307,13 +315,15 @@ def _next(view: View) -> dict[str, Any] | None:
         "loads": None if isinstance(outlook.next_entry, Unknown) else outlook.next_entry,
         "once": outlook.once_pending,
         "held_back": why_held_back(trial, outlook, no_permission=no_permission),
-        "boots_another": boots_another(trial, outlook, no_permission=no_permission),
-        "wanted": _choice(outlook.wanted) if isinstance(outlook.wanted, Choice) else None,
+        "boots_another": next_boot_differs(trial, outlook, no_permission=no_permission),
+        "wanted": _choice_to_json(outlook.wanted) if isinstance(outlook.wanted, Choice) else None,
         "unknown": list(dict.fromkeys(part.why for part in parts if isinstance(part, Unknown))),
         "changes": (
-            None if isinstance(outlook.changes, Unknown) else [_change(c) for c in outlook.changes]
+            None
+            if isinstance(outlook.changes, Unknown)
+            else [_change_to_json(c) for c in outlook.changes]
         ),
-        "protection": _protection(outlook.protection),
+        "protection": _protection_to_json(outlook.protection),
         "evidence": list(outlook.evidence),
         "damage": list(outlook.damage),
         "not_seen": list(outlook.not_seen),
@@ -321,13 +331,13 @@ def _next(view: View) -> dict[str, Any] | None:
     }
 
 
-def _change(change: Change) -> dict[str, str]:
+def _change_to_json(change: Change) -> dict[str, str]:
     """Return a change without its kind and module, which are only for internal decisions."""
     keys = ("area", "subject", "before", "after", "risk", "why")
     return {key: str(getattr(change, key)) for key in keys}
 
 
-def _protection(protection: Protection | Unknown) -> dict[str, Any]:
+def _protection_to_json(protection: Protection | Unknown) -> dict[str, Any]:
     if isinstance(protection, Unknown):
         return {"level": "unknown", "reasons": [protection.why], "notes": []}
     return {

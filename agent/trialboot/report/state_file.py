@@ -14,10 +14,10 @@ from trialboot.host.door import Host
 from trialboot.host.files import write_durably
 from trialboot.report.daemon_down import (
     SHUTTING_DOWN,
-    how_to_start,
-    is_daemon_away,
+    daemon_start_advice,
+    describe_daemon_down,
+    is_daemon_down,
     is_shutting_down,
-    why_away,
 )
 from trialboot.report.notice import notice_lines
 
@@ -29,7 +29,7 @@ NOTICE: Final = f"{RUN}/notice"
 """packaging/dpkg/package-notice prints this file at the end of a package run."""
 
 
-def without_names(value: Any) -> Any:
+def to_untagged_json(value: Any) -> Any:
     """Return a value as plain JSON values, without the names of its classes."""
 
     def nameless(found: Any) -> Any:
@@ -40,19 +40,19 @@ def without_names(value: Any) -> Any:
     return nameless(plain(value))
 
 
-def age_lines(host: Host, state: Mapping[str, Any]) -> list[str]:
+def stale_state_warning_lines(host: Host, state: Mapping[str, Any]) -> list[str]:
     """Return why the state is stale: the daemon is not running, or has only just started."""
-    if not is_daemon_away(host):
+    if not is_daemon_down(host):
         before = (
             "trialbootd has not looked at this boot yet: this is the state of the previous one."
         )
         return [before, ""] if _is_of_another_boot(host, state) else []
-    age = age_of(host, state["at"])
+    age = format_age(host, state["at"])
     if is_shutting_down(host):
         return [f"{SHUTTING_DOWN}. This is {age} old.", ""]
     return [
         f"trialbootd does not run: this is {age} old.",
-        f"to do: {how_to_start(host)}",
+        f"to do: {daemon_start_advice(host)}",
         "",
     ]
 
@@ -64,7 +64,7 @@ def _is_of_another_boot(host: Host, state: Mapping[str, Any]) -> bool:
         return False
 
 
-def age_of(host: Host, at: Timestamp) -> str:
+def format_age(host: Host, at: Timestamp) -> str:
     """Return the age of a timestamp, in words."""
     minutes = int(seconds_since(at, host.moment()) // 60)
     if minutes < 1:  # or the clock was set back
@@ -104,9 +104,9 @@ def read_state(host: Host) -> dict[str, Any]:
     try:
         state = json.loads(host.read_text(STATE_FILE))
     except HostError as error:
-        if is_daemon_away(host):
+        if is_daemon_down(host):
             since = "trialbootd has not run since the last boot"
-            raise HostError(why_away(host, since)) from error
+            raise HostError(describe_daemon_down(host, since)) from error
         raise HostError(
             f"{error}; trialbootd writes it soon after its start («systemctl status trialbootd»)"
         ) from error

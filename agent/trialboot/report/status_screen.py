@@ -4,28 +4,28 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from trialboot.core.words import Level, Outcome, Phase
-from trialboot.report.blame import is_blamed
-from trialboot.report.layout import Block, Cell, Table, bad, brief, faint, good, warning
-from trialboot.report.next_boot import is_same, named
-from trialboot.report.next_screen import next_boot_of
+from trialboot.report.blame import is_change_to_blame
+from trialboot.report.layout import Block, Cell, Table, bad, faint, good, limit_lines, warning
+from trialboot.report.next_boot import format_boot_set, is_same_boot_set
+from trialboot.report.next_screen import summarize_next_boot
 from trialboot.report.progress import VerifyProgress
 from trialboot.report.rows import (
     ANSWERS,
     AT_REST,
     Row,
-    cause_of,
-    cordon_of,
-    findings_of,
-    first_of,
-    labeled,
-    last_failure,
-    name_of,
+    abridge,
+    boot_set_display_name,
+    describe_cordon,
+    failure_reasons,
+    format_month_day_time,
+    labeled_rows,
+    last_failed_boot_set,
     probation_rows,
     refusal_rows,
-    when,
+    verdict_findings,
 )
 from trialboot.report.screens import Screen
-from trialboot.report.situation import situation_of
+from trialboot.report.situation import most_urgent_situation
 
 _MAX_REASONS: Final = 3
 _CHECK_LINES: Final = 13
@@ -36,7 +36,7 @@ def status_screen(
     state: Mapping[str, Any], progress: VerifyProgress | None = None, *, verbose: bool = False
 ) -> Screen:
     """Return how this node is, its facts as rows, the checks that are running, and what to do."""
-    situation = situation_of(state, progress)
+    situation = most_urgent_situation(state, progress)
     # A running trial leaves the room to its checks.
     live = None if state["verdict"] or state["phase"] in AT_REST else progress
     is_full = verbose or live is None
@@ -44,35 +44,41 @@ def status_screen(
         *_boot_set_rows(state, verbose=verbose),
         *(() if live else _verdict_rows(state, progress, verbose=verbose)),
         *(_failure_rows(state, verbose=verbose) if is_full else ()),
-        *(_waiting_rows(state, verbose=verbose) if is_full else ()),
+        *(_next_boot_and_obstacle_rows(state, verbose=verbose) if is_full else ()),
         *_cluster_rows(state["cluster"], verbose=verbose),
         *(_mode_rows(state, verbose=verbose) if is_full else ()),
         *trouble_rows(state, verbose=verbose),
     ]
-    body: list[Block] = [Table(rows), "", Table([*_check_rows(state, live, verbose=verbose)])]
+    body: list[Block] = [
+        Table(rows),
+        "",
+        Table([*_check_result_rows(state, live, verbose=verbose)]),
+    ]
     return Screen(situation.headline, body, [*situation.advice("trialboot status")])
 
 
 def _boot_set_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
     running, known_good = state["running"], state["known_good"]
-    are_twins = running and known_good and name_of(state, running) != running["release"]
+    are_twins = (
+        running and known_good and boot_set_display_name(state, running) != running["release"]
+    )
 
     def name(boot_set: Mapping[str, Any]) -> str:
-        return named(boot_set) if verbose or are_twins else boot_set["release"]
+        return format_boot_set(boot_set) if verbose or are_twins else boot_set["release"]
 
     yield "running", name(running) if running else warning("not known")
     if known_good:
-        yield "known-good", name(known_good) + _how_kept(state, verbose=verbose)
+        yield "known-good", name(known_good) + _known_good_pin_suffix(state, verbose=verbose)
     else:
         yield "known-good", _why_no_known_good(state)
     yield from probation_rows(state)
     before = state.get("previous")  # not in older states
-    has_failed = any(is_same(before, each) for each in state["condemned"])
+    has_failed = any(is_same_boot_set(before, each) for each in state["condemned"])
     if before and not has_failed and (verbose or state.get("probation")):
         yield "previous", f"{name(before)}, kept for a rollback"
 
 
-def _how_kept(state: Mapping[str, Any], *, verbose: bool) -> str:
+def _known_good_pin_suffix(state: Mapping[str, Any], *, verbose: bool) -> str:
     if not state["pinned"]:
         return ", not pinned"
     # If the menu is not understood, it is not known whether the loader sees the known-good.
@@ -104,28 +110,28 @@ def _verdict_rows(
         return
     again = "; checking again" if state.get("verifying") else ""  # not in older states
     if verdict["outcome"] == Outcome.SOUND:
-        yield "verdict", good("sound", f": {passed_checks(verdict)}{again}")
-        reasons = untried_checks(verdict)
+        yield "verdict", good("sound", f": {format_passed_check_count(verdict)}{again}")
+        reasons = undecided_check_reasons(verdict)
     else:
         failed = ", ".join(name for name, said in verdict["checks"].items() if said == "fail")
         word = bad if verdict["outcome"] == Outcome.WORSE else warning
         yield "verdict", word(verdict["outcome"], f"{f': {failed}' if failed else ''}{again}")
-        reasons = findings_of(verdict)
-    yield from labeled("", first_of(reasons, _MAX_REASONS, verbose=verbose))
+        reasons = verdict_findings(verdict)
+    yield from labeled_rows("", abridge(reasons, _MAX_REASONS, verbose=verbose))
 
 
-def passed_checks(verdict: Mapping[str, Any]) -> str:
+def format_passed_check_count(verdict: Mapping[str, Any]) -> str:
     """Return how many checks of a verdict passed."""
     passed = [*verdict["checks"].values()].count("pass")
     return f"{passed} check{'s' * (passed != 1)} passed"
 
 
-def untried_checks(verdict: Mapping[str, Any]) -> list[str]:
+def undecided_check_reasons(verdict: Mapping[str, Any]) -> list[str]:
     """Return what a sound verdict could not try; older states do not say."""
     return [reason for reasons in verdict.get("undecided", {}).values() for reason in reasons]
 
 
-def _check_rows(
+def _check_result_rows(
     state: Mapping[str, Any], progress: VerifyProgress | None, *, verbose: bool
 ) -> Iterator[Row]:
     """Yield a row for each check, the worst first. Passing ones share a row if room is short."""
@@ -141,41 +147,44 @@ def _check_rows(
     for answer, word in {**ANSWERS, **early}.items():
         for name, (said, reason) in checks.items():
             if said == answer and name not in folded:
-                yield f"{name:<10}", word, brief(reason, 0 if verbose else 2)
+                yield f"{name:<10}", word, limit_lines(reason, 0 if verbose else 2)
     if folded:
-        yield f"{len(folded)} others", ANSWERS["pass"], brief(", ".join(folded), 1)
+        yield f"{len(folded)} others", ANSWERS["pass"], limit_lines(", ".join(folded), 1)
 
 
 def _failure_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
     """Yield the boot set of the last trial if it failed; with `verbose`, earlier ones too."""
-    last, reasons = last_failure(state), findings_of(state["verdict"])
+    last, reasons = last_failed_boot_set(state), verdict_findings(state["verdict"])
     for failed in state["condemned"] if verbose else filter(None, [last]):
-        label = "failed" if is_blamed(failed) else "not proven"
+        label = "failed" if is_change_to_blame(failed) else "not proven"
         yield (
             "recalled" if failed.get("recalled") else label,
-            f"{failed['release']}, {when(failed['at'])} UTC",
+            f"{failed['release']}, {format_month_day_time(failed['at'])} UTC",
         )
-        cause = cause_of(failed)[0]
+        cause = failure_reasons(failed)[0]
         if cause not in reasons and failed["why"] != state.get("wants_reboot"):
-            yield "", brief(cause, 0 if verbose else 2)
+            yield "", limit_lines(cause, 0 if verbose else 2)
     if why := state.get("failed_before"):  # not in older states
-        yield "retry", brief(warning("it has failed here before", f": {why}"), 2 * (not verbose))
+        yield (
+            "retry",
+            limit_lines(warning("it has failed here before", f": {why}"), 2 * (not verbose)),
+        )
 
 
-def _waiting_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
+def _next_boot_and_obstacle_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
     """Yield the next boot, and what keeps a change from being tried."""
-    following = next_boot_of(state)
+    following = summarize_next_boot(state)
     # These reasons are in the headline, or have a row of their own.
-    is_told = last_failure(state) or state["refused"] or state.get("hold")
+    is_told = last_failed_boot_set(state) or state["refused"] or state.get("hold")
     is_plain = state["phase"] == Phase.TRIAL or (is_told and following.is_held_back)
     yield "next boot", following.boots
     if following.why and not is_plain:
-        yield "", brief(following.why, 3 * (not verbose))
+        yield "", limit_lines(following.why, 3 * (not verbose))
     if outdated := (state["next"] or {}).get("outdated"):  # not in older states
         yield "", warning("not up to date", f": {outdated}")
     yield from refusal_rows(state, verbose=verbose)
     if hold := state.get("hold"):  # not in older states
-        until = f"until {when(hold['until'])} UTC: " if hold["until"] else ""
+        until = f"until {format_month_day_time(hold['until'])} UTC: " if hold["until"] else ""
         yield "hold", f"{until}{hold['why']}"
     if drill := state.get("drill"):  # not in older states
         yield "drill", drill["text"]
@@ -191,10 +200,10 @@ def _cluster_rows(cluster: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]
             wish = "the cordon" if cluster["cordon_wished"] else "the uncordon"
         yield "cluster", warning("waiting", f" for the API server to confirm {wish}")
     elif cluster["cordoned"] is not None:
-        yield "cluster", cordon_of(cluster)
+        yield "cluster", describe_cordon(cluster)
         seen_at = cluster.get("seen_at")  # not in older states, nor before the first check
         if seen_at and (verbose or cluster["foreign_cordon"]):
-            yield "", f"seen {when(seen_at)} UTC"
+            yield "", f"seen {format_month_day_time(seen_at)} UTC"
 
 
 def _mode_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
@@ -208,7 +217,7 @@ def _mode_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
     else:
         word = bad if level == Level.NONE else warning
         yield "protection", word(level, " (see «trialboot doctor»)")
-    yield from labeled("", reasons if verbose else ())
+    yield from labeled_rows("", reasons if verbose else ())
     kept = state.get("kept_entry")  # not in older states
     if kept and not kept["ever_booted"]:
         yield "kept entry", "never booted; «trialboot drill» tries it"
@@ -227,4 +236,4 @@ def trouble_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
         "trouble": others if damage else state["trouble"],
     }
     for label, texts in rows.items():
-        yield from labeled(bad(label), first_of(texts, _MAX_REASONS, verbose=verbose, lines=5))
+        yield from labeled_rows(bad(label), abridge(texts, _MAX_REASONS, verbose=verbose, lines=5))

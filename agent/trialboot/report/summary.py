@@ -3,8 +3,8 @@
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
-from trialboot.core.words import Outcome, Phase, read_as
-from trialboot.report.blame import is_blamed
+from trialboot.core.words import Outcome, Phase, phase_display_name
+from trialboot.report.blame import is_change_to_blame
 from trialboot.report.next_boot import waits_for_fleet
 
 FINE, LOOK, BAD, NOT_KNOWN = range(4)
@@ -12,37 +12,39 @@ FINE, LOOK, BAD, NOT_KNOWN = range(4)
 _BAD_PHASES: Final = frozenset({Phase.CONDEMNED, Phase.STRANDED})
 
 
-def is_worse(state: Mapping[str, Any]) -> bool:
+def is_verdict_worse(state: Mapping[str, Any]) -> bool:
     """Return whether the verdict on this boot is worse."""
     return bool(state["verdict"]) and state["verdict"]["outcome"] == Outcome.WORSE
 
 
-def has_crashed(state: Mapping[str, Any]) -> bool:
+def has_crashed_on_probation(state: Mapping[str, Any]) -> bool:
     """Return whether the known-good crashes more than usual on probation."""
     return bool((state.get("probation") or {}).get("holds_fleet"))  # not in older states
 
 
-def level_of(state: Mapping[str, Any]) -> int:
+def monitoring_exit_code(state: Mapping[str, Any]) -> int:
     """Return `BAD` if the node or the rollback is broken, `LOOK` for lesser problems."""
     outlook = state["next"] or {}
-    if state["phase"] in _BAD_PHASES or is_worse(state) or outlook.get("damage"):
+    if state["phase"] in _BAD_PHASES or is_verdict_worse(state) or outlook.get("damage"):
         return BAD
     waits = (state["phase"] == Phase.RECOVERED, state["refused"], state["report_only"])
     needs_look = any((*waits, state["trouble"], state.get("half_installed")))
-    needs_look = needs_look or has_crashed(state) or bool(state.get("wants_reboot"))
+    needs_look = needs_look or has_crashed_on_probation(state) or bool(state.get("wants_reboot"))
     is_unsure = bool(state["verdict"]) and state["verdict"]["outcome"] == Outcome.UNSURE
     return LOOK if needs_look or is_unsure else FINE
 
 
-def short_line(state: Mapping[str, Any]) -> str:
+def format_one_line_status(state: Mapping[str, Any]) -> str:
     """Return the phase, the running release, its verdict and other notable facts in one line."""
     running, verdict = state["running"], state["verdict"]
     release = running["release"] if running else "what runs is not known"
     judged = verdict["outcome"] if verdict else "no verdict yet"
-    return "; ".join((f"{read_as(state['phase'])}: {release}, {judged}", *_other_facts(state)))
+    return "; ".join(
+        (f"{phase_display_name(state['phase'])}: {release}, {judged}", *_notable_facts(state))
+    )
 
 
-def _other_facts(state: Mapping[str, Any]) -> Iterator[str]:
+def _notable_facts(state: Mapping[str, Any]) -> Iterator[str]:
     if state["mode"] == "observe":
         yield "only observed"
     if state["phase"] == Phase.ARMED:
@@ -50,7 +52,10 @@ def _other_facts(state: Mapping[str, Any]) -> Iterator[str]:
         yield f"{state['candidate']['release']} {what}"
     if state["condemned"]:
         failed = state["condemned"][-1]
-        yield f"{failed['release']} {'has failed' if is_blamed(failed) else 'is not proven'}"
+        yield (
+            f"{failed['release']} "
+            f"{'has failed' if is_change_to_blame(failed) else 'is not proven'}"
+        )
     if state["refused"]:
         yield f"{state['refused']['release']} is refused"
     if state.get("hold"):  # an older version's state file has none

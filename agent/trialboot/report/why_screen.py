@@ -5,41 +5,52 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from trialboot.core.regex import regex
-from trialboot.core.timestamp import to_the_minute
+from trialboot.core.timestamp import format_short_time
 from trialboot.core.words import SAME_FAULT, Control, Outcome, Phase
-from trialboot.report.blame import is_blamed
+from trialboot.report.blame import is_change_to_blame
 from trialboot.report.layout import (
     Block,
     Cell,
+    ColoredText,
     Table,
     Tone,
-    Toned,
     bad,
-    brief,
     faint,
     good,
+    limit_lines,
     warning,
 )
-from trialboot.report.next_boot import is_same
+from trialboot.report.next_boot import is_same_boot_set
 from trialboot.report.progress import VerifyProgress
 from trialboot.report.rows import (
     Row,
-    cause_of,
-    cordon_of,
-    findings_of,
-    first_of,
-    labeled,
-    last_failure,
-    last_turn,
-    minutes,
-    name_of,
+    abridge,
+    boot_set_display_name,
+    describe_cordon,
+    failure_reasons,
+    format_minutes,
+    format_month_day_time,
+    labeled_rows,
+    last_failed_boot_set,
+    last_trial_start_or_end,
     probation_rows,
     refusal_rows,
-    when,
+    verdict_findings,
 )
 from trialboot.report.screens import Screen
-from trialboot.report.situation import HELD, OBSERVING, OK, RECOVERED, Situation, situation_of
-from trialboot.report.status_screen import passed_checks, trouble_rows, untried_checks
+from trialboot.report.situation import (
+    HELD,
+    OBSERVING,
+    OK,
+    RECOVERED,
+    Situation,
+    most_urgent_situation,
+)
+from trialboot.report.status_screen import (
+    format_passed_check_count,
+    trouble_rows,
+    undecided_check_reasons,
+)
 
 _MAX_MOMENTS: Final = 5
 _MAX_PACKAGES: Final = 6
@@ -75,77 +86,96 @@ def why_screen(
     state: Mapping[str, Any], progress: VerifyProgress | None = None, *, verbose: bool = False
 ) -> Screen:
     """Return the result of the last trial, its cause and what to do, and then its timeline."""
-    situation, failed, turn = situation_of(state, progress), last_failure(state), last_turn(state)
+    situation, failed, turn = (
+        most_urgent_situation(state, progress),
+        last_failed_boot_set(state),
+        last_trial_start_or_end(state),
+    )
     rows: list[Row] = []
     if failed:
-        situation = _with_failure(situation, state, failed)
+        situation = _with_failure_as_headline(situation, state, failed)
         rows += _failure_rows(state, failed, verbose=verbose)
     elif turn and turn["text"].startswith("blessed: ") and situation.word == OK:
         how = "was blessed by hand" if "by the operator" in turn["text"] else "passed its trial"
-        name = name_of(state, state["known_good"])
-        situation = situation._replace(text=f"{name} {how} at {when(turn['at'])} UTC")
+        name = boot_set_display_name(state, state["known_good"])
+        situation = situation._replace(
+            text=f"{name} {how} at {format_month_day_time(turn['at'])} UTC"
+        )
         rows += _success_rows(state, turn, verbose=verbose)
     else:
-        rows += _finding_rows(findings_of(state["verdict"]), verbose=verbose)
-    rows += [*_crash_rows(state, verbose=verbose), *probation_rows(state), *_service_rows(state)]
+        rows += _finding_rows(verdict_findings(state["verdict"]), verbose=verbose)
+    rows += [
+        *_crash_rows(state, verbose=verbose),
+        *probation_rows(state),
+        *_downtime_and_cordon_rows(state),
+    ]
     if state["condemned"] and not failed:
         earlier = state["condemned"][-1]
         rows.append(
-            ("earlier", f"{_how_ended(earlier['release'], earlier)} («trialboot history»)")
+            (
+                "earlier",
+                f"{_describe_how_trial_ended(earlier['release'], earlier)} («trialboot history»)",
+            )
         )
     rows += [*refusal_rows(state, verbose=verbose), *trouble_rows(state, verbose=verbose)]
     advice = [*situation.advice("trialboot why")]
     if not state["story"]:
         return Screen(situation.headline, [_NO_TRIAL, "", Table(rows)], advice)
     lines = 0 if verbose else 1 if rows else 2
-    return Screen(situation.headline, [Table(rows)], advice, [_timeline(state, lines)])
+    return Screen(situation.headline, [Table(rows)], advice, [_timeline_table(state, lines)])
 
 
-def _with_failure(
+def _with_failure_as_headline(
     situation: Situation, state: Mapping[str, Any], failed: Mapping[str, Any]
 ) -> Situation:
     """Return the situation with the failure as its subject."""
     word = RECOVERED if situation.word in {OK, OBSERVING, HELD} else situation.word
-    return situation._replace(word=word, text=_how_ended(name_of(state, failed), failed))
+    return situation._replace(
+        word=word, text=_describe_how_trial_ended(boot_set_display_name(state, failed), failed)
+    )
 
 
-def _how_ended(name: str, failed: Mapping[str, Any]) -> str:
-    at = f"{when(failed['at'])} UTC"
+def _describe_how_trial_ended(name: str, failed: Mapping[str, Any]) -> str:
+    at = f"{format_month_day_time(failed['at'])} UTC"
     if failed.get("recalled"):  # not in older states
         return f"{name} was recalled at {at}"
-    return f"{name} failed at {at}" if is_blamed(failed) else f"{name} was not proven at {at}"
+    return (
+        f"{name} failed at {at}"
+        if is_change_to_blame(failed)
+        else f"{name} was not proven at {at}"
+    )
 
 
 def _failure_rows(
     state: Mapping[str, Any], failed: Mapping[str, Any], *, verbose: bool
 ) -> Iterator[Row]:
-    reasons = cause_of(failed)
+    reasons = failure_reasons(failed)
     yield from _finding_rows(reasons, verbose=verbose)
-    yield "result", _result(state)
+    yield "result", _describe_rollback_result(state)
     if compared := _COMPARED.get(failed.get("control")):
         yield "compared", compared
-    if _is_back(state):
-        own = [why for why in findings_of(state["verdict"]) if why not in reasons]
-        yield from labeled("now", first_of(own, 1, verbose=verbose))
+    if _is_known_good_running(state):
+        own = [why for why in verdict_findings(state["verdict"]) if why not in reasons]
+        yield from labeled_rows("now", abridge(own, 1, verbose=verbose))
     yield from _package_rows(state, verbose=verbose)
 
 
 def _finding_rows(reasons: list[str], *, verbose: bool) -> Iterator[Row]:
     """Yield the cause, which is never cut, and the first of the other findings."""
-    yield from labeled(Toned(Tone.STRONG, "cause"), reasons[:1])
-    yield from labeled("also", first_of(reasons[1:], 1, verbose=verbose, lines=1))
+    yield from labeled_rows(ColoredText(Tone.STRONG, "cause"), reasons[:1])
+    yield from labeled_rows("also", abridge(reasons[1:], 1, verbose=verbose, lines=1))
 
 
-def _is_back(state: Mapping[str, Any]) -> bool:
-    return is_same(state["known_good"], state["running"])
+def _is_known_good_running(state: Mapping[str, Any]) -> bool:
+    return is_same_boot_set(state["known_good"], state["running"])
 
 
-def _result(state: Mapping[str, Any]) -> Cell:
+def _describe_rollback_result(state: Mapping[str, Any]) -> Cell:
     """Return what trialboot has done about a failure, and how far that has got."""
-    name, verdict = name_of(state, state["known_good"]), state["verdict"]
+    name, verdict = boot_set_display_name(state, state["known_good"]), state["verdict"]
     if not state["known_good"]:
         return bad("no rollback", ": there is no known-good")
-    if not _is_back(state):
+    if not _is_known_good_running(state):
         if state["phase"] == Phase.STRANDED:
             return bad("no rollback", f": {name} does not run, and the node stays cordoned")
         return warning("rollback pending", f": {name} boots next")
@@ -162,15 +192,20 @@ def _package_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
     if brought := state.get("brought"):  # not in older states
         by = f", by {brought['user']}" if brought["user"] else ""
         run = brought["command"] or brought["manager"]
-        yield "came with", brief(f"{run}{by}, {when(brought['time'])} UTC", 2 * (not verbose))
+        yield (
+            "came with",
+            limit_lines(
+                f"{run}{by}, {format_month_day_time(brought['time'])} UTC", 2 * (not verbose)
+            ),
+        )
         # The commands of a state without advice would stop kernel updates.
         if verbose and "advice" in brought:
             yield from ((key, f"«{brought[key]}»") for key in ("undo", "hold") if brought[key])
     if others := state.get("other_packages"):  # not in older states
-        yield "packages", _other_packages(others, verbose=verbose)
+        yield "packages", _describe_other_packages(others, verbose=verbose)
 
 
-def _other_packages(others: Mapping[str, Any], *, verbose: bool) -> str:
+def _describe_other_packages(others: Mapping[str, Any], *, verbose: bool) -> str:
     if others["count"] is None:
         return f"which others changed is not known: {others['unknown']}"
     if not others["count"]:
@@ -178,10 +213,12 @@ def _other_packages(others: Mapping[str, Any], *, verbose: bool) -> str:
     shown = others["changes"][: None if verbose else _MAX_PACKAGES]
     left = others["count"] - len(shown)
     more = f", and {left} more" if left else ""
-    return f"also changed, and not rolled back: {', '.join(map(_package, shown))}{more}"
+    return (
+        f"also changed, and not rolled back: {', '.join(map(_format_package_change, shown))}{more}"
+    )
 
 
-def _package(change: Mapping[str, str]) -> str:
+def _format_package_change(change: Mapping[str, str]) -> str:
     if not change["after"]:
         return f"{change['name']} (removed)"
     versions = " → ".join(filter(None, (change["before"], change["after"])))
@@ -193,9 +230,11 @@ def _success_rows(
 ) -> Iterator[Row]:
     yield "result", "it is the known-good"
     if blessed["boot"] == state["boot"]:  # a later boot's verdict is not about the trial
-        untried = first_of(untried_checks(state["verdict"]), 3, verbose=verbose)
-        yield from labeled("verdict", [good("sound", f": {passed_checks(state['verdict'])}")])
-        yield from labeled("", untried)
+        untried = abridge(undecided_check_reasons(state["verdict"]), 3, verbose=verbose)
+        yield from labeled_rows(
+            "verdict", [good("sound", f": {format_passed_check_count(state['verdict'])}")]
+        )
+        yield from labeled_rows("", untried)
 
 
 def _crash_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
@@ -206,29 +245,36 @@ def _crash_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
     how = "a panic" if last["how"] == "panic" else "a reset by the watchdog"
     yield (
         "last crash",
-        f"{how} of {last['release'] or 'an unknown kernel'}, {when(last['at'])} UTC",
+        (
+            f"{how} of {last['release'] or 'an unknown kernel'}, "
+            f"{format_month_day_time(last['at'])} UTC"
+        ),
     )
-    yield from labeled("", first_of(last["lines"], 3, verbose=verbose, lines=1))
+    yield from labeled_rows("", abridge(last["lines"], 3, verbose=verbose, lines=1))
 
 
-def _service_rows(state: Mapping[str, Any]) -> Iterator[Row]:
+def _downtime_and_cordon_rows(state: Mapping[str, Any]) -> Iterator[Row]:
     seconds = state.get("out_of_service_seconds")  # not in older states
     if seconds is not None:
-        yield "downtime", f"{minutes(seconds)} minutes, from the reboot to the uncordon"
+        yield "downtime", f"{format_minutes(seconds)} minutes, from the reboot to the uncordon"
     cluster = state["cluster"]
     if cluster["foreign_cordon"] or (cluster["cordoned"] and state["phase"] == Phase.STRANDED):
-        yield "cluster", cordon_of(cluster)
+        yield "cluster", describe_cordon(cluster)
 
 
-def _timeline(state: Mapping[str, Any], lines: int) -> Block:
+def _timeline_table(state: Mapping[str, Any], lines: int) -> Block:
     """Return the last moments, each cut after `lines`; with 0, all moments, whole."""
     rows: list[Row] = []
     for moment in state["story"][-_MAX_MOMENTS if lines else 0 :]:
         prefix, _, rest = moment["text"].partition(": ")
         step, text = (_STEPS[prefix], rest) if prefix in _STEPS else ("", moment["text"])
-        if prefix == "failed" and state["condemned"] and not is_blamed(state["condemned"][-1]):
+        if (
+            prefix == "failed"
+            and state["condemned"]
+            and not is_change_to_blame(state["condemned"][-1])
+        ):
             step = warning("ended")
-        rows.append((faint(to_the_minute(moment["at"])), step, _NOISE.sub("", text)))
+        rows.append((faint(format_short_time(moment["at"])), step, _NOISE.sub("", text)))
     if not any(step for _, step, _ in rows):
         rows = [(at, text) for at, _, text in rows]
     return Table(rows, most=lines)

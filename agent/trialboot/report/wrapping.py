@@ -14,7 +14,9 @@ _FINGERPRINT_IN_PATH: Final = regex(r"(?<=/)([0-9a-f]{12})[0-9a-f]{52}(?=/)")
 _NO_BREAK_SPACE: Final = "\N{NO-BREAK SPACE}"
 
 
-def fill(text: str, width: int, *, first: str = "", others: str = "", most: int = 0) -> list[str]:
+def wrap_text(
+    text: str, width: int, *, first: str = "", others: str = "", most: int = 0
+) -> list[str]:
     """Wrap a text between words, with these margins; with `most`, cut it after that many lines.
 
     A name that is longer than a line, such as a path, stays whole.

@@ -7,11 +7,11 @@ from typing import Final
 
 from trialboot.core.errors import ConfigError
 from trialboot.core.formats.settings import read_settings
-from trialboot.core.formats.toml_file import Document, Mistake, parse_document, refuse
+from trialboot.core.formats.toml_file import Document, Mistake, parse_document, raise_first_mistake
 from trialboot.core.regex import regex
-from trialboot.core.verify.contract import Amendments, parse_line
+from trialboot.core.verify.contract import Amendments, parse_promise_line
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as
+from trialboot.host.files import reraise_oserror_as
 
 PATH: Final = "/etc/trialboot/contract.toml"
 KEYS: Final = ("add", "ignore", "pin")
@@ -24,10 +24,10 @@ def read_amendments(host: Host) -> Amendments:
 
     Raises `ConfigError`, naming the line that cannot be parsed.
     """
-    with errors_as(ConfigError, PATH):
+    with reraise_oserror_as(ConfigError, PATH):
         raw = host.path(PATH).read_bytes() if host.exists(PATH) else b""
     amendments, mistakes = parse_amendments(parse_document(raw))
-    refuse(PATH, mistakes)
+    raise_first_mistake(PATH, mistakes)
     return amendments
 
 
@@ -35,20 +35,20 @@ def parse_amendments(document: Document) -> tuple[Amendments, list[Mistake]]:
     """Return the amendments in a file, and its mistakes, which list the valid forms."""
     values, mistakes = read_settings(Amendments, document)
     for line in values.get("add", ()):
-        if why := _parse_error(_normalised(line)):
+        if why := _why_line_invalid(_normalise_kind_prefix(line)):
             mistakes.append(Mistake(document.line_of(("add",), line), why))
-    lines = {key: tuple(map(_normalised, value)) for key, value in values.items()}
+    lines = {key: tuple(map(_normalise_kind_prefix, value)) for key, value in values.items()}
     return Amendments(**lines), sorted([*document.mistakes, *mistakes])
 
 
-def _normalised(text: str) -> str:
+def _normalise_kind_prefix(text: str) -> str:
     kind = _KIND.match(text)
     return f"{kind[1].lower()}: {text[kind.end() :]}" if kind else text
 
 
-def _parse_error(line: str) -> str:
+def _why_line_invalid(line: str) -> str:
     try:
-        parse_line(line)
+        parse_promise_line(line)
     except ValueError as error:
         return str(error)
     return ""

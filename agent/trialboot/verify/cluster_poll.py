@@ -6,7 +6,7 @@ from dataclasses import replace
 from math import inf
 from typing import Any, Final
 
-from trialboot.config import read_right_part
+from trialboot.config import read_config_ignoring_errors
 from trialboot.core.errors import ClusterError, StoreError, TrialbootError
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.cluster_checks import is_poll_due
@@ -14,7 +14,7 @@ from trialboot.core.verify.cluster_view import ClusterView
 from trialboot.core.verify.verdict import Check
 from trialboot.host.door import Host
 from trialboot.host.records import Record
-from trialboot.readers.cni.runs import with_runs
+from trialboot.readers.cni.runs import with_container_age_and_restarts
 from trialboot.verify.sub_workers import run_sub_worker
 from trialboot.writers import store
 
@@ -51,17 +51,17 @@ class ClusterPoller:
             return None
         age = self._host.monotonic() - self._polled_at
         if is_poll_due(self._view, last, age, on_trial=self._on_trial):
-            self._view, self._polled_at = poll(self._host), self._host.monotonic()
+            self._view, self._polled_at = poll_cluster_view(self._host), self._host.monotonic()
         return self._view
 
 
-def poll(host: Host) -> ClusterView | Unknown:
+def poll_cluster_view(host: Host) -> ClusterView | Unknown:
     """Return the API server's view of this node, with what this host shows of its containers."""
     try:
         view: ClusterView | Unknown = run_sub_worker(host, WORKER, work, _RECORD, limit=_LIMIT)
     except (OSError, TrialbootError) as error:  # somebody other than root runs «trialboot verify»
         return Unknown(f"the API server cannot be asked: {error}")
-    return view if isinstance(view, Unknown) else with_runs(host, view)
+    return view if isinstance(view, Unknown) else with_container_age_and_restarts(host, view)
 
 
 def work(host: Host) -> None:
@@ -70,7 +70,7 @@ def work(host: Host) -> None:
     No answer is a result too: a failed unit would make systemd call this host degraded.
     """
     try:
-        view = _read(host)
+        view = _fetch_cluster_view(host)
     except ClusterError as error:
         _RECORD.save(host, Unknown(str(error)))
         return
@@ -79,14 +79,14 @@ def work(host: Host) -> None:
         _SERVICES.save(host, replace(view, pods=()))
 
 
-def _read(host: Host) -> ClusterView:
+def _fetch_cluster_view(host: Host) -> ClusterView:
     # Only this service needs TLS and YAML.
     from trialboot.cluster.api import Api  # noqa: PLC0415
     from trialboot.cluster.node import node_name  # noqa: PLC0415
-    from trialboot.cluster.view import read_view  # noqa: PLC0415
+    from trialboot.cluster.view import read_cluster_view  # noqa: PLC0415
 
-    config = read_right_part(host).node
+    config = read_config_ignoring_errors(host).node
     kept = _SERVICES.load(host)
     before = kept if isinstance(kept, ClusterView) else None
     with Api(host, config.kubeconfig or None, timeout=_SOCKET_SECONDS) as api:
-        return read_view(api, node_name(api, config.name or None), host.boot_id(), before)
+        return read_cluster_view(api, node_name(api, config.name or None), host.boot_id(), before)

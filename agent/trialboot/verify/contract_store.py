@@ -10,18 +10,22 @@ from trialboot.core.verify.cluster_view import ClusterView
 from trialboot.core.verify.contract import (
     Amendments,
     Contract,
-    cni_promise,
-    learn,
-    renewed,
-    with_node,
+    learn_contract,
+    renew_contract,
+    stable_cni_promise,
+    with_non_network_promises,
 )
 from trialboot.core.verify.facts import Cni, Observation
-from trialboot.core.verify.learning import has_pod_network, is_replaced, unlearned_of
+from trialboot.core.verify.learning import (
+    explain_unlearned_contract,
+    has_pod_network,
+    is_cni_replaced,
+)
 from trialboot.core.verify.proof import Proof
 from trialboot.core.words import Outcome
 from trialboot.host import record_repair
 from trialboot.host.door import Host
-from trialboot.host.output import complain
+from trialboot.host.output import print_error
 from trialboot.readers import kernel
 from trialboot.verify import proof as proving
 from trialboot.verify.amendments import read_amendments
@@ -37,14 +41,14 @@ LOST: Final = (
 )
 
 
-def contracts(host: Host) -> tuple[Contract, ...] | Unknown | None:
+def load_contracts(host: Host) -> tuple[Contract, ...] | Unknown | None:
     """Return the contracts that are kept, newest first."""
     return CONTRACTS.load(host)
 
 
 def newest_contract(host: Host) -> Contract | Unknown | None:
     """Return the contract that boots are compared with; None if nothing was learned yet."""
-    kept = contracts(host)
+    kept = load_contracts(host)
     if isinstance(kept, Unknown):
         return kept
     return kept[0] if kept else None
@@ -54,55 +58,59 @@ def is_of_another_cni(
     contract: Contract | Unknown | None, cni: Cni, amendments: Amendments
 ) -> bool:
     """Return whether the contract's CNI has been replaced, and the operator has pinned nothing."""
-    return isinstance(contract, Contract) and not amendments.pin and is_replaced(contract, cni)
+    return isinstance(contract, Contract) and not amendments.pin and is_cni_replaced(contract, cni)
 
 
-def repair_learned(host: Host) -> None:
+def repair_contract_records(host: Host) -> None:
     """Restore damaged records from their copies. Only the verify worker writes these records."""
     with suppress(StoreError):  # on a full disk the copies are still read
         for text in (
-            record_repair.repair(host, CONTRACTS, tuple[Contract, ...], from_older=True),
-            record_repair.repair(host, store.REACHED, tuple[str, ...]),
+            record_repair.repair_record(host, CONTRACTS, tuple[Contract, ...], from_older=True),
+            record_repair.repair_record(host, store.REACHED, tuple[str, ...]),
         ):
             if text:
-                complain(text)
-    found = contracts(host)
+                print_error(text)
+    found = load_contracts(host)
     if isinstance(found, Unknown):
         record_repair.report_loss(host, CONTRACTS, LOST.format(why=found.why))
     else:
-        record_repair.forget(host, CONTRACTS)
+        record_repair.delete_loss_note(host, CONTRACTS)
 
 
-def learn_from(host: Host, judgement: Judgement, seen: Observation) -> Contract | Unknown:
+def learn_and_store_contract(
+    host: Host, judgement: Judgement, seen: Observation
+) -> Contract | Unknown:
     """Renew and store the contract from a sound boot; Unknown if there is nothing to learn from.
 
     The node must not be reported as NotReady, and its CNI must have run for a while.
     """
-    fresh = _learned(host, judgement, seen)
+    fresh = _learn_fresh_contract(host, judgement, seen)
     if isinstance(fresh, Unknown):
         return fresh
-    kept, amendments = contracts(host), read_amendments(host)
+    kept, amendments = load_contracts(host), read_amendments(host)
     if isinstance(kept, Unknown):
         return kept  # this boot was compared with nothing
     older = kept or ()
-    fresh = with_node(fresh, seen, older[0] if older else None)
+    fresh = with_non_network_promises(fresh, seen, older[0] if older else None)
     is_first = not older or is_of_another_cni(older[0], seen.cni, amendments)
-    contract = fresh if is_first else renewed(older[0], fresh, amendments.pin)
+    contract = fresh if is_first else renew_contract(older[0], fresh, amendments.pin)
     CONTRACTS.save(host, (contract, *older)[:CONTRACTS_KEPT])
     return contract
 
 
-def _learned(host: Host, judgement: Judgement, seen: Observation) -> Contract | Unknown:
+def _learn_fresh_contract(
+    host: Host, judgement: Judgement, seen: Observation
+) -> Contract | Unknown:
     if why := _why_not_learn(host, judgement, seen):
         return Unknown(why)
-    running, cni = kernel.read_kernel(host), cni_promise(seen.cni)
+    running, cni = kernel.read_kernel(host), stable_cni_promise(seen.cni)
     if isinstance(running, Unknown):
         return running
     if isinstance(cni, Unknown):
         return cni
     if isinstance(seen.modules, Unknown):
         return seen.modules
-    return learn(
+    return learn_contract(
         seen.network,
         at=judgement.at,
         boot=judgement.boot,
@@ -119,23 +127,23 @@ def _why_not_learn(host: Host, judgement: Judgement, seen: Observation) -> str:
         return f"the verdict is {judgement.verdict.outcome}"
     if isinstance(seen.cluster, ClusterView) and seen.cluster.is_of_this_boot:
         return _NOT_READY if seen.cluster.unready else ""
-    delivered = store.load_delivered(host)
+    delivered = store.load_delivered_state(host)
     if isinstance(delivered, Unknown):
         return f"it is not known whether this node is Ready: {delivered.why}"
     is_unready = delivered is not None and delivered.ready is False
     return _NOT_READY if is_unready else ""
 
 
-def remember_unlearned(host: Host, learned: Contract | Unknown, seen: Observation) -> None:
+def store_why_nothing_learned(host: Host, learned: Contract | Unknown, seen: Observation) -> None:
     """Store why nothing was learned from a sample. No change is tried without a contract."""
     if isinstance(learned, Unknown) and has_pod_network(seen.cni):
-        store.UNLEARNED.save(host, unlearned_of(learned.why, seen.cni, host.now()))
+        store.UNLEARNED.save(host, explain_unlearned_contract(learned.why, seen.cni, host.now()))
     else:
         store.UNLEARNED.remove(host)
 
 
-def remember_proof(host: Host, judgement: Judgement) -> None:
+def store_proof_if_sound(host: Host, judgement: Judgement) -> None:
     """Store what a sound boot reached from its pods: later boots are compared with it."""
     proof = proving.RECORD.load(host)
     if judgement.verdict.outcome is Outcome.SOUND and isinstance(proof, Proof):
-        proving.remember(host, proof)
+        proving.store_reached_targets(host, proof)

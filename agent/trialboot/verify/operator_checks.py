@@ -6,7 +6,7 @@ from typing import Final
 from trialboot.config import Config, read_config
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.operator_checks import OperatorCheck, judge_result, not_run
+from trialboot.core.verify.operator_checks import OperatorCheck, judge_result, not_run_result
 from trialboot.host.door import Host
 from trialboot.host.records import Record
 from trialboot.readers.operator_programs import CheckProgram, read_checks
@@ -20,7 +20,7 @@ MAX_SECONDS: Final = 240.0
 _MAX_OUTPUT_BYTES: Final = 4096  # per check
 
 
-def gather(host: Host) -> tuple[OperatorCheck, ...] | Unknown | None:
+def run_checks_in_service(host: Host) -> tuple[OperatorCheck, ...] | Unknown | None:
     """Start the service that runs the checks, and return their results; None without checks."""
     try:
         if not read_checks(host):
@@ -50,14 +50,14 @@ def run_checks(
         elif not refusal and left <= 0:
             refusal = f"all together they took more than {MAX_SECONDS:.0f} s"
         if refusal:
-            results.append(not_run(program.name, program.level, refusal))
+            results.append(not_run_result(program.name, program.level, refusal))
         else:
             seconds = min(left, config.verify.check_seconds)
-            results.append(_run(host, program, seconds, environment))
+            results.append(_run_one_check(host, program, seconds, environment))
     return tuple(results)
 
 
-def _run(
+def _run_one_check(
     host: Host, program: CheckProgram, seconds: float, environment: Mapping[str, str]
 ) -> OperatorCheck:
     try:
@@ -68,7 +68,7 @@ def _run(
             environment=environment,
         )
     except HostError as error:
-        return not_run(program.name, program.level, f"it {error}")
+        return not_run_result(program.name, program.level, f"it {error}")
     return judge_result(
         program.name, program.level, code=result.code, output=result.output, seconds=result.seconds
     )

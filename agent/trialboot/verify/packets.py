@@ -11,10 +11,10 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.proof import Way
 from trialboot.host.door import Host
-from trialboot.host.netns import Namespace, inside, own_inode
+from trialboot.host.netns import Namespace, enter_namespace, own_namespace_inode
 from trialboot.host.records import Record
-from trialboot.readers.pod_networks import parse_service
-from trialboot.readers.reachability import SILENCE, Door, reach
+from trialboot.readers.pod_networks import parse_api_service_from_environ
+from trialboot.readers.reachability import SILENCE, Door, probe_addresses
 from trialboot.verify.sub_workers import run_sub_worker
 from trialboot.writers import store
 
@@ -48,7 +48,7 @@ _ASKED: Final = Record(f"{store.RUN}/reach.asked.json", PacketOrder)
 _ANSWERED: Final = Record(f"{store.RUN}/reach.json", Answered)
 
 
-def reach_from(
+def probe_from_namespace(
     host: Host, namespace: Namespace, door: Door, ways: Sequence[Way], seconds: float
 ) -> Answered | Unknown:
     """Try addresses from a network namespace, for at most twice `seconds`."""
@@ -57,18 +57,18 @@ def reach_from(
     return run_sub_worker(
         host,
         "reach",
-        lambda host: _enter(host, namespace),
+        lambda host: _work_inside_namespace(host, namespace),
         _ANSWERED,
         limit=_MAX_WAIT_SECONDS,
         instance=str(namespace.pid),
     )
 
 
-def _enter(host: Host, namespace: Namespace) -> None:
+def _work_inside_namespace(host: Host, namespace: Namespace) -> None:
     """Do the work of the service in this process. Raises `HostError`, `StoreError`."""
     environment = host.path(f"/proc/{namespace.pid}/environ")
     try:
-        with environment.open("rb") as file, inside(host, namespace):
+        with environment.open("rb") as file, enter_namespace(host, namespace):
             work(host, file)
     except OSError as error:
         raise HostError(error.strerror or str(error)) from error
@@ -82,15 +82,15 @@ def work(host: Host, environment: BinaryIO) -> None:
     asked = _ASKED.load(host)
     if not isinstance(asked, PacketOrder):
         raise HostError(asked.why if asked else "nothing is asked")
-    if own_inode(host) != asked.inode:
+    if own_namespace_inode(host) != asked.inode:
         raise HostError("its process has ended, and this is another network")
-    errors = reach(host, asked.ways, asked.door, asked.seconds)
+    errors = probe_addresses(host, asked.ways, asked.door, asked.seconds)
     silent = [way for way in asked.ways if errors[way]]  # an answer may be lost once
-    again = reach(host, silent, asked.door, asked.seconds)
+    again = probe_addresses(host, silent, asked.door, asked.seconds)
     # A router reports an error once a second: a later silence does not replace it.
     errors |= {way: error for way, error in again.items() if error != SILENCE}
     answered = Answered(
         errors=tuple(errors[way] for way in asked.ways),
-        service=parse_service(environment.read(_MAX_ENVIRONMENT_BYTES)),
+        service=parse_api_service_from_environ(environment.read(_MAX_ENVIRONMENT_BYTES)),
     )
     _ANSWERED.save(host, answered)

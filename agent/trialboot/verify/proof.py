@@ -13,11 +13,11 @@ from trialboot.core.verify.facts import or_empty
 from trialboot.core.verify.ping_plan import (
     MAX_MEMBERS,
     LocalPod,
+    LocalTopology,
     PingOrder,
-    Surroundings,
+    collect_ping_results,
     plan_pings,
-    results_of,
-    ways_by_sender,
+    probes_by_sender,
 )
 from trialboot.core.verify.pings import Ping
 from trialboot.core.verify.proof import (
@@ -27,19 +27,19 @@ from trialboot.core.verify.proof import (
     Target,
     Way,
     parse_target,
-    remembered,
-    with_service,
+    resolve_service_target,
+    update_reachability_baseline,
 )
 from trialboot.host import systemd
 from trialboot.host.door import Host
 from trialboot.host.netns import namespace_of
-from trialboot.host.output import say
+from trialboot.host.output import print_line
 from trialboot.host.records import Record
 from trialboot.readers.cilium_nodes import read_cilium_nodes
 from trialboot.readers.network import read_network
-from trialboot.readers.pod_networks import Pod, read_pods
+from trialboot.readers.pod_networks import PodNetworkEndpoint, read_pods
 from trialboot.readers.reachability import SILENCE, Door
-from trialboot.verify.packets import Answered, reach_from
+from trialboot.verify.packets import Answered, probe_from_namespace
 from trialboot.verify.sub_workers import run_sub_worker
 from trialboot.writers import store
 
@@ -52,14 +52,14 @@ _NODE: Final = Door(index=0, gateway="")
 """No fixed link or gateway: the node's pings follow its routes."""
 
 
-def gather(host: Host, config: Config, order: PingOrder) -> Proof | Unknown | None:
+def run_proof_in_service(host: Host, config: Config, order: PingOrder) -> Proof | Unknown | None:
     """Start the service that sends the packets, and return its result; None if none are wanted.
 
     Pings that could not be sent do not count against a boot, because the operator did not ask for
     them. Without systemd there is no service, and pings alone are not sent from this process.
     """
     asked = config.prove
-    if not asked.enabled and not (asked.pings and systemd.is_systemd_here(host)):
+    if not asked.enabled and not (asked.pings and systemd.is_booted_with_systemd(host)):
         return None
     try:
         ORDER.save(host, order)
@@ -71,66 +71,68 @@ def gather(host: Host, config: Config, order: PingOrder) -> Proof | Unknown | No
     return found
 
 
-def reached_before(host: Host) -> tuple[str, ...] | Unknown | None:
+def load_reached_targets(host: Host) -> tuple[str, ...] | Unknown | None:
     """Return the targets that were reached on the last sound boot; None on a first one."""
     return store.REACHED.load(host)
 
 
-def remember(host: Host, proof: Proof) -> None:
+def store_reached_targets(host: Host, proof: Proof) -> None:
     """Store the targets that a sound boot has reached. Raises `StoreError`."""
-    before = reached_before(host)
+    before = load_reached_targets(host)
     if isinstance(before, Unknown):
         store.REACHED.set_aside(host)
     known = before if isinstance(before, tuple) else ()
-    store.REACHED.save(host, remembered(proof, known))
+    store.REACHED.save(host, update_reachability_baseline(proof, known))
 
 
-def forget(host: Host) -> None:
+def clear_reached_targets(host: Host) -> None:
     """Forget the reached targets until a sound boot stores new ones. Raises `StoreError`."""
     store.REACHED.save(host, ())
 
 
 def work(host: Host) -> None:
     """Try the targets and store the result. Raises `HostError`, `ConfigError`, `StoreError`."""
-    RECORD.save(host, prove(host, read_config(host)))
+    RECORD.save(host, run_active_proof(host, read_config(host)))
 
 
-def prove(host: Host, config: Config) -> Proof:
+def run_active_proof(host: Host, config: Config) -> Proof:
     """Send all packets that the configuration asks for. Raises `HostError`."""
     pods = read_pods(host)
     if isinstance(pods, Unknown):
         raise HostError(pods.why)
     if config.prove.enabled:
-        proof = _reach_targets(host, config, pods)
+        proof = _probe_targets_from_pods(host, config, pods)
     else:
         proof = Proof(pods=tuple(pod.kind for pod in pods[:MAX_MEMBERS]))
-    return replace(proof, pings=_ping(host, config, pods)) if config.prove.pings else proof
+    return replace(proof, pings=_send_pings(host, config, pods)) if config.prove.pings else proof
 
 
-def _ping(host: Host, config: Config, pods: Sequence[Pod]) -> tuple[Ping, ...]:
+def _send_pings(
+    host: Host, config: Config, pods: Sequence[PodNetworkEndpoint]
+) -> tuple[Ping, ...]:
     """Send the pings from the node, and those from the CNI's own endpoint. Raises `HostError`."""
     order = ORDER.load(host) or PingOrder()
     if isinstance(order, Unknown):
         raise HostError(order.why)
-    plan = plan_pings(order, _read_surroundings(host, pods))
+    plan = plan_pings(order, _read_inputs_for_ping_plan(host, pods))
     seconds = min(config.prove.seconds, _MAX_PING_SECONDS)
     endpoints = {pod.link: pod.namespace for pod in pods}
     errors: dict[tuple[str, Way], str] = {}
-    for sender, ways in ways_by_sender(plan).items():
+    for sender, ways in probes_by_sender(plan).items():
         namespace = endpoints[sender] if sender else namespace_of(host, os.getpid())
-        answered = reach_from(host, namespace, _NODE, ways, seconds)
+        answered = probe_from_namespace(host, namespace, _NODE, ways, seconds)
         if isinstance(answered, Answered):
             errors |= zip(((sender, way) for way in ways), answered.errors, strict=True)
         elif not sender:  # an endpoint may end at any time
             raise HostError(answered.why)
-    return results_of(plan, errors)
+    return collect_ping_results(plan, errors)
 
 
-def _read_surroundings(host: Host, pods: Sequence[Pod]) -> Surroundings:
+def _read_inputs_for_ping_plan(host: Host, pods: Sequence[PodNetworkEndpoint]) -> LocalTopology:
     nodes = read_cilium_nodes(host)
     if isinstance(nodes, Unknown):
-        say(f"Cilium's other nodes are not pinged: {nodes.why}")
-    return Surroundings(
+        print_line(f"Cilium's other nodes are not pinged: {nodes.why}")
+    return LocalTopology(
         network=read_network(host, attachments=()),
         pods=tuple(
             LocalPod(
@@ -141,11 +143,13 @@ def _read_surroundings(host: Host, pods: Sequence[Pod]) -> Surroundings:
             for pod in pods
         ),
         nodes=or_empty(nodes),
-        before=or_empty(reached_before(host) or ()),
+        before=or_empty(load_reached_targets(host) or ()),
     )
 
 
-def _reach_targets(host: Host, config: Config, all_pods: Sequence[Pod]) -> Proof:
+def _probe_targets_from_pods(
+    host: Host, config: Config, all_pods: Sequence[PodNetworkEndpoint]
+) -> Proof:
     """Try each target from one pod after the other, until one reaches it.
 
     Raises `HostError` if nothing could be sent from any pod, as that says nothing about the
@@ -156,13 +160,17 @@ def _reach_targets(host: Host, config: Config, all_pods: Sequence[Pod]) -> Proof
         return Proof(pods=())
     targets = tuple(map(parse_target, config.prove.targets))
     if any(way.means is Means.SERVICE for target in targets for way in target.ways):
-        service = _find_service(host, pods)
-        targets = tuple(with_service(target, service) for target in targets)
+        service = _find_api_server_service(host, pods)
+        targets = tuple(resolve_service_target(target, service) for target in targets)
     errors = dict.fromkeys(targets, SILENCE)
     untried: list[str] = []
     for pod in pods:
         waiting = [target for target in targets if errors[target]]
-        found = _try(host, pod, waiting, config.prove.seconds) if waiting else {}
+        found = (
+            _probe_targets_from_one_pod(host, pod, waiting, config.prove.seconds)
+            if waiting
+            else {}
+        )
         if isinstance(found, Unknown):  # the pod has ended; another one may reach the targets
             untried.append(f"{pod.kind}: {found.why}")
             continue
@@ -177,22 +185,22 @@ def _reach_targets(host: Host, config: Config, all_pods: Sequence[Pod]) -> Proof
     )
 
 
-def _find_service(host: Host, pods: Sequence[Pod]) -> Way | None:
+def _find_api_server_service(host: Host, pods: Sequence[PodNetworkEndpoint]) -> Way | None:
     """Return the API server's Service from the first pod that has its address."""
     for pod in pods:
-        answered = reach_from(host, pod.namespace, _NODE, (), 0.0)
+        answered = probe_from_namespace(host, pod.namespace, _NODE, (), 0.0)
         if isinstance(answered, Answered) and answered.service:
             return answered.service
     return None
 
 
-def _try(
-    host: Host, pod: Pod, targets: Sequence[Target], seconds: float
+def _probe_targets_from_one_pod(
+    host: Host, pod: PodNetworkEndpoint, targets: Sequence[Target], seconds: float
 ) -> dict[Target, str] | Unknown:
     """Try all ways of all targets from one pod; return their errors, empty for a reached one."""
     ways = tuple(dict.fromkeys(way for target in targets for way in target.ways))
     door = Door(index=pod.index, gateway=pod.gateway)
-    answered = reach_from(host, pod.namespace, door, ways, seconds)
+    answered = probe_from_namespace(host, pod.namespace, door, ways, seconds)
     if isinstance(answered, Unknown):
         return answered
     errors = dict(zip(ways, answered.errors, strict=True))

@@ -10,17 +10,17 @@ from trialboot.readers.cni.inventory import read_cni
 from trialboot.readers.host_state import read_host_state
 
 
-def observe(host: Host) -> Observation:
+def sample_host(host: Host) -> Observation:
     """Take one sample. A part that cannot be read is Unknown; the others are not affected."""
     return Observation(
-        network=take_network(host),
+        network=sample_network(host),
         cni=read_cni(host),
         modules=network_sysctls_and_modules.read_network_modules(host),
         host=read_host_state(host),
     )
 
 
-def take_network(host: Host) -> Network:
+def sample_network(host: Host) -> Network:
     """Return what netlink, bpf(2) and /proc/sys show of the network."""
     seen = network.read_network(host, ebpf.read_attachments(host))
     if isinstance(seen.links, Unknown):

@@ -3,16 +3,21 @@
 from collections.abc import Mapping
 from dataclasses import replace
 
-from trialboot.config import Config, Prove
+from trialboot.config import Config, ProveConfig
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.cluster_view import ClusterView
-from trialboot.core.verify.contract import is_line_named
+from trialboot.core.verify.contract import line_matches
 from trialboot.core.verify.facts import or_empty
-from trialboot.core.verify.operator_checks import operator_check
-from trialboot.core.verify.ping_plan import PingOrder, awaits_dns_pods, order_of, untried_groups
-from trialboot.core.verify.pings import Group, subjects_of
-from trialboot.core.verify.proof import TARGETS, Proof, answers_of, proof_check
+from trialboot.core.verify.operator_checks import combine_operator_checks
+from trialboot.core.verify.ping_plan import (
+    PingOrder,
+    awaits_dns_pods,
+    build_ping_request,
+    describe_untried_groups,
+)
+from trialboot.core.verify.pings import Group, ping_group_subjects
+from trialboot.core.verify.proof import TARGETS, Proof, answers_by_traffic_kind, proof_check
 from trialboot.core.verify.verdict import NOT_TRIED, Check, CheckAnswer, Verdict
 from trialboot.host.door import Host
 from trialboot.verify import operator_checks
@@ -45,7 +50,8 @@ class SlowChecks:
             for check in checks
             if check.name == CheckName.PROOF
             for kind in check.broken
-            if kind in {TARGETS, *subjects_of(*Group)} and not is_line_named(kind, self._ignore)
+            if kind in {TARGETS, *ping_group_subjects(*Group)}
+            and not line_matches(kind, self._ignore)
         }
         """Kinds of traffic that failed in this boot, and have not succeeded since."""
 
@@ -53,43 +59,43 @@ class SlowChecks:
         self, others: tuple[Check, ...], cluster: ClusterView | Unknown | None = None
     ) -> tuple[Check, ...]:
         """Return their last answers; run them first if they are due and have not passed yet."""
-        due = all(check.answer is CheckAnswer.PASS or _is_awaited(check) for check in others)
-        waiting = any(map(_is_awaited, others))
+        due = all(check.answer is CheckAnswer.PASS or _is_only_waiting(check) for check in others)
+        waiting = any(map(_is_only_waiting, others))
         passed = self._last and all(check.answer is CheckAnswer.PASS for check in self._last)
         if due and (not passed or (self._was_waiting and not waiting)):
-            operator = operator_check(operator_checks.gather(self._host))
-            self._last, self._was_waiting = (operator, self._prove(cluster)), waiting
+            operator = combine_operator_checks(operator_checks.run_checks_in_service(self._host))
+            self._last, self._was_waiting = (operator, self._run_proof_check(cluster)), waiting
         elif self._last:
             operator, proof = self._last
-            is_outdated = due and order_of(cluster, self._ignore) != self._order
+            is_outdated = due and build_ping_request(cluster, self._ignore) != self._order
             if is_outdated or proof.answer is CheckAnswer.FAIL:  # an old failure must not last
-                self._last = operator, self._prove(cluster)
+                self._last = operator, self._run_proof_check(cluster)
         return self._last
 
-    def _prove(self, cluster: ClusterView | Unknown | None) -> Check:
-        self._order = order_of(cluster, self._ignore)
-        proof = proving.gather(self._host, self._config, self._order)
-        before = proving.reached_before(self._host)
-        check = _with_untried(proof_check(proof, before), proof, self._config.prove)
+    def _run_proof_check(self, cluster: ClusterView | Unknown | None) -> Check:
+        self._order = build_ping_request(cluster, self._ignore)
+        proof = proving.run_proof_in_service(self._host, self._config, self._order)
+        before = proving.load_reached_targets(self._host)
+        check = _with_notes_on_unsent_proof(proof_check(proof, before), proof, self._config.prove)
         if proof is None:
             return check
         if isinstance(cluster, ClusterView) and not self._order.dns:
             # Its pods were going away. They may be unable to start until this node is uncordoned.
-            self._silent -= set(subjects_of(Group.DNS))
+            self._silent -= set(ping_group_subjects(Group.DNS))
         if isinstance(proof, Unknown):
-            return self._remember(check, {})
-        check = self._remember(check, answers_of(proof, before))
+            return self._track_failed_traffic(check, {})
+        check = self._track_failed_traffic(check, answers_by_traffic_kind(proof, before))
         if not self._config.prove.pings or proof.untried:
             return check
         known = or_empty(before or ())
-        groups = untried_groups(proof.pings, cluster, known, self._ignore)
+        groups = describe_untried_groups(proof.pings, cluster, known, self._ignore)
         check = replace(check, untried=(*check.untried, *groups))
         if check.answer is CheckAnswer.PASS and awaits_dns_pods(cluster, known, self._ignore):
             reasons = tuple(line.removeprefix(NOT_TRIED) for line in check.untried)
             return replace(check, answer=CheckAnswer.NO_VERDICT, reasons=reasons, waits=True)
         return check
 
-    def _remember(self, check: Check, answers: Mapping[str, CheckAnswer]) -> Check:
+    def _track_failed_traffic(self, check: Check, answers: Mapping[str, CheckAnswer]) -> Check:
         """Return the check, undecided if traffic that failed earlier has not succeeded since."""
         self._silent -= {kind for kind, answer in answers.items() if answer is CheckAnswer.PASS}
         self._silent |= {kind for kind, answer in answers.items() if answer is CheckAnswer.FAIL}
@@ -103,7 +109,7 @@ class SlowChecks:
         return replace(check, answer=CheckAnswer.NO_VERDICT, reasons=reasons, broken=silent)
 
 
-def _is_awaited(check: Check) -> bool:
+def _is_only_waiting(check: Check) -> bool:
     """Return whether a check only waits for pods, or for an agent to have run long enough.
 
     The settling time begins with the first answers of the slow checks, so they do not wait.
@@ -111,7 +117,9 @@ def _is_awaited(check: Check) -> bool:
     return check.waits or (check.may_recover and check.answer is CheckAnswer.NO_VERDICT)
 
 
-def _with_untried(check: Check, proof: Proof | Unknown | None, asked: Prove) -> Check:
+def _with_notes_on_unsent_proof(
+    check: Check, proof: Proof | Unknown | None, asked: ProveConfig
+) -> Check:
     """Add to the check what the active proof should have sent but did not."""
     if proof is None:
         off = "«prove.enabled» is off" if asked.pings else "all of «prove» is off"

@@ -4,58 +4,66 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Final, NamedTuple
 
-from trialboot.config import Config, Verify
+from trialboot.config import Config, VerifyConfig
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import ApiServer, Unknown
-from trialboot.core.trial.control import awaited_faults
+from trialboot.core.trial.control import last_candidate_faults
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.reboot_cordon import AHEAD
-from trialboot.core.trial.values import Decision, Trial, is_cut_off
+from trialboot.core.trial.values import Decision, Trial, is_network_drill_active
 from trialboot.core.verify.check_name import CheckName
-from trialboot.core.verify.checks import compare, healthy_check, missing_modules
-from trialboot.core.verify.cluster_checks import as_waiting
+from trialboot.core.verify.checks import (
+    check_basic_network_health,
+    compare_with_contract,
+    missing_modules,
+)
+from trialboot.core.verify.cluster_checks import mark_as_waiting
 from trialboot.core.verify.cluster_view import ClusterView
 from trialboot.core.verify.cni import REFUSAL
-from trialboot.core.verify.comparison import is_changed
-from trialboot.core.verify.contract import Amendments, Contract, cni_seen
-from trialboot.core.verify.earlier_failures import BrokenPromise, failures_of
+from trialboot.core.verify.comparison import has_cni_changed
+from trialboot.core.verify.contract import Amendments, Contract, current_cni_promise
+from trialboot.core.verify.earlier_failures import BrokenPromise, broken_promises_in
 from trialboot.core.verify.facts import BpfObjects, Observation, or_empty
 from trialboot.core.verify.judging import (
     STANDING,
-    Patience,
     Sample,
+    VerdictTimeLimits,
     judge_samples,
-    with_true_answers,
+    mark_untested_checks,
 )
 from trialboot.core.verify.learning import has_pod_network
 from trialboot.core.verify.reach import (
-    cluster_check,
-    excuse_waiting,
-    mark_elsewhere,
-    with_clear_losses,
+    check_api_server,
+    excuse_control_plane_outage,
+    mark_if_cause_is_external,
+    mark_packet_loss_as_certain,
 )
 from trialboot.core.verify.running import (
     agent_check,
-    first_agents_check,
-    is_ill,
+    check_agents_without_contract,
+    is_unit_unhealthy,
     process_check,
-    refusals_of_missing,
+    refusals_of_missing_programs,
     unit_check,
-    unquoted_refusals,
+    unreported_refusals,
 )
-from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, check_of, is_idle
+from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, is_idle, make_check
 from trialboot.core.words import Outcome, Phase
 from trialboot.features.load_test import load_test
-from trialboot.features.load_test.rules.result import Manifest, excuse_refusal, headroom_note
+from trialboot.features.load_test.rules.result import (
+    Manifest,
+    downgrade_harmless_refusal,
+    verifier_limit_note,
+)
 from trialboot.host.door import Host
 from trialboot.readers import units
 from trialboot.readers.cni.inventory import read_cni
-from trialboot.readers.cni.logs import read_splats
-from trialboot.readers.network import ask_gateways
+from trialboot.readers.cni.logs import read_verifier_kernel_warnings
+from trialboot.readers.network import trigger_gateway_resolution
 from trialboot.verify.amendments import read_amendments
 from trialboot.verify.cluster_poll import ClusterPoller
 from trialboot.verify.contract_store import is_of_another_cni, newest_contract
-from trialboot.verify.sample import observe
+from trialboot.verify.sample import sample_host
 from trialboot.verify.slow_checks import SlowChecks
 from trialboot.writers import store
 
@@ -65,7 +73,7 @@ Look = Callable[[Host], Observation]
 """Takes one sample."""
 
 
-class Pending(NamedTuple):
+class PendingVerdict(NamedTuple):
     """A sample that brings no verdict yet."""
 
     sample: Sample
@@ -112,33 +120,37 @@ def read_baseline(host: Host, config: Config) -> Baseline:
     on_trial = (
         isinstance(decision, Unknown)
         or trial.phase in {Phase.TRIAL, Phase.CONDEMNED}
-        or is_cut_off(trial)
+        or is_network_drill_active(trial)
     )
     is_candidate = trial.phase is Phase.TRIAL
     contract, amendments = newest_contract(host), read_amendments(host)
     if not on_trial and is_of_another_cni(contract, read_cni(host), amendments):
         contract = None
     # The API server knows this node if a delivery record exists, even an unreadable one.
-    delivered = store.load_delivered(host) if config.node.enabled else None
+    delivered = store.load_delivered_state(host) if config.node.enabled else None
     answered_before = isinstance(delivered, store.Delivered) and delivered.desired.reason == AHEAD
     return Baseline(
         contract=contract,
         amendments=amendments,
         on_trial=on_trial,
         is_candidate=is_candidate,
-        asks_cluster=delivered is not None and (is_candidate or _failed_cut_off(trial)),
+        asks_cluster=delivered is not None
+        and (is_candidate or _candidate_never_reached_api(trial)),
         answered_before=answered_before,
         before=trial.judged if trial.boot == host.boot_id() else None,
     )
 
 
-def _failed_cut_off(trial: Trial) -> bool:
+def _candidate_never_reached_api(trial: Trial) -> bool:
     """Return whether this boot is compared with a candidate that never reached the API server."""
-    return trial.phase is Phase.CONDEMNED and CheckName.CLUSTER in awaited_faults(trial)
+    return trial.phase is Phase.CONDEMNED and CheckName.CLUSTER in last_candidate_faults(trial)
 
 
 def verify(
-    host: Host, config: Config, progress: Callable[[Pending], None], look: Look = observe
+    host: Host,
+    config: Config,
+    progress: Callable[[PendingVerdict], None],
+    look: Look = sample_host,
 ) -> tuple[Judgement, Observation]:
     """Take samples until `judge_samples` returns a verdict. Raises `HostError`.
 
@@ -148,15 +160,15 @@ def verify(
     verdict, seen = _sample_until_verdict(host, config, baseline, progress, look)
     contract = baseline.contract
     if isinstance(contract, Contract):
-        server = _api_server(host, baseline, seen)
-        verdict = excuse_waiting(verdict, server, contract, seen)
-        verdict = mark_elsewhere(verdict, server, contract, seen)
-    verdict = with_true_answers(verdict)
+        server = _load_api_server_status(host, baseline, seen)
+        verdict = excuse_control_plane_outage(verdict, server, contract, seen)
+        verdict = mark_if_cause_is_external(verdict, server, contract, seen)
+    verdict = mark_untested_checks(verdict)
     if verdict.outcome is not Outcome.SOUND:
         gone = missing_modules(contract, seen.modules) if isinstance(contract, Contract) else ()
         modules = (f"module {name} was loaded and is not" for name in gone)
-        splats = (f"the kernel wrote: {line}" for line in read_splats(host))
-        logged = unquoted_refusals(seen.cni, verdict.reasons)
+        splats = (f"the kernel wrote: {line}" for line in read_verifier_kernel_warnings(host))
+        logged = unreported_refusals(seen.cni, verdict.reasons)
         verdict = replace(verdict, evidence=(*verdict.evidence, *logged, *modules, *splats))
     if verdict.outcome is Outcome.WORSE:
         verdict = replace(verdict, refused_programs=_refused_programs(host, verdict))
@@ -173,7 +185,9 @@ def _refused_programs(host: Host, verdict: Verdict) -> str:
     return manifest.seen if is_conclusive and isinstance(manifest, Manifest) else ""
 
 
-def _api_server(host: Host, baseline: Baseline, seen: Observation) -> ApiServer | Unknown | None:
+def _load_api_server_status(
+    host: Host, baseline: Baseline, seen: Observation
+) -> ApiServer | Unknown | None:
     """Return whether the API server has answered in this boot; None if that is no question."""
     if not baseline.asks_cluster or isinstance(seen.cluster, ClusterView):
         return None
@@ -184,16 +198,20 @@ def _api_server(host: Host, baseline: Baseline, seen: Observation) -> ApiServer 
 
 
 def _sample_until_verdict(
-    host: Host, config: Config, baseline: Baseline, progress: Callable[[Pending], None], look: Look
+    host: Host,
+    config: Config,
+    baseline: Baseline,
+    progress: Callable[[PendingVerdict], None],
+    look: Look,
 ) -> tuple[Verdict, Observation]:
-    patience = patience_of(config.verify)
+    patience = settle_times_from_config(config.verify)
     began = host.monotonic()
     # The machine's uptime counts towards settling, never towards the deadline: a run in the middle
     # of a boot waits as long as the first one.
     credit = min(host.uptime(), patience.minimum_settle)
     samples: list[Sample] = []
     known: set[str] = set()
-    failures = failures_of(baseline.before)
+    failures = broken_promises_in(baseline.before)
     slow_checks = SlowChecks(host, config, baseline.before)
     cluster = ClusterPoller(host, is_enabled=config.node.enabled, on_trial=baseline.on_trial)
     was_ready = isinstance(baseline.contract, Contract) and bool(baseline.contract.node_ready)
@@ -206,36 +224,36 @@ def _sample_until_verdict(
         # No link of the first sample is young: the node may have been up for long.
         seen = replace(seen, cluster=view, young=frozenset(links - known if known else ()))
         known |= links
-        checks, failures = checks_of(host, config, baseline, seen, failures)
-        checks += with_clear_losses(
-            slow_checks.run_if_due(as_waiting(checks), view), as_waiting(checks)
+        checks, failures = run_sample_checks(host, config, baseline, seen, failures)
+        checks += mark_packet_loss_as_certain(
+            slow_checks.run_if_due(mark_as_waiting(checks), view), mark_as_waiting(checks)
         )
-        refusals = refusals_of_missing(checks, seen.cni)
+        refusals = refusals_of_missing_programs(checks, seen.cni)
         samples.append(Sample(at=at, checks=checks, refusals=refusals))
         verdict = judge_samples(samples, patience)
         if verdict is not None:
             return verdict, seen
-        progress(Pending(samples[-1], patience.deadline))
-        samples = samples[-_samples_kept(config) :]
-        ask_gateways(seen.network)
+        progress(PendingVerdict(samples[-1], patience.deadline))
+        samples = samples[-_max_samples_to_keep(config) :]
+        trigger_gateway_resolution(seen.network)
         host.sleep(config.verify.interval_seconds)
 
 
-def patience_of(settings: Verify) -> Patience:
+def settle_times_from_config(settings: VerifyConfig) -> VerdictTimeLimits:
     """Return how long a node may take to settle."""
-    return Patience(
+    return VerdictTimeLimits(
         minimum_settle=settings.minimum_settle_seconds,
         settle=settings.settle_seconds,
         deadline=settings.deadline_seconds,
     )
 
 
-def _samples_kept(config: Config) -> int:
+def _max_samples_to_keep(config: Config) -> int:
     seconds = max(config.verify.settle_seconds, STANDING)
     return int(seconds / max(config.verify.interval_seconds, 0.1)) + 2
 
 
-def checks_of(
+def run_sample_checks(
     host: Host,
     config: Config,
     baseline: Baseline,
@@ -246,25 +264,27 @@ def checks_of(
 
     `failures` is that result for the previous sample.
     """
-    contract, load = baseline.contract, load_test.judge(host)
-    running = _running_checks(host, config)
+    contract, load = baseline.contract, load_test.judge_stored_result(host)
+    running = _check_units_and_processes(host, config)
     if baseline.asks_cluster:
-        server = _api_server(host, baseline, seen)
-        running = (cluster_check(server, answered_before=baseline.answered_before), *running)
+        server = _load_api_server_status(host, baseline, seen)
+        running = (check_api_server(server, answered_before=baseline.answered_before), *running)
     if not isinstance(contract, Contract):
         # There is nothing to compare with, but an agent that has run in this boot must stay up.
-        agents = agent_check(cni_seen(seen.cni), seen.cni)
+        agents = agent_check(current_cni_promise(seen.cni), seen.cni)
         if baseline.on_trial and agents.answer is CheckAnswer.PASS:
-            agents = first_agents_check(seen.cni)
-        return (_uncompared(baseline, seen), agents, *running, load), failures
-    learned, failures = compare(
+            agents = check_agents_without_contract(seen.cni)
+        return (_check_without_contract(baseline, seen), agents, *running, load), failures
+    learned, failures = compare_with_contract(
         contract, seen, baseline.amendments, failures, on_trial=baseline.on_trial
     )
-    load = excuse_refusal(load, learned, changed=is_changed(contract.cni, cni_seen(seen.cni)))
+    load = downgrade_harmless_refusal(
+        load, learned, changed=has_cni_changed(contract.cni, current_cni_promise(seen.cni))
+    )
     return (*learned, *running, load), failures
 
 
-def _uncompared(baseline: Baseline, seen: Observation) -> Check:
+def _check_without_contract(baseline: Baseline, seen: Observation) -> Check:
     """Check a network without a contract.
 
     The check is undecided if the contract is lost, or if a candidate runs with a pod network,
@@ -275,26 +295,26 @@ def _uncompared(baseline: Baseline, seen: Observation) -> Check:
     elif baseline.is_candidate and has_pod_network(seen.cni):
         why = "nothing was learned before this trial of what this node's network promises"
     else:
-        return healthy_check(seen.network)
-    return check_of(CheckName.CONTRACT, undecided=[why])
+        return check_basic_network_health(seen.network)
+    return make_check(CheckName.CONTRACT, undecided=[why])
 
 
-def _running_checks(host: Host, config: Config) -> tuple[Check, ...]:
+def _check_units_and_processes(host: Host, config: Config) -> tuple[Check, ...]:
     """Check the services and processes that the operator named."""
     services = units.read_units(host, config.verify.units)
     # Only the logs of failing services are read, because each read starts a process.
-    ill = [unit.name for unit in or_empty(services) if is_ill(unit)]
+    ill = [unit.name for unit in or_empty(services) if is_unit_unhealthy(unit)]
     return (
-        unit_check(services, units.read_refusals(host, ill, REFUSAL)),
+        unit_check(services, units.read_refusals_from_journal(host, ill, REFUSAL)),
         process_check(units.read_processes(host, config.verify.processes)),
     )
 
 
-def with_headroom(judgement: Judgement, objects: BpfObjects | Unknown) -> Judgement:
+def with_verifier_limit_notes(judgement: Judgement, objects: BpfObjects | Unknown) -> Judgement:
     """Return the judgement with notes on how near programs are to the verifier's limit."""
     if isinstance(objects, Unknown):
         return judgement
     verdict, largest = judgement.verdict, objects.largest[:MAX_HEADROOM]
-    near = (headroom_note(size.program, size.verified_instructions) for size in largest)
+    near = (verifier_limit_note(size.program, size.verified_instructions) for size in largest)
     notes = (*verdict.notes, *filter(None, near))
     return replace(judgement, verdict=replace(verdict, notes=notes, headroom=largest))

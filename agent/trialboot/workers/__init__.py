@@ -1,5 +1,5 @@
 """One module for each oneshot unit. Each does one task and leaves the result in a file."""
 
-from trialboot.host.garbage_collector import collect_rarely
+from trialboot.host.garbage_collector import reduce_garbage_collection
 
-collect_rarely()  # here, because this runs before any worker's imports
+reduce_garbage_collection()  # here, because this runs before any worker's imports

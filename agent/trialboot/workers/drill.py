@@ -11,12 +11,12 @@ from typing import Final
 from trialboot.config import is_armed
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.drill import Order
-from trialboot.core.trial.drill_boot import DrillBoot, why_not_fail
+from trialboot.core.trial.drill_boot import DrillBootFacts, why_not_inject_failure
 from trialboot.core.trial.values import Decision, Failure, Trial
 from trialboot.host.door import Host
 from trialboot.loaders import safety_facts
 from trialboot.nextboot.drill import ORDER
-from trialboot.nextboot.way_back import read_loader_menu, why_not_whole
+from trialboot.nextboot.way_back import read_loader_menu, why_known_good_damaged
 from trialboot.readers import efi, kernel
 from trialboot.workers import service
 from trialboot.writers import failing, store
@@ -28,7 +28,7 @@ _JOURNAL_SECONDS: Final = 2.0
 _FAIL: Final = {
     Failure.PANIC: failing.panic,
     Failure.HANG: failing.hang,
-    Failure.NETWORK: failing.lose_network,
+    Failure.NETWORK: failing.unbind_network_cards,
 }
 
 
@@ -37,12 +37,14 @@ def work(host: Host) -> None:
     decision = store.read_decision(host)
     trial = decision.trial if isinstance(decision, Decision) else decision
     order = ORDER.load(host)
-    why = why_not_fail(_read(host, trial, order)) or why_not_whole(host, trial)
+    why = why_not_inject_failure(_read_drill_facts(host, trial, order)) or why_known_good_damaged(
+        host, trial
+    )
     if why or not isinstance(trial, Trial) or not trial.drill or not isinstance(order, Order):
         service.announce(f"the drill makes nothing fail: {why}")
         return
     failure = trial.drill.failure
-    if missing := _what_is_missing(host, failure):
+    if missing := _wait_for_required_hardware(host, failure):
         service.announce(f"the drill makes nothing fail: {missing}")
         return
     failed = replace(order, failed_at=host.moment(), failed=host.boot_id())
@@ -54,16 +56,16 @@ def work(host: Host) -> None:
     _FAIL[failure](host)
 
 
-def _what_is_missing(host: Host, failure: Failure) -> str:
+def _wait_for_required_hardware(host: Host, failure: Failure) -> str:
     """Wait for the hardware that a failure needs; return what has not appeared."""
-    if failure is Failure.HANG and not _appears(host, _has_active_watchdog):
+    if failure is Failure.HANG and not _poll_until_present(host, _has_active_watchdog):
         return "systemd has started no watchdog in this boot"
-    if failure is Failure.NETWORK and not _appears(host, failing.has_network_card):
+    if failure is Failure.NETWORK and not _poll_until_present(host, failing.has_network_card):
         return "there is no network card whose driver could be taken away"
     return ""
 
 
-def _appears(host: Host, is_present: Callable[[Host], bool]) -> bool:
+def _poll_until_present(host: Host, is_present: Callable[[Host], bool]) -> bool:
     """Poll for up to `_PATIENCE`, because a driver may be loaded after systemd has started."""
     until = host.monotonic() + _PATIENCE
     while not is_present(host):
@@ -79,14 +81,16 @@ def _has_active_watchdog(host: Host) -> bool:
     return any(state.read_text("ascii", "replace").strip() == "active" for state in states)
 
 
-def _read(host: Host, trial: Trial | Unknown | None, order: Order | Unknown | None) -> DrillBoot:
+def _read_drill_facts(
+    host: Host, trial: Trial | Unknown | None, order: Order | Unknown | None
+) -> DrillBootFacts:
     running = kernel.read_kernel(host)
-    return DrillBoot(
+    return DrillBootFacts(
         armed=is_armed(host),
         trial=trial,
         order=order,
         kernel=running,
-        reset=safety_facts.read_reset(
+        reset=safety_facts.read_reset_facts(
             host, running if isinstance(running, Unknown) else running.command_line
         ),
         menu=read_loader_menu(host),

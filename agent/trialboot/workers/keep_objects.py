@@ -4,9 +4,9 @@ import sys
 
 from trialboot.core.trial.events import Judgement
 from trialboot.core.words import Outcome
-from trialboot.features.load_test.keep_objects import keep
+from trialboot.features.load_test.keep_objects import keep_objects_for_load_test
 from trialboot.host.door import Host
-from trialboot.host.output import say
+from trialboot.host.output import print_line
 from trialboot.workers import service
 from trialboot.writers import store
 
@@ -18,15 +18,15 @@ def work(host: Host) -> None:
     """Keep the programs if this boot is judged sound: only then are they known to work."""
     judgement = store.JUDGEMENT.load(host)
     if not isinstance(judgement, Judgement) or judgement.boot != host.boot_id():
-        say("this boot has no verdict: nothing is kept")
+        print_line("this boot has no verdict: nothing is kept")
         return
     if judgement.verdict.outcome is not Outcome.SOUND:
-        say(f"this boot is {judgement.verdict.outcome}: nothing is kept")
+        print_line(f"this boot is {judgement.verdict.outcome}: nothing is kept")
         return
-    manifest = keep(host, seconds=_SECONDS)
-    say(f"{len(manifest.objects)} objects are kept, tried on {manifest.release}")
+    manifest = keep_objects_for_load_test(host, seconds=_SECONDS)
+    print_line(f"{len(manifest.objects)} objects are kept, tried on {manifest.release}")
     for sentence in manifest.left_out:
-        say(f"left out: {sentence}")
+        print_line(f"left out: {sentence}")
 
 
 if __name__ == "__main__":

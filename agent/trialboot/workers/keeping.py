@@ -11,63 +11,63 @@ from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import MenuEntry
 from trialboot.core.trial.pinning import boot_set_to_evict
 from trialboot.core.trial.values import Choice
-from trialboot.core.words import shown
+from trialboot.core.words import short_fingerprint
 from trialboot.host.bind_mounts import FIRMWARE, MODULES
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as
+from trialboot.host.files import reraise_oserror_as
 from trialboot.host.hashes import Cache
-from trialboot.host.output import complain
-from trialboot.host.trees import copy_part
+from trialboot.host.output import print_error
+from trialboot.host.trees import copy_byte_range
 from trialboot.loaders.interface import Loader
-from trialboot.loaders.menu_files import host_path
+from trialboot.loaders.menu_files import to_host_path
 from trialboot.loaders.systemd_boot_files import has_secure_boot
 from trialboot.writers import store
 from trialboot.writers.vault import boot_sets, remains
-from trialboot.writers.vault.boot_sets import Sources
+from trialboot.writers.vault.boot_sets import BootSetSources
 
 _UNPACKED: Final = f"{store.STATE}/unpacked"
 
 
-def keep(host: Host, loader: Loader, choice: Choice, cache: Cache) -> None:
+def keep_entry_boot_set(host: Host, loader: Loader, choice: Choice, cache: Cache) -> None:
     """Keep what a menu entry boots. Raises `VaultError`."""
     boot_set = choice.boot_set
-    if boot_set.fingerprint in boot_sets.kept(host):
+    if boot_set.fingerprint in boot_sets.list_kept(host):
         with suppress(VaultError):  # a damaged one is kept again, from the entry's files
             boot_sets.verify(host, boot_set.fingerprint)
             return
     entry = next((each for each in loader.state().entries if each.id == choice.entry), None)
     if entry is None:
         raise VaultError(f"the boot menu has no entry «{choice.entry}» any more: nothing to keep")
-    with errors_as(VaultError), _files_of(host, entry) as files:
-        sources = _sources(host, entry, files, boot_set.release)
-        _keep_with_room(host, loader, boot_set, sources, cache)
+    with reraise_oserror_as(VaultError), _kernel_and_initrd_paths(host, entry) as files:
+        sources = _host_sources(host, entry, files, boot_set.release)
+        _keep_evicting_others(host, loader, boot_set, sources, cache)
 
 
-def _keep_with_room(
-    host: Host, loader: Loader, boot_set: BootSet, sources: Sources, cache: Cache
+def _keep_evicting_others(
+    host: Host, loader: Loader, boot_set: BootSet, sources: BootSetSources, cache: Cache
 ) -> None:
     """Keep a boot set. If space runs out, delete others, but never the one the menu boots."""
     try:
-        boot_sets.keep(host, boot_set, sources, cache)
+        boot_sets.keep_boot_set(host, boot_set, sources, cache)
     except VaultRoomError as error:
-        other = boot_set_to_evict(boot_sets.kept(host), boot_set.fingerprint, loader.state())
+        other = boot_set_to_evict(boot_sets.list_kept(host), boot_set.fingerprint, loader.state())
         if other is None:
             raise
-        complain(f"{error}; deleting the boot set {shown(other)}")
-        boot_sets.drop(host, other, cache)
-        _keep_with_room(host, loader, boot_set, sources, cache)
+        print_error(f"{error}; deleting the boot set {short_fingerprint(other)}")
+        boot_sets.delete_boot_set(host, other, cache)
+        _keep_evicting_others(host, loader, boot_set, sources, cache)
 
 
 @contextmanager
-def _files_of(host: Host, entry: MenuEntry) -> Iterator[list[str]]:
+def _kernel_and_initrd_paths(host: Host, entry: MenuEntry) -> Iterator[list[str]]:
     """Yield the paths of an entry's kernel and initrds. Those of a unified image are unpacked.
 
     Boot sets are compared by content, so the unpacked files are still the same boot set.
     """
-    missing = missing_file(host, entry)
+    missing = why_entry_file_missing(host, entry)
     if missing:
         raise VaultError(missing)
-    paths = (host_path(host, file) for file in (entry.kernel, *entry.initrds))
+    paths = (to_host_path(host, file) for file in (entry.kernel, *entry.initrds))
     files = [path for path in paths if isinstance(path, str)]
     if entry.image is None:
         yield files
@@ -82,23 +82,25 @@ def _files_of(host: Host, entry: MenuEntry) -> Iterator[list[str]]:
     try:
         folder.mkdir(parents=True, mode=0o700)
         for name, part in entry.image.files.items():
-            copy_part(host.path(files[0]), part, folder / name)
+            copy_byte_range(host.path(files[0]), part, folder / name)
         yield [f"{_UNPACKED}/{name}" for name in entry.image.files]
     finally:
         shutil.rmtree(folder, ignore_errors=True)
 
 
-def missing_file(host: Host, entry: MenuEntry) -> str:
+def why_entry_file_missing(host: Host, entry: MenuEntry) -> str:
     """Return which file of an entry cannot be found, or an empty string."""
-    paths = (host_path(host, file) for file in entry.files)
+    paths = (to_host_path(host, file) for file in entry.files)
     return next((path.why for path in paths if isinstance(path, Unknown)), "")
 
 
-def _sources(host: Host, entry: MenuEntry | None, files: list[str], release: str) -> Sources:
+def _host_sources(
+    host: Host, entry: MenuEntry | None, files: list[str], release: str
+) -> BootSetSources:
     """Return where the parts of a boot set are now: these files, and the packages' own trees."""
-    devicetree = host_path(host, entry.devicetree) if entry and entry.devicetree else ""
+    devicetree = to_host_path(host, entry.devicetree) if entry and entry.devicetree else ""
     modules = f"{MODULES}/{release}"
-    return Sources(
+    return BootSetSources(
         kernel=files[0],
         initrds=tuple(files[1:]),
         devicetree=devicetree if isinstance(devicetree, str) else "",
@@ -107,39 +109,43 @@ def _sources(host: Host, entry: MenuEntry | None, files: list[str], release: str
     )
 
 
-def keep_again(host: Host, loader: Loader, boot_set: BootSet, cache: Cache, why: str) -> None:
+def repair_kept_boot_set(
+    host: Host, loader: Loader, boot_set: BootSet, cache: Cache, why: str
+) -> None:
     """Keep a damaged boot set again: each part from the vault if intact, or from the host.
 
     Raises `VaultError` if a part is in neither place; the vault then stays as it is.
     """
     hashes: Cache = {}
-    lost = _keep_remains(host, loader, boot_set, None, hashes)
+    lost = _rebuild_from_intact_parts(host, loader, boot_set, None, hashes)
     if lost and all(
-        _keep_remains(host, loader, boot_set, entry, hashes) for entry in loader.state().entries
+        _rebuild_from_intact_parts(host, loader, boot_set, entry, hashes)
+        for entry in loader.state().entries
     ):
         raise VaultError(
-            f"the boot set {shown(boot_set.fingerprint)} cannot be repaired: {why}, and this host "
+            f"the boot set {short_fingerprint(boot_set.fingerprint)} cannot be repaired: {why}, "
+            "and this host "
             f"has its {lost} no more: «trialboot observe», and «trialboot arm» once the host's "
             "own entry runs"
         )
     cache.update(hashes)
 
 
-def _keep_remains(
+def _rebuild_from_intact_parts(
     host: Host, loader: Loader, boot_set: BootSet, entry: MenuEntry | None, hashes: Cache
 ) -> str:
     """Keep a boot set from the vault and an entry's files; return which parts neither has."""
     with ExitStack() as stack:
         try:
-            files = stack.enter_context(_files_of(host, entry)) if entry else [""]
+            files = stack.enter_context(_kernel_and_initrd_paths(host, entry)) if entry else [""]
         except (VaultError, OSError) as error:
             return str(error)
         places = (
             remains.kept_sources(host, boot_set),
-            _sources(host, entry, files, boot_set.release),
+            _host_sources(host, entry, files, boot_set.release),
         )
-        sources = remains.remaining(host, boot_set, places, hashes)
+        sources = remains.find_intact_sources(host, boot_set, places, hashes)
         if isinstance(sources, Unknown):
             return sources.why
-        _keep_with_room(host, loader, boot_set, sources, hashes)
+        _keep_evicting_others(host, loader, boot_set, sources, hashes)
     return ""

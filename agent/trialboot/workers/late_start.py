@@ -9,7 +9,7 @@ import sys
 from typing import Final
 
 from trialboot.host.door import Host
-from trialboot.host.output import say
+from trialboot.host.output import print_line
 from trialboot.readers import startup
 from trialboot.workers import service
 from trialboot.workers.standstill import UNIT
@@ -28,10 +28,10 @@ def work(host: Host) -> None:
     # A daemon that the operator has stopped, or that has died, has no job and is left alone. The
     # daemon's record is on one of the file systems that sysinit.target waits for.
     is_mounted = startup.is_active(host, "sysinit.target") is True
-    if is_mounted and startup.is_waiting(host, _DAEMON) is True:
-        say(f"{_DAEMON} is started now: what it waits for has not come up yet")
+    if is_mounted and startup.has_pending_job(host, _DAEMON) is True:
+        print_line(f"{_DAEMON} is started now: what it waits for has not come up yet")
         host.run(["systemctl", "start", "--no-block", "--job-mode=ignore-dependencies", _DAEMON])
-    elif host.uptime() >= LONGEST_START and startup.has_come_up(host) is False:
+    elif host.uptime() >= LONGEST_START and startup.has_finished_booting(host) is False:
         host.run(["systemctl", "start", "--no-block", UNIT])
 
 

@@ -14,8 +14,13 @@ from typing import Final
 from urllib.parse import urlsplit
 
 from trialboot.cluster.api import SOCKET_SECONDS, Api
-from trialboot.cluster.drain import Drain, PodsSeen, look_at_pods
-from trialboot.cluster.node import NodeUpdate, deliver, node_name, withdraw
+from trialboot.cluster.drain import DrainProgress, PodsSeen, poll_pods_for_drain
+from trialboot.cluster.node import (
+    NodeUpdate,
+    node_name,
+    reconcile_node,
+    remove_condition_and_labels,
+)
 from trialboot.config import Config, read_config
 from trialboot.core.errors import (
     ClusterAwayError,
@@ -26,16 +31,16 @@ from trialboot.core.errors import (
 )
 from trialboot.core.facts import ApiServer, Unknown
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.downtime import Absence, follow
+from trialboot.core.trial.downtime import Absence, update_downtime
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.reboot_cordon import AFTER_BOOT, AHEAD, OBSERVING
-from trialboot.features.fleet.rules.reservation import why_in_vain
-from trialboot.features.fleet.rules.summary import NodeSummary, summary_of
+from trialboot.features.fleet.rules.reservation import why_no_more_reboot_requests
+from trialboot.features.fleet.rules.summary import NodeSummary, build_node_summary
 from trialboot.features.fleet.stored_state import read_reservation
 from trialboot.host.door import Host
-from trialboot.host.output import complain
-from trialboot.host.record_repair import repair
+from trialboot.host.output import print_error
+from trialboot.host.record_repair import repair_record
 from trialboot.host.records import Record
 from trialboot.workers import service
 from trialboot.writers import store
@@ -57,34 +62,37 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
     `timeout` is in seconds, for each wait on the API server.
     """
     with suppress(StoreError):  # on a full disk the copy is still read
-        repair(host, store.DELIVERED, store.Delivered)
-    desired, boot = _read_desired(host), host.boot_id()
+        repair_record(host, store.DELIVERED, store.Delivered)
+    desired, boot = _read_desired_state(host), host.boot_id()
     if desired is None or desired.boot != boot:
         return  # the desired state of another boot may not apply to this one
     config = read_config(host)
-    summary = _read_summary(host, config, desired)
-    before = store.load_delivered(host)
+    summary = _read_node_summary(host, config, desired)
+    before = store.load_delivered_state(host)
     sent = before.notices if isinstance(before, store.Delivered) else ()
-    with Api(host, config.node.kubeconfig or None, timeout=timeout) as api, _track_api(host, api):
+    with (
+        Api(host, config.node.kubeconfig or None, timeout=timeout) as api,
+        _record_api_reachability(host, api),
+    ):
         name = node_name(api, config.node.name or None)
-        result = deliver(
+        result = reconcile_node(
             api,
             name,
             desired,
             boot=boot,
-            done=_settled(before, desired).union(sent),
-            drain=cache(lambda: _look_for_drain(host, api, name)),
+            done=_events_not_to_retry(before, desired).union(sent),
+            drain=cache(lambda: _poll_drain_progress(host, api, name)),
             summary=summary,
             has_left=summary is None,
         )
         is_look = isinstance(before, store.Delivered) and before.desired == desired
-        _follow_absence(host, desired, result, now=api.moment(), is_look=is_look)
-    _follow_up(host, result)
+        _record_downtime(host, desired, result, now=api.moment(), is_look=is_look)
+    _handle_update_result(host, result)
     notices = (*sent, *sorted(result.notices))[-store.NOTICES_REMEMBERED :]
     why = "; ".join(str(error) for error in result.trouble)
     if not all(isinstance(error, RefusedError) for error in result.trouble):
         # The cordon is written; the rest is not stored as delivered, and follows later.
-        store.save_notices(host, notices)
+        store.save_delivered_notices(host, notices)
         raise ClusterAwayError(why)
     delivered = store.Delivered(
         desired=desired,
@@ -95,14 +103,14 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
         notices=notices,
     )
     if delivered != before:
-        store.save_delivered(host, delivered)
+        store.save_delivered_state(host, delivered)
         if desired.cordoned and not result.cordoned:  # somebody keeps removing the cordon
-            complain(_OVERRULED)
+            print_error(_OVERRULED)
     if why:
         raise RefusedError(why)
 
 
-def leave(host: Host) -> None:
+def remove_labels_and_condition(host: Host) -> None:
     """Remove our labels and our condition from the Node, in one brief attempt. Never raises."""
     try:
         config = read_config(host).node
@@ -110,30 +118,30 @@ def leave(host: Host) -> None:
             return
         with Api(host, config.kubeconfig or None, timeout=_LEAVING_SECONDS) as api:
             name = node_name(api, config.name or None)
-            if withdraw(api, name):
-                complain(f"the node stays cordoned; «kubectl uncordon {name}» ends that")
+            if remove_condition_and_labels(api, name):
+                print_error(f"the node stays cordoned; «kubectl uncordon {name}» ends that")
     except TrialbootError as error:
-        complain(f"the Node may keep trialboot's labels and its condition BootProven: {error}")
+        print_error(f"the Node may keep trialboot's labels and its condition BootProven: {error}")
 
 
-def _read_summary(host: Host, config: Config, desired: DesiredState) -> NodeSummary | None:
+def _read_node_summary(host: Host, config: Config, desired: DesiredState) -> NodeSummary | None:
     """Return the summary to publish; None once a disarmed node has its boot loader back."""
     trial, outlook = store.read_trial(host), store.OUTLOOK.load(host)
     if desired.reason == OBSERVING and not trial.pinned:
         return None
-    return summary_of(
+    return build_node_summary(
         trial,
         outlook if isinstance(outlook, Outlook) else None,
         late=config.fleet.late_seconds,
         has_lock=bool(config.fleet.lock),
-        in_vain=why_in_vain(read_reservation(host, trial)),
+        in_vain=why_no_more_reboot_requests(read_reservation(host, trial)),
     )
 
 
-def _follow_up(host: Host, result: NodeUpdate) -> None:
+def _handle_update_result(host: Host, result: NodeUpdate) -> None:
     """Pass a request for a retry on to the daemon, and end the watch for a drain."""
     if result.unlabelled:
-        complain(f"the Node's labels were not written: {result.unlabelled}")
+        print_error(f"the Node's labels were not written: {result.unlabelled}")
     if result.retry:
         service.save_if_possible(lambda: RETRY_REQUEST.save(host, host.moment()))
     if (result.whose and not result.awaits_drain) or not result.cordoned:
@@ -141,16 +149,16 @@ def _follow_up(host: Host, result: NodeUpdate) -> None:
         service.save_if_possible(lambda: PODS.remove(host))
 
 
-def _read_desired(host: Host) -> DesiredState | None:
+def _read_desired_state(host: Host) -> DesiredState | None:
     """Return the stored desired state. Set an unreadable one aside, and raise `StoreError`."""
-    desired = store.load_desired(host)
+    desired = store.load_desired_state(host)
     if isinstance(desired, Unknown):
         aside = store.DESIRED.set_aside(host)
         raise StoreError(f"{desired.why}; set aside as {aside}; the next verdict makes a new one")
     return desired
 
 
-def _follow_absence(
+def _record_downtime(
     host: Host, desired: DesiredState, update: NodeUpdate, *, now: Timestamp, is_look: bool
 ) -> None:
     """Store since when this node is out of service, or how long it was."""
@@ -159,7 +167,7 @@ def _follow_absence(
     if before is None and desired.reason != AHEAD:
         return
     uptime, ordered = host.uptime(), store.ORDERED.load(host)
-    absence = follow(
+    absence = update_downtime(
         before,
         desired,
         cordoned=update.cordoned,
@@ -173,7 +181,7 @@ def _follow_absence(
         service.save_if_possible(lambda: store.ABSENCE.save(host, absence))
 
 
-def _look_for_drain(host: Host, api: Api, name: str) -> Drain:
+def _poll_drain_progress(host: Host, api: Api, name: str) -> DrainProgress:
     """Return how far somebody has drained this node since trialboot cordoned it.
 
     Single evictions may have another cause, so they count as a drain only until `AFTER_BOOT`.
@@ -184,20 +192,24 @@ def _look_for_drain(host: Host, api: Api, name: str) -> Drain:
     if isinstance(absence, Absence) and absence.seconds is None:
         since = absence.since  # it was cordoned before the reboot
     try:
-        seen = look_at_pods(api, name, before if isinstance(before, PodsSeen) else None, since)
+        seen = poll_pods_for_drain(
+            api, name, before if isinstance(before, PodsSeen) else None, since
+        )
     except ClusterAwayError:
         raise
     except ClusterError as error:
-        complain(f"whether somebody drains this node is not known: {error}")
+        print_error(f"whether somebody drains this node is not known: {error}")
         service.save_if_possible(lambda: PODS.remove(host))  # it may be too old to ask about
-        return Drain.NONE
+        return DrainProgress.NONE
     service.save_if_possible(lambda: PODS.save(host, seen))
     if seen.drained:
-        return Drain.DONE
-    return Drain.BEGUN if seen.evicted and host.uptime() < AFTER_BOOT else Drain.NONE
+        return DrainProgress.DONE
+    return (
+        DrainProgress.BEGUN if seen.evicted and host.uptime() < AFTER_BOOT else DrainProgress.NONE
+    )
 
 
-def _settled(before: object, desired: DesiredState) -> frozenset[str]:
+def _events_not_to_retry(before: object, desired: DesiredState) -> frozenset[str]:
     """Return the Events not to retry: the desired state was delivered, so they were refused.
 
     They are sent again with the next desired state.
@@ -207,14 +219,14 @@ def _settled(before: object, desired: DesiredState) -> frozenset[str]:
 
 
 @contextmanager
-def _track_api(host: Host, api: Api) -> Iterator[None]:
+def _record_api_reachability(host: Host, api: Api) -> Iterator[None]:
     """Store whether the API server answers in this boot: «no» first, as a request may hang."""
     before = store.API_SERVER.load(host)
     if isinstance(before, ApiServer) and before.answered:
         yield
         return
     address = api.server
-    server = ApiServer(address=address, answered=False, is_own=_is_own(host, address))
+    server = ApiServer(address=address, answered=False, is_own=_is_local_api_server(host, address))
     service.save_if_possible(lambda: store.API_SERVER.save(host, server))
     try:
         yield
@@ -224,7 +236,7 @@ def _track_api(host: Host, api: Api) -> Iterator[None]:
             service.save_if_possible(lambda: store.API_SERVER.save(host, answered))
 
 
-def _is_own(host: Host, address: str) -> bool:
+def _is_local_api_server(host: Host, address: str) -> bool:
     """Return whether the API server runs on this node, or is reached through a local process."""
     name = urlsplit(address).hostname or ""
     try:

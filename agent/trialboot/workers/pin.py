@@ -21,12 +21,7 @@ from trialboot.core.errors import (
 )
 from trialboot.core.facts import Unknown
 from trialboot.core.gate import one_shot
-from trialboot.core.loaders.menu import (
-    KNOWN_GOOD,
-    Menu,
-    wanted_entry,
-    without_once,
-)
+from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, wanted_entry, without_one_shot
 from trialboot.core.trial import pinning, rollback_check
 from trialboot.core.trial.actions import (
     Action,
@@ -40,22 +35,26 @@ from trialboot.core.trial.actions import (
     Unpin,
 )
 from trialboot.core.trial.values import Choice, Decision, Trial
-from trialboot.core.words import shown
+from trialboot.core.words import short_fingerprint
 from trialboot.host.door import Host
 from trialboot.host.hashes import Cache
-from trialboot.host.output import complain
+from trialboot.host.output import print_error
 from trialboot.loaders import inherited, own_entry
-from trialboot.loaders.choice import NO_ENTRY, loader_of, loader_to_give_back
+from trialboot.loaders.choice import NO_ENTRY, find_loader_to_unpin, loader_for_menu
 from trialboot.loaders.entries import check_bootable
-from trialboot.loaders.errors import known
+from trialboot.loaders.errors import require_known
 from trialboot.loaders.interface import Loader
 from trialboot.loaders.menu_files import read_menu
 from trialboot.nextboot import way_back
-from trialboot.nextboot.boot_marks import end_marks, renew_marks
-from trialboot.nextboot.waiting import asks_others
-from trialboot.readers.critical_work import read_work
+from trialboot.nextboot.boot_marks import disable_boot_marks, reset_boot_marks
+from trialboot.nextboot.waiting import needs_fleet_permission
+from trialboot.readers.critical_work import find_critical_work
 from trialboot.workers import service
-from trialboot.workers.keeping import keep, keep_again, missing_file
+from trialboot.workers.keeping import (
+    keep_entry_boot_set,
+    repair_kept_boot_set,
+    why_entry_file_missing,
+)
 from trialboot.writers import apt_protection, hash_cache, store
 from trialboot.writers.vault import (
     boot_sets,
@@ -74,114 +73,116 @@ def work(host: Host) -> None:
         # Without it no boot set would count as needed, and all would be deleted.
         raise StoreError(decision.why if decision else "there is no record of what to do")
     actions = pinning.pin_actions(decision)
-    if partition := way_back.lost_partition(host):
-        _perform_without(host, partition, decision.trial, actions)
+    if partition := way_back.unmounted_boot_partition(host):
+        _perform_while_unmounted(host, partition, decision.trial, actions)
         return
     gives_back = pinning.has_unpin(actions)
-    find = loader_to_give_back if gives_back else loader_of
+    find = find_loader_to_unpin if gives_back else loader_for_menu
     loader = find(host, read_menu(host))
     if isinstance(loader, Unknown):
         raise (NotGivenBackError if gives_back else LoaderError)(loader.why)
     cache = hash_cache.load(host)
     loaded = dict(cache)
-    _clean_entries(host)
+    _clean_inherited_arguments(host)
     with suppress(OSError):  # a vault that cannot be read is reported when it is needed
-        _unlink_initrds(host, decision.trial)
+        _unshare_kept_initrds(host, decision.trial)
     if not one_shot.keeps_waiting_record(decision.trial):
-        _forget_waiting(host)
+        _delete_waiting_record(host)
     for action in actions:
-        _perform_decided(host, loader, decision.trial, action, cache)
+        _perform_with_safeguards(host, loader, decision.trial, action, cache)
     with suppress(OSError):  # the next run tries again
-        _drop_unneeded(host, decision.trial, cache)
+        _delete_unneeded_boot_sets(host, decision.trial, cache)
     if cache != loaded:
         with suppress(StoreError):  # without the cache the next run only takes longer
             hash_cache.save(host, cache)
 
 
-def _perform_without(host: Host, partition: str, trial: Trial, actions: Sequence[Action]) -> None:
+def _perform_while_unmounted(
+    host: Host, partition: str, trial: Trial, actions: Sequence[Action]
+) -> None:
     """Perform actions although the boot loader's files are not mounted."""
     lost = f"{partition} is not mounted in this boot"
     for action in actions:
         if refusal := pinning.refusal_without_partition(action, lost):
             raise refusal
         if isinstance(action, Secure):
-            _check_idle(host)
-        if why := way_back.why_not_back(host, trial.known_good):
+            _check_no_critical_work(host)
+        if why := way_back.why_blind_rollback_unsafe(host, trial.known_good):
             raise LoaderError(f"{lost}, and {rollback_check.in_doubt(why)}")
-        complain(f"{lost}: a restart ends on the known-good, as the last shutdown saw")
+        print_error(f"{lost}: a restart ends on the known-good, as the last shutdown saw")
 
 
-def _clean_entries(host: Host) -> None:
+def _clean_inherited_arguments(host: Host) -> None:
     """Remove our kernel arguments from the host's own entries, before one is kept or booted.
 
     An entry inherits them if the known-good was running when kernel-install wrote it.
     """
     try:
-        for entry in inherited.clean_entries(host):
-            complain(f"{entry}: removed arguments inherited from the known-good")
+        for entry in inherited.strip_inherited_arguments(host):
+            print_error(f"{entry}: removed arguments inherited from the known-good")
     except LoaderError as error:
-        complain(f"it still has arguments inherited from the known-good: {error}")
+        print_error(f"it still has arguments inherited from the known-good: {error}")
 
 
-def _unlink_initrds(host: Host, trial: Trial) -> None:
+def _unshare_kept_initrds(host: Host, trial: Trial) -> None:
     """Copy kept initrds that are hard links, if dracut is new here and would write into them."""
-    for fingerprint in pinning.known_good_first(boot_sets.kept(host), trial):
+    for fingerprint in pinning.known_good_first(boot_sets.list_kept(host), trial):
         with suppress(VaultError):  # a damaged boot set is reported when it is needed
-            own_files.own_initrds(host, fingerprint)
+            own_files.unshare_initrds(host, fingerprint)
 
 
-def _drop_unneeded(host: Host, trial: Trial, cache: Cache) -> None:
+def _delete_unneeded_boot_sets(host: Host, trial: Trial, cache: Cache) -> None:
     """Delete the boot sets that the trial no longer needs."""
     needed = pinning.needed_boot_sets(trial)
-    for fingerprint in boot_sets.stored(host):
+    for fingerprint in boot_sets.list_including_partial(host):
         if fingerprint not in needed:
             with suppress(VaultError):  # the next run tries again
-                boot_sets.drop(host, fingerprint, cache)
+                boot_sets.delete_boot_set(host, fingerprint, cache)
     with suppress(VaultError):
-        boot_sets.finish_interrupted(host)
+        boot_sets.clean_up_after_interruption(host)
 
 
-def _perform_decided(
+def _perform_with_safeguards(
     host: Host, loader: Loader, trial: Trial, action: Action, cache: Cache
 ) -> None:
     """Perform an action. If the known-good cannot be repaired, give the host's default back."""
     if isinstance(action, BootOnce):
         if other := one_shot.new_foreign_one_shot(loader.state(), store.OUTLOOK.load(host), trial):
-            renew_marks(host)
-            complain(f"somebody has set «{other}» to boot once meanwhile: our one-shot waits")
+            reset_boot_marks(host)
+            print_error(f"somebody has set «{other}» to boot once meanwhile: our one-shot waits")
             return
-        if waiting := one_shot.deferred_one_shot(trial, asks=asks_others(host)):
+        if waiting := one_shot.deferred_one_shot(trial, asks=needs_fleet_permission(host)):
             loader.forget_once()  # like a one-shot that is set at once, it replaces any other
             store.WAITING.save(host, waiting)
             return
     try:
-        perform(host, loader, action, cache)
+        perform_action(host, loader, action, cache)
     except VaultError as error:
         if not pinning.may_give_back(trial, action):
             raise
-        raise VaultError(f"{error}{_give_back(host, loader, trial)}") from error
+        raise VaultError(f"{error}{_unpin_if_default_is_broken(host, loader, trial)}") from error
 
 
-def _forget_waiting(host: Host) -> None:
+def _delete_waiting_record(host: Host) -> None:
     """Delete the waiting one-shot. A failure is harmless: a reboot only tries what is armed."""
     service.save_if_possible(lambda: store.WAITING.remove(host))
 
 
-def perform(host: Host, loader: Loader, action: Action, cache: Cache) -> None:
+def perform_action(host: Host, loader: Loader, action: Action, cache: Cache) -> None:
     """Perform one action, which may be done twice. Hashes of files are added to the cache."""
     match action:
         case Keep(boot_set, entry):
-            keep(host, loader, Choice(entry=entry, boot_set=boot_set), cache)
+            keep_entry_boot_set(host, loader, Choice(entry=entry, boot_set=boot_set), cache)
         case PinKnownGood(boot_set):
             boot_sets.verify(host, boot_set.fingerprint)
-            _boot_kept(host, loader, boot_set)
+            _pin_kept_boot_set(host, loader, boot_set)
         case Repair(boot_set):
-            _repair(host, loader, boot_set, cache)
+            _repair_known_good(host, loader, boot_set, cache)
         case Secure(boot_set):
-            _secure(host, loader, boot_set)
+            _ensure_boots_known_good(host, loader, boot_set)
         case GiveUp(boot_set):
             with suppress(VaultError):  # the next run deletes what the record does not name
-                boot_sets.drop(host, boot_set.fingerprint, cache)
+                boot_sets.delete_boot_set(host, boot_set.fingerprint, cache)
         case _:
             _perform_on_loader(host, loader, action)
 
@@ -190,12 +191,12 @@ def _perform_on_loader(host: Host, loader: Loader, action: Action) -> None:
     match action:
         case BootOnce(entry):
             store.WAITING.remove(host)
-            renew_marks(host)
+            reset_boot_marks(host)
             loader.boot_once(entry)
         case ForgetOnce(spent=True):
-            _tidy_once(loader)
+            _clear_spent_one_shot(loader)
         case ForgetOnce():
-            _forget_waiting(host)
+            _delete_waiting_record(host)
             loader.forget_once()
         case Unpin():
             _unpin(host, loader)
@@ -211,43 +212,45 @@ def _unpin(host: Host, loader: Loader) -> None:
         loader.remove()
     except (TrialbootError, OSError) as error:
         raise NotGivenBackError(str(error)) from error
-    service.save_if_possible(lambda: end_marks(host))
+    service.save_if_possible(lambda: disable_boot_marks(host))
     try:
-        apt_protection.unprotect(host)
+        apt_protection.unprotect_kernel_packages(host)
     except HostError as error:
-        complain(f"autoremove still spares the known-good's packages: {error}")
+        print_error(f"autoremove still spares the known-good's packages: {error}")
 
 
-def _repair(host: Host, loader: Loader, boot_set: BootSet, cache: Cache) -> None:
+def _repair_known_good(host: Host, loader: Loader, boot_set: BootSet, cache: Cache) -> None:
     """Put back what the known-good has lost: its kept files, modules, menu entry and default."""
-    boot_sets.finish_interrupted(host)
+    boot_sets.clean_up_after_interruption(host)
     try:
         boot_sets.verify(host, boot_set.fingerprint)
     except VaultError as error:
-        complain(f"{error}: the boot set {shown(boot_set.fingerprint)} is kept again")
-        keep_again(host, loader, boot_set, cache, str(error))
+        print_error(
+            f"{error}: the boot set {short_fingerprint(boot_set.fingerprint)} is kept again"
+        )
+        repair_kept_boot_set(host, loader, boot_set, cache, str(error))
         boot_sets.verify(host, boot_set.fingerprint)
     with ExitStack() as stack:
         # All five steps run even if one fails: without its modules it still has its initrd.
-        stack.callback(_boot_kept, host, loader, boot_set)
-        stack.callback(own_files.own_initrds, host, boot_set.fingerprint)
-        stack.callback(linked_modules.add_linked, host, boot_set, cache)
-        stack.callback(second_initrd.compress_misplaced, host, boot_set.fingerprint)
+        stack.callback(_pin_kept_boot_set, host, loader, boot_set)
+        stack.callback(own_files.unshare_initrds, host, boot_set.fingerprint)
+        stack.callback(linked_modules.keep_linked_modules, host, boot_set, cache)
+        stack.callback(second_initrd.compress_if_misaligned, host, boot_set.fingerprint)
         restored = module_trees.restore_modules(host, boot_set, cache)
         if restored:
-            complain(restored)
+            print_error(restored)
 
 
-def _give_back(host: Host, loader: Loader, trial: Trial) -> str:
+def _unpin_if_default_is_broken(host: Host, loader: Loader, trial: Trial) -> str:
     """Give the host's default back if ours names a missing file; return a text for the error.
 
     The host's own default must have all its files, or nothing is gained.
     """
     try:
-        menu = without_once(loader.state())
+        menu = without_one_shot(loader.state())
         if not _missing_file_of_known_good(host, menu):
             return ""
-        own = known(wanted_entry(menu)).entry
+        own = require_known(wanted_entry(menu)).entry
         check_bootable(host, own)
         _perform_on_loader(host, loader, pinning.cleanup_before_giving_back(trial))
         loader.remove()
@@ -259,10 +262,10 @@ def _give_back(host: Host, loader: Loader, trial: Trial) -> str:
 def _missing_file_of_known_good(host: Host, menu: Menu) -> str:
     """Return which file of our entry is missing, if that entry boots next; or an empty string."""
     ours = pinning.our_next_entry(menu)
-    return missing_file(host, ours) if ours else ""
+    return why_entry_file_missing(host, ours) if ours else ""
 
 
-def _tidy_once(loader: Loader) -> None:
+def _clear_spent_one_shot(loader: Loader) -> None:
     """Delete the remains of a one-shot that has booted."""
     try:
         if one_shot.may_tidy(loader.state()):
@@ -270,23 +273,23 @@ def _tidy_once(loader: Loader) -> None:
     except LoaderError as error:
         # This must not delay the verdict: the remains boot the default, and the next one-shot
         # replaces them.
-        complain(f"something is left of the one-shot: {error}")
+        print_error(f"something is left of the one-shot: {error}")
 
 
-def _secure(host: Host, loader: Loader, boot_set: BootSet) -> None:
+def _ensure_boots_known_good(host: Host, loader: Loader, boot_set: BootSet) -> None:
     """Make sure that the next boot is this kept boot set, before an automatic reboot.
 
     Damaged files (`VaultError`) always prevent the reboot, because whatever would boot instead has
     not proven itself. After a failed write, what is on disk decides.
     """
-    _check_idle(host)
+    _check_no_critical_work(host)
     if pinning.is_empty(loader.state()):  # not a VaultError, which would end all rollback attempts
         raise LoaderError(rollback_check.in_doubt(NO_ENTRY))
     boot_sets.verify(host, boot_set.fingerprint)
-    boot_kept: Callable[[], None] = partial(_boot_kept, host, loader, boot_set)
-    failed = dict.fromkeys(filter(None, map(_failure_of, (loader.forget_once, boot_kept))))
+    boot_kept: Callable[[], None] = partial(_pin_kept_boot_set, host, loader, boot_set)
+    failed = dict.fromkeys(filter(None, map(_try_loader_write, (loader.forget_once, boot_kept))))
     for why in failed:
-        complain(f"before the rollback: {why}")
+        print_error(f"before the rollback: {why}")
     menu = loader.state()
     kept = parts.boot_files(host, boot_set.fingerprint)
     edits = own_entry.edits_in_menu(host, menu, kept) if failed else ()
@@ -295,13 +298,13 @@ def _secure(host: Host, loader: Loader, boot_set: BootSet) -> None:
         raise LoaderError(why)
 
 
-def _check_idle(host: Host) -> None:
+def _check_no_critical_work(host: Host) -> None:
     """Raise `HostError` if a reset would interrupt other work."""
-    if why := rollback_check.why_rollback_waits(read_work(host)):
+    if why := rollback_check.why_rollback_waits(find_critical_work(host)):
         raise HostError(why)
 
 
-def _failure_of(write: Callable[[], None]) -> str:
+def _try_loader_write(write: Callable[[], None]) -> str:
     """Write to the boot loader; return why that failed, or an empty string."""
     try:
         write()
@@ -310,15 +313,15 @@ def _failure_of(write: Callable[[], None]) -> str:
     return ""
 
 
-def _boot_kept(host: Host, loader: Loader, boot_set: BootSet) -> None:
+def _pin_kept_boot_set(host: Host, loader: Loader, boot_set: BootSet) -> None:
     """Make a kept boot set the known-good entry and the default; protect its packages."""
     loader.install(parts.boot_files(host, boot_set.fingerprint))
     loader.make_default(KNOWN_GOOD)
     try:
-        apt_protection.protect(host, boot_set.release)
+        apt_protection.protect_kernel_packages(host, boot_set.release)
     except HostError as error:
         # The vault has all files, so the packages are not needed.
-        complain(f"autoremove may take the known-good's packages: {error}")
+        print_error(f"autoremove may take the known-good's packages: {error}")
 
 
 if __name__ == "__main__":  # pragma: no cover

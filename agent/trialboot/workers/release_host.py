@@ -5,23 +5,23 @@ from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import Menu
 from trialboot.core.trial import removal
 from trialboot.host.door import Host
-from trialboot.loaders.choice import is_controlled, loader_to_give_back
+from trialboot.loaders.choice import find_loader_to_unpin, is_writable_loader
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
 from trialboot.loaders.menu_files import read_menu
 from trialboot.workers import service
 from trialboot.writers import apt_protection, store
 
 
-def release_host(host: Host) -> None:
+def restore_host_configuration(host: Host) -> None:
     """Delete our one-shot, our menu entry, our default and our apt configuration."""
     try:
-        _give_back(host)
+        _restore_boot_loader(host)
         service.save_if_possible(lambda: _repin_on_reinstall(host))
     except LoaderError:
-        if _has_written(host):
+        if _was_ever_armed(host):
             raise
     finally:
-        apt_protection.unprotect(host)
+        apt_protection.unprotect_kernel_packages(host)
 
 
 def _repin_on_reinstall(host: Host) -> None:
@@ -30,11 +30,11 @@ def _repin_on_reinstall(host: Host) -> None:
         store.save_decision(host, decision)
 
 
-def _give_back(host: Host) -> None:
+def _restore_boot_loader(host: Host) -> None:
     menu = read_menu(host)
-    if isinstance(menu, Menu) and not is_controlled(menu):
+    if isinstance(menu, Menu) and not is_writable_loader(menu):
         return  # we have only read this loader
-    loader = loader_to_give_back(host, menu)
+    loader = find_loader_to_unpin(host, menu)
     if isinstance(loader, Unknown):
         raise LoaderError(loader.why)
     try:
@@ -44,6 +44,6 @@ def _give_back(host: Host) -> None:
         loader.remove()  # even if the one-shot cannot be deleted
 
 
-def _has_written(host: Host) -> bool:
+def _was_ever_armed(host: Host) -> bool:
     """Return whether this host was ever armed; if not, its loader contains nothing of ours."""
     return removal.may_have_pinned(store.read_decision(host)) or host.exists(KNOWN_GOOD_FILE)

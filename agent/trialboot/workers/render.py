@@ -4,7 +4,7 @@ import sys
 
 from trialboot.core.errors import HostError
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as, write_durably
+from trialboot.host.files import reraise_oserror_as, write_durably
 from trialboot.report.metrics import render
 from trialboot.report.state_file import read_state
 from trialboot.workers import service
@@ -16,7 +16,7 @@ PAGE = f"{RUN}/metrics.prom"
 def work(host: Host) -> None:
     """Write the page so that the metrics responder, another user, can read it."""
     page = render(read_state(host), host.now().timestamp())
-    with errors_as(HostError, PAGE):
+    with reraise_oserror_as(HostError, PAGE):
         write_durably(host.path(PAGE), page, mode=0o644)
 
 

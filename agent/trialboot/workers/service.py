@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from trialboot.core.errors import HostError, StoreError, TrialbootError, VaultRoomError
 from trialboot.host.door import Host
-from trialboot.host.output import complain, say
+from trialboot.host.output import print_error, print_line
 from trialboot.writers import store
 
 
@@ -13,15 +13,15 @@ def run(worker: str, work: Callable[[Host], None]) -> int:
     """Do the work of a worker on this host; if it fails, store why for the daemon."""
     host = Host()
     # A worker killed at its time limit stores no reason, and an older one must not be read then.
-    store.forget_trouble(host, worker)
+    store.clear_trouble(host, worker)
     try:
         work(host)
     except TrialbootError as error:
-        complain(str(error))
+        print_error(str(error))
         _store_trouble(host, worker, error, str(error))
         return error.exit_code
     except OSError as error:  # a disk error, for example; the message names the file
-        complain(str(error))
+        print_error(str(error))
         _store_trouble(host, worker, error, str(error))
         return HostError.exit_code
     except Exception as error:  # a bug in trialboot: «failed» alone would help nobody
@@ -34,12 +34,12 @@ def _store_trouble(host: Host, worker: str, error: Exception, why: str) -> None:
     trouble = store.Trouble(kind=type(error).__name__, why=why)
     if isinstance(error, VaultRoomError):
         trouble = replace(trouble, place=error.place, lacks=error.lacks)
-    save_if_possible(lambda: store.trouble_of(worker).save(host, trouble))
+    save_if_possible(lambda: store.trouble_record(worker).save(host, trouble))
 
 
 def announce(text: str) -> None:
     """Print a line while the machine goes down, for both the journal and the console."""
-    say(f"trialboot: {text}")
+    print_line(f"trialboot: {text}")
 
 
 def save_if_possible(save: Callable[[], object]) -> None:
@@ -47,4 +47,4 @@ def save_if_possible(save: Callable[[], object]) -> None:
     try:
         save()
     except StoreError as full:
-        complain(str(full))
+        print_error(str(full))

@@ -7,12 +7,12 @@ from dataclasses import replace
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Package, Unknown
 from trialboot.core.nextboot.snapshot import Snapshot
-from trialboot.core.packages.change import PackageChange, difference
+from trialboot.core.packages.change import PackageChange, diff_packages
 from trialboot.host.door import Host
 from trialboot.host.hashes import Links
 from trialboot.host.records import Record
 from trialboot.nextboot import snapshot
-from trialboot.nextboot.boot_ends import record_ends
+from trialboot.nextboot.boot_ends import store_boot_ends
 from trialboot.nextboot.outlook import read_outlook
 from trialboot.workers import service
 from trialboot.writers import hash_cache, store
@@ -23,11 +23,11 @@ SNAPSHOT = Record(f"{store.STATE}/snapshot.json", Snapshot, is_large=True)
 def work(host: Host) -> None:
     """Store the outlook for the daemon, and the whole snapshot for people."""
     trial = store.read_trial(host)
-    service.save_if_possible(lambda: record_ends(host, trial))
+    service.save_if_possible(lambda: store_boot_ends(host, trial))
     cache = hash_cache.load(host)
     links: Links = {}
     try:
-        taken = snapshot.take(host, cache, links)
+        taken = snapshot.take_snapshot(host, cache, links)
         outlook = read_outlook(host, trial, taken, cache, links)
     finally:
         # On a slow disk the unit's time may not be enough; the next run continues from here.
@@ -57,7 +57,7 @@ def _changed_packages(
     before = store.PACKAGES.load(host)
     if before is None:
         return Unknown("there is no package list from before")
-    return before if isinstance(before, Unknown) else difference(before, packages)
+    return before if isinstance(before, Unknown) else diff_packages(before, packages)
 
 
 if __name__ == "__main__":

@@ -16,12 +16,12 @@ from trialboot.config import is_armed
 from trialboot.core.errors import HostError, LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import KEXEC_WORD, MenuEntry
-from trialboot.core.trial.kexec_staging import Shutdown, candidate_to_start
+from trialboot.core.trial.kexec_staging import KexecFacts, candidate_to_start
 from trialboot.core.trial.values import Decision
 from trialboot.host import efi_variables, kexec_load
 from trialboot.host.door import Host
-from trialboot.loaders.menu_files import host_path, read_menu
-from trialboot.loaders.one_shots.kexec import Kexec
+from trialboot.loaders.menu_files import read_menu, to_host_path
+from trialboot.loaders.one_shots.kexec import KexecCarrier
 from trialboot.readers import efi, kernel, startup
 from trialboot.workers import service
 from trialboot.writers import store
@@ -34,15 +34,15 @@ _FIRMWARE_SETUP: Final = 0x1
 
 def work(
     host: Host,
-    stage: Callable[[Path, Sequence[Path], str], None] = kexec_load.stage,
-    unstage: Callable[[], None] = kexec_load.unstage,
+    stage: Callable[[Path, Sequence[Path], str], None] = kexec_load.stage_kernel,
+    unstage: Callable[[], None] = kexec_load.unstage_kernel,
 ) -> None:
     """Stage the candidate that is to be booted once, or print why this is an ordinary reboot."""
-    if Kexec(host).read_once() == "":
+    if KexecCarrier(host).read_once() == "":
         return
-    entry = candidate_to_start(_shutdown(host))
+    entry = candidate_to_start(_read_kexec_facts(host))
     try:
-        token = entry if isinstance(entry, Unknown) else _stage(host, entry, stage)
+        token = entry if isinstance(entry, Unknown) else _load_candidate_kernel(host, entry, stage)
         if isinstance(token, Unknown):
             service.announce(f"an ordinary reboot: {token.why}")
             return
@@ -52,21 +52,21 @@ def work(
     service.announce("the candidate is staged: this reboot starts it by kexec")
 
 
-def _shutdown(host: Host) -> Shutdown:
+def _read_kexec_facts(host: Host) -> KexecFacts:
     running = kernel.read_kernel(host)
     decision = store.read_decision(host)
-    return Shutdown(
+    return KexecFacts(
         rebooting=startup.is_rebooting(host),
         armed=is_armed(host),
-        against=Kexec(host).against(),
+        against=KexecCarrier(host).against(),
         taken=isinstance(running, Unknown) or running.kexec_staged,
         trial=decision.trial if isinstance(decision, Decision) else decision,
         menu=read_menu(host),
-        boot_next=_read_next_of_firmware(host),
+        boot_next=_read_firmware_next_boot(host),
     )
 
 
-def _read_next_of_firmware(host: Host) -> str | Unknown:
+def _read_firmware_next_boot(host: Host) -> str | Unknown:
     """Return what the firmware would start after a reset instead of the boot loader, or empty."""
     try:
         indications = efi_variables.read(host, "OsIndications") or b""
@@ -76,13 +76,13 @@ def _read_next_of_firmware(host: Host) -> str | Unknown:
     return "the firmware's setup" if setup else efi.read_boot_next(host)
 
 
-def _stage(
+def _load_candidate_kernel(
     host: Host, entry: MenuEntry, stage: Callable[[Path, Sequence[Path], str], None]
 ) -> str | Unknown:
     """Load the candidate into the kernel; return the token by which its boot is recognized."""
     files = []
     for file in (entry.kernel, *entry.initrds):
-        path = host_path(host, file)
+        path = to_host_path(host, file)
         if isinstance(path, Unknown):
             return path
         files.append(host.path(path))
@@ -97,7 +97,7 @@ def _delete_one_shot(host: Host, token: str, unstage: Callable[[], None]) -> Non
     mark = host.path(MARK)
     try:
         mark.write_bytes(b"")
-        Kexec(host).consume(token)
+        KexecCarrier(host).consume(token)
     except (LoaderError, OSError):
         mark.unlink(missing_ok=True)
         unstage()

@@ -13,13 +13,13 @@ from typing import Final
 from trialboot.config import is_armed
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
-from trialboot.core.trial.standstill import Standstill, why_stay
+from trialboot.core.trial.standstill import StuckBootFacts, why_not_reboot
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.host.door import Host
-from trialboot.loaders.one_shots.kexec import Kexec
+from trialboot.loaders.one_shots.kexec import KexecCarrier
 from trialboot.nextboot import way_back
 from trialboot.readers import efi, kernel, startup
-from trialboot.readers.critical_work import read_work
+from trialboot.readers.critical_work import find_critical_work
 from trialboot.workers import service
 from trialboot.writers import power, store
 
@@ -31,7 +31,7 @@ _DAEMON: Final = "trialbootd.service"
 
 def work(host: Host) -> None:
     """Announce the reboot, wait, and reboot; or print why there is no reboot."""
-    why = _why_stay(host)
+    why = _why_not_reboot(host)
     if why:
         service.announce(f"this boot is stuck, and trialboot does nothing: {why}")
         return
@@ -40,7 +40,7 @@ def work(host: Host) -> None:
         f"into the known-good. To stay here: systemctl stop {UNIT}"
     )
     host.sleep(GRACE)
-    why = _why_stay(host)  # an operator may have solved the problem meanwhile
+    why = _why_not_reboot(host)  # an operator may have solved the problem meanwhile
     if why:
         service.announce(f"no reboot: {why}")
         return
@@ -48,42 +48,44 @@ def work(host: Host) -> None:
     power.reboot_without_logind(host)
 
 
-def _why_stay(host: Host) -> str:
+def _why_not_reboot(host: Host) -> str:
     decision = store.read_decision(host)
     trial = decision.trial if isinstance(decision, Decision) else decision
     running = kernel.read_kernel(host)
     out_of_reach = None
-    if isinstance(trial, Trial) and way_back.lost_partition(host):
-        out_of_reach = way_back.why_not_back(host, trial.known_good)
-    now = Standstill(
+    if isinstance(trial, Trial) and way_back.unmounted_boot_partition(host):
+        out_of_reach = way_back.why_blind_rollback_unsafe(host, trial.known_good)
+    now = StuckBootFacts(
         armed=is_armed(host),
         trial=trial,
         kernel=running,
-        by_kexec=_is_by_kexec(host, running),
+        by_kexec=_is_foreign_kexec_boot(host, running),
         menu=way_back.read_loader_menu(host),
         boot_next=efi.read_boot_next(host),
         judged_here=startup.is_active(host, _DAEMON) is True,
-        came_up=startup.has_come_up(host),
-        password_asked=startup.is_password_asked(host),
-        at_work=_read_work(host),
+        came_up=startup.has_finished_booting(host),
+        password_asked=startup.is_password_prompt_pending(host),
+        at_work=_read_critical_work(host),
         out_of_reach=out_of_reach,
     )
-    return why_stay(now) or (way_back.why_not_whole(host, trial) if out_of_reach is None else "")
+    return why_not_reboot(now) or (
+        way_back.why_known_good_damaged(host, trial) if out_of_reach is None else ""
+    )
 
 
-def _read_work(host: Host) -> str | Unknown:
+def _read_critical_work(host: Host) -> str | Unknown:
     """Return the work that a reset would interrupt; empty if there is none."""
-    updating = startup.is_updating(host)
+    updating = startup.is_offline_update_boot(host)
     if isinstance(updating, Unknown):
         return updating
-    return "an offline update" if updating else read_work(host)
+    return "an offline update" if updating else find_critical_work(host)
 
 
-def _is_by_kexec(host: Host, running: Kernel | Unknown) -> bool | Unknown:
+def _is_foreign_kexec_boot(host: Host, running: Kernel | Unknown) -> bool | Unknown:
     """Return whether a kexec that is not ours started this boot."""
     if isinstance(running, Unknown):
         return running
-    is_ours = Kexec(host).has_started(running)
+    is_ours = KexecCarrier(host).has_started(running)
     return is_ours if isinstance(is_ours, Unknown) else running.by_kexec and not is_ours
 
 

@@ -16,27 +16,27 @@ from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.errors import HostError, LoaderError, StoreError, TrialbootError
 from trialboot.core.facts import Unknown
 from trialboot.core.gate import shutdown
-from trialboot.core.gate.armed import armed_candidate
+from trialboot.core.gate.armed import pinned_armed_candidate
 from trialboot.core.gate.board import Asked
 from trialboot.core.gate.one_shot import waiting_record
-from trialboot.core.gate.turn import GoingDown, Move, take_turn
-from trialboot.core.loaders.menu import (
-    KNOWN_GOOD,
-    Menu,
-    MenuEntry,
-    once_of,
-)
+from trialboot.core.gate.turn import OneShotAction, ShutdownFacts, decide_at_shutdown
+from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, MenuEntry, one_shot_entry
 from trialboot.core.trial.pinning import has_unpin, if_pinned
 from trialboot.core.trial.values import Choice, Decision, Trial
 from trialboot.host.door import Host
 from trialboot.loaders.choice import read_loader
 from trialboot.loaders.interface import Loader
 from trialboot.nextboot import way_back
-from trialboot.nextboot.boot_marks import FORETOLD, foretell, read_foretold, renew_marks
-from trialboot.nextboot.detail import HashedFiles, read_boot_set
-from trialboot.nextboot.waiting import asks_others, is_waiting
+from trialboot.nextboot.boot_marks import (
+    FORETOLD,
+    read_boot_prediction,
+    reset_boot_marks,
+    save_boot_prediction,
+)
+from trialboot.nextboot.detail import HashingContext, read_boot_set
+from trialboot.nextboot.waiting import is_candidate_waiting, needs_fleet_permission
 from trialboot.readers.efi import read_boot_next
-from trialboot.readers.startup import read_need
+from trialboot.readers.startup import read_special_boot_task
 from trialboot.workers import service
 from trialboot.writers import hash_cache, store
 
@@ -50,19 +50,21 @@ def work(host: Host) -> None:
         return
     found = read_loader(host)
     if isinstance(found, Unknown):
-        asks, waits = asks_others(host), is_waiting(host, decision.trial)
+        asks, waits = needs_fleet_permission(host), is_candidate_waiting(host, decision.trial)
         if shutdown.needs_loader(decision, asks=asks, waits=waits):
             raise LoaderError(f"what this reboot boots is not known: {found.why}")
         return
     loader, menu = found
     if not has_unpin(decision.todo):
-        menu = keep_default(host, loader, menu, decision.trial)
-    menu = _check_guard(host, loader, menu, decision.trial)
-    menu = _let_try(host, loader, menu, decision, answer if isinstance(answer, Asked) else None)
-    service.save_if_possible(lambda: _foretell(host, menu, decision.trial))
+        menu = ensure_known_good_default(host, loader, menu, decision.trial)
+    menu = _clear_guard_if_entry_changed(host, loader, menu, decision.trial)
+    menu = _update_candidate_one_shot(
+        host, loader, menu, decision, answer if isinstance(answer, Asked) else None
+    )
+    service.save_if_possible(lambda: _record_expected_boot(host, menu, decision.trial))
 
 
-def keep_default(host: Host, loader: Loader, menu: Menu, trial: Trial) -> Menu:
+def ensure_known_good_default(host: Host, loader: Loader, menu: Menu, trial: Trial) -> Menu:
     """Restore the known-good as the default if that was changed; return the resulting menu.
 
     If restoring it fails, the shutdown continues, and the console shows why.
@@ -78,7 +80,7 @@ def keep_default(host: Host, loader: Loader, menu: Menu, trial: Trial) -> Menu:
     return menu
 
 
-def _check_guard(host: Host, loader: Loader, menu: Menu, trial: Trial) -> Menu:
+def _clear_guard_if_entry_changed(host: Host, loader: Loader, menu: Menu, trial: Trial) -> Menu:
     """Delete the one-shot of a probation if packages have changed what its entry boots."""
     entry = shutdown.guard_entry(trial, menu)
     if entry is None or shutdown.is_guard_intact(trial, _read_boot_set(host, entry)):
@@ -88,56 +90,58 @@ def _check_guard(host: Host, loader: Loader, menu: Menu, trial: Trial) -> Menu:
     return loader.state()
 
 
-def _let_try(
+def _update_candidate_one_shot(
     host: Host, loader: Loader, menu: Menu, decision: Decision, answer: Asked | None
 ) -> Menu:
     """Set the one-shot if this reboot tries the candidate; return the resulting menu."""
-    candidate = armed_candidate(decision)
+    candidate = pinned_armed_candidate(decision)
     if candidate is None:
         return menu
-    turn = take_turn(
-        GoingDown(
+    turn = decide_at_shutdown(
+        ShutdownFacts(
             armed=is_armed(host),
-            asks=asks_others(host),
-            waits=is_waiting(host, decision.trial),
+            asks=needs_fleet_permission(host),
+            waits=is_candidate_waiting(host, decision.trial),
             decision=decision,
             answer=answer,
-            once=once_of(menu),
+            once=one_shot_entry(menu),
             against_default=shutdown.why_wrong_default(menu, decision.trial.known_good),
-            loads=_loads(host, menu, candidate, answer),
-            needed_by=_read_need(host),
+            loads=_candidate_entry_fingerprint(host, menu, candidate, answer),
+            needed_by=_read_work_needing_next_boot(host),
             learned=decision.trial.boot == host.boot_id(),
         )
     )
-    _perform(host, loader, turn.move, candidate)
+    _apply_one_shot_action(host, loader, turn.move, candidate)
     if turn.words:
         service.announce(turn.words)
-    return menu if turn.move is Move.STAY else loader.state()
+    return menu if turn.move is OneShotAction.STAY else loader.state()
 
 
-def _read_need(host: Host) -> str:
+def _read_work_needing_next_boot(host: Host) -> str:
     """Return what needs the next boot for other work; empty if nothing does."""
     by_firmware = read_boot_next(host)
     if isinstance(by_firmware, str) and by_firmware:
         return f"{by_firmware}, which the firmware starts first,"
-    return read_need(host)
+    return read_special_boot_task(host)
 
 
-def _foretell(host: Host, menu: Menu, trial: Trial) -> None:
+def _record_expected_boot(host: Host, menu: Menu, trial: Trial) -> None:
     """Store which entry should boot next, if that is known."""
     boot = host.boot_id()
-    before = read_foretold(host, boot)
+    before = read_boot_prediction(host, boot)
     if shutdown.keeps_prediction(trial, boot, before):
         return
     foretold = shutdown.prediction(menu, trial, boot, before)
     if foretold is None:
         FORETOLD.remove(host)
         return
-    behind = way_back.find_behind(host, menu, trial.known_good)
-    foretell(host, replace(foretold, behind=behind, partitions=way_back.boot_partitions(host)))
+    behind = way_back.verified_fallback_fingerprint(host, menu, trial.known_good)
+    save_boot_prediction(
+        host, replace(foretold, behind=behind, partitions=way_back.boot_partitions(host))
+    )
 
 
-def _loads(
+def _candidate_entry_fingerprint(
     host: Host, menu: Menu, candidate: Choice, answer: Asked | None
 ) -> Fingerprint | Unknown:
     """Return the fingerprint of what the candidate's entry loads; Unknown without permission."""
@@ -147,28 +151,30 @@ def _loads(
 
 
 def _read_boot_set(host: Host, entry: MenuEntry) -> BootSet | Unknown:
-    return read_boot_set(HashedFiles(host=host, cache=hash_cache.load(host)), entry)
+    return read_boot_set(HashingContext(host=host, cache=hash_cache.load(host)), entry)
 
 
-def _perform(host: Host, loader: Loader, move: Move, candidate: Choice) -> None:
+def _apply_one_shot_action(
+    host: Host, loader: Loader, move: OneShotAction, candidate: Choice
+) -> None:
     release = candidate.boot_set.release
     try:
-        if move is Move.TAKE:
-            _take(host, loader, candidate)
-        elif move is Move.TAKE_BACK:
-            _take_back(host, loader, candidate)
+        if move is OneShotAction.TAKE:
+            _set_one_shot(host, loader, candidate)
+        elif move is OneShotAction.TAKE_BACK:
+            _withdraw_one_shot(host, loader, candidate)
     except (TrialbootError, OSError) as error:
-        failed = "waits" if move is Move.TAKE else "may boot without permission"
+        failed = "waits" if move is OneShotAction.TAKE else "may boot without permission"
         raise HostError(f"{release} {failed}: {error}") from error
 
 
-def _take(host: Host, loader: Loader, candidate: Choice) -> None:
+def _set_one_shot(host: Host, loader: Loader, candidate: Choice) -> None:
     """Set the one-shot, then delete the waiting record. If either fails, the candidate waits.
 
     After a power cut in between, the candidate boots, and the leftover record is discarded.
     """
     try:
-        renew_marks(host)
+        reset_boot_marks(host)
         loader.boot_once(candidate.entry)
         store.WAITING.remove(host)
     except (LoaderError, StoreError, OSError):
@@ -177,9 +183,9 @@ def _take(host: Host, loader: Loader, candidate: Choice) -> None:
         raise
 
 
-def _take_back(host: Host, loader: Loader, candidate: Choice) -> None:
+def _withdraw_one_shot(host: Host, loader: Loader, candidate: Choice) -> None:
     """Store that the candidate waits, then delete its one-shot."""
-    # If this cannot be stored it still waits, because it never had permission (`still_waits`).
+    # If this cannot be stored it still waits, because it never had permission.
     service.save_if_possible(lambda: store.WAITING.save(host, waiting_record(candidate)))
     loader.forget_once()
 

@@ -5,7 +5,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from trialboot.config import read_config, read_right_part
+from trialboot.config import read_config, read_config_ignoring_errors
 from trialboot.core.errors import ConfigError
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.events import Judgement
@@ -13,11 +13,11 @@ from trialboot.core.verify.facts import BpfObjects, Observation
 from trialboot.core.verify.verdict import is_idle
 from trialboot.core.words import Outcome
 from trialboot.host.door import Host
-from trialboot.host.output import say
+from trialboot.host.output import print_line
 from trialboot.host.records import Record
-from trialboot.readers.ebpf_objects import read_objects
+from trialboot.readers.ebpf_objects import read_bpf_objects
 from trialboot.report.progress import VerifyProgress, delete_progress, write_progress
-from trialboot.report.rows import causes_first
+from trialboot.report.rows import sort_kernel_refusals_first
 from trialboot.verify import contract_store, verification
 from trialboot.workers import service
 from trialboot.writers import store
@@ -37,32 +37,35 @@ def work(host: Host) -> None:
     longer be able to reach this node and correct it. With a mistake, only a worse verdict is
     stored.
     """
-    contract_store.repair_learned(host)
+    contract_store.repair_contract_records(host)
     mistake = None
     try:
         config = read_config(host)
     except ConfigError as error:
-        config, mistake = read_right_part(host), error
+        config, mistake = read_config_ignoring_errors(host), error
     judgement, observation = verification.verify(host, config, partial(report_progress, host))
     with suppress(OSError):
         delete_progress(host)
     if mistake and judgement.verdict.outcome is not Outcome.WORSE:
         raise mistake
-    objects = read_objects(host)
-    with_headroom = verification.with_headroom(judgement, objects)
+    objects = read_bpf_objects(host)
+    with_headroom = verification.with_verifier_limit_notes(judgement, objects)
     store.JUDGEMENT.save(host, with_headroom)
-    service.save_if_possible(lambda: _learn(host, judgement, observation))
-    service.save_if_possible(lambda: contract_store.remember_proof(host, judgement))
+    service.save_if_possible(lambda: _learn_contract(host, judgement, observation))
+    service.save_if_possible(lambda: contract_store.store_proof_if_sound(host, judgement))
     service.save_if_possible(lambda: NETWORK.save(host, observation))
     service.save_if_possible(lambda: EBPF.save(host, objects))
 
 
-def report_progress(host: Host, pending: verification.Pending) -> None:
+def report_progress(host: Host, pending: verification.PendingVerdict) -> None:
     """Log the progress of the verification, and show it in the status."""
-    say(str(pending))
+    print_line(str(pending))
     sample, deadline = pending
     checks = {
-        str(check.name): (str(check.answer), "".join(causes_first(check.reasons)[:1]))
+        str(check.name): (
+            str(check.answer),
+            "".join(sort_kernel_refusals_first(check.reasons)[:1]),
+        )
         for check in sample.checks
         if check.reasons or not (check.idle or is_idle(check))
     }
@@ -70,11 +73,11 @@ def report_progress(host: Host, pending: verification.Pending) -> None:
         write_progress(host, VerifyProgress(sample.at, deadline, checks))
 
 
-def _learn(host: Host, judgement: Judgement, observation: Observation) -> None:
-    contract = contract_store.learn_from(host, judgement, observation)
+def _learn_contract(host: Host, judgement: Judgement, observation: Observation) -> None:
+    contract = contract_store.learn_and_store_contract(host, judgement, observation)
     if isinstance(contract, Unknown):
-        say(f"nothing was learned from this boot: {contract.why}")
-    contract_store.remember_unlearned(host, contract, observation)
+        print_line(f"nothing was learned from this boot: {contract.why}")
+    contract_store.store_why_nothing_learned(host, contract, observation)
 
 
 if __name__ == "__main__":

@@ -13,7 +13,7 @@ from typing import Final
 from trialboot.core.errors import HostError
 from trialboot.core.regex import regex
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as, remove_durably, write_durably
+from trialboot.host.files import remove_durably, reraise_oserror_as, write_durably
 
 FOLDER: Final = "/etc/apt/apt.conf.d"
 FILE: Final = f"{FOLDER}/02trialboot-known-good"
@@ -28,7 +28,7 @@ _PACKAGE_LISTS: Final = "/var/lib/dpkg/info"
 _PACKAGE: Final = regex(r"[a-z0-9][a-z0-9+.-]*", re.ASCII)
 
 
-def protect(host: Host, release: str) -> None:
+def protect_kernel_packages(host: Host, release: str) -> None:
     """Make apt keep the packages of this kernel release only; do nothing on a host without apt.
 
     Raises `HostError`; then the earlier configuration stays.
@@ -38,26 +38,28 @@ def protect(host: Host, release: str) -> None:
     if not _RELEASE.fullmatch(release):
         raise HostError(f"«{release}» is not a kernel release that apt's configuration could name")
     path = host.path(FILE)
-    with errors_as(HostError, FILE):
-        content = configuration_for(release, _owners(host.path(_PACKAGE_LISTS), release))
+    with reraise_oserror_as(HostError, FILE):
+        content = format_apt_config(
+            release, _find_owning_packages(host.path(_PACKAGE_LISTS), release)
+        )
         if not path.is_file() or path.read_bytes() != content:
             write_durably(path, content, mode=0o644)
 
 
-def unprotect(host: Host) -> None:
+def unprotect_kernel_packages(host: Host) -> None:
     """Delete the configuration, so that no packages are protected. Raises `HostError`."""
-    with errors_as(HostError, FILE):
+    with reraise_oserror_as(HostError, FILE):
         remove_durably(host.path(FILE))
 
 
-def configuration_for(kernel_release: str, owners: Iterable[str] = ()) -> bytes:
+def format_apt_config(kernel_release: str, owners: Iterable[str] = ()) -> bytes:
     """Return apt's configuration for all packages that are named after a release, and `owners`.
 
     Names are literal: dots and plus signs are escaped.
     """
     patterns = (
-        f"-{_literal(kernel_release)}{_SIGNED}$",
-        *(f"^{_literal(name)}$" for name in owners),
+        f"-{_escape_regex(kernel_release)}{_SIGNED}$",
+        *(f"^{_escape_regex(name)}$" for name in owners),
     )
     lines = "".join(f'APT::NeverAutoRemove {{ "{pattern}"; }};\n' for pattern in patterns)
     return (
@@ -65,16 +67,16 @@ def configuration_for(kernel_release: str, owners: Iterable[str] = ()) -> bytes:
     ).encode()
 
 
-def _literal(name: str) -> str:
+def _escape_regex(name: str) -> str:
     return re.sub(r"([.+])", r"[\1]", name)
 
 
-def _owners(lists: Path, release: str) -> tuple[str, ...]:
+def _find_owning_packages(lists: Path, release: str) -> tuple[str, ...]:
     """Return the packages that contain a release's kernel or modules but are not named after it.
 
     Raises `OSError`.
     """
-    named = re.compile(rf"-{_literal(release)}{_SIGNED}$")
+    named = re.compile(rf"-{_escape_regex(release)}{_SIGNED}$")
     files = tuple(
         text.encode() for text in (f"/lib/modules/{release}/", f"/boot/vmlinuz-{release}\n")
     )

@@ -55,7 +55,7 @@ DROP_INS: Final[Mapping[DoctorSetting, DropIn]] = {
 only records that `doctor` has added the argument."""
 
 
-def put(host: Host, setting: DoctorSetting) -> bool:
+def write_drop_in(host: Host, setting: DoctorSetting) -> bool:
     """Write the file of a setting; return whether that changed it. Raises `HostError`."""
     drop_in = DROP_INS[setting]
     header = f"{MARK} (doctor --set {setting}); «trialboot doctor --unset {setting}» removes it.\n"
@@ -64,7 +64,7 @@ def put(host: Host, setting: DoctorSetting) -> bool:
     try:
         if path.exists() and path.read_bytes() == content:
             return False
-        _check_ours(host, drop_in.path)
+        _check_written_by_us(host, drop_in.path)
         path.parent.mkdir(parents=True, exist_ok=True)
         write_durably(path, content, mode=0o644)
     except OSError as error:
@@ -79,7 +79,7 @@ def remove(host: Host, setting: DoctorSetting) -> bool:
     try:
         if not path.exists():
             return False
-        _check_ours(host, drop_in.path)
+        _check_written_by_us(host, drop_in.path)
         remove_durably(path)
     except OSError as error:
         raise HostError(f"{drop_in.path}: {error.strerror}; are you root?") from error
@@ -91,6 +91,6 @@ def is_set(host: Host, setting: DoctorSetting) -> bool:
     return host.exists(DROP_INS[setting].path)
 
 
-def _check_ours(host: Host, path: str) -> None:
+def _check_written_by_us(host: Host, path: str) -> None:
     if host.exists(path) and not host.read_text(path).startswith(MARK):
         raise HostError(f"{path} was not written by trialboot: it is left alone")

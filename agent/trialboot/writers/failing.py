@@ -5,7 +5,7 @@ from typing import Final
 
 from trialboot.core.errors import HostError
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as
+from trialboot.host.files import reraise_oserror_as
 
 _CGROUPS: Final = ("/sys/fs/cgroup", "/sys/fs/cgroup/unified")
 """Where cgroup v2 is mounted: alone, or next to v1."""
@@ -48,10 +48,10 @@ def hang(host: Host) -> None:
 
 def has_network_card(host: Host) -> bool:
     """Return whether there is a network card whose driver can be unbound."""
-    return bool(_cards(host))
+    return bool(_network_card_devices(host))
 
 
-def lose_network(host: Host) -> None:
+def unbind_network_cards(host: Host) -> None:
     """Unbind every network card from its driver, including those that appear a little later.
 
     Only a reboot brings them back, whatever manages the network.
@@ -59,19 +59,19 @@ def lose_network(host: Host) -> None:
     done: set[Path] = set()
     until = host.monotonic() + _LATE_CARD_SECONDS
     while host.monotonic() < until:
-        for card in set(_cards(host)) - done:
+        for card in set(_network_card_devices(host)) - done:
             _write((card / "driver").resolve() / "unbind", card.name)
             done.add(card)
             until = host.monotonic() + _LATE_CARD_SECONDS
         host.sleep(1)
 
 
-def _cards(host: Host) -> list[Path]:
+def _network_card_devices(host: Host) -> list[Path]:
     """Return the devices of all network cards that have a driver."""
     devices = host.path("/sys/class/net").glob("*/device")
     return sorted({device.resolve() for device in devices if (device / "driver").exists()})
 
 
 def _write(path: Path, text: str) -> None:
-    with errors_as(HostError, str(path)):
+    with reraise_oserror_as(HostError, str(path)):
         path.write_text(text, encoding="ascii")

@@ -6,7 +6,7 @@ from typing import Final
 
 from trialboot.core.errors import StoreError
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as, write_durably
+from trialboot.host.files import reraise_oserror_as, write_durably
 from trialboot.host.hashes import Cache
 
 MAX_HASHES: Final = 40_000
@@ -29,7 +29,7 @@ def save(host: Host, cache: Cache) -> None:
     target = host.path(_CACHE)
     newest = dict(islice(cache.items(), max(0, len(cache) - MAX_HASHES), None))
     content = json.dumps(newest).encode()
-    with errors_as(StoreError, _CACHE):
+    with reraise_oserror_as(StoreError, _CACHE):
         target.parent.mkdir(parents=True, exist_ok=True)
         if not target.exists() or target.read_bytes() != content:
             write_durably(target, content)

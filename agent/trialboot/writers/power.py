@@ -41,7 +41,7 @@ def reboot(host: Host, *, past_locks: bool = False) -> None:
 
     Raises `HostError` with the text of its refusal.
     """
-    go_through_boot_loader(host)
+    mask_kexec_units(host)
     if not past_locks:
         host.call(*_LOGIND_MANAGER, "RebootWithFlags", _CHECK, signature="t")
         return
@@ -51,7 +51,7 @@ def reboot(host: Host, *, past_locks: bool = False) -> None:
         host.call(*_LOGIND_MANAGER, "RebootWithFlags", 0, signature="t")
 
 
-def go_through_boot_loader(host: Host) -> None:
+def mask_kexec_units(host: Host) -> None:
     """Make the next reboot use the boot loader, even if kexec-tools would start a kernel.
 
     Raises `HostError`.

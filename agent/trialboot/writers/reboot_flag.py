@@ -9,7 +9,7 @@ from typing import Final
 
 from trialboot.core.errors import HostError
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as, write_durably
+from trialboot.host.files import reraise_oserror_as, write_durably
 
 FLAG: Final = "/run/reboot-required"
 PACKAGES: Final = f"{FLAG}.pkgs"
@@ -18,28 +18,28 @@ _MESSAGE: Final = "*** System restart required: a changed boot waits for its tri
 _PACKAGE: Final = "trialboot\n"
 
 
-def is_others(host: Host) -> bool:
+def is_set_by_others(host: Host) -> bool:
     """Return whether somebody else asks for a reboot."""
-    return _exists(host, FLAG) and not _is_ours(host, FLAG, _MESSAGE)
+    return _exists(host, FLAG) and not _has_our_content(host, FLAG, _MESSAGE)
 
 
-def raise_flag(host: Host) -> None:
+def set_reboot_required(host: Host) -> None:
     """Request a reboot, unless one is already requested. Raises `HostError`."""
     if _exists(host, FLAG):
         return
-    with errors_as(HostError, f"{FLAG} cannot be written"):
+    with reraise_oserror_as(HostError, f"{FLAG} cannot be written"):
         if not _exists(host, PACKAGES):
             write_durably(host.path(PACKAGES), _PACKAGE.encode(), mode=0o644)
         write_durably(host.path(FLAG), _MESSAGE.encode(), mode=0o644)
 
 
-def lower_flag(host: Host) -> None:
+def clear_reboot_required(host: Host) -> None:
     """Withdraw the reboot request if it is ours. Raises `HostError`."""
-    if not _is_ours(host, FLAG, _MESSAGE):
+    if not _has_our_content(host, FLAG, _MESSAGE):
         return
-    with errors_as(HostError, f"{FLAG} cannot be deleted"):
+    with reraise_oserror_as(HostError, f"{FLAG} cannot be deleted"):
         host.path(FLAG).unlink(missing_ok=True)
-        if _is_ours(host, PACKAGES, _PACKAGE):
+        if _has_our_content(host, PACKAGES, _PACKAGE):
             host.path(PACKAGES).unlink(missing_ok=True)
 
 
@@ -48,7 +48,7 @@ def _exists(host: Host, path: str) -> bool:
     return os.path.lexists(host.path(path))
 
 
-def _is_ours(host: Host, path: str, text: str) -> bool:
+def _has_our_content(host: Host, path: str, text: str) -> bool:
     try:
         return host.read_text(path) == text
     except HostError:

@@ -14,7 +14,7 @@ from trialboot.core.errors import StoreError
 from trialboot.core.facts import ApiServer, BootId, Package, Unknown
 from trialboot.core.gate.board import Asked, Membership, Waiting
 from trialboot.core.regex import regex
-from trialboot.core.trial.after_downgrade import only_reports, recalled
+from trialboot.core.trial.after_downgrade import is_placeholder_record, restore_decision
 from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.downtime import Absence
 from trialboot.core.trial.events import Judgement
@@ -24,13 +24,13 @@ from trialboot.core.trial.values import Decision, Trial
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.host import records
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as, sync_folder
-from trialboot.host.record_repair import repair
+from trialboot.host.files import reraise_oserror_as, sync_folder
+from trialboot.host.record_repair import repair_record
 from trialboot.host.records import Record
 
 # Re-exported, so that callers need only this module.
 FORMAT: Final = records.FORMAT
-as_record, save, load = records.as_record, records.save, records.load
+as_record, save, load = records.serialize_record, records.save, records.load
 remove, set_aside = records.remove, records.set_aside
 
 STATE: Final = places.STATE
@@ -114,7 +114,7 @@ class Trouble:
     """`place` and `lacks` are copied from a `VaultRoomError`."""
 
 
-@errors_as(StoreError)
+@reraise_oserror_as(StoreError)
 def save_decision(host: Host, decision: Decision) -> None:
     """Store a decision, before its first effect. Raises `StoreError`."""
     _DECISION.save(host, decision)
@@ -138,7 +138,7 @@ def read_decision(host: Host) -> Decision | Unknown | None:
     return records.load_file(host.path(_DECISION), Decision, _DECISION)
 
 
-def load_ends(host: Host) -> Ends | None:
+def load_boot_ends(host: Host) -> Ends | None:
     """Return how the last boots ended; None without a readable record."""
     ends = ENDS.load(host)
     return ends if isinstance(ends, Ends) else None
@@ -151,12 +151,12 @@ def load_decision(host: Host) -> Decision:
     host has no known-good, and trialboot only reports until the operator enters «trialboot retry».
     """
     with suppress(StoreError, OSError):  # on a full disk the copy is still read
-        repair(host, _DECISION, Decision)
+        repair_record(host, _DECISION, Decision)
     decision = read_decision(host)
     if not isinstance(decision, Decision):
         decision = _DECISION.load(host)
     if isinstance(decision, Decision):
-        return _recall(host, decision)
+        return _recover_set_aside_decision(host, decision)
     if decision is None:
         return Decision(trial=Trial())
     try:
@@ -171,7 +171,7 @@ def load_decision(host: Host) -> Decision:
     return report_only
 
 
-def _recall(host: Host, decision: Decision) -> Decision:
+def _recover_set_aside_decision(host: Host, decision: Decision) -> Decision:
     """Return the decision that was set aside for this one, if it has become readable.
 
     An older release sets aside a record that a newer one wrote, and names the file. No other file
@@ -179,12 +179,12 @@ def _recall(host: Host, decision: Decision) -> Decision:
     from then on the host has a new record.
     """
     named = _SET_ASIDE.search(decision.trial.report_only)
-    if not named or not only_reports(decision.trial):
+    if not named or not is_placeholder_record(decision.trial):
         return decision
     older = records.load_file(host.path(named[1]), Decision, named[1])
     if not isinstance(older, Decision):
         return decision
-    again = recalled(older, host.moment(), host.boot_id())
+    again = restore_decision(older, host.moment(), host.boot_id())
     with suppress(StoreError):  # on a full disk the next start recalls it once more
         save_decision(host, again)
     return again
@@ -201,52 +201,52 @@ def read_trial(host: Host) -> Trial:
     return decision.trial if decision else Trial()
 
 
-def save_desired(host: Host, desired: DesiredState) -> None:
+def save_desired_state(host: Host, desired: DesiredState) -> None:
     """Store the Node's desired state, with the Events that were not delivered before."""
     notices = {notice.key: notice for notice in (*pending_notices(host), *desired.notices)}
     DESIRED.save(host, replace(desired, notices=tuple(notices.values())))
 
 
-def load_desired(host: Host) -> DesiredState | Unknown | None:
+def load_desired_state(host: Host) -> DesiredState | Unknown | None:
     """Return the stored desired state."""
     return DESIRED.load(host)
 
 
 def pending_notices(host: Host) -> tuple[Notice, ...]:
     """Return the desired Events that are not known to be delivered."""
-    desired, delivered = load_desired(host), load_delivered(host)
+    desired, delivered = load_desired_state(host), load_delivered_state(host)
     if not isinstance(desired, DesiredState):
         return ()
     keys = delivered.notices if isinstance(delivered, Delivered) else ()
     return tuple(notice for notice in desired.notices if notice.key not in keys)
 
 
-def save_delivered(host: Host, delivered: Delivered) -> None:
+def save_delivered_state(host: Host, delivered: Delivered) -> None:
     """Store what the API server has accepted."""
     DELIVERED.save(host, delivered)
 
 
-def save_notices(host: Host, notices: tuple[str, ...]) -> None:
+def save_delivered_notices(host: Host, notices: tuple[str, ...]) -> None:
     """Store which Events were accepted, although the rest of the desired state was not."""
-    before = load_delivered(host)
+    before = load_delivered_state(host)
     if isinstance(before, Delivered):
-        save_delivered(host, replace(before, notices=notices))
+        save_delivered_state(host, replace(before, notices=notices))
 
 
-def load_delivered(host: Host) -> Delivered | Unknown | None:
+def load_delivered_state(host: Host) -> Delivered | Unknown | None:
     """Return what the API server has accepted."""
     return DELIVERED.load(host)
 
 
-def load_away(host: Host, boot: BootId) -> float | None:
+def load_downtime_seconds(host: Host, boot: BootId) -> float | None:
     """Return the seconds out of service for the trial that ended in this boot, or None."""
     absence = ABSENCE.load(host)
     return absence.seconds if isinstance(absence, Absence) and absence.boot == boot else None
 
 
-def is_delivered(host: Host) -> bool:
+def is_desired_state_delivered(host: Host) -> bool:
     """Return whether the API server has accepted the whole desired state, as far as we know."""
-    desired, delivered = load_desired(host), load_delivered(host)
+    desired, delivered = load_desired_state(host), load_delivered_state(host)
     return desired is None or (isinstance(delivered, Delivered) and delivered.desired == desired)
 
 
@@ -261,26 +261,26 @@ def load_membership(host: Host) -> Membership:
     return membership or Membership()
 
 
-def accept_packages(host: Host) -> None:
+def commit_package_baseline(host: Host) -> None:
     """Make the package list of the last snapshot the one that later lists are compared with."""
     seen = host.path(PACKAGES_SEEN)
-    with errors_as(StoreError, PACKAGES), suppress(FileNotFoundError):
+    with reraise_oserror_as(StoreError, PACKAGES), suppress(FileNotFoundError):
         seen.replace(host.path(PACKAGES))
         sync_folder(seen.parent)
 
 
-@errors_as(StoreError)
-def forget_trouble(host: Host, worker: str) -> None:
+@reraise_oserror_as(StoreError)
+def clear_trouble(host: Host, worker: str) -> None:
     """Delete the stored reason why a worker failed, so that it does not explain a later exit."""
-    host.path(trouble_of(worker)).unlink(missing_ok=True)
+    host.path(trouble_record(worker)).unlink(missing_ok=True)
 
 
-@errors_as(StoreError)
-def forget_judgement(host: Host) -> None:
+@reraise_oserror_as(StoreError)
+def delete_judgement(host: Host) -> None:
     """Delete the stored judgement."""
     host.path(JUDGEMENT).unlink(missing_ok=True)
 
 
-def trouble_of(worker: str) -> Record[Trouble]:
+def trouble_record(worker: str) -> Record[Trouble]:
     """Return the record in which a worker stores why it failed."""
     return Record(f"{RUN}/{worker}.trouble", Trouble, mode=0o644)

@@ -12,11 +12,13 @@ TESTS = (
     *(f"tests/unit/core/trial/test_{name}.py" for name in ("execution", "judging", "mode")),
 )
 EQUIVALENT = {
-    "daemon.judging.Judging.end: ctypes.CDLL(None).malloc_trim(0) -> pass": (
+    "daemon.judging.VerdictHandler.end: ctypes.CDLL(None).malloc_trim(0) -> pass": (
         "it only returns freed memory to the kernel"
     ),
-    "daemon.reboots.Reboots._is_called_off: return False -> pass": "None is false, too",
-    "daemon.trial.TrialRunner._keep_failed: without not error.place": (
+    "daemon.reboots.RollbackRebooter._is_cancelled_by_disarm: return False -> pass": (
+        "None is false, too"
+    ),
+    "daemon.trial.TrialRunner._build_keep_failed_event: without not error.place": (
         "the trial ignores the free space of an event without a place"
     ),
 }

@@ -20,21 +20,26 @@ MODULES = (
 TESTS = ("tests/unit/loaders", "tests/unit/writers")
 EQUIVALENT = {
     "loaders.grub.Grub._update_carrier: has_changed -> True": _SLOWER,
-    "loaders.grub.Grub._regenerate: not fingerprint -> True": (
+    "loaders.grub.Grub._regenerate_menu: not fingerprint -> True": (
         "a draft with our entry never has the hash of the host's own menu, so it stays as it is"
     ),
-    "loaders.grub.Grub._check_written: isinstance(menu, Menu) -> True": _FOR_MYPY,
-    "loaders.inherited._clean: without isinstance(clean, Unknown)": _FOR_MYPY,
-    "loaders.inherited._in_images: "
-    "not any((is_there(host, f'{folder}/{_IMAGES}') for folder in ESP_OR_BOOT)) -> False": _SLOWER,
+    "loaders.grub.Grub._check_entry_unmodified: isinstance(menu, Menu) -> True": _FOR_MYPY,
+    "loaders.inherited._clean_entry_file: without isinstance(clean, Unknown)": _FOR_MYPY,
+    (
+        "loaders.inherited._uki_warnings: not any((path_exists(host, f'{folder}/{_IMAGES}')"
+        " for folder in ESP_OR_BOOT)) -> False"
+    ): _SLOWER,
     "loaders.one_shots.boot_next.BootNext._find_grub: isinstance(current, int) -> True": _FOR_MYPY,
     "loaders.one_shots.boot_next.BootNext._own_entries: "
     "without isinstance(o, LoadOption)": _FOR_MYPY,
-    "loaders.one_shots.boot_next._are_same_files: without len(sizes) == 1": _SLOWER,
-    "loaders.one_shots.environment_block._read: return None -> pass": "it returns None as well",
-    "loaders.one_shots.environment_block._read_before: "
-    "isinstance(text, Unknown) -> False": _FOR_MYPY,
-    "loaders.one_shots.raid_member.RaidMember.write: present -> True": (
+    "loaders.one_shots.boot_next._have_same_content: without len(sizes) == 1": _SLOWER,
+    "loaders.one_shots.environment_block._read_if_exists: return None -> pass": (
+        "it returns None as well"
+    ),
+    (
+        "loaders.one_shots.environment_block._read_backup: isinstance(text, Unknown) -> False"
+    ): _FOR_MYPY,
+    "loaders.one_shots.raid_member.RaidMemberCarrier.write: present -> True": (
         "`set` needs a serial number from udev, and `forget` writes only a block that is present"
     ),
     "loaders.one_shots.raid_member._is_readable: return False -> pass": "None is false as well",

@@ -45,24 +45,30 @@ TESTS = (
 _NARROWS = "why_not_fail gives a reason in this case; the test only narrows a type"
 _CHECKED = "missing_file has refused an entry with a missing file; the test only narrows a type"
 EQUIVALENT = {
-    "workers.pin._repair: boot_sets.verify(host, boot_set.fingerprint) -> pass (the 2th)": (
-        "a second read: the files were checked by hash just before they were renamed into place"
+    (
+        "workers.pin._repair_known_good: boot_sets.verify(host, boot_set.fingerprint) -> "
+        "pass (the 2th)"
+    ): ("a second read: the files were checked by hash just before they were renamed into place"),
+    "workers.pin._ensure_boots_known_good: failed -> True": (
+        "an entry that was written has been read back"
     ),
-    "workers.pin._secure: failed -> True": "an entry that was written has been read back",
-    "workers.keeping.keep: boot_set.fingerprint in boot_sets.kept(host) -> True": (
-        "verify refuses a boot set that is not kept, and that error is suppressed"
-    ),
-    "workers.keeping._files_of: isinstance(path, str) -> True": _CHECKED,
-    "workers.keeping._sources: isinstance(devicetree, str) -> True": _CHECKED,
-    "workers.keeping._sources: without entry.devicetree": "host_path finds no empty path",
-    "workers.take_turn._let_try: turn.move is Move.STAY -> False": "it only saves a read",
+    (
+        "workers.keeping.keep_entry_boot_set: boot_set.fingerprint in "
+        "boot_sets.list_kept(host) -> True"
+    ): ("verify refuses a boot set that is not kept, and that error is suppressed"),
+    "workers.keeping._kernel_and_initrd_paths: isinstance(path, str) -> True": _CHECKED,
+    "workers.keeping._host_sources: isinstance(devicetree, str) -> True": _CHECKED,
+    "workers.keeping._host_sources: without entry.devicetree": "host_path finds no empty path",
+    (
+        "workers.take_turn._update_candidate_one_shot: turn.move is OneShotAction.STAY -> False"
+    ): "it only saves a read",
     "workers.drill.work: without not isinstance(trial, Trial)": _NARROWS,
     "workers.drill.work: without not trial.drill": _NARROWS,
     "workers.drill.work: without not isinstance(order, Order)": _NARROWS,
-    "nextboot.way_back._leads_to: return False -> pass": (
+    "nextboot.way_back._default_boots_intact_set: return False -> pass": (
         "boot_parts reads the same manifest next, and its error leads to the same result"
     ),
-    "nextboot.waiting.is_waiting: trial.phase is not Phase.ARMED -> False": (
+    "nextboot.waiting.is_candidate_waiting: trial.phase is not Phase.ARMED -> False": (
         "it only saves reading three files: still_waits tests the phase too"
     ),
 }

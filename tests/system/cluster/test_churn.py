@@ -26,7 +26,7 @@ def test_healthy_kernel_is_blessed_despite_churn(cluster: Cluster, kind, delay: 
     print(f"seconds from the last ready pod to the verdict: {seconds}")
 
 
-def test_broken_rollout_of_a_daemonset_is_not_laid_to_the_kernel(cluster: Cluster) -> None:
+def test_broken_daemonset_rollout_is_not_blamed_on_kernel(cluster: Cluster) -> None:
     (trial,) = trials = arm(cluster, {"n1": faults.NONE})
     with churn.broken_template_is_rolled_out(cluster) as meanwhile:
         follow(cluster, trials, meanwhile)

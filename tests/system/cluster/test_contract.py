@@ -18,7 +18,7 @@ PROMISES = (
 )
 
 
-def test_contract_promises_the_work_of_the_node(cluster: Cluster) -> None:
+def test_default_contract_covers_workloads_resources_and_reachability(cluster: Cluster) -> None:
     for name, node in cluster.nodes.items():
         lines = node.ask("contract")[1].splitlines()
         missing = [one for one in PROMISES if not any(line.startswith(one) for line in lines)]

@@ -12,7 +12,7 @@ AFTERMATH_SECONDS = 5
 """Workers that a verdict starts have sent their requests by then."""
 
 
-def test_verification_at_rest_sends_few_requests(cluster: Cluster) -> None:
+def test_verification_outside_trial_sends_few_api_requests(cluster: Cluster) -> None:
     node = cluster.nodes[STEADY]
     cluster.wait("it rests", lambda: not node.state()["verifying"])
     before = len(requests_of_trialboot(cluster.folder, STEADY))
@@ -25,7 +25,7 @@ def test_verification_at_rest_sends_few_requests(cluster: Cluster) -> None:
     assert 0 < len(sent) <= MOST_REQUESTS
 
 
-def test_daemon_stays_small(cluster: Cluster) -> None:
+def test_daemon_memory_stays_within_limit(cluster: Cluster) -> None:
     used = {}
     for name, node in cluster.nodes.items():
         pid = node.machine.run(("systemctl", "show", "--value", "-p", "MainPID", "trialbootd"))

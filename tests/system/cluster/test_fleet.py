@@ -70,7 +70,7 @@ def delete_pod(cluster: Cluster, name: str) -> None:
     cluster.server.ask("DELETE", f"{PODS}/{name}?gracePeriodSeconds=0")
 
 
-def test_recall_takes_nodes_back_in_turn_when_kured_reboots_them(cluster: Cluster) -> None:
+def test_recall_rolls_nodes_back_one_at_a_time_via_kured(cluster: Cluster) -> None:
     release, names = cluster.new_release(), ("n1", "n2")
     before = [cluster.nodes[name].state()["known_good"]["release"] for name in names]
     for name in names:
@@ -115,7 +115,7 @@ def test_only_control_plane_node_reserves_its_turn_and_is_rebooted_once(cluster:
     assert "reserved its turn before" in node.machine.run(("journalctl", "-t", "trialboot-take"))
 
 
-def test_nobody_follows_a_node_that_freezes_in_its_soak(cluster: Cluster) -> None:
+def test_rollout_waits_while_first_node_is_frozen_during_soak(cluster: Cluster) -> None:
     release = cluster.new_release()
     cluster.set_board(soak="1m")
     try:
@@ -139,7 +139,7 @@ def test_nobody_follows_a_node_that_freezes_in_its_soak(cluster: Cluster) -> Non
     assert cluster.booted["n2"][-1] == release
 
 
-def test_volumes_that_do_not_mount_hold_the_fleet_but_one_application_does_not(
+def test_two_pods_with_failing_volumes_block_soak_but_one_does_not(
     cluster: Cluster,
 ) -> None:
     release, applications = cluster.new_release(), ("database", "queue")

@@ -10,7 +10,9 @@ from tests.system.cluster.trials import arm, follow
 pytestmark = pytest.mark.long
 
 
-def test_only_the_kernel_that_loses_the_other_nodes_fails(package: Path, tmp_path: Path) -> None:
+def test_kernel_breaking_cross_node_traffic_fails_and_healthy_kernel_passes(
+    package: Path, tmp_path: Path
+) -> None:
     with running.cluster(package, tmp_path, tunnel=False) as cluster:
         cluster.wait_until_settled()
         played = {"n1": faults.OTHER_NODES_DEAD, "n2": faults.NONE}

@@ -84,7 +84,7 @@ def test_good_update_is_tried_by_one_node_while_the_next_waits(cluster: Cluster)
 
 
 @pytest.mark.long
-def test_good_update_goes_over_all_nodes_in_turn(cluster: Cluster) -> None:
+def test_good_update_rolls_out_to_all_nodes_one_at_a_time(cluster: Cluster) -> None:
     release, old = cluster.new_release(), known_good(cluster, "n2")
     for name in TRYING:
         cluster.configure(name, PATIENT)
@@ -120,7 +120,7 @@ def test_good_update_goes_over_all_nodes_in_turn(cluster: Cluster) -> None:
 
 
 @pytest.mark.long
-def test_drain_in_a_trial_keeps_its_cordon_although_a_budget_holds_it_up(cluster: Cluster) -> None:
+def test_cordon_of_drain_blocked_by_pdb_survives_end_of_trial(cluster: Cluster) -> None:
     image = cluster.get("/api/v1/namespaces/default/pods/steady")["spec"]["containers"][0]["image"]
     spec = json.dumps({"spec": {"nodeName": "n3", "terminationGracePeriodSeconds": 1}})
     options = f"--image={image} --overrides='{spec}'"
@@ -152,7 +152,7 @@ def test_drain_in_a_trial_keeps_its_cordon_although_a_budget_holds_it_up(cluster
 
 
 @pytest.mark.long
-def test_bad_update_takes_one_node_and_the_others_remember(cluster: Cluster) -> None:
+def test_bad_update_fails_on_one_node_and_stays_blocked_on_others(cluster: Cluster) -> None:
     bad, second = cluster.new_release(), cluster.nodes["n2"]
     old = {name: known_good(cluster, name) for name in ("n1", "n2")}
     for name in TRYING:

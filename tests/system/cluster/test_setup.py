@@ -29,7 +29,7 @@ def test_five_commands_arm_all_nodes_and_put_them_on_the_board(cluster: Cluster)
         assert name in table
 
 
-def test_prometheus_has_all_targets_up_and_our_rules(cluster: Cluster) -> None:
+def test_prometheus_scrapes_all_nodes_and_loads_alert_rules(cluster: Cluster) -> None:
     def health() -> dict[str, str]:
         targets = ask(cluster, "targets").get("activeTargets", ())
         return {target["labels"]["instance"]: target["health"] for target in targets}

@@ -16,7 +16,7 @@ from tests.unit.cli.shell import Shell
 from tests.unit.screens.reader import Terminal, as_nobody
 from trialboot.cli import commands as cli
 from trialboot.cli.arming import with_setting
-from trialboot.config import DISARMED, DROP_INS, PATH, Least, Mode, parse_config
+from trialboot.config import DISARMED, DROP_INS, PATH, MinimumProtection, Mode, parse_config
 from trialboot.core.errors import ConfigError, HostError, LoaderError
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.features.doctor.rules.diagnosis import ROWS
@@ -46,7 +46,7 @@ def test_a_host_whose_boot_sets_cannot_be_read_is_not_armed(node: Shell, lacks: 
 
 
 @pytest.mark.parametrize("before", ['# mine\nmode = "observe"\n', None])
-def test_an_arming_that_fails_does_not_act_later(node: Shell, before: str | None) -> None:
+def test_arm_restores_config_if_daemon_is_unreachable(node: Shell, before: str | None) -> None:
     node.broken = HostError("org.trialboot1: nobody has the name")
     if before is not None:
         node.configure(before)
@@ -55,7 +55,7 @@ def test_an_arming_that_fails_does_not_act_later(node: Shell, before: str | None
     assert (node.file.read_text() if node.file.exists() else None) == before
 
 
-def test_a_link_and_the_files_owner_and_mode_stay(node: Shell) -> None:
+def test_arm_preserves_config_symlink_owner_and_mode(node: Shell) -> None:
     real = node.write("/srv/managed.toml", 'mode = "observe"\n')
     real.chmod(0o604)
     os.chown(real, 1234, 4321)
@@ -68,7 +68,7 @@ def test_a_link_and_the_files_owner_and_mode_stay(node: Shell) -> None:
     assert (status.st_mode & 0o777, status.st_uid, status.st_gid) == (0o604, 1234, 4321)
 
 
-def test_what_masks_a_file_is_neither_written_nor_deleted(node: Shell) -> None:
+def test_config_masked_by_dev_null_symlink_leaves_device_intact(node: Shell) -> None:
     nothing = node.root / "null"
     os.mknod(nothing, stat.S_IFCHR | 0o600, os.makedev(1, 3))
     node.host.path(DROP_INS).mkdir(parents=True)
@@ -81,7 +81,7 @@ def test_what_masks_a_file_is_neither_written_nor_deleted(node: Shell) -> None:
     assert nothing.is_char_device()
 
 
-def test_a_file_that_the_daemon_cannot_see_arms_nothing(node: Shell) -> None:
+def test_arm_refuses_config_symlink_that_daemon_cannot_follow(node: Shell) -> None:
     real = node.write("/home/ann/managed.toml", 'mode = "observe"\n')
     node.file.parent.mkdir(parents=True)
     node.file.symlink_to(real)
@@ -90,14 +90,14 @@ def test_a_file_that_the_daemon_cannot_see_arms_nothing(node: Shell) -> None:
     assert real.read_text() == 'mode = "observe"\n'
 
 
-def test_all_else_in_the_file_stays_byte_by_byte(node: Shell) -> None:
+def test_arm_preserves_bom_crlf_and_non_utf8_bytes_in_config(node: Shell) -> None:
     raw = b'\xef\xbb\xbf# caf\xe9\r\nmode = "%s"\r\n'
     node.write(PATH, raw % b"observe")
     assert node.run("arm") == 0
     assert node.file.read_bytes() == raw % b"armed"
 
 
-def test_what_disarm_has_written_over_a_drop_in_goes_with_the_next_arming(node: Shell) -> None:
+def test_arm_removes_override_drop_in_written_by_disarm(node: Shell) -> None:
     node.configure("# mine\n")
     node.write(DROP_IN, 'mode = "armed"\n')
     assert node.run("disarm") == 0
@@ -108,7 +108,7 @@ def test_what_disarm_has_written_over_a_drop_in_goes_with_the_next_arming(node: 
     assert node.config().mode is Mode.ARMED
 
 
-def test_a_drop_in_that_would_keep_it_from_being_armed_is_named_and_nothing_is_written(
+def test_arm_fails_and_names_drop_in_that_sets_observe_mode(
     node: Shell,
 ) -> None:
     node.configure("# mine\n")
@@ -121,21 +121,21 @@ def test_a_drop_in_that_would_keep_it_from_being_armed_is_named_and_nothing_is_w
     assert node.asked == []
 
 
-def test_a_drop_in_that_says_the_same_is_read_again(node: Shell) -> None:
+def test_arm_only_reloads_daemon_if_drop_in_already_sets_armed(node: Shell) -> None:
     node.write(DROP_IN, 'mode = "armed"\n')
     assert node.run("arm") == 0
     assert not node.host.exists(PATH)
     assert node.asked == ["Reload"]
 
 
-def test_a_least_protection_in_a_drop_in_is_not_lowered_in_vain(node: Shell) -> None:
+def test_accept_protection_fails_if_drop_in_sets_least_protection(node: Shell) -> None:
     node.write(DROP_IN, '[boot]\nleast_protection = "full"\n')
     assert node.run("arm", "--accept-protection", "panic-only") == 74
     assert 'write boot.least_protection = "panic-only" there' in node.err
     assert not node.host.exists(PATH)
 
 
-def test_doctor_shows_only_what_blocks_arming_on_such_a_host(node: Shell) -> None:
+def test_doctor_shows_only_blockers_on_host_that_cannot_be_armed(node: Shell) -> None:
     raid(node)
     assert node.run("doctor") == 0
     lines = node.out.splitlines()
@@ -146,7 +146,7 @@ def test_doctor_shows_only_what_blocks_arming_on_such_a_host(node: Shell) -> Non
     assert "watchdog" not in node.out
 
 
-def test_doctor_knows_whether_the_host_is_armed(node: Shell) -> None:
+def test_doctor_headline_shows_whether_host_is_armed(node: Shell) -> None:
     assert node.run("doctor") == 0
     assert node.out.startswith("READY TO ARM: protection panic-only")
     assert node.out.endswith("\nRun: trialboot arm\n")
@@ -160,7 +160,9 @@ def test_doctor_knows_whether_the_host_is_armed(node: Shell) -> None:
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can become somebody else")
 @pytest.mark.parametrize(("closed", "code"), [("etc/trialboot", 0), ("etc", 74)])
-def test_folders_that_only_root_may_read_are_no_fault_of_ours(closed: str, code: int) -> None:
+def test_doctor_as_non_root_does_not_crash_on_unreadable_directories(
+    closed: str, code: int
+) -> None:
     with TemporaryDirectory() as name:  # those of pytest are closed to others
         node = Shell(protected(Path(name)))
         node.root.chmod(0o755)
@@ -182,13 +184,13 @@ def test_doctors_json_has_every_row(node: Shell) -> None:
         assert row["subject"] in ROWS
 
 
-def test_doctor_tells_what_does_not_lower_the_level_too(node: Shell) -> None:
+def test_doctor_verbose_shows_hints_that_do_not_lower_protection(node: Shell) -> None:
     node.write("/proc/self/mountinfo", "22 1 8:2 / / rw - xfs /dev/sda2 rw\n")
     assert node.run("doctor", "--verbose") == 0
     assert "  hint     boot loader: GRUB does not replay the log of xfs" in node.out
 
 
-def test_doctor_tells_scripts_by_its_code_only_if_asked(node: Shell) -> None:
+def test_doctor_exits_nonzero_only_with_exit_code_option(node: Shell) -> None:
     assert node.run("doctor", "--exit-code") == 0
     node.configure('[boot]\nleast_protection = "full"\n')
     assert node.run("doctor", "--exit-code") == 1
@@ -200,7 +202,7 @@ def test_doctor_tells_scripts_by_its_code_only_if_asked(node: Shell) -> None:
     assert node.run("doctor", "--exit-code") == 2
 
 
-def test_doctor_says_that_it_is_blind_without_root(
+def test_doctor_without_root_reports_unknown_and_suggests_sudo(
     node: Shell, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
@@ -221,7 +223,7 @@ def test_doctor_writes_nothing(node: Shell) -> None:
 # --- arm ----------------------------------------------------------------------------------------
 
 
-def test_arm_says_what_is_not_protected(node: Shell) -> None:
+def test_arm_lists_failures_that_host_cannot_recover_from(node: Shell) -> None:
     assert node.run("arm") == 0
     said = node.err
     assert "protection panic-only" in said
@@ -229,14 +231,14 @@ def test_arm_says_what_is_not_protected(node: Shell) -> None:
     assert node.config().mode is Mode.ARMED
 
 
-def test_arm_says_until_when_no_change_is_tried(node: Shell) -> None:
+def test_arm_reports_when_contract_will_be_learned(node: Shell) -> None:
     young = Unlearned(why="its agents are young", until="12:05 UTC")
     store.save(node.host, store.UNLEARNED, young)
     assert node.run("arm") == 0
     assert "no change is tried yet: it waits for this node's contract until 12:05 UTC" in node.err
 
 
-def test_arm_says_that_a_host_whose_boot_is_not_known_needs_a_reboot(node: Shell) -> None:
+def test_arm_advises_manual_reboot_if_running_boot_set_is_unknown(node: Shell) -> None:
     node.write("/proc/cmdline", "panic=10 typed by hand\n")
     assert node.run("arm") == 0
     assert "→ reboot once by hand, with a console in reach: that boot has no way" in node.err
@@ -253,13 +255,13 @@ def test_a_host_without_a_one_shot_is_never_armed(node: Shell, accept: list[str]
     assert node.asked == []
 
 
-def test_a_host_whose_level_is_not_known_is_not_armed(node: Shell) -> None:
+def test_host_with_unknown_protection_level_is_not_armed(node: Shell) -> None:
     node.host.path("/boot/grub/grub.cfg").unlink()
     assert node.run("arm") == 74
     assert not node.host.exists(PATH)
 
 
-def test_a_level_that_cannot_be_told_is_said_to_be_the_reason(node: Shell) -> None:
+def test_arm_reports_why_protection_level_is_unknown(node: Shell) -> None:
     node.host.path("/boot/grub/grubenv").mkdir()
     assert node.run("arm") == 74
     assert "/boot/grub/grubenv: Is a directory" in node.err
@@ -270,7 +272,7 @@ def test_set_and_unset_exclude_each_other(node: Shell) -> None:
         node.run("doctor", "--set", "panic", "--unset", "panic")
 
 
-def test_what_would_keep_our_entry_from_being_first_keeps_a_host_from_being_armed(
+def test_arm_fails_if_trialboot_grub_script_is_not_executable(
     node: Shell,
 ) -> None:
     node.host.path("/etc/grub.d/09_trialboot").chmod(0o644)
@@ -281,7 +283,7 @@ def test_what_would_keep_our_entry_from_being_first_keeps_a_host_from_being_arme
 ASKING: Final = '[boot]\nleast_protection = "full"\n[node]\nenabled = false\n'
 
 
-def test_below_the_least_protection_arming_wants_to_be_told(node: Shell) -> None:
+def test_arm_below_least_protection_fails_and_suggests_accept_option(node: Shell) -> None:
     node.configure(ASKING)
     assert node.run("arm") == 74
     said = node.err
@@ -290,15 +292,18 @@ def test_below_the_least_protection_arming_wants_to_be_told(node: Shell) -> None
     assert node.file.read_text() == ASKING
 
 
-def test_accepting_less_is_lowering_it_in_the_file_that_the_daemon_obeys(node: Shell) -> None:
+def test_accept_protection_lowers_least_protection_in_config(node: Shell) -> None:
     node.configure(ASKING)
     assert node.run("arm", "--accept-protection", "userspace-only") == 0
     config = node.config()
-    assert (config.mode, config.boot.least_protection) == (Mode.ARMED, Least.USERSPACE_ONLY)
+    assert (config.mode, config.boot.least_protection) == (
+        Mode.ARMED,
+        MinimumProtection.USERSPACE_ONLY,
+    )
     assert not config.node.enabled
 
 
-def test_what_is_accepted_must_be_reached(node: Shell) -> None:
+def test_arm_fails_if_protection_is_below_accepted_level(node: Shell) -> None:
     node.write("/proc/cmdline", "BOOT_IMAGE=/vmlinuz ro\n")
     node.configure(ASKING)
     assert node.run("arm", "--accept-protection", "panic-only") == 74
@@ -306,14 +311,14 @@ def test_what_is_accepted_must_be_reached(node: Shell) -> None:
     assert node.file.read_text() == ASKING
 
 
-def test_accepting_less_than_is_there_lowers_nothing(node: Shell) -> None:
+def test_accept_protection_keeps_configured_minimum_that_is_already_met(node: Shell) -> None:
     node.configure('[boot]\nleast_protection = "panic-only"\n')
     assert node.run("arm", "--accept-protection", "userspace-only") == 0
-    assert node.config().boot.least_protection is Least.PANIC_ONLY
+    assert node.config().boot.least_protection is MinimumProtection.PANIC_ONLY
 
 
 @pytest.mark.parametrize(("answer", "code"), [("y\n", 0), ("Yes\n", 0), ("n\n", 74), ("", 74)])
-def test_on_a_terminal_it_asks(
+def test_arm_prompts_on_terminal_before_lowering_least_protection(
     node: Shell, monkeypatch: pytest.MonkeyPatch, answer: str, code: int
 ) -> None:
     node.configure(ASKING)
@@ -322,7 +327,7 @@ def test_on_a_terminal_it_asks(
     monkeypatch.setattr("sys.stderr", said)
     assert cli.main(["arm"], node.host) == code
     assert "Arm anyway, and lower it to «panic-only»? [y/N]" in said.getvalue()
-    wanted = Least.PANIC_ONLY if code == 0 else Least.FULL
+    wanted = MinimumProtection.PANIC_ONLY if code == 0 else MinimumProtection.FULL
     assert node.config().boot.least_protection is wanted
 
 
@@ -330,7 +335,7 @@ def test_on_a_terminal_it_asks(
 
 
 @pytest.mark.parametrize("word", ["disarm", "observe"])
-def test_disarm_needs_no_boot_loader_and_names_what_doctor_has_set(
+def test_disarm_only_reloads_daemon_and_lists_remaining_doctor_settings(
     shell: Shell, word: str
 ) -> None:
     systemd_boot(shell.root)
@@ -366,8 +371,8 @@ def test_disarm_needs_no_boot_loader_and_names_what_doctor_has_set(
         ('boot.least_protection = "panic-only"\n', 'boot.least_protection = "full"\n'),
     ],
 )
-def test_the_least_protection_is_written_where_it_belongs(text: str, changed: str) -> None:
-    assert with_setting(text, LEAST, Least.FULL) == changed
+def test_least_protection_is_written_into_boot_section(text: str, changed: str) -> None:
+    assert with_setting(text, LEAST, MinimumProtection.FULL) == changed
 
 
 @pytest.mark.parametrize(
@@ -378,18 +383,20 @@ def test_the_least_protection_is_written_where_it_belongs(text: str, changed: st
         ("boot = {by_kexec = true}\n", "write least_protection .* by hand"),
     ],
 )
-def test_a_file_that_is_not_understood_is_not_written(text: str, why: str) -> None:
+def test_invalid_or_inline_table_config_is_not_edited(text: str, why: str) -> None:
     with pytest.raises(ConfigError, match=why):
-        with_setting(text, LEAST, Least.FULL)
+        with_setting(text, LEAST, MinimumProtection.FULL)
 
 
 @given(
     st.permutations(
         ["[boot]\n", "[verify]\nsettle_seconds = 3\n", "# text\n", "[node]\nname = 'a'\n"]
     ),
-    st.sampled_from(Least),
+    st.sampled_from(MinimumProtection),
 )
-def test_all_else_in_the_file_stays(parts: list[str], least: Least) -> None:
+def test_editing_a_setting_preserves_all_other_config_lines(
+    parts: list[str], least: MinimumProtection
+) -> None:
     text = "".join(parts)
     changed = with_setting(with_setting(text, "mode", Mode.ARMED), LEAST, least)
     config = parse_config(changed)
@@ -399,9 +406,11 @@ def test_all_else_in_the_file_stays(parts: list[str], least: Least) -> None:
     assert [line for line in text.splitlines() if line not in kept] == []
 
 
-@given(st.text(alphabet="[boot]=\n #'\"\\le ast_protection.fu"), st.sampled_from(Least))
-def test_whatever_the_file_says_it_comes_out_as_meant_or_not_at_all(
-    text: str, least: Least
+@given(
+    st.text(alphabet="[boot]=\n #'\"\\le ast_protection.fu"), st.sampled_from(MinimumProtection)
+)
+def test_editing_arbitrary_config_sets_value_or_raises_config_error(
+    text: str, least: MinimumProtection
 ) -> None:
     try:
         changed = with_setting(text, LEAST, least)
@@ -430,7 +439,7 @@ CUSTOM: Final = "source $prefix/custom.cfg\n"
         ),
     ],
 )
-def test_a_host_whose_menu_boots_what_cannot_be_tried_is_not_armed(
+def test_arm_fails_if_default_menu_entry_cannot_be_tried(
     node: Shell, default: str, custom: str, why: str
 ) -> None:
     menu = node.host.path("/boot/grub/grub.cfg")

@@ -31,7 +31,7 @@ from trialboot.report.layout import Style, render
 from trialboot.report.next_screen import next_screen
 from trialboot.report.status_screen import status_screen
 from trialboot.report.why_screen import why_screen
-from trialboot.verify.proof import reached_before
+from trialboot.verify.proof import load_reached_targets
 from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
 
@@ -40,7 +40,7 @@ from trialboot.writers.contracts import CONTRACTS
 
 @pytest.mark.parametrize("command", ["status", "next", "why"])
 @pytest.mark.parametrize("option", [[], ["--json"]])
-def test_without_a_state_file_a_command_says_what_to_do(
+def test_missing_state_file_exits_74_with_hint(
     shell: Shell, command: str, option: list[str]
 ) -> None:
     assert shell.run(command, *option) == 74
@@ -52,7 +52,7 @@ def test_without_a_state_file_a_command_says_what_to_do(
 
 
 @pytest.mark.parametrize(("command", "code"), [("status", 3), ("next", 2)], ids=["status", "next"])
-def test_without_a_state_file_monitoring_reads_that_it_is_not_known(
+def test_missing_state_file_gives_unknown_code_with_exit_code_option(
     shell: Shell, command: str, code: int
 ) -> None:
     assert shell.run(command, "--exit-code") == code
@@ -70,7 +70,7 @@ def test_without_a_state_file_monitoring_reads_that_it_is_not_known(
         ("why", why_screen),
     ],
 )
-def test_a_command_prints_the_reports_lines_and_asks_nobody(
+def test_read_only_commands_print_screen_without_dbus_calls(
     shell: Shell, command: str, screen: Any
 ) -> None:
     made = state(trial(Phase.ARMED, candidate=NEW))
@@ -80,7 +80,7 @@ def test_a_command_prints_the_reports_lines_and_asks_nobody(
     assert (shell.err, shell.calls) == ("", [])
 
 
-def test_status_does_not_promise_a_verdict_of_a_dead_daemon(shell: Shell) -> None:
+def test_status_omits_checking_again_if_daemon_is_not_running(shell: Shell) -> None:
     shell.knows(state(trial(Phase.STEADY, judged=PROVEN), verifying=True))
     assert shell.run("status") == 0
     assert "sound: 1 check passed; checking again\n" in shell.out
@@ -89,7 +89,7 @@ def test_status_does_not_promise_a_verdict_of_a_dead_daemon(shell: Shell) -> Non
     assert "sound: 1 check passed\n" in shell.out
 
 
-def test_status_is_one_line_and_a_code_for_monitoring_if_asked(shell: Shell) -> None:
+def test_status_short_and_exit_code_options_reflect_state(shell: Shell) -> None:
     shell.knows(state(trial(Phase.RECOVERED, judged=PROVEN, condemned=condemned("r"))))
     assert shell.run("status", "--short") == 0
     assert shell.out == "recovered: 6.1-good, sound; 6.1-new has failed\n"
@@ -142,7 +142,7 @@ def test_json_is_one_object_with_a_format(shell: Shell, command: str, keys: set[
         (("a", "b"), ["--exit-code", "--json"], 1),
     ],
 )
-def test_next_tells_scripts_by_its_code_only_if_asked(
+def test_next_exits_1_on_changes_only_with_exit_code_option(
     shell: Shell, rows: tuple[str, ...], option: list[str], code: int
 ) -> None:
     changes = tuple(Change(area=Area.INITRD, subject=s, before="a", after="b") for s in rows)
@@ -153,7 +153,7 @@ def test_next_tells_scripts_by_its_code_only_if_asked(
 # --- verdicts -----------------------------------------------------------------------------------
 
 
-def test_each_outcome_has_a_code_of_its_own() -> None:
+def test_each_verdict_has_its_own_exit_code() -> None:
     assert dict(standalone.OUTCOME_CODES) == {
         Outcome.SOUND: 0,
         Outcome.WORSE: 1,
@@ -165,7 +165,7 @@ AT_ONCE: Final = "[verify]\ndeadline_seconds = 0\nminimum_settle_seconds = 0\n"
 
 
 @pytest.mark.host
-def test_verify_judges_now_and_its_json_parses(shell: Shell) -> None:
+def test_verify_json_prints_verdict_and_writes_no_state(shell: Shell) -> None:
     shell.configure(AT_ONCE)
     for name in ("proc", "sys"):
         (shell.root / name).symlink_to(f"/{name}")
@@ -197,7 +197,7 @@ def contents(folder: Path) -> dict[Path, bytes]:
 
 
 @pytest.mark.host
-def test_a_host_that_cannot_be_looked_at_is_told_in_one_line(shell: Shell) -> None:
+def test_run_once_reports_unreadable_running_kernel(shell: Shell) -> None:
     host = debian(shell.root)
     (shell.root / "proc/version").unlink()
     shell.configure(AT_ONCE)
@@ -209,7 +209,7 @@ def test_a_host_that_cannot_be_looked_at_is_told_in_one_line(shell: Shell) -> No
     assert "UNKNOWN: the next boot is not known" in out
 
 
-def test_next_now_looks_by_itself_and_remembers_nothing(shell: Shell) -> None:
+def test_next_now_reads_host_directly_and_stores_nothing(shell: Shell) -> None:
     host = debian(shell.root)
     assert shell.main(host.host, "next", "--now", "--exit-code") == 0
     assert shell.out.startswith("NO CHANGE: the next boot is the same as this boot, as far as")
@@ -239,14 +239,14 @@ def test_may_reboot_answers_by_its_exit_code(shell: Shell) -> None:
     assert found == {"format": 1, "answer": False, "reasons": ["this boot is on trial"]}
 
 
-def test_may_reboot_is_not_answered_by_what_a_dead_daemon_left(shell: Shell) -> None:
+def test_may_reboot_fails_instead_of_using_stale_state_of_dead_daemon(shell: Shell) -> None:
     shell.knows(state(trial(Phase.STEADY)))
     shell.broken = HostError("org.trialboot1 Status: nobody has the name")
     assert shell.run("may-reboot") == 74
     assert "whether a reboot is safe is not known" in shell.err
 
 
-def test_allow_says_where_there_is_nothing_to_allow(shell: Shell) -> None:
+def test_allow_succeeds_only_for_an_objection_without_obstacles(shell: Shell) -> None:
     shell.knows(state(trial(Phase.STEADY)))
     assert shell.run("allow") == 74
     assert "nothing to allow" in shell.err
@@ -262,7 +262,7 @@ def test_allow_says_where_there_is_nothing_to_allow(shell: Shell) -> None:
 
 
 @pytest.mark.parametrize("make", [controlled_fedora, controlled_systemd_boot])
-def test_a_host_of_any_loader_that_is_known_is_armed(
+def test_arm_works_on_grub_bls_and_systemd_boot_hosts(
     shell: Shell, make: Callable[[Path], object]
 ) -> None:
     make(shell.root)
@@ -293,7 +293,7 @@ units = ["kubelet.service"]  # and here
         ("mode = true\n[node]\n", 'mode = "armed"\n[node]\n'),
     ],
 )
-def test_arm_changes_one_line_however_it_is_written_and_keeps_the_rest(
+def test_arm_changes_only_the_mode_line_in_config(
     node: Shell, text: str | None, armed: str
 ) -> None:
     if text is not None:
@@ -306,7 +306,7 @@ def test_arm_changes_one_line_however_it_is_written_and_keeps_the_rest(
 
 
 @pytest.mark.parametrize("command", ["arm", "disarm", "observe"])
-def test_the_daemon_is_asked_to_read_the_file_again(node: Shell, command: str) -> None:
+def test_mode_commands_make_daemon_reload_config(node: Shell, command: str) -> None:
     assert node.run(command) == 0
     assert node.asked == ["Reload"]
     assert node.out == ""
@@ -322,16 +322,14 @@ def test_the_daemon_is_asked_to_read_the_file_again(node: Shell, command: str) -
         ('[verify]\nsettle_seconds = 1\nmode = "observe"\n', "unknown key: verify.mode"),
     ],
 )
-def test_a_wrong_file_is_refused_before_anything_is_written(
-    node: Shell, text: str, told_why: str
-) -> None:
+def test_arm_rejects_invalid_config_without_writing(node: Shell, text: str, told_why: str) -> None:
     node.configure(text)
     assert node.run("arm") == 78
     assert told_why in node.err
     assert (node.file.read_text(), node.asked) == (text, [])
 
 
-def test_a_file_that_cannot_be_written_is_named(node: Shell) -> None:
+def test_arm_reports_path_of_unwritable_config(node: Shell) -> None:
     (node.root / "etc/trialboot").write_text("not a folder")
     assert node.run("arm") == 74
     assert node.err.endswith("trialboot.toml: File exists\n")
@@ -339,7 +337,7 @@ def test_a_file_that_cannot_be_written_is_named(node: Shell) -> None:
 
 
 @pytest.mark.parametrize("port", ["99999", "-1", "x", "1" * 5000])
-def test_what_is_no_port_is_refused(shell: Shell, port: str) -> None:
+def test_invalid_port_is_rejected(shell: Shell, port: str) -> None:
     with pytest.raises(SystemExit):
         shell.run("run", f"--port={port}")
     assert "is not a port from 0 to 65535" in shell.err
@@ -359,7 +357,7 @@ def test_what_is_no_port_is_refused(shell: Shell, port: str) -> None:
         (trial(Phase.STEADY), "nothing has failed here: there is nothing to retry\n"),
     ],
 )
-def test_retry_says_what_it_has_changed(shell: Shell, made: Trial, said: str) -> None:
+def test_retry_reports_what_it_has_reset(shell: Shell, made: Trial, said: str) -> None:
     shell.daemon = state(made)
     assert shell.run("retry") == 0
     assert shell.asked == ["Retry"]
@@ -367,14 +365,14 @@ def test_retry_says_what_it_has_changed(shell: Shell, made: Trial, said: str) ->
     assert shell.err.startswith(said)
 
 
-def test_a_refusal_of_the_daemon_is_one_line_and_its_code(shell: Shell) -> None:
+def test_daemon_refusal_prints_one_line_and_exits_74(shell: Shell) -> None:
     shell.knows(state(trial(Phase.STEADY, refused=REFUSED)))
     shell.broken = HostError("org.trialboot1 Allow: only root may")
     assert shell.run("allow") == 74
     assert shell.err == "trialboot: only root may\n"
 
 
-def test_an_interrupt_ends_as_shells_expect(shell: Shell) -> None:
+def test_keyboard_interrupt_exits_130(shell: Shell) -> None:
     shell.broken = KeyboardInterrupt()
     assert shell.run("retry") == 130
 
@@ -382,13 +380,13 @@ def test_an_interrupt_ends_as_shells_expect(shell: Shell) -> None:
 # --- words --------------------------------------------------------------------------------------
 
 
-def test_the_parser_of_one_command_says_what_that_of_all_says() -> None:
+def test_single_command_parser_has_same_help_as_full_parser() -> None:
     whole = verbs_of(cli.parser_of())
     assert {name: verbs_of(cli.parser_of(name))[name] for name in whole} == whole
 
 
 @pytest.mark.parametrize("command", cli.COMMANDS, ids=lambda command: command.names[0])
-def test_the_function_of_a_command_takes_each_of_its_options(command: Any) -> None:
+def test_command_function_parameters_match_its_options(command: Any) -> None:
     module, _, name = command.function.rpartition(".")
     function = getattr(import_module(f"trialboot.{module}"), name)
     parser = argparse.ArgumentParser(add_help=False)
@@ -405,26 +403,26 @@ def verbs_of(parser: argparse.ArgumentParser) -> dict[str, str]:
 
 
 @pytest.mark.parametrize("argv", [["explode"], ["status", "--colour"]])
-def test_a_wrong_command_line_is_told_on_stderr(shell: Shell, argv: list[str]) -> None:
+def test_invalid_command_line_prints_usage_on_stderr(shell: Shell, argv: list[str]) -> None:
     with pytest.raises(SystemExit) as left:
         shell.run(*argv)
     assert left.value.code == 2
     assert (shell.out, shell.err.startswith("usage: trialboot")) == ("", True)
 
 
-def test_a_wrong_word_steers_no_terminal(shell: Shell) -> None:
+def test_control_characters_in_unknown_argument_are_escaped(shell: Shell) -> None:
     with pytest.raises(SystemExit):
         shell.run("status", "--\x1b[2J\udce9")
     assert r"unrecognized arguments: --\x1b[2J\xe9" in shell.err
 
 
-def test_the_version_is_ours(shell: Shell) -> None:
+def test_version_option_prints_package_version(shell: Shell) -> None:
     with pytest.raises(SystemExit) as left:
         shell.run("--version")
     assert (left.value.code, shell.out) == (0, f"trialboot {__version__}\n")
 
 
-def test_a_fault_has_a_code_of_its_own(
+def test_unhandled_exception_exits_70(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     def fail() -> int:
@@ -435,8 +433,8 @@ def test_a_fault_has_a_code_of_its_own(
     assert capsys.readouterr().err.splitlines()[-1] == r"ZeroDivisionError: a\x1b[31m"
 
 
-def test_with_the_contract_it_is_forgotten_who_answered(shell: Shell) -> None:
+def test_contract_forget_also_clears_previously_reached_targets(shell: Shell) -> None:
     store.save(shell.host, CONTRACTS, (contract(),))
     store.save(shell.host, store.REACHED, ("gateway",))
     assert shell.run("contract", "--forget") == 0
-    assert reached_before(shell.host) == ()
+    assert load_reached_targets(shell.host) == ()

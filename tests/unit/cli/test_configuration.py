@@ -9,7 +9,7 @@ from tests.fakes.folder import folder_host, write
 from trialboot.cli.configuration import show_or_check
 from trialboot.config import DROP_INS, PATH, Config
 from trialboot.core.errors import ConfigError
-from trialboot.core.formats.settings import flat
+from trialboot.core.formats.settings import flatten_settings
 from trialboot.verify.amendments import PATH as CONTRACT
 
 DROP_IN = f"{DROP_INS}/50-site.toml"
@@ -27,7 +27,7 @@ def test_each_value_is_shown_with_the_file_that_it_comes_from(tmp_path, capsys):
     assert show_or_check(host, check=None, as_json=False) == 0
     rows = [line.split("  # ") for line in capsys.readouterr().out.splitlines()]
     shown = {row[0].rstrip(): row[1] for row in rows}
-    assert len(shown) == len(dict(flat(Config())))
+    assert len(shown) == len(dict(flatten_settings(Config())))
     assert {line: origin for line, origin in shown.items() if origin != "default"} == {
         'mode = "armed"': PATH,
         'verify.units = ["frr.service"]': DROP_IN,
@@ -40,12 +40,12 @@ def test_each_value_is_shown_with_the_file_that_it_comes_from(tmp_path, capsys):
     assert values["prove.enabled"] == {"value": False, "from": "default"}
 
 
-def test_a_wrong_configuration_is_not_shown(tmp_path):
+def test_showing_invalid_configuration_raises_config_error(tmp_path):
     with pytest.raises(ConfigError):
         show_or_check(host_with(tmp_path, {PATH: "x = 1"}), check=None, as_json=False)
 
 
-def test_one_file_is_checked_wherever_it_is(tmp_path, capsys):
+def test_check_validates_a_file_at_any_path(tmp_path, capsys):
     host = host_with(tmp_path, {"/tmp/a b": 'Mode = "armed"\n[verify]\nsettle_seconds = "3"\n'})
     assert show_or_check(host, check="/tmp/a b", as_json=False) == 78
     said = capsys.readouterr()
@@ -66,12 +66,12 @@ def test_one_file_is_checked_wherever_it_is(tmp_path, capsys):
         ("/tmp/contract.toml", 'pins = ["x"]', "1: unknown key: pins; write pin"),
     ],
 )
-def test_amendments_of_the_contract_are_checked_as_such(tmp_path, capsys, path, text, told):
+def test_check_recognizes_and_validates_contract_file(tmp_path, capsys, path, text, told):
     assert show_or_check(host_with(tmp_path, {path: text}), check=path, as_json=False) == 78
     assert capsys.readouterr().err.startswith(f"{path}:{told}")
 
 
-def test_without_a_name_all_files_of_the_host_are_checked(tmp_path, capsys):
+def test_check_without_path_validates_all_config_files(tmp_path, capsys):
     files = {PATH: "", DROP_IN: "x = 1", CONTRACT: "y = 1"}
     host = host_with(tmp_path, files)
     assert show_or_check(host, check=True, as_json=True) == 78
@@ -81,7 +81,7 @@ def test_without_a_name_all_files_of_the_host_are_checked(tmp_path, capsys):
     }  # fmt: skip
 
 
-def test_a_host_without_mistakes_says_so(tmp_path, capsys):
+def test_check_of_valid_configuration_reports_success(tmp_path, capsys):
     assert show_or_check(folder_host(tmp_path), check=True, as_json=False) == 0
     assert capsys.readouterr().out == "no file: each key has its default\n"
     host = host_with(tmp_path, {PATH: "", DROP_IN: ""})
@@ -99,7 +99,7 @@ def test_a_host_without_mistakes_says_so(tmp_path, capsys):
         ((0, 0), 0o044, 78),
     ],
 )
-def test_a_file_that_the_daemon_may_not_read_is_told(tmp_path, capsys, owner, mode, code):
+def test_check_reports_file_unreadable_by_daemon(tmp_path, capsys, owner, mode, code):
     host = host_with(tmp_path, {PATH: ""})
     os.chown(host.path(PATH), *owner)
     host.path(PATH).chmod(mode)
@@ -107,7 +107,7 @@ def test_a_file_that_the_daemon_may_not_read_is_told(tmp_path, capsys, owner, mo
     assert ("trialbootd may not read this file" in capsys.readouterr().err) is bool(code)
 
 
-def test_a_link_that_the_services_cannot_follow_is_told(tmp_path, capsys):
+def test_check_reports_dangling_or_inaccessible_symlink(tmp_path, capsys):
     host = host_with(tmp_path, {"/root/mine.toml": "", DROP_IN: ""})
     host.path(PATH).symlink_to(tmp_path / "root/mine.toml")
     assert show_or_check(host, check=True, as_json=False) == 78
@@ -118,12 +118,12 @@ def test_a_link_that_the_services_cannot_follow_is_told(tmp_path, capsys):
     assert capsys.readouterr().err == f"{PATH}:1: No such file or directory\n"
 
 
-def test_a_folder_of_drop_ins_that_is_none_is_told(tmp_path):
+def test_check_fails_if_drop_in_path_is_not_a_directory(tmp_path):
     with pytest.raises(ConfigError, match="Not a directory"):
         show_or_check(host_with(tmp_path, {DROP_INS: ""}), check=True, as_json=False)
 
 
-def test_programs_that_are_not_run_are_told(tmp_path, capsys):
+def test_check_reports_operator_script_with_windows_line_endings(tmp_path, capsys):
     check, notifier = "/etc/trialboot/checks.d/required.d/10-a", "/etc/trialboot/notify.d/10-b"
     host = host_with(tmp_path, {check: "#!/bin/sh\r\n", notifier: "#!/bin/sh\n"})
     for path in (check, notifier):

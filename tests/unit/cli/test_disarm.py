@@ -43,7 +43,7 @@ def machine(tmp_path: Path) -> Machine:
         ("\0", "", "UTF-16"),
     ],
 )
-def test_it_disarms_whatever_the_files_say_and_names_the_mistake_after_that(
+def test_disarm_succeeds_with_invalid_config_and_reports_the_error(
     machine: Machine, main: str, drop_in: str, mistake: str
 ) -> None:
     machine.configure(main)
@@ -56,14 +56,14 @@ def test_it_disarms_whatever_the_files_say_and_names_the_mistake_after_that(
     assert not mistake or ("to correct: /etc/trialboot/" in others[0] and mistake in others[0])
 
 
-def test_a_drop_in_that_cannot_be_read_keeps_nobody_armed(machine: Machine) -> None:
+def test_disarm_succeeds_with_unreadable_drop_in(machine: Machine) -> None:
     machine.host.path(DROP_INS).mkdir()
     machine.host.path(f"{DROP_INS}/site.toml").symlink_to("nowhere")
     assert machine.run("disarm") == 0
     assert read_mode(machine.host) is Mode.OBSERVE
 
 
-def test_a_main_file_that_cannot_be_read_or_written_keeps_nobody_armed(machine: Machine) -> None:
+def test_disarm_succeeds_with_inaccessible_main_config(machine: Machine) -> None:
     machine.file.unlink()
     machine.file.mkdir()
     machine.write(f"{DROP_INS}/50-site.toml", 'mode = "armed"\n')
@@ -71,7 +71,7 @@ def test_a_main_file_that_cannot_be_read_or_written_keeps_nobody_armed(machine: 
     assert read_mode(machine.host) is Mode.OBSERVE
 
 
-def test_a_daemon_that_does_not_run_is_started_to_give_the_loader_back(machine: Machine) -> None:
+def test_disarm_starts_stopped_daemon_to_restore_boot_loader(machine: Machine) -> None:
     machine.host.path(f"{SLICE}/trialbootd.service").rename(machine.root / "gone")
     machine.broken = HostError("org.trialboot1 Reload: nobody has the name")
     assert machine.run("disarm") == 0
@@ -79,7 +79,9 @@ def test_a_daemon_that_does_not_run_is_started_to_give_the_loader_back(machine: 
     assert machine.config().mode is Mode.OBSERVE
 
 
-def test_who_is_not_root_is_told_so(shell: Shell, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_arm_and_disarm_without_root_fail_and_suggest_sudo(
+    shell: Shell, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
     for command in ("arm", "disarm"):
         assert shell.run(command) == HostError.exit_code

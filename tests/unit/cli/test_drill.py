@@ -66,7 +66,7 @@ def test_the_host_reboots_once_the_boot_loader_is_ready(node: Node) -> None:
     assert "about 2 minutes" in said
 
 
-def test_without_a_yes_nothing_is_done(node: Node) -> None:
+def test_drill_without_confirmation_does_nothing(node: Node) -> None:
     assert node.run() == 74
     assert node.asked == []
     assert "nothing was done; --yes skips" in node.err
@@ -80,7 +80,7 @@ def test_without_a_yes_nothing_is_done(node: Node) -> None:
         ([with_drill(WAITS)], False, "the boot loader was not prepared in time"),
     ],
 )
-def test_a_drill_that_cannot_begin_is_called_off(
+def test_drill_is_cancelled_if_preparation_or_reboot_fails(
     node: Node, becomes: list[dict[str, Any]], why: str, *, is_locked: bool
 ) -> None:
     node.becomes, node.is_locked = [*becomes], is_locked
@@ -98,7 +98,7 @@ def test_a_drill_that_cannot_begin_is_called_off(
         (STEADY, {"against_reboot": ("a package run is under way (apt)",)}, "a package run is"),
     ],
 )
-def test_it_says_why_there_is_no_drill(
+def test_unmet_precondition_refuses_drill_with_reason(
     node: Node, made: Trial, other: dict[str, Any], why: str
 ) -> None:
     node.knows(armed(made, **other))
@@ -107,14 +107,14 @@ def test_it_says_why_there_is_no_drill(
     assert f"trialboot: no drill was started: {why}" in node.err
 
 
-def test_what_the_daemon_refuses_is_not_announced(node: Node) -> None:
+def test_drill_refused_by_daemon_prints_only_the_refusal(node: Node) -> None:
     node.refuses = "this boot has no sound verdict"
     assert node.run("--yes") == 74
     assert node.asked == []
     assert node.err == "trialboot: this boot has no sound verdict\n"
 
 
-def test_what_nothing_would_end_is_not_begun(node: Node) -> None:
+def test_drill_is_refused_without_watchdog_or_panic_timeout(node: Node) -> None:
     assert node.run("hang", "--yes") == 74
     assert "there is no hardware watchdog" in node.err
     (node.root / "proc/cmdline").write_text("ro quiet\n")
@@ -130,7 +130,7 @@ def test_what_nothing_would_end_is_not_begun(node: Node) -> None:
         (replace(READY, cut_off=BootId("boot-1")), "this host reboots now, into its known-good"),
     ],
 )
-def test_a_drill_can_be_taken_back(node: Node, drill: Drill, said: str) -> None:
+def test_call_off_option_cancels_the_drill(node: Node, drill: Drill, said: str) -> None:
     node.knows(with_drill(drill))
     assert node.run("--call-off") == 0
     assert node.asked == ["CallOffDrill by the operator"]

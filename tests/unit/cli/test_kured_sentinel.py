@@ -12,7 +12,7 @@ from trialboot.core.words import Phase
 
 @pytest.mark.parametrize("against", [(), ("a package run is under way (apt)",)])
 @pytest.mark.parametrize("boots_another", [True, False, None])
-def test_only_a_safe_change_is_worth_a_reboot(
+def test_sentinel_exits_0_only_if_reboot_is_safe_and_changes_boot_set(
     tmp_path: Path, against: tuple[str, ...], *, boots_another: bool | None
 ) -> None:
     made = state(trial(Phase.ARMED, candidate=NEW), against_reboot=against)
@@ -22,6 +22,6 @@ def test_only_a_safe_change_is_worth_a_reboot(
     assert shell.run("kured", "sentinel") == (0 if boots_another and not against else 1)
 
 
-def test_no_reboot_without_the_daemon(tmp_path: Path) -> None:
+def test_sentinel_fails_if_daemon_is_unreachable(tmp_path: Path) -> None:
     shell = Shell(tmp_path, broken=HostError("no such name on the bus"))
     assert shell.run("kured", "sentinel") == HostError.exit_code

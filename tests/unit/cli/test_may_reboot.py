@@ -42,7 +42,7 @@ class Daemon(Shell):
 
 
 @pytest.mark.parametrize("says", [FIRST, AWAY])
-def test_it_waits_for_the_first_yes(says: str) -> None:
+def test_wait_option_polls_until_reboot_is_allowed(says: str) -> None:
     daemon = Daemon(yes_after=95, says=says)
     assert daemon.run("may-reboot", "--wait", "1h") == 0
     assert (daemon.clock.seconds, daemon.questions) == (100, 1 + 100 / PAUSE)
@@ -52,25 +52,25 @@ def test_it_waits_for_the_first_yes(says: str) -> None:
 
 
 @pytest.mark.parametrize(("says", "code"), [(FIRST, 3), (AWAY, 74)])
-def test_after_its_time_the_answer_is_that_of_now(says: str, code: int) -> None:
+def test_wait_timeout_returns_the_current_answer(says: str, code: int) -> None:
     daemon = Daemon(yes_after=3600, says=says)
     assert daemon.run("may-reboot", "--wait", "1m") == code
     assert daemon.clock.seconds == 60
     assert daemon.out.startswith("no: a reboot is safe" if code == 3 else "")
 
 
-def test_without_it_nobody_waits() -> None:
+def test_without_wait_option_daemon_is_queried_once() -> None:
     daemon = Daemon(yes_after=5)
     assert daemon.run("may-reboot") == 3
     assert (daemon.clock.seconds, daemon.questions) == (0, 1)
 
 
-def test_what_makes_a_reboot_unsafe_outweighs_the_fleet() -> None:
+def test_unsafe_reboot_exits_1_even_while_waiting_for_fleet() -> None:
     daemon = Daemon(yes_after=5, more="a package run is under way (apt)")
     assert daemon.run("may-reboot") == 1
 
 
-def test_what_is_no_length_of_time_is_wrong_usage() -> None:
+def test_invalid_wait_duration_is_a_usage_error() -> None:
     daemon = Daemon(yes_after=0)
     with pytest.raises(SystemExit) as ended:
         daemon.run("may-reboot", "--wait", "soon")
@@ -106,7 +106,7 @@ class Board(Daemon):
         return json.dumps(state(armed, against_reboot=(why,) if why else (), **view))
 
 
-def test_a_yes_of_ten_minutes_ago_is_asked_for_again() -> None:
+def test_stale_fleet_permission_triggers_a_new_board_poll() -> None:
     board = Board(OLD)
     assert (board.run("may-reboot"), board.looks) == (3, 1)
     just_now = Board("2026-01-01T11:59:30Z")
@@ -130,7 +130,7 @@ class ControlPlane(Shell):
         return json.dumps(state(armed, asked=self.answer, is_member=True))
 
 
-def test_yes_reserves_the_turn_of_a_node_that_needs_it(tmp_path: Path) -> None:
+def test_may_reboot_reserves_turn_if_node_needs_a_reservation(tmp_path: Path) -> None:
     daemon = ControlPlane(tmp_path, reaches_board=True)
     assert daemon.run("may-reboot") == 0
     assert daemon.answer.reserved_at
@@ -143,7 +143,7 @@ def test_answer_is_no_if_the_turn_cannot_be_reserved(tmp_path: Path) -> None:
     assert "could not be reserved" in daemon.out
 
 
-def test_node_that_waits_for_its_turn_to_go_back_exits_with_3(shell: Shell) -> None:
+def test_may_reboot_exits_3_while_node_awaits_its_rollback_turn(shell: Shell) -> None:
     wait = Permission(answer=Answer.WAIT, why="worker-1 is to be rebooted first")
     asked = Asked(at=shell.host.moment(), permission=wait, return_turn=wait)
     waiting = state(trial(Phase.STEADY), asked=asked, is_member=True, against_reboot=(wait.why,))

@@ -9,7 +9,7 @@ from tests.unit import recorded
 from tests.unit.cli.shell import Shell
 from trialboot import __version__
 from trialboot.cli.commands import COMMANDS, GROUPS
-from trialboot.cli.parser import Subcommand, parse
+from trialboot.cli.parser import Subcommand, parse_command_line
 
 
 def exit_code_of(shell: Shell, *words: str) -> object:
@@ -20,7 +20,7 @@ def exit_code_of(shell: Shell, *words: str) -> object:
 
 @pytest.mark.parametrize("words", [[], ["--json"], ["--short", "--exit-code"], ["--verbose"]])
 def test_default_command_is_status(words: list[str]) -> None:
-    assert parse(GROUPS, words) == parse(GROUPS, ["status", *words])
+    assert parse_command_line(GROUPS, words) == parse_command_line(GROUPS, ["status", *words])
 
 
 @pytest.mark.parametrize("word", ["--help", "-h", "help"])
@@ -36,7 +36,11 @@ def test_help_of_a_command_has_an_example_that_parses(shell: Shell, command: Sub
     assert shell.out.startswith(f"usage: trialboot {command.names[0]} ")
     assert shell.out.endswith(f"\nexample:\n  {command.example}\n")
     calls = [shlex.split(part) for part in command.example.replace("|", "&&").split("&&")]
-    used = [parse(GROUPS, words[1:])["function"] for words in calls if words[0] == "trialboot"]
+    used = [
+        parse_command_line(GROUPS, words[1:])["function"]
+        for words in calls
+        if words[0] == "trialboot"
+    ]
     assert command.function in used
 
 
@@ -55,6 +59,8 @@ def test_version_is_a_command_too(shell: Shell) -> None:
         (["why", "now"], "See 'trialboot why --help'."),
     ],
 )
-def test_mistake_gets_a_hint_and_runs_nothing(shell: Shell, words: list[str], hint: str) -> None:
+def test_mistyped_command_prints_a_hint_and_runs_nothing(
+    shell: Shell, words: list[str], hint: str
+) -> None:
     assert exit_code_of(shell, *words) == 2
     assert (shell.out, shell.calls, shell.err.splitlines()[-1]) == ("", [], hint)

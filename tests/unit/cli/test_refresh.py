@@ -34,7 +34,7 @@ def ask(shell: Shell, *becomes: dict[str, Any]) -> tuple[int, float]:
     return shell.run("next", "--exit-code"), shell.clock.seconds
 
 
-def test_the_latest_change_is_waited_for(shell: Shell) -> None:
+def test_next_waits_for_outdated_snapshot_to_be_refreshed(shell: Shell) -> None:
     old = seen(outdated=NOT_LOOKED_AT)
     code, waited = ask(shell, old, old, seen(CHANGE))
     assert (code, waited < 1) == (1, True)
@@ -43,27 +43,27 @@ def test_the_latest_change_is_waited_for(shell: Shell) -> None:
     assert shell.err.splitlines() == ["waiting: the next boot is being looked at"]
 
 
-def test_the_first_look_of_a_daemon_that_has_just_started_is_waited_for(shell: Shell) -> None:
+def test_next_waits_for_first_snapshot_after_daemon_start(shell: Shell) -> None:
     started = {**seen(), "next": None}
     code, waited = ask(shell, started, started, seen(CHANGE))
     assert (code, waited < 1) == (1, True)
     assert "kernel  6.1 → 6.2" in shell.out
 
 
-def test_a_look_that_does_not_come_is_told(shell: Shell) -> None:
+def test_next_reports_outdated_if_no_snapshot_arrives_in_60_seconds(shell: Shell) -> None:
     code, waited = ask(shell, seen(outdated=NOT_LOOKED_AT))
     assert (code, round(waited)) == (2, 60)
     assert shell.out.startswith("OUTDATED: ")
     assert NOT_LOOKED_AT in shell.out
 
 
-def test_a_package_run_is_not_waited_for(shell: Shell) -> None:
+def test_next_reports_outdated_immediately_during_package_run(shell: Shell) -> None:
     assert ask(shell, seen(outdated=PACKAGE_RUN)) == (2, 0)
     assert shell.out.startswith("OUTDATED: ")
     assert PACKAGE_RUN in shell.out
 
 
-def test_status_tells_it_beside_the_next_boot(shell: Shell) -> None:
+def test_status_marks_next_boot_as_outdated_during_package_run(shell: Shell) -> None:
     shell.knows(seen(outdated=PACKAGE_RUN))
     assert shell.run("status") == 0
     lines = shell.out.splitlines()
@@ -71,7 +71,7 @@ def test_status_tells_it_beside_the_next_boot(shell: Shell) -> None:
     assert lines[first + 1].strip() == f"not up to date: {PACKAGE_RUN}"
 
 
-def test_the_fleet_is_asked_by_now_whether_a_reboot_tries_what_waits(tmp_path: Path) -> None:
+def test_next_refreshes_stale_fleet_permission(tmp_path: Path) -> None:
     """Who reboots nodes asks this first, and no more often than once an hour."""
     clock, armed = folder_host(tmp_path), trial(Phase.ARMED, candidate=CANDIDATE)
 
@@ -126,14 +126,14 @@ class Desk(Shell):
         return self.clock.seconds - began
 
 
-def test_a_cordon_that_is_gone_is_not_told_any_more(tmp_path: Path) -> None:
+def test_status_refreshes_stale_cordon_state(tmp_path: Path) -> None:
     desk = Desk(tmp_path, OLD)
     assert desk.status() < 1
     assert desk.asked == ["LookAtNode"]
     assert "cluster     not cordoned" in desk.out
 
 
-def test_whose_turn_it_is_is_asked_for_where_a_change_waits(tmp_path: Path) -> None:
+def test_status_polls_board_only_if_a_change_is_armed(tmp_path: Path) -> None:
     desk = Desk(tmp_path, "")
     asked = Asked(at=OLD, permission=Permission(answer=Answer.GO, why="this node tries it first"))
     view = {"asked": asked, "is_member": True}
@@ -145,7 +145,7 @@ def test_whose_turn_it_is_is_asked_for_where_a_change_waits(tmp_path: Path) -> N
         assert desk.asked == asks
 
 
-def test_an_api_server_that_is_away_costs_seconds(tmp_path: Path) -> None:
+def test_status_shows_cached_node_state_after_api_server_timeout(tmp_path: Path) -> None:
     desk = Desk(tmp_path, OLD)
     desk.answers = False
     assert PATIENCE <= desk.status() < PATIENCE + 1
@@ -153,7 +153,7 @@ def test_an_api_server_that_is_away_costs_seconds(tmp_path: Path) -> None:
     assert "seen 01-01 11:50 UTC" in desk.out
 
 
-def test_who_may_not_ask_reads_what_was_seen(tmp_path: Path) -> None:
+def test_status_shows_cached_node_state_if_dbus_call_is_denied(tmp_path: Path) -> None:
     desk = Desk(tmp_path, OLD)
     desk.broken = HostError("Rejected send message")
     assert desk.status() == 0
@@ -171,7 +171,7 @@ def test_who_may_not_ask_reads_what_was_seen(tmp_path: Path) -> None:
     ],
     ids=["seen just now", "no cluster", "the daemon tries already", "for a program", "short"],
 )
-def test_what_needs_no_look_gets_none(
+def test_status_skips_node_refresh_when_not_needed(
     tmp_path: Path, seen_at: str, options: tuple[str, ...], *, waiting: bool
 ) -> None:
     desk = Desk(tmp_path, seen_at, waiting=waiting)

@@ -14,7 +14,7 @@ import pytest
 
 from tests.unit.screens.reader import Terminal, as_nobody
 from trialboot.cli.terminal import log, print_lines
-from trialboot.report.wrapping import fill
+from trialboot.report.wrapping import wrap_text
 
 LONG: Final = (
     "  - this node keeps what it had promised; if it does not, see «trialboot why --json»"
@@ -31,7 +31,7 @@ def terminal() -> Iterator[tuple[int, TextIOWrapper]]:
     os.close(ours)
 
 
-def test_a_terminal_has_its_own_width(terminal: tuple[int, TextIOWrapper]) -> None:
+def test_output_is_wrapped_at_terminal_width(terminal: tuple[int, TextIOWrapper]) -> None:
     ours, stream = terminal
     with redirect_stdout(stream):
         print_lines([LONG])
@@ -43,7 +43,7 @@ def test_a_terminal_has_its_own_width(terminal: tuple[int, TextIOWrapper]) -> No
     ]
 
 
-def test_a_pipe_gets_whole_lines() -> None:
+def test_output_to_pipe_is_not_wrapped() -> None:
     pipe = StringIO()
     with redirect_stdout(pipe), redirect_stderr(pipe):
         print_lines([LONG])
@@ -51,22 +51,22 @@ def test_a_pipe_gets_whole_lines() -> None:
     assert pipe.getvalue() == f"{LONG}\n" * 2
 
 
-def test_a_command_is_never_broken_and_a_name_that_is_too_long_stays_whole() -> None:
-    assert fill(f"see «trialboot why» {'x' * 30}", 12) == ["see", "«trialboot why»", "x" * 30]
-    assert fill("from a → b", 8) == ["from a", "→ b"]
+def test_wrapping_never_splits_commands_or_long_words() -> None:
+    assert wrap_text(f"see «trialboot why» {'x' * 30}", 12) == ["see", "«trialboot why»", "x" * 30]
+    assert wrap_text("from a → b", 8) == ["from a", "→ b"]
 
 
-def test_a_fingerprint_in_a_path_is_cut_so_that_a_shell_still_finds_it() -> None:
+def test_fingerprint_in_long_path_is_shortened_to_a_glob() -> None:
     path = f"/boot/trialboot/{'0123456789ab' * 5}0123/vmlinuz"
-    assert fill(f"{path} is gone", 120) == [f"{path} is gone"]
-    assert fill(f"{path} is gone", 60) == ["/boot/trialboot/0123456789ab*/vmlinuz is gone"]
+    assert wrap_text(f"{path} is gone", 120) == [f"{path} is gone"]
+    assert wrap_text(f"{path} is gone", 60) == ["/boot/trialboot/0123456789ab*/vmlinuz is gone"]
 
 
-def test_a_text_can_be_cut_after_some_lines() -> None:
-    assert fill("one two three four", 9, others=" ", most=2) == ["one two", " three …"]
+def test_text_beyond_line_limit_is_cut_with_ellipsis() -> None:
+    assert wrap_text("one two three four", 9, others=" ", most=2) == ["one two", " three …"]
 
 
-def test_only_a_user_is_told_of_sudo() -> None:
+def test_suggested_commands_get_sudo_only_for_non_root_user() -> None:
     text = "«trialboot retry», «trialboot next» («systemctl start trialbootd»)"
     pipe = StringIO()
     with redirect_stdout(pipe):
@@ -97,7 +97,7 @@ RED = "\x1b[31mno\x1b[m:\n  condemned: indented\nstranded: no way back\nnote: fi
         (StringIO(), "xterm", "", False),
     ],
 )
-def test_colour_is_for_terminals_whose_users_want_it(
+def test_colour_is_used_only_on_capable_terminal_without_no_color(
     monkeypatch: pytest.MonkeyPatch,
     screen: StringIO,
     term: str,

@@ -15,7 +15,7 @@ RULES = Check(name="rules", answer=CheckAnswer.PASS)
 PODS = Check(name="pods", answer=CheckAnswer.NO_VERDICT, reasons=("links: EPERM",))
 
 
-def test_each_check_is_told_with_its_answer_reasons_and_notes() -> None:
+def test_verbose_verdict_lists_each_check_with_reasons_and_notes() -> None:
     verdict = Verdict(
         outcome=Outcome.WORSE,
         reasons=("cil_x is missing",),
@@ -33,14 +33,14 @@ def test_each_check_is_told_with_its_answer_reasons_and_notes() -> None:
     assert "note: new y" not in lines_of(verdict_screen(verdict))
 
 
-def test_a_reason_that_is_no_checks_own_stands_on_top() -> None:
+def test_reason_not_tied_to_a_check_is_shown_first() -> None:
     verdict = Verdict(
         outcome=Outcome.UNSURE, reasons=("not the same long enough",), checks=(RULES,)
     )
     assert lines_of(verdict_screen(verdict))[1] == "reason not the same long enough"
 
 
-def test_a_contract_is_told_line_by_line_with_what_the_operator_says_of_each() -> None:
+def test_contract_lines_are_marked_as_pinned_ignored_or_added() -> None:
     said = Amendments(
         pin=("role: cgroup:root|*",), ignore=("remote routes: *",), add=("link: wg0",)
     )
@@ -59,7 +59,7 @@ def test_a_contract_is_told_line_by_line_with_what_the_operator_says_of_each() -
     ]
 
 
-def test_what_answered_pings_is_printed_as_lines_that_can_be_ignored() -> None:
+def test_reached_ping_targets_are_listed_as_ignorable_contract_lines() -> None:
     reached = ("gateway", "ping api IPv4 connects", "ping dns IPv4 from any pod")
     amendments = Amendments(ignore=("reach: cluster DNS over IPv4",))
     assert contract_lines(contract(), amendments, reached)[-2:] == [
@@ -70,7 +70,7 @@ def test_what_answered_pings_is_printed_as_lines_that_can_be_ignored() -> None:
     assert lost[-1] == "What answered this node's pings cannot be read: torn."
 
 
-def test_what_was_not_learned_or_cannot_be_read_is_said() -> None:
+def test_missing_or_unreadable_contract_is_explained() -> None:
     assert contract_lines(None, Amendments())[0].startswith("Nothing was learned yet")
     locked = Unknown("contracts.json: [Errno 13] Permission denied: 'contracts.json'")
     assert contract_lines(locked, Amendments()) == [

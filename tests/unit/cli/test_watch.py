@@ -44,13 +44,13 @@ def test_terminal_is_redrawn_until_the_verdict(
     assert "--watch" not in screen.getvalue()
 
 
-def test_pipe_gets_no_screen_for_a_tick_of_the_clock(node: Shell) -> None:
+def test_watch_into_pipe_does_not_reprint_for_countdown_changes(node: Shell) -> None:
     assert node.run("status", "--watch") == 0
     assert (node.out.count("FAILING: "), node.out.count("OK: ")) == (1, 1)
     assert "\x1b" not in node.out
 
 
-def test_short_form_prints_only_the_end(node: Shell) -> None:
+def test_watch_with_short_option_prints_only_final_state(node: Shell) -> None:
     assert node.run("status", "--watch", "--short", "--exit-code") == 0
     assert node.out == "steady: 6.1-new, sound\n"
 

@@ -19,8 +19,8 @@ from trialboot.cluster.api import (
     Api,
     ConflictError,
     Response,
-    check_answer,
     parse_body,
+    raise_for_status,
     tls_context,
 )
 from trialboot.cluster.credential import read_credential
@@ -32,18 +32,22 @@ CA = "/var/lib/kubelet/pki/ca.crt"
 CORDON = {"spec": {"unschedulable": True}}
 
 
-def test_it_reads_its_own_node(api: Api) -> None:
+def test_client_reads_its_own_node_object(api: Api) -> None:
     assert api.get(NODE)["metadata"]["name"] == "node-a"
 
 
-def test_it_names_itself_and_limits_the_servers_time(api: Api, server: ApiServer) -> None:
+def test_patch_uses_trialboot_field_manager_and_given_content_type(
+    api: Api, server: ApiServer
+) -> None:
     api.patch(NODE, CORDON, MERGE)
     entry = server.nodes["node-a"]["metadata"]["managedFields"][-1]
     assert (entry["manager"], entry["operation"]) == ("trialboot", "Update")
     assert server.log[-1].content_type == MERGE
 
 
-def test_inline_data_is_enough(host: Host, keys: PKI, server: ApiServer) -> None:
+def test_kubeconfig_with_inline_certificates_authenticates(
+    host: Host, keys: PKI, server: ApiServer
+) -> None:
     certificate, key = keys.client
     inline = {
         "client-certificate-data": kubelet.inline(certificate),
@@ -70,14 +74,14 @@ def test_a_token_file_is_read_for_each_request(host: Host, server: ApiServer) ->
         assert api.common_name() is None
 
 
-def test_a_token_cannot_smuggle_a_header(host: Host, server: ApiServer) -> None:
+def test_token_with_header_injection_is_rejected(host: Host, server: ApiServer) -> None:
     cluster = {"server": server.url, "certificate-authority": CA}
     kubelet.write(host, cluster=cluster, user={"token": "a\r\nX-Evil: 1"})
     with pytest.raises(ClusterError, match="token holds characters"), Api(host) as api:
         api.get(NODE)
 
 
-def test_a_server_of_another_authority_is_refused(
+def test_server_certificate_from_other_ca_is_rejected(
     host: Host, stranger: PKI, server: ApiServer
 ) -> None:
     host.path(CA).write_bytes(stranger.ca.read_bytes())
@@ -86,13 +90,13 @@ def test_a_server_of_another_authority_is_refused(
     assert server.log == []
 
 
-def test_an_empty_authority_trusts_nobody(host: Host) -> None:
+def test_empty_ca_file_is_an_error(host: Host) -> None:
     host.path(CA).write_text("")
     with Api(host) as api, pytest.raises(ClusterError, match="certificates cannot be used"):
         api.get(NODE)
 
 
-def test_tls_server_name_is_what_is_checked(host: Host, server: ApiServer) -> None:
+def test_certificate_is_verified_against_tls_server_name(host: Host, server: ApiServer) -> None:
     address = server.url.replace("127.0.0.1", "localhost")
     cluster = {"server": address, "certificate-authority": CA}
     kubelet.write(host, cluster=cluster | {"tls-server-name": "kubernetes"})
@@ -104,7 +108,7 @@ def test_tls_server_name_is_what_is_checked(host: Host, server: ApiServer) -> No
             api.get(NODE)
 
 
-def test_an_authority_without_key_identifier_is_accepted(tmp_path: Path) -> None:
+def test_ca_without_key_identifier_is_accepted(tmp_path: Path) -> None:
     old = pki.authority(tmp_path / "eks", "old authority", identified=False)
     old.issue("server", "/CN=kubernetes", section="server")
     old.issue_node("node-a")
@@ -115,7 +119,7 @@ def test_an_authority_without_key_identifier_is_accepted(tmp_path: Path) -> None
             assert api.get(NODE)["kind"] == "Node"
 
 
-def test_the_context_checks_everything_else(host: Host) -> None:
+def test_tls_context_verifies_certificate_and_hostname_without_strict_flag(host: Host) -> None:
     credential = read_credential(host, PurePosixPath(kubelet.KUBECONFIG))
     context = tls_context(host, credential.kubeconfig)
     assert context.verify_mode is ssl.CERT_REQUIRED
@@ -132,7 +136,7 @@ def test_the_context_checks_everything_else(host: Host) -> None:
         ("soon", "2026-01-01T12:00:00Z"),
     ],
 )
-def test_the_servers_time_counts_and_without_it_the_hosts(
+def test_time_comes_from_date_header_with_host_clock_as_fallback(
     host: Host, server: ApiServer, date: str, moment: str
 ) -> None:
     server.date = date
@@ -142,7 +146,7 @@ def test_the_servers_time_counts_and_without_it_the_hosts(
         assert api.moment() == moment
 
 
-def test_one_connection_carries_many_requests(api: Api) -> None:
+def test_connection_is_reused_across_requests(api: Api) -> None:
     api.get(NODE)
     line = api._connection
     api.get(NODE)
@@ -161,7 +165,7 @@ def test_a_rotated_certificate_is_used_without_a_401(
     assert [request.status for request in server.log] == [200, 200]
 
 
-def test_a_certificate_that_expires_on_an_open_connection_is_read_anew(
+def test_certificate_expiring_on_open_connection_is_reloaded(
     host: Host, keys: PKI, server: ApiServer
 ) -> None:
     kubelet.rotate(host, keys, name="brief")
@@ -184,7 +188,7 @@ def test_the_first_401_reconnects_and_repeats_once(api: Api, server: ApiServer) 
     assert [request.status for request in server.log] == [200, 401, 200]
 
 
-def test_an_overloaded_server_is_asked_again_when_it_wants(host: Host, server: ApiServer) -> None:
+def test_http_429_is_retried_after_the_requested_delay(host: Host, server: ApiServer) -> None:
     patient = folder_host(host.root)
     server.fail_next(429, times=3)
     with Api(patient, timeout=5) as api:
@@ -194,7 +198,7 @@ def test_an_overloaded_server_is_asked_again_when_it_wants(host: Host, server: A
 
 
 @pytest.mark.parametrize(("again", "requests"), [("1", 21), ("15", 2), ("21", 1), ("soon", 1)])
-def test_a_server_that_stays_overloaded_is_away_in_time(
+def test_persistent_http_429_gives_up_within_20_seconds(
     host: Host, server: ApiServer, again: str, requests: int
 ) -> None:
     text = "Too many requests, please try again later.\n"
@@ -211,7 +215,7 @@ def test_a_server_that_stays_overloaded_is_away_in_time(
     ("error", "status"),
     [*((ClusterAwayError, s) for s in (500, 503, 504)), *((RefusedError, s) for s in (403, 422))],
 )
-def test_a_server_in_trouble_is_away_and_a_refusal_is_final(
+def test_5xx_raises_cluster_away_and_4xx_raises_refused_without_retry(
     api: Api, server: ApiServer, error: type[ClusterError], status: int
 ) -> None:
     server.fail_next(status)
@@ -220,19 +224,19 @@ def test_a_server_in_trouble_is_away_and_a_refusal_is_final(
     assert len(server.log) == 1
 
 
-def test_a_conflict_has_its_own_error(api: Api) -> None:
+def test_stale_resource_version_raises_conflict_error(api: Api) -> None:
     stale = CORDON | {"metadata": {"resourceVersion": "1"}}
     with pytest.raises(ConflictError, match="the object has been modified"):
         api.patch(NODE, stale, MERGE)
 
 
-def test_a_node_that_is_not_registered_is_away(host: Host, keys: PKI) -> None:
+def test_unregistered_node_raises_cluster_away_error(host: Host, keys: PKI) -> None:
     kubelet.rotate(host, keys, name="ghost")
     with Api(host) as api, pytest.raises(ClusterAwayError, match="not registered yet"):
         api.get("/api/v1/nodes/node-ghost")
 
 
-def test_a_refused_connection_is_away_and_the_next_request_dials_again(
+def test_refused_connection_raises_and_next_request_reconnects(
     api: Api, server: ApiServer
 ) -> None:
     api.get(NODE)
@@ -246,7 +250,7 @@ def test_a_refused_connection_is_away_and_the_next_request_dials_again(
     assert server.port == port
 
 
-def test_a_silent_server_is_away_in_time(host: Host, server: ApiServer) -> None:
+def test_unresponsive_server_times_out(host: Host, server: ApiServer) -> None:
     server.delay = 20.0
     begin = time.monotonic()
     with Api(host, timeout=0.2) as api, pytest.raises(ClusterAwayError, match="timed out"):
@@ -254,7 +258,7 @@ def test_a_silent_server_is_away_in_time(host: Host, server: ApiServer) -> None:
     assert time.monotonic() - begin < 10
 
 
-def test_a_mismatched_pair_cannot_be_used(host: Host, keys: PKI) -> None:
+def test_mismatched_client_certificate_and_key_are_rejected(host: Host, keys: PKI) -> None:
     host.path("/var/lib/kubelet/pki/client.key").write_bytes(keys.server[1].read_bytes())
     with Api(host) as api, pytest.raises(ClusterError, match="certificates cannot be used"):
         api.get(NODE)
@@ -272,10 +276,10 @@ def test_a_mismatched_pair_cannot_be_used(host: Host, keys: PKI) -> None:
         (b"x" * 900, {"message": "x" * 300}),
     ],
 )
-def test_an_answer_is_read_whatever_it_is(raw: bytes, body: dict[str, Any]) -> None:
+def test_any_response_body_is_parsed_without_error(raw: bytes, body: dict[str, Any]) -> None:
     assert parse_body(raw) == body
 
 
 def test_a_redirect_is_refused() -> None:
     with pytest.raises(ClusterError, match="answered 302"):
-        check_answer(Response(302, {}))
+        raise_for_status(Response(302, {}))

@@ -32,19 +32,19 @@ def bare(tmp_path: Path) -> Host:
     return Host(root=tmp_path)
 
 
-def test_a_configured_path_wins_over_known_ones(bare: Host) -> None:
+def test_configured_kubeconfig_path_overrides_default_locations(bare: Host) -> None:
     kubelet.write(bare, cluster=CLUSTER)
     kubelet.write(bare, cluster=CLUSTER, path="/opt/my.conf")
     assert find_kubeconfig(bare, "/opt/my.conf") == PurePosixPath("/opt/my.conf")
 
 
 @pytest.mark.parametrize("path", KNOWN_PATHS)
-def test_each_known_path_is_found(bare: Host, path: str) -> None:
+def test_kubeconfig_is_found_at_each_default_location(bare: Host, path: str) -> None:
     kubelet.write(bare, cluster=CLUSTER, path=path)
     assert find_kubeconfig(bare) == PurePosixPath(path)
 
 
-def test_two_names_of_one_file_are_one(bare: Host) -> None:
+def test_symlink_to_same_kubeconfig_is_not_ambiguous(bare: Host) -> None:
     kubelet.write(bare, cluster=CLUSTER)
     other = bare.path("/var/lib/kubelet/kubeconfig")
     other.parent.mkdir(parents=True)
@@ -52,7 +52,7 @@ def test_two_names_of_one_file_are_one(bare: Host) -> None:
     assert find_kubeconfig(bare) == PurePosixPath(kubelet.KUBECONFIG)
 
 
-def test_the_settings_of_the_kubelet_are_no_kubeconfig(bare: Host) -> None:
+def test_kubeletconfiguration_file_is_not_mistaken_for_kubeconfig(bare: Host) -> None:
     """OpenShift has them where kubeadm has the kubeconfig."""
     kubelet.write(bare, cluster=CLUSTER, path="/var/lib/kubelet/kubeconfig")
     write(bare.root, kubelet.KUBECONFIG, "kind: KubeletConfiguration\n")
@@ -64,14 +64,14 @@ def test_the_settings_of_the_kubelet_are_no_kubeconfig(bare: Host) -> None:
         read_credential(bare, path)
 
 
-def test_a_damaged_file_is_not_passed_over(bare: Host) -> None:
+def test_corrupt_kubeconfig_is_reported_and_not_skipped(bare: Host) -> None:
     kubelet.write(bare, cluster=CLUSTER)
     bare.path(kubelet.KUBECONFIG).write_text("a: [")
     with pytest.raises(ClusterError, match=r"^/etc/kubernetes/kubelet\.conf: .* is not YAML"):
         read_credential(bare, find_kubeconfig(bare))
 
 
-def test_a_k0s_controller_that_works_too_uses_its_own_api_server(bare: Host) -> None:
+def test_k0s_controller_worker_prefers_direct_kubeconfig(bare: Host) -> None:
     kubelet.write(bare, cluster=CLUSTER, path="/var/lib/k0s/kubelet.conf")
     kubelet.write(bare, cluster=CLUSTER, path="/run/k0s/kubelet-direct.conf")
     assert find_kubeconfig(bare) == PurePosixPath("/run/k0s/kubelet-direct.conf")
@@ -95,7 +95,7 @@ def microk8s(bare: Host) -> Host:
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a file to a group")
 @pytest.mark.parametrize("group", ["microk8s", "snap_microk8s"])
-def test_the_group_of_microk8s_may_write_its_credentials(microk8s: Host, group: str) -> None:
+def test_credentials_writable_by_microk8s_group_are_trusted(microk8s: Host, group: str) -> None:
     groups = microk8s.path("/etc/group")
     groups.write_text(groups.read_text().replace("microk8s", group))
     found = find_kubeconfig(microk8s)
@@ -104,7 +104,7 @@ def test_the_group_of_microk8s_may_write_its_credentials(microk8s: Host, group: 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a file to a group")
 @pytest.mark.parametrize("change", ["group", "mode", "place", "plugin"])
-def test_nobody_else_may_write_them_and_no_program_is_run_from_there(
+def test_microk8s_exception_excludes_other_writers_paths_and_exec_plugins(
     microk8s: Host, change: str
 ) -> None:
     path = PurePosixPath("/var/snap/microk8s/current/credentials/kubelet.config")
@@ -123,20 +123,22 @@ def test_nobody_else_may_write_them_and_no_program_is_run_from_there(
         read_credential(microk8s, path)
 
 
-def test_two_files_are_refused_and_the_key_is_named(bare: Host) -> None:
+def test_two_kubeconfigs_are_rejected_with_hint_at_config_key(bare: Host) -> None:
     kubelet.write(bare, cluster=CLUSTER)
     kubelet.write(bare, cluster=CLUSTER, path="/var/lib/k0s/kubelet.conf")
     with pytest.raises(ClusterError, match=r"kubelet\.conf, /var/lib/k0s.*`kubeconfig`"):
         find_kubeconfig(bare)
 
 
-def test_none_at_all_says_where_we_looked(bare: Host) -> None:
+def test_missing_kubeconfig_error_lists_searched_paths(bare: Host) -> None:
     with pytest.raises(ClusterError, match="no kubelet credential found; looked in /etc/kuber"):
         find_kubeconfig(bare)
 
 
 @pytest.mark.parametrize("configured", ["/nowhere.conf", "relative.conf", "/etc"])
-def test_a_configured_path_that_is_no_file_is_refused(bare: Host, configured: str) -> None:
+def test_missing_relative_or_directory_kubeconfig_path_is_rejected(
+    bare: Host, configured: str
+) -> None:
     bare.path("/etc").mkdir()
     with pytest.raises(ClusterError, match=configured):
         find_kubeconfig(bare, configured)
@@ -145,7 +147,7 @@ def test_a_configured_path_that_is_no_file_is_refused(bare: Host, configured: st
 @pytest.mark.parametrize(
     "place", [kubelet.KUBECONFIG, "/etc/kubernetes", "/var/lib/kubelet/pki/client.key"]
 )
-def test_what_others_can_write_is_not_trusted(host: Host, place: str) -> None:
+def test_world_writable_credential_is_not_trusted(host: Host, place: str) -> None:
     path = host.path(place)
     path.chmod(path.stat().st_mode | stat.S_IWOTH)
     with pytest.raises(ClusterError, match=r"not trusted.*somebody other than root"):
@@ -212,7 +214,7 @@ def with_program(**change: Any) -> dict[str, Any]:
         ({}, with_program(env=[{"name": "A", "value": 1}]), "value in env that is not a string"),
     ],
 )
-def test_what_cannot_be_used_is_refused(
+def test_unsupported_or_invalid_kubeconfig_field_is_rejected(
     cluster: dict[str, Any], user: dict[str, Any], told: str
 ) -> None:
     with pytest.raises(ClusterError, match=told):
@@ -242,7 +244,7 @@ def test_what_cannot_be_used_is_refused(
         "a:6443",
     ],
 )
-def test_an_address_that_is_none_is_told_with_its_file(bare: Host, address: str) -> None:
+def test_invalid_server_url_is_reported_with_file_name(bare: Host, address: str) -> None:
     kubelet.write(bare, cluster=CLUSTER | {"server": address})
     with pytest.raises(ClusterError) as caught:
         read_credential(bare, PurePosixPath(kubelet.KUBECONFIG))
@@ -262,12 +264,12 @@ def test_an_address_that_is_none_is_told_with_its_file(bare: Host, address: str)
         "https://api.example./k8s/clusters/c-m-1",
     ],
 )
-def test_an_address_of_a_cluster_is_taken_as_it_is(server: str) -> None:
+def test_valid_server_url_is_accepted_unchanged(server: str) -> None:
     read = parse_kubeconfig(kubelet.kubeconfig(CLUSTER | {"server": server}, USER), BASE)
     assert read.server == server
 
 
-def test_a_file_that_is_too_large_for_a_kubeconfig_is_not_parsed(host: Host) -> None:
+def test_oversized_kubeconfig_is_rejected_before_parsing(host: Host) -> None:
     host.path(kubelet.KUBECONFIG).write_text("[" * 300_000)
     began = time.monotonic()
     with pytest.raises(ClusterError, match="larger than 262144 bytes"):
@@ -299,26 +301,26 @@ def test_a_broken_kubeconfig_is_refused(text: str, told: str) -> None:
 
 
 @pytest.mark.parametrize("value", ["SECRET\n\t: : bad", "SECRET: x", "!SECRET x", "*SECRET"])
-def test_a_fault_in_yaml_does_not_print_the_key(value: str) -> None:
+def test_yaml_error_does_not_leak_client_key(value: str) -> None:
     with pytest.raises(ClusterError) as caught:
         parse_kubeconfig(f"client-key-data: {value}", BASE)
     assert "SECRET" not in str(caught.value)
 
 
-def test_a_rotation_is_seen(host: Host, keys: Any) -> None:
+def test_certificate_rotation_is_detected(host: Host, keys: Any) -> None:
     credential = read_credential(host, PurePosixPath(kubelet.KUBECONFIG))
     assert not is_rotated(host, credential)
     kubelet.rotate(host, keys, name="brief")
     assert is_rotated(host, credential)
 
 
-def test_a_file_that_went_away_is_a_rotation(host: Host) -> None:
+def test_deleted_key_file_counts_as_rotation(host: Host) -> None:
     credential = read_credential(host, PurePosixPath(kubelet.KUBECONFIG))
     host.path("/var/lib/kubelet/pki/client.key").unlink()
     assert is_rotated(host, credential)
 
 
-def test_a_missing_certificate_is_named(host: Host) -> None:
+def test_missing_certificate_is_reported_with_its_path(host: Host) -> None:
     host.path("/var/lib/kubelet/pki/client.crt").unlink()
     with pytest.raises(ClusterError, match=r"/var/lib/kubelet/pki/client\.crt cannot be read"):
         read_credential(host, PurePosixPath(kubelet.KUBECONFIG))
@@ -340,9 +342,7 @@ def with_inline_pair(host: Host, keys: PKI, name: str, current: str = "") -> Kub
     return read_credential(host, PurePosixPath(kubelet.KUBECONFIG)).kubeconfig
 
 
-def test_the_pair_that_the_kubelet_has_renewed_replaces_the_first_one(
-    bare: Host, keys: PKI
-) -> None:
+def test_renewed_kubelet_certificate_replaces_inline_certificate(bare: Host, keys: PKI) -> None:
     found = with_inline_pair(bare, keys, "brief", "client")
     assert (found.certificate, found.key) == (PurePosixPath(CURRENT),) * 2
     assert not is_rotated(bare, read_credential(bare, PurePosixPath(kubelet.KUBECONFIG)))
@@ -351,14 +351,14 @@ def test_the_pair_that_the_kubelet_has_renewed_replaces_the_first_one(
 @pytest.mark.parametrize(
     ("named", "current"), [("client", "brief"), ("brief", ""), ("brief", "ghost")]
 )
-def test_an_older_pair_none_and_that_of_another_node_replace_nothing(
+def test_older_missing_or_foreign_kubelet_certificate_is_ignored(
     bare: Host, keys: PKI, named: str, current: str
 ) -> None:
     found = with_inline_pair(bare, keys, named, current)
     assert found.certificate == keys.pair(named)[0].read_bytes()
 
 
-def test_a_renewed_pair_that_others_can_write_replaces_nothing(bare: Host, keys: PKI) -> None:
+def test_world_writable_renewed_certificate_is_ignored(bare: Host, keys: PKI) -> None:
     with_inline_pair(bare, keys, "brief", "client")
     bare.path(CURRENT).chmod(0o666)
     found = read_credential(bare, PurePosixPath(kubelet.KUBECONFIG)).kubeconfig

@@ -54,7 +54,7 @@ def http(body: bytes, status: str = "200 OK", *headers: str) -> bytes:
         (http(json.dumps({"message": ["a"]}).encode(), "403 No"), ClusterError, r"403: \['a'\]"),
     ],
 )
-def test_a_damaged_answer_is_one_clear_error(
+def test_malformed_http_response_raises_cluster_error_promptly(
     host: Host, stranger: LockServer, answer: bytes, error: type[ClusterError], told: str
 ) -> None:
     stranger.instead = answer

@@ -62,7 +62,9 @@ def is_cordoned(server: ApiServer) -> bool:
 @pytest.mark.parametrize(
     "answers", [(AWAY, TRIAL, TRIAL, PROVEN), (FAILED, state("recovered", "sound"))]
 )
-def test_a_proven_node_is_uncordoned(host, server, answers, capsys) -> None:
+def test_kured_cordon_is_removed_after_sound_trial_or_recovery(
+    host, server, answers, capsys
+) -> None:
     cordon(server)
     assert wait(host, *answers)[-1] == "LookAtNode"
     assert not is_cordoned(server)
@@ -78,33 +80,33 @@ def test_a_proven_node_is_uncordoned(host, server, answers, capsys) -> None:
         pytest.param((TRIAL, state("steady", "sound", cordon=True)), id="a cordon is desired"),
     ],
 )
-def test_any_other_node_is_left_to_kured(host, server, answers) -> None:
+def test_kured_cordon_stays_unless_trial_ended_sound(host, server, answers) -> None:
     cordon(server)
     wait(host, *answers)
     assert is_cordoned(server)
 
 
-def test_nothing_is_sent_without_the_option(host, server) -> None:
+def test_no_api_request_is_sent_without_uncordon_option(host, server) -> None:
     cordon(server)
     wait(host, TRIAL, PROVEN, uncordon=False)
     assert server.log == []
 
 
-def test_nothing_is_sent_if_the_node_is_not_enabled(host, server) -> None:
+def test_no_api_request_is_sent_if_node_enabled_is_false(host, server) -> None:
     write(host.root, PATH, "node.enabled = false\n")
     cordon(server)
     wait(host, TRIAL, PROVEN)
     assert server.log == []
 
 
-def test_the_cordon_of_a_person_stays(host, server) -> None:
+def test_manual_kubectl_cordon_is_kept(host, server) -> None:
     cordon(server, "kubectl-cordon")
     server.cordon_as("kured")
     wait(host, TRIAL, PROVEN)
     assert is_cordoned(server)
 
 
-def test_kured_starts_although_the_api_server_fails(host, server, capsys) -> None:
+def test_kured_wait_succeeds_even_if_uncordon_fails(host, server, capsys) -> None:
     cordon(server)
     server.fail_next(500, path="nodes")
     wait(host, TRIAL, PROVEN)
@@ -112,7 +114,7 @@ def test_kured_starts_although_the_api_server_fails(host, server, capsys) -> Non
     assert "left to kured" in capsys.readouterr().err
 
 
-def test_a_node_that_waits_for_its_turn_to_go_back_starts_kured(host) -> None:
+def test_kured_wait_returns_while_node_awaits_its_rollback_turn(host) -> None:
     waits = {**state("steady", "sound", "n1 goes back"), "fleet": {"return_waits": "n1 goes back"}}
     assert wait(host, waits) == ["Status"]
 
@@ -127,7 +129,7 @@ def test_a_node_that_waits_for_its_turn_to_go_back_starts_kured(host) -> None:
         ([], NOW, False),
     ],
 )
-def test_only_a_recent_cordon_of_kured_alone_counts(managers, time, is_recent) -> None:
+def test_cordon_must_be_recent_and_owned_only_by_kured(managers, time, is_recent) -> None:
     owned = {"f:spec": {"f:unschedulable": {}}}
     entries = [{"manager": name, "time": time, "fieldsV1": owned} for name in managers]
     other = {"manager": "kubelet", "time": NOW, "fieldsV1": {"f:status": {}}}

@@ -13,15 +13,9 @@ from tests.fakes.pki import PKI
 from tests.unit.cluster.desired_states import AT, NOTICE, OURS, PROVEN, TRIAL, condition_of
 from trialboot.cluster.api import Api, Body
 from trialboot.cluster.cordon import OWNERSHIP
-from trialboot.cluster.node import (
-    CONDITION,
-    NodeUpdate,
-    deliver,
-    is_ready,
-    node_name,
-)
+from trialboot.cluster.node import CONDITION, NodeUpdate, is_ready, node_name, reconcile_node
 from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
-from trialboot.core.trial.node import DesiredState, following
+from trialboot.core.trial.node import DesiredState, next_desired_state
 from trialboot.host.door import Host
 
 pytestmark = pytest.mark.usefixtures("compared")
@@ -32,7 +26,7 @@ NOBODY: frozenset[str] = frozenset()
 def _send(
     api: Api, desired: DesiredState, done: frozenset[str] = NOBODY, boot: str = TRIAL.boot
 ) -> NodeUpdate:
-    return deliver(api, "node-a", desired, boot=boot, done=done)
+    return reconcile_node(api, "node-a", desired, boot=boot, done=done)
 
 
 def _node(server: ApiServer) -> tuple[bool, str | None]:
@@ -44,17 +38,17 @@ def _node(server: ApiServer) -> tuple[bool, str | None]:
 # Who we are
 
 
-def test_the_cluster_says_which_node_we_are(api: Api) -> None:
+def test_node_name_comes_from_the_credential(api: Api) -> None:
     assert node_name(api) == "node-a"
     assert node_name(api, "node-a") == "node-a"
 
 
-def test_another_configured_name_is_refused_naming_both(api: Api) -> None:
+def test_configured_name_differing_from_credential_is_rejected(api: Api) -> None:
     with pytest.raises(ClusterError, match="'node-b', but the credential is that of 'node-a'"):
         node_name(api, "node-b")
 
 
-def test_a_certificate_says_it_without_a_request(api: Api, server: ApiServer) -> None:
+def test_node_name_is_read_from_certificate_without_a_request(api: Api, server: ApiServer) -> None:
     assert node_name(api) == "node-a"
     assert server.log == []
 
@@ -69,12 +63,12 @@ def token(host: Host, server: ApiServer) -> Iterator[Api]:
         yield api
 
 
-def test_of_a_token_the_server_says_it(token: Api, server: ApiServer) -> None:
+def test_node_name_for_token_comes_from_selfsubjectreview(token: Api, server: ApiServer) -> None:
     assert node_name(token) == "node-a"
     assert [request.path.rpartition("/")[2] for request in server.log] == ["selfsubjectreviews"]
 
 
-def test_of_a_token_nobody_says_it_where_there_are_no_reviews(
+def test_node_name_for_token_fails_if_selfsubjectreview_is_forbidden(
     token: Api, server: ApiServer
 ) -> None:
     server.fail_next(403, path="selfsubjectreviews")
@@ -82,13 +76,13 @@ def test_of_a_token_nobody_says_it_where_there_are_no_reviews(
         node_name(token)
 
 
-def test_a_certificate_that_cannot_be_read_is_named_by_the_request(host: Host) -> None:
+def test_node_name_fails_on_corrupt_client_certificate(host: Host) -> None:
     host.path("/var/lib/kubelet/pki/client.crt").write_text("scribble")
     with Api(host) as api, pytest.raises(ClusterError, match="certificates cannot be used"):
         node_name(api)
 
 
-def test_a_credential_that_is_no_nodes_is_refused(host: Host, keys: PKI) -> None:
+def test_credential_without_system_node_prefix_is_rejected(host: Host, keys: PKI) -> None:
     kubelet.rotate(host, keys, name="no-prefix")
     with Api(host) as api, pytest.raises(ClusterError, match="that of 'node-a', not of a node"):
         node_name(api)
@@ -105,7 +99,7 @@ def test_a_credential_that_is_no_nodes_is_refused(host: Host, keys: PKI) -> None
         (None, None),
     ],
 )
-def test_the_node_is_ready_only_if_its_condition_says_so(
+def test_readiness_comes_from_ready_condition(
     conditions: list[Body] | None, *, ready: bool | None
 ) -> None:
     assert is_ready({"status": {"conditions": conditions}}) is ready
@@ -114,7 +108,7 @@ def test_the_node_is_ready_only_if_its_condition_says_so(
 # The whole delivery
 
 
-def test_a_trial_cordons_tells_the_condition_and_an_event(api: Api, server: ApiServer) -> None:
+def test_trial_cordons_node_sets_condition_and_creates_event(api: Api, server: ApiServer) -> None:
     delivered = _send(api, replace(TRIAL, notices=(NOTICE,)))
     assert delivered == NodeUpdate(cordoned=True, ready=True, notices=frozenset({NOTICE.key}))
     cordoned, ownership = _node(server)
@@ -125,7 +119,9 @@ def test_a_trial_cordons_tells_the_condition_and_an_event(api: Api, server: ApiS
     assert event["involvedObject"]["uid"] == "node-a"
 
 
-def test_cordon_and_receipt_are_one_write_before_all_others(api: Api, server: ApiServer) -> None:
+def test_cordon_and_ownership_annotation_are_written_together_and_first(
+    api: Api, server: ApiServer
+) -> None:
     _send(api, replace(TRIAL, notices=(NOTICE,)))
     paths = [request.path.rpartition("/")[2] for request in server.writes]
     assert paths == ["node-a", "status", "events"]
@@ -135,34 +131,36 @@ def test_cordon_and_receipt_are_one_write_before_all_others(api: Api, server: Ap
 
 
 @pytest.mark.parametrize("desired", [replace(TRIAL, reason="TrialUnsure"), PROVEN])
-def test_a_second_delivery_writes_nothing(
+def test_repeated_sync_of_same_desired_state_writes_nothing(
     api: Api, server: ApiServer, desired: DesiredState
 ) -> None:
     notice = replace(NOTICE, reason=desired.reason)
-    told = following(None, replace(desired, notices=(notice,)))
+    told = next_desired_state(None, replace(desired, notices=(notice,)))
     first = _send(api, told)
     server.log.clear()
     at = "2026-11-23T00:00:00Z"
-    later = following(told, replace(desired, notices=(replace(notice, at=at),), at=at))
+    later = next_desired_state(told, replace(desired, notices=(replace(notice, at=at),), at=at))
     second = _send(api, later, first.notices)
     assert server.writes == []
     assert second == replace(first, notices=NOBODY)
 
 
-def test_the_other_conditions_stay(api: Api, server: ApiServer) -> None:
+def test_other_node_conditions_are_preserved(api: Api, server: ApiServer) -> None:
     _send(api, TRIAL)
     kinds = {one["type"] for one in server.nodes["node-a"]["status"]["conditions"]}
     assert kinds == {"Ready", CONDITION}
 
 
-def test_an_event_that_is_there_already_is_done(api: Api, server: ApiServer) -> None:
+def test_existing_event_counts_as_delivered(api: Api, server: ApiServer) -> None:
     desired = replace(TRIAL, notices=(NOTICE,))
     _send(api, desired)
     assert _send(api, desired).notices == {NOTICE.key}
     assert len(server.events) == 1
 
 
-def test_a_refused_event_does_not_hide_the_cordon(api: Api, server: ApiServer) -> None:
+def test_forbidden_event_does_not_affect_cordon_or_other_events(
+    api: Api, server: ApiServer
+) -> None:
     server.fail_next(403, method="POST")
     other = replace(NOTICE, key="other")
     delivered = _send(api, replace(TRIAL, notices=(NOTICE, other)))
@@ -172,14 +170,14 @@ def test_a_refused_event_does_not_hide_the_cordon(api: Api, server: ApiServer) -
     assert "event Condemned: the API server answered 403" in str(refused)
 
 
-def test_when_the_server_goes_away_the_rest_waits(api: Api, server: ApiServer) -> None:
+def test_remaining_events_are_postponed_after_503(api: Api, server: ApiServer) -> None:
     server.fail_next(503, method="POST")
     delivered = _send(api, replace(TRIAL, notices=(NOTICE, replace(NOTICE, key="other"))))
     assert (delivered.notices, len(delivered.trouble)) == (NOBODY, 1)
     assert len(server.writes) == 3
 
 
-def test_a_condition_that_fails_is_told_as_trouble(api: Api, server: ApiServer) -> None:
+def test_rejected_condition_update_is_reported(api: Api, server: ApiServer) -> None:
     _send(api, TRIAL)
     server.fail_next(422, method="PATCH")
     delivered = _send(api, replace(TRIAL, message="Other words."))
@@ -190,7 +188,7 @@ def test_a_condition_that_fails_is_told_as_trouble(api: Api, server: ApiServer) 
 # Who wins the cordon (the interleavings that were measured)
 
 
-def test_a_foreign_cordon_is_left_alone(api: Api, server: ApiServer) -> None:
+def test_cordon_set_by_someone_else_is_kept(api: Api, server: ApiServer) -> None:
     server.cordon_as("kubectl-cordon")
     delivered = _send(api, TRIAL)
     assert delivered.cordoned
@@ -200,20 +198,22 @@ def test_a_foreign_cordon_is_left_alone(api: Api, server: ApiServer) -> None:
     assert _node(server) == (True, None)
 
 
-def test_our_cordon_is_undone(api: Api, server: ApiServer) -> None:
+def test_own_cordon_is_removed_after_sound_verdict(api: Api, server: ApiServer) -> None:
     _send(api, TRIAL)
     delivered = _send(api, PROVEN)
     assert (delivered.cordoned, delivered.whose) == (False, "")
     assert _node(server) == (False, None)
 
 
-def test_a_human_who_cordons_a_cordoned_node_changes_nothing(api: Api, server: ApiServer) -> None:
+def test_manual_cordon_on_top_of_own_cordon_does_not_prevent_uncordon(
+    api: Api, server: ApiServer
+) -> None:
     _send(api, TRIAL)
     server.cordon_as("kubectl-cordon")
     assert not _send(api, PROVEN).cordoned
 
 
-def test_after_a_humans_uncordon_only_the_annotation_goes(api: Api, server: ApiServer) -> None:
+def test_only_annotation_is_removed_after_manual_uncordon(api: Api, server: ApiServer) -> None:
     _send(api, TRIAL)
     server.uncordon_as("kubectl-uncordon")
     server.log.clear()
@@ -222,7 +222,7 @@ def test_after_a_humans_uncordon_only_the_annotation_goes(api: Api, server: ApiS
     assert "spec" not in (server.writes[0].body or {})
 
 
-def test_a_humans_own_cordon_outlives_ours(api: Api, server: ApiServer) -> None:
+def test_manual_cordon_after_manual_uncordon_is_kept(api: Api, server: ApiServer) -> None:
     _send(api, TRIAL)
     server.uncordon_as("kubectl-uncordon")
     server.cordon_as("kubectl-cordon")
@@ -232,7 +232,9 @@ def test_a_humans_own_cordon_outlives_ours(api: Api, server: ApiServer) -> None:
     assert _node(server) == (True, None)
 
 
-def test_an_uncordon_is_repaired_twice_and_then_respected(api: Api, server: ApiServer) -> None:
+def test_cordon_is_restored_twice_and_third_uncordon_is_respected(
+    api: Api, server: ApiServer
+) -> None:
     _send(api, TRIAL)
     for again in (1, 2):
         server.uncordon_as("kured")
@@ -252,14 +254,18 @@ def _take_off(api: Api, server: ApiServer, desired: DesiredState, *, times: int)
         _send(api, desired)
 
 
-def test_who_takes_a_cordon_off_for_good_stays_right(api: Api, server: ApiServer) -> None:
+def test_third_uncordon_is_respected_across_reboots_and_state_changes(
+    api: Api, server: ApiServer
+) -> None:
     """Not through other reasons, a boot into the known-good, or a cordon of his own."""
-    trial = following(None, TRIAL)
+    trial = next_desired_state(None, TRIAL)
     _send(api, trial)
     _take_off(api, server, trial, times=3)
-    unsure = following(trial, replace(TRIAL, reason="TrialUnsure", at="2026-11-22T12:05:00Z"))
-    failed = following(unsure, replace(FAILED, boot="back"))
-    stranded = following(failed, replace(FAILED, boot="back", reason="Stranded"))
+    unsure = next_desired_state(
+        trial, replace(TRIAL, reason="TrialUnsure", at="2026-11-22T12:05:00Z")
+    )
+    failed = next_desired_state(unsure, replace(FAILED, boot="back"))
+    stranded = next_desired_state(failed, replace(FAILED, boot="back", reason="Stranded"))
     for desired, boot in ((unsure, trial.boot), (unsure, "back"), (failed, "back")):
         assert not _send(api, desired, boot=boot).cordoned
     server.cordon_as("kubectl-cordon")
@@ -271,27 +277,27 @@ def test_who_takes_a_cordon_off_for_good_stays_right(api: Api, server: ApiServer
 
 
 @pytest.mark.parametrize("frees", [True, False], ids=["after a sound verdict", "at once"])
-def test_the_next_trial_cordons_anew(api: Api, server: ApiServer, *, frees: bool) -> None:
-    trial = following(None, TRIAL)
+def test_new_trial_cordons_again_after_repeated_manual_uncordons(
+    api: Api, server: ApiServer, *, frees: bool
+) -> None:
+    trial = next_desired_state(None, TRIAL)
     _send(api, trial)
     _take_off(api, server, trial, times=3)
     before = trial
     if frees:
-        before = following(trial, PROVEN)
+        before = next_desired_state(trial, PROVEN)
         _send(api, before)
         assert _node(server) == (False, None)
-    later = following(before, replace(TRIAL, boot="next", at="2026-11-23T12:00:00Z"))
+    later = next_desired_state(before, replace(TRIAL, boot="next", at="2026-11-23T12:00:00Z"))
     assert _send(api, later, boot="next").cordoned
     _take_off(api, server, later, times=2)
     assert _node(server)[0]
 
 
-def test_what_others_undo_after_each_reboot_adds_up_to_no_wish(
-    api: Api, server: ApiServer
-) -> None:
+def test_uncordon_count_is_reset_on_each_boot(api: Api, server: ApiServer) -> None:
     """Every boot may bring an uncordon by kured, and one by the system upgrade controller."""
-    trial = following(None, TRIAL)
-    failed = following(trial, FAILED)
+    trial = next_desired_state(None, TRIAL)
+    failed = next_desired_state(trial, FAILED)
     _send(api, trial)
     for boot in (TRIAL.boot, "back", "again"):
         for _ in range(2):
@@ -299,9 +305,7 @@ def test_what_others_undo_after_each_reboot_adds_up_to_no_wish(
             assert _send(api, failed, boot=boot).cordoned
 
 
-def test_a_cordon_of_kured_is_replaced_by_ours_once_kured_takes_it_off(
-    api: Api, server: ApiServer
-) -> None:
+def test_own_cordon_is_set_once_kured_removes_its_cordon(api: Api, server: ApiServer) -> None:
     server.cordon_as("kured")
     assert _send(api, TRIAL).whose
     server.uncordon_as("kured")
@@ -309,7 +313,7 @@ def test_a_cordon_of_kured_is_replaced_by_ours_once_kured_takes_it_off(
     assert "again" not in json.loads(_node(server)[1] or "")
 
 
-def test_a_node_that_was_registered_again_says_all_of_it_again(
+def test_reregistered_node_gets_cordon_condition_and_event_again(
     api: Api, server: ApiServer
 ) -> None:
     first = _send(api, TRIAL)
@@ -324,24 +328,20 @@ def test_a_node_that_was_registered_again_says_all_of_it_again(
     assert len(server.events) == 1
 
 
-def test_a_cordon_with_all_that_is_told_of_it_takes_few_requests(
-    api: Api, server: ApiServer
-) -> None:
+def test_first_sync_takes_four_requests_and_repeat_takes_one(api: Api, server: ApiServer) -> None:
     """And a look at one that stands takes one."""
     desired = replace(TRIAL, notices=(NOTICE,))
-    done = deliver(api, node_name(api), desired, boot="6f1c", done=NOBODY).notices
+    done = reconcile_node(api, node_name(api), desired, boot="6f1c", done=NOBODY).notices
     assert [request.method for request in server.log] == ["GET", "PATCH", "PATCH", "POST"]
     server.log.clear()
-    deliver(api, node_name(api), desired, boot="6f1c", done=done)
+    reconcile_node(api, node_name(api), desired, boot="6f1c", done=done)
     assert [request.method for request in server.log] == ["GET"]
 
 
-def test_other_reasons_renew_the_annotation_of_a_standing_cordon(
-    api: Api, server: ApiServer
-) -> None:
-    trial = following(None, TRIAL)
+def test_changed_reason_updates_annotation_of_existing_cordon(api: Api, server: ApiServer) -> None:
+    trial = next_desired_state(None, TRIAL)
     _send(api, trial)
-    _send(api, following(trial, replace(FAILED, boot="back")), boot="back")
+    _send(api, next_desired_state(trial, replace(FAILED, boot="back")), boot="back")
     cordoned, ownership = _node(server)
     assert (cordoned, json.loads(ownership or "")) == (
         True,
@@ -351,22 +351,22 @@ def test_other_reasons_renew_the_annotation_of_a_standing_cordon(
 
 
 @pytest.mark.parametrize("conflicts", [1, 4])
-def test_a_conflict_is_read_and_decided_again(api: Api, server: ApiServer, conflicts: int) -> None:
+def test_patch_conflict_is_retried_after_rereading_node(
+    api: Api, server: ApiServer, conflicts: int
+) -> None:
     server.fail_next(409, method="PATCH", times=conflicts)
     assert _send(api, TRIAL).cordoned
     assert [one.method for one in server.log[:2]] == ["GET", "PATCH"]
 
 
-def test_five_conflicts_are_enough(api: Api, server: ApiServer) -> None:
+def test_sync_gives_up_after_five_conflicts(api: Api, server: ApiServer) -> None:
     server.fail_next(409, method="PATCH", times=5)
     with pytest.raises(ClusterAwayError, match="changed by others 5 times"):
         _send(api, TRIAL)
     assert len(server.log) == 10
 
 
-def test_a_write_of_unknown_outcome_is_read_before_it_is_repeated(
-    api: Api, server: ApiServer
-) -> None:
+def test_timed_out_write_that_was_applied_is_not_repeated(api: Api, server: ApiServer) -> None:
     server.fail_next(504, method="PATCH", applied=True)
     assert _send(api, TRIAL).cordoned
     cordons = [one for one in server.writes if one.path.endswith("/node-a")]
@@ -381,7 +381,9 @@ def test_a_write_that_got_lost_is_repeated_once(api: Api, server: ApiServer) -> 
         _send(api, PROVEN)
 
 
-def test_a_stranger_at_the_address_is_away(api: Api, server: ApiServer) -> None:
+def test_response_that_is_not_a_node_raises_cluster_away_error(
+    api: Api, server: ApiServer
+) -> None:
     server.fail_next(200, answer=Refused(200, {"kind": "Status", "metadata": {}}))
     with pytest.raises(ClusterAwayError, match="sent no Node"):
         _send(api, TRIAL)

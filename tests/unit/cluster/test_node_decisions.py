@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from tests.unit.cluster.desired_states import AT, OURS, PROVEN, TRIAL
-from trialboot.cluster.cordon import OWNERSHIP, decide_cordon
-from trialboot.cluster.node import CONDITION, decide_condition, event_name
+from trialboot.cluster.cordon import OWNERSHIP, decide_cordon_patch
+from trialboot.cluster.node import CONDITION, decide_condition_patch, event_name
 from trialboot.core.trial.node import DesiredState
 
 OLD = OURS.replace(AT, "2026-11-20T12:00:00Z")
@@ -59,8 +59,10 @@ def _object(ownership: str | None, cordoned: object, *owners: str) -> dict[str, 
         (_object(OURS, False), PROVEN, MARK_ONLY),
     ],
 )
-def test_the_cordon_is_decided(node: Any, desired: DesiredState, patch: Any) -> None:
-    assert decide_cordon(node, desired, "6f1c") == patch
+def test_cordon_patch_follows_desired_state_and_ownership(
+    node: Any, desired: DesiredState, patch: Any
+) -> None:
+    assert decide_cordon_patch(node, desired, "6f1c") == patch
 
 
 def _after(again: object, boot: str = "6f1c", **more: Any) -> dict[str, Any]:
@@ -79,10 +81,10 @@ def _after(again: object, boot: str = "6f1c", **more: Any) -> dict[str, Any]:
         (_after(3, at="of another cordon"), None, True),
     ],
 )
-def test_a_cordon_that_was_taken_off_is_set_again(
+def test_removed_cordon_is_restored_at_most_twice_per_boot(
     node: Any, again: int | None, *, cordons: bool
 ) -> None:
-    patch = decide_cordon(node, TRIAL, "6f1c")
+    patch = decide_cordon_patch(node, TRIAL, "6f1c")
     assert patch is not None
     ownership = json.loads(patch["metadata"]["annotations"][OWNERSHIP])
     assert (ownership.get("again"), ownership["boot"]) == (again, "6f1c")
@@ -90,9 +92,11 @@ def test_a_cordon_that_was_taken_off_is_set_again(
 
 
 @pytest.mark.parametrize("boot", ["6f1c", "before"])
-def test_a_cordon_that_is_off_for_good_is_not_written_about_again(boot: str) -> None:
-    assert decide_cordon(_after(3, boot), TRIAL, "6f1c") is None
-    assert decide_cordon(_after(3, boot), replace(TRIAL, reason="TrialFailed"), "6f1c") is None
+def test_no_patch_is_sent_after_third_uncordon(boot: str) -> None:
+    assert decide_cordon_patch(_after(3, boot), TRIAL, "6f1c") is None
+    assert (
+        decide_cordon_patch(_after(3, boot), replace(TRIAL, reason="TrialFailed"), "6f1c") is None
+    )
 
 
 def _saying(**old: str) -> dict[str, Any]:
@@ -108,17 +112,17 @@ def _saying(**old: str) -> dict[str, Any]:
         ({}, AT),
     ],
 )
-def test_a_condition_keeps_its_time_while_its_status_stays(
+def test_last_transition_time_changes_only_with_condition_status(
     old: dict[str, str], since: str
 ) -> None:
-    patch = decide_condition(_saying(**old), TRIAL)
+    patch = decide_condition_patch(_saying(**old), TRIAL)
     assert patch is not None
     assert patch["status"]["conditions"][0]["lastTransitionTime"] == since
 
 
-def test_a_condition_that_says_it_already_is_not_written() -> None:
+def test_unchanged_condition_is_not_patched() -> None:
     same = {"status": "Unknown", "reason": TRIAL.reason, "message": TRIAL.message}
-    assert decide_condition(_saying(**same), TRIAL) is None
+    assert decide_condition_patch(_saying(**same), TRIAL) is None
 
 
 @pytest.mark.parametrize(
@@ -130,5 +134,5 @@ def test_a_condition_that_says_it_already_is_not_written() -> None:
         ("x" * 300, "n.trialboot-" + "x" * 241),
     ],
 )
-def test_an_events_name_is_a_dns_name(key: str, name: str) -> None:
+def test_event_name_is_sanitized_to_a_dns_name(key: str, name: str) -> None:
     assert event_name("n", key) == name

@@ -15,7 +15,7 @@ from trialboot.cluster.api import Api
 from trialboot.cluster.plugin import KEPT
 from trialboot.core.errors import ClusterAwayError, ClusterError
 from trialboot.host.door import Host
-from trialboot.host.programs import Ran, run_check
+from trialboot.host.programs import ProgramResult, run_check
 
 NODE = "/api/v1/nodes/node-a"
 KUBELET = "system:node:node-a"
@@ -116,7 +116,7 @@ def get(host: Host) -> None:
     [("2026-01-01T12:14:00Z", 780), ("", 600)],
     ids=["until a minute before its end", "for ten minutes without one"],
 )
-def test_a_token_of_eks_is_used_by_all_workers(
+def test_eks_token_is_cached_across_workers_until_it_expires(
     eks: Host, clock: Clock, end: str, seconds: int
 ) -> None:
     answer(eks, SECRET, end=end)
@@ -129,7 +129,7 @@ def test_a_token_of_eks_is_used_by_all_workers(
     assert runs(eks) == 2
 
 
-def test_a_token_that_ends_between_two_requests_is_issued_anew(eks: Host, clock: Clock) -> None:
+def test_token_expiring_between_requests_is_renewed(eks: Host, clock: Clock) -> None:
     with Api(eks, timeout=5) as api:
         api.get(NODE)
         clock.sleep(780)
@@ -137,7 +137,7 @@ def test_a_token_that_ends_between_two_requests_is_issued_anew(eks: Host, clock:
     assert runs(eks) == 2
 
 
-def test_the_first_401_drops_what_was_issued(eks: Host, server: ApiServer) -> None:
+def test_http_401_discards_cached_token_and_reruns_plugin(eks: Host, server: ApiServer) -> None:
     get(eks)
     server.tokens = {"second": KUBELET}
     answer(eks, "second", end="2026-01-01T12:14:00Z")
@@ -147,21 +147,19 @@ def test_the_first_401_drops_what_was_issued(eks: Host, server: ApiServer) -> No
     assert runs(eks) == 2
 
 
-def test_another_kubeconfig_gets_nothing_that_was_issued_before(
-    eks: Host, server: ApiServer
-) -> None:
+def test_changed_kubeconfig_does_not_reuse_cached_token(eks: Host, server: ApiServer) -> None:
     get(eks)
     name_plugin(eks, server, command="aws", args=["eks", "get-token", "--cluster-name", "green"])
     with pytest.raises(ClusterAwayError, match=r"ended with 252: unknown options: .* green$"):
         get(eks)
 
 
-def test_what_was_issued_is_for_root_alone(eks: Host) -> None:
+def test_cached_credential_has_mode_600(eks: Host) -> None:
     get(eks)
     assert stat.S_IMODE(eks.path(KEPT).stat().st_mode) == 0o600
 
 
-def test_where_nothing_can_be_kept_each_worker_asks(eks: Host) -> None:
+def test_plugin_runs_for_each_worker_if_cache_is_unwritable(eks: Host) -> None:
     eks.path(KEPT).mkdir(parents=True)
     get(eks)
     get(eks)
@@ -182,7 +180,9 @@ def seen_environment(host: Host) -> Mapping[str, str]:
     return {name: value for name, _, value in (line.partition("=") for line in lines)}
 
 
-def test_the_program_is_asked_as_kubectl_asks(eks: Host, server: ApiServer) -> None:
+def test_plugin_gets_exec_info_and_environment_as_from_kubectl(
+    eks: Host, server: ApiServer
+) -> None:
     name_plugin(
         eks,
         server,
@@ -208,7 +208,7 @@ def test_the_program_is_asked_as_kubectl_asks(eks: Host, server: ApiServer) -> N
     assert eks.path(AWS).with_name("input").read_text() == ""
 
 
-def test_the_program_has_the_environment_of_the_kubelet(eks: Host, clock: Clock) -> None:
+def test_plugin_inherits_environment_of_kubelet_unit(eks: Host, clock: Clock) -> None:
     eks.path("/opt/cloud").mkdir(parents=True)
     eks.path(AWS).parent.rename(eks.path("/opt/cloud/bin"))
     text = "NODEADM_KUBELET_ARGS=--node-ip=10.0.0.1 --v=2\nAWS_PROFILE='hybrid node'\n"
@@ -225,12 +225,14 @@ def test_the_program_has_the_environment_of_the_kubelet(eks: Host, clock: Clock)
     assert "\nNODEADM_KUBELET_ARGS=--node-ip=10.0.0.1 --v=2\n" in f"\n{text}"
 
 
-def test_without_systemd_the_program_runs_all_the_same(eks: Host, clock: Clock) -> None:
+def test_plugin_runs_when_systemd_is_unavailable(eks: Host, clock: Clock) -> None:
     get(folder_host(eks.root, run_check=run_check, now=clock.now))
 
 
 @pytest.mark.parametrize("place", [AWS, kubelet.KUBECONFIG])
-def test_what_others_can_write_is_not_run(eks: Host, place: str) -> None:
+def test_plugin_is_not_run_if_binary_or_kubeconfig_is_world_writable(
+    eks: Host, place: str
+) -> None:
     path = eks.path(place)
     path.chmod(path.stat().st_mode | stat.S_IWOTH)
     with pytest.raises(ClusterError, match="not trusted"):
@@ -238,7 +240,7 @@ def test_what_others_can_write_is_not_run(eks: Host, place: str) -> None:
     assert not eks.path(AWS).with_name("runs").exists()
 
 
-def test_variables_that_others_can_write_reach_no_program(eks: Host, clock: Clock) -> None:
+def test_world_writable_environment_file_is_rejected(eks: Host, clock: Clock) -> None:
     file = install(eks, "/etc/default/kubelet", "LD_PRELOAD=/tmp/evil.so\n")
     file.chmod(0o666)
     systemd = Systemd(files=("/etc/default/kubelet",))
@@ -246,7 +248,7 @@ def test_variables_that_others_can_write_reach_no_program(eks: Host, clock: Cloc
         get(folder_host(eks.root, run_check=run_check, call=systemd, now=clock.now))
 
 
-def test_a_program_that_fails_may_succeed_later_and_is_told_with_its_last_words(
+def test_failing_plugin_raises_retryable_error_with_last_stderr_line(
     eks: Host,
 ) -> None:
     script = "#!/bin/sh\necho first >&2; echo 'Unable to locate credentials' >&2; exit 253\n"
@@ -259,7 +261,7 @@ def test_a_program_that_fails_may_succeed_later_and_is_told_with_its_last_words(
     )
 
 
-def test_the_address_is_known_although_nothing_is_issued(eks: Host, server: ApiServer) -> None:
+def test_server_address_is_available_even_if_plugin_fails(eks: Host, server: ApiServer) -> None:
     install(eks, AWS, "#!/bin/sh\nexit 1\n")
     with Api(eks) as api:
         assert api.server == server.url
@@ -268,8 +270,8 @@ def test_the_address_is_known_although_nothing_is_issued(eks: Host, server: ApiS
         assert not api.answered
 
 
-def test_a_program_that_takes_too_long_is_ended(eks: Host, clock: Clock) -> None:
-    def impatient(argv: Any, *, seconds: float, **options: Any) -> Ran:
+def test_hanging_plugin_is_killed_after_30_seconds(eks: Host, clock: Clock) -> None:
+    def impatient(argv: Any, *, seconds: float, **options: Any) -> ProgramResult:
         assert seconds == 30
         return run_check(argv, seconds=0.3, **options)
 
@@ -278,7 +280,7 @@ def test_a_program_that_takes_too_long_is_ended(eks: Host, clock: Clock) -> None
         get(folder_host(eks.root, run_check=impatient, now=clock.now))
 
 
-def test_a_program_that_is_missing_is_named(eks: Host) -> None:
+def test_missing_plugin_is_reported_with_search_path(eks: Host) -> None:
     eks.path(AWS).unlink()
     with pytest.raises(ClusterError, match="from aws, which is not a program in /usr/local/sbin:"):
         get(eks)
@@ -312,7 +314,9 @@ def credential(**status: Any) -> str:
         ("x" * 300_000, "answered more than 262144 bytes"),
     ],
 )
-def test_a_damaged_answer_is_refused_without_its_secret(eks: Host, said: str, told: str) -> None:
+def test_invalid_plugin_output_is_rejected_without_leaking_secret(
+    eks: Host, said: str, told: str
+) -> None:
     eks.path(AWS).with_name("said").write_text(said)
     install(eks, AWS, '#!/bin/sh\ncat "${0%/*}/said"\n')
     with pytest.raises(ClusterError, match=told) as caught:
@@ -321,7 +325,7 @@ def test_a_damaged_answer_is_refused_without_its_secret(eks: Host, said: str, to
 
 
 @pytest.mark.parametrize("command", ["/opt/bin/aws", "../../opt/bin/aws"])
-def test_a_command_with_a_slash_is_found_from_the_kubeconfig(
+def test_plugin_path_may_be_absolute_or_relative_to_kubeconfig(
     eks: Host, server: ApiServer, command: str
 ) -> None:
     eks.path("/opt").mkdir()

@@ -6,7 +6,13 @@ from hypothesis import strategies as st
 
 from tests.fakes.apiserver import ApiServer
 from trialboot.cluster.api import Api, Body
-from trialboot.cluster.view import parse_node, parse_pods, parse_service, read_view, with_backends
+from trialboot.cluster.view import (
+    parse_node,
+    parse_pods,
+    parse_service,
+    read_cluster_view,
+    with_backends,
+)
 from trialboot.core.errors import ClusterAwayError
 from trialboot.core.verify.cluster_view import Backend, ClusterView, NodePod, PodContainer, Service
 
@@ -14,7 +20,7 @@ BOOT = "this-boot"
 
 
 def poll(api: Api, before: ClusterView | None = None) -> ClusterView:
-    return read_view(api, "node-a", BOOT, before)
+    return read_cluster_view(api, "node-a", BOOT, before)
 
 
 @pytest.mark.usefixtures("compared")
@@ -44,13 +50,15 @@ def test_a_dns_service_that_was_created_again_is_read_again(server: ApiServer, a
 
 
 @pytest.mark.usefixtures("compared")
-def test_the_report_of_another_boot_is_not_used(server: ApiServer, api: Api) -> None:
+def test_node_status_from_another_boot_is_ignored(server: ApiServer, api: Api) -> None:
     server.cluster.report_boot("node-a", "the-boot-before")
     server.cluster.pods.add("csi", "node-a", owner="DaemonSet")
     assert poll(api) == ClusterView(is_of_this_boot=False)
 
 
-def test_a_failed_request_for_dns_is_not_taken_for_no_dns(server: ApiServer, api: Api) -> None:
+def test_failed_dns_service_request_raises_instead_of_reporting_no_dns(
+    server: ApiServer, api: Api
+) -> None:
     server.cluster.report_boot("node-a", BOOT)
     server.fail_next(500, path="kube-dns")
     with pytest.raises(ClusterAwayError):
@@ -72,7 +80,7 @@ def node(ready: Body, **allocatable: str) -> Body:
         ({}, "no reason is given"),
     ],
 )
-def test_only_the_status_true_is_ready(ready: Body, why: str) -> None:
+def test_node_is_ready_only_if_ready_condition_is_true(ready: Body, why: str) -> None:
     assert parse_node(node(ready), BOOT).unready == why
 
 
@@ -139,7 +147,7 @@ def test_only_pods_that_are_meant_to_run_count(one: Body, counts: bool) -> None:
         ({"command": 7}, False),
     ],
 )
-def test_an_init_container_that_waits_for_trialboot_is_a_gate(words: Body, is_gate: bool) -> None:
+def test_init_container_waiting_for_trialboot_is_recognized(words: Body, is_gate: bool) -> None:
     spec = {"initContainers": [{"name": "other"}, {"name": "first", **words}]}
     found = parsed(pod(spec=spec, initContainerStatuses=[{"name": "other"}, {"name": "first"}]))
     assert [one.is_gate for one in found.containers] == [False, is_gate]
@@ -186,7 +194,7 @@ JSON = st.recursive(
 
 
 @given(st.dictionaries(KEYS, JSON))
-def test_any_answer_can_be_parsed(body: Body) -> None:
+def test_arbitrary_json_is_parsed_without_error(body: Body) -> None:
     assert parse_node(body, BOOT).unready
     assert len(parse_pods({"items": [body]}, "node-a")) <= 1
     assert parse_service(body) is None or parse_service(body).address

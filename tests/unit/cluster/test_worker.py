@@ -26,7 +26,7 @@ pytestmark = pytest.mark.usefixtures("compared")
 @pytest.fixture(autouse=True)
 def boot(host: Host, server: ApiServer) -> None:
     write(host.root, "/proc/sys/kernel/random/boot_id", f"{TRIAL.boot}\n")
-    store.save_desired(host, TRIAL)
+    store.save_desired_state(host, TRIAL)
     _at(server, 0)
 
 
@@ -34,14 +34,16 @@ def met(host: Host) -> object:
     return store.load(host, store.API_SERVER, Met)
 
 
-def test_a_desired_state_of_another_boot_stays_where_it_is(host: Host, server: ApiServer) -> None:
-    store.save_desired(host, replace(TRIAL, boot="before"))
+def test_desired_state_from_another_boot_is_not_sent(host: Host, server: ApiServer) -> None:
+    store.save_desired_state(host, replace(TRIAL, boot="before"))
     node.work(host)
     assert server.log == []
-    assert not store.is_delivered(host)
+    assert not store.is_desired_state_delivered(host)
 
 
-def test_an_answer_is_remembered_when_it_is_silent_later(host: Host, server: ApiServer) -> None:
+def test_api_server_stays_recorded_as_answered_after_later_outage(
+    host: Host, server: ApiServer
+) -> None:
     node.work(host)
     server.refuse_connections()
     with pytest.raises(ClusterAwayError):
@@ -49,17 +51,17 @@ def test_an_answer_is_remembered_when_it_is_silent_later(host: Host, server: Api
     assert met(host) == Met(address=server.url, answered=True, is_own=True)
 
 
-def test_a_refusal_is_an_answer(host: Host, server: ApiServer) -> None:
+def test_http_403_counts_as_api_server_having_answered(host: Host, server: ApiServer) -> None:
     server.fail_next(403, times=9)
     with pytest.raises(ClusterError):
         node.work(host)
     assert met(host) == Met(address=server.url, answered=True, is_own=True)
 
 
-def test_a_look_at_a_standing_cordon_writes_nothing_anywhere(
+def test_poll_of_unchanged_cordon_writes_neither_node_nor_disk(
     host: Host, server: ApiServer
 ) -> None:
-    store.save_desired(host, replace(TRIAL, notices=(NOTICE,)))
+    store.save_desired_state(host, replace(TRIAL, notices=(NOTICE,)))
     node.work(host)
     record = host.path(store.STATE) / "delivered.json"
     written = record.stat().st_ino
@@ -69,7 +71,7 @@ def test_a_look_at_a_standing_cordon_writes_nothing_anywhere(
     assert record.stat().st_ino == written
 
 
-def test_who_takes_the_cordon_off_for_good_is_told_once(
+def test_giving_up_on_repeatedly_removed_cordon_is_logged_once(
     host: Host, server: ApiServer, capsys: pytest.CaptureFixture[str]
 ) -> None:
     node.work(host)
@@ -79,43 +81,47 @@ def test_who_takes_the_cordon_off_for_good_is_told_once(
     assert capsys.readouterr().err.count("it stays off until this node has proven itself") == 1
 
 
-def test_an_event_that_is_refused_waits_for_the_next_wish(host: Host, server: ApiServer) -> None:
-    store.save_desired(host, replace(TRIAL, notices=(NOTICE,)))
+def test_forbidden_event_is_retried_only_with_next_desired_state(
+    host: Host, server: ApiServer
+) -> None:
+    store.save_desired_state(host, replace(TRIAL, notices=(NOTICE,)))
     server.fail_next(403, method="POST")
     with pytest.raises(RefusedError, match="event Condemned: the API server answered 403"):
         node.work(host)
-    assert store.is_delivered(host)
+    assert store.is_desired_state_delivered(host)
     node.work(host)
     assert server.events == []
-    store.save_desired(host, replace(TRIAL, at="2026-11-22T12:10:00Z"))
+    store.save_desired_state(host, replace(TRIAL, at="2026-11-22T12:10:00Z"))
     node.work(host)
     assert len(server.events) == 1
 
 
 def test_an_event_that_did_not_arrive_is_sent_again(host: Host, server: ApiServer) -> None:
-    store.save_desired(host, replace(TRIAL, notices=(NOTICE,)))
+    store.save_desired_state(host, replace(TRIAL, notices=(NOTICE,)))
     server.fail_next(503, method="POST")
     with pytest.raises(ClusterAwayError, match="event Condemned"):
         node.work(host)
-    assert not store.is_delivered(host)
+    assert not store.is_desired_state_delivered(host)
     node.work(host)
     assert len(server.events) == 1
 
 
-def test_an_event_is_sent_once_however_many_there_were(host: Host, server: ApiServer) -> None:
+def test_new_event_is_sent_once_even_if_list_of_sent_events_is_full(
+    host: Host, server: ApiServer
+) -> None:
     """The key of an Event begins with the id of its boot, which is random."""
     earlier = tuple(f"ffff{number:04}-bootproven" for number in range(store.NOTICES_REMEMBERED))
-    store.save_delivered(
+    store.save_delivered_state(
         host, store.Delivered(desired=TRIAL, cordoned=True, foreign=False, notices=earlier)
     )
-    store.save_desired(host, replace(TRIAL, notices=(replace(NOTICE, key="0000-stranded"),)))
+    store.save_desired_state(host, replace(TRIAL, notices=(replace(NOTICE, key="0000-stranded"),)))
     node.work(host)
     assert len(server.events) == 1
     assert store.pending_notices(host) == ()
 
 
 @pytest.mark.parametrize("status", [0, 500, 503])
-def test_no_answer_and_that_of_a_proxy_are_silence(
+def test_connection_failure_or_5xx_counts_as_not_answered(
     host: Host, server: ApiServer, status: int
 ) -> None:
     if status:
@@ -140,14 +146,14 @@ def test_no_answer_and_that_of_a_proxy_are_silence(
         ("https://127.example:6443", "", False),
     ],
 )
-def test_an_api_server_of_this_node_is_known(
+def test_local_api_server_is_detected_by_loopback_or_static_manifest(
     host: Host, address: str, manifest: str, own: object
 ) -> None:
     folder = host.path("/etc/kubernetes/manifests")
     folder.mkdir(parents=True)
     if manifest:
         (folder / manifest).touch()
-    assert node._is_own(host, address) is own
+    assert node._is_local_api_server(host, address) is own
 
 
 # Somebody drains the node while it has our cordon: kubectl sends nothing but evictions
@@ -169,14 +175,14 @@ def cordoned(host: Host, server: ApiServer) -> Pods:
 def _prove(host: Host, server: ApiServer) -> tuple[bool, str]:
     """Deliver a sound verdict; return whether the node is cordoned, and what its Event says."""
     notice = replace(NOTICE, key="proven", message=PROVEN.message)
-    store.save_desired(host, replace(PROVEN, notices=(notice,)))
+    store.save_desired_state(host, replace(PROVEN, notices=(notice,)))
     node.work(host)
     spec = server.nodes["node-a"]["spec"]
     return spec.get("unschedulable", False), server.events[-1]["message"]
 
 
 @pytest.mark.parametrize("look", [True, False], ids=["seen meanwhile", "seen with the verdict"])
-def test_a_drain_in_a_trial_is_kept_and_says_how_it_ends(
+def test_drain_during_trial_keeps_cordon_and_event_suggests_uncordon(
     host: Host, server: ApiServer, cordoned: Pods, *, look: bool
 ) -> None:
     """The pods may be gone before anybody looks."""
@@ -189,7 +195,7 @@ def test_a_drain_in_a_trial_is_kept_and_says_how_it_ends(
     assert is_cordoned
     assert "the node stays cordoned for whoever drained it" in told
     assert "«kubectl uncordon node-a» ends that" in told
-    delivered = store.load_delivered(host)
+    delivered = store.load_delivered_state(host)
     assert isinstance(delivered, store.Delivered)
     assert (delivered.foreign, delivered.whose[:8]) == (True, "cordoned")
     server.uncordon_as("kubectl-uncordon")
@@ -205,7 +211,7 @@ def _hold_up_drain(host: Host, pods: Pods) -> None:
     pods.end("web")
 
 
-def test_drain_that_a_disruption_budget_holds_up_keeps_the_cordon(
+def test_drain_blocked_by_disruption_budget_keeps_the_cordon(
     host: Host, server: ApiServer, cordoned: Pods
 ) -> None:
     _hold_up_drain(host, cordoned)
@@ -242,7 +248,7 @@ def test_operator_can_end_the_wait_for_a_drain(
     assert server.nodes["node-a"]["spec"] == {}
 
 
-def test_a_drain_from_before_the_reboot_is_not_one_of_this_trial(
+def test_eviction_before_the_reboot_does_not_keep_cordon(
     host: Host, server: ApiServer, cordoned: Pods
 ) -> None:
     """Who rebooted the node has evicted its pods, and uncordoned it when it was back."""
@@ -253,7 +259,7 @@ def test_a_drain_from_before_the_reboot_is_not_one_of_this_trial(
     assert not _prove(host, server)[0]
 
 
-def test_a_drain_while_the_node_reboots_is_kept(host: Host, server: ApiServer) -> None:
+def test_drain_during_the_reboot_keeps_cordon(host: Host, server: ApiServer) -> None:
     """The kubelet ends the pods once it is back, maybe before the first look."""
     host.path("/proc/uptime").write_text("10.00 0.00\n")
     store.save(host, store.ABSENCE, Absence(boot="before", since="2026-12-22T12:00:00Z"))
@@ -268,14 +274,14 @@ def test_a_drain_while_the_node_reboots_is_kept(host: Host, server: ApiServer) -
     assert _prove(host, server)[0]
 
 
-def test_pods_that_end_by_themselves_are_no_drain(
+def test_pod_exiting_without_eviction_does_not_count_as_drain(
     host: Host, server: ApiServer, cordoned: Pods
 ) -> None:
     cordoned.end("web")
     assert not _prove(host, server)[0]
 
 
-def test_what_the_api_server_has_forgotten_is_no_drain_and_told(
+def test_expired_pod_watch_is_logged_and_node_is_uncordoned(
     host: Host, server: ApiServer, cordoned: Pods, capsys: pytest.CaptureFixture[str]
 ) -> None:
     cordoned.evict("web")
@@ -301,7 +307,9 @@ def test_a_node_that_cannot_list_its_pods_is_uncordoned(
     assert "whether somebody drains this node is not known: " in capsys.readouterr().err
 
 
-def test_who_takes_the_annotation_off_keeps_the_cordon(host: Host, server: ApiServer) -> None:
+def test_cordon_is_kept_if_operator_removes_ownership_annotation(
+    host: Host, server: ApiServer
+) -> None:
     """As the manual has it: kubectl annotate node NODE trialboot.io/cordoned-"""
     node.work(host)
     server.change("node-a", {"metadata": {"annotations": {OWNERSHIP: None}}}, "kubectl-annotate")
@@ -316,17 +324,19 @@ def _at(server: ApiServer, minute: int) -> None:
     server.date = f"Tue, 22 Dec 2026 12:{minute:02}:00 GMT"
 
 
-def test_the_time_out_of_service_is_the_api_servers(host: Host, server: ApiServer) -> None:
+def test_time_out_of_service_is_measured_by_api_server_clock(
+    host: Host, server: ApiServer
+) -> None:
     """This host's own clock is never asked: it may be wrong after the start."""
     host.path("/proc/uptime").write_text("1030.00 0.00\n")
     store.save(host, store.ORDERED, 1000.0)
-    store.save_desired(host, replace(TRIAL, reason="TrialAhead"))
+    store.save_desired_state(host, replace(TRIAL, reason="TrialAhead"))
     _at(server, 0)
     node.work(host)
     host.path("/proc/sys/kernel/random/boot_id").write_text("next\n")
     for minute, desired in ((1, TRIAL), (2, PROVEN), (9, PROVEN)):
         _at(server, minute)
-        store.save_desired(host, replace(desired, boot="next"))
+        store.save_desired_state(host, replace(desired, boot="next"))
         node.work(host)
     absence = store.load(host, store.ABSENCE, Absence)
     assert isinstance(absence, Absence)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from trialboot.core.addresses import against_address
+from trialboot.core.addresses import address_errors
 
 SERVER = "http://10.0.0.1:3333/"
 
@@ -21,7 +21,9 @@ SERVER = "http://10.0.0.1:3333/"
         ("fleet.group", "a/b", [None]),
     ],
 )
-def test_what_is_wrong_is_told_with_its_item(key: str, value: object, wrong: list[object]) -> None:
-    found = list(against_address(key, value))
+def test_invalid_address_setting_is_reported_with_key_and_item(
+    key: str, value: object, wrong: list[object]
+) -> None:
+    found = list(address_errors(key, value))
     assert [item for item, _ in found] == wrong
     assert all(why.startswith(key) for _, why in found)

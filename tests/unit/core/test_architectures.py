@@ -4,9 +4,9 @@ from dataclasses import fields, replace
 
 import pytest
 
-from trialboot.core.architecture import ARCHITECTURES, X86_64, Architecture, architecture_of
+from trialboot.core.architecture import ARCHITECTURES, X86_64, Architecture, lookup_architecture
 from trialboot.core.loaders.efi import LoadOption, Partition
-from trialboot.core.loaders.esp_images import Image, image_of, is_grub
+from trialboot.core.loaders.esp_images import LoaderImage, find_booted_grub_image, is_grub_or_shim
 from trialboot.features.rehearsal.rules.guest import Guest, qemu_command
 
 ARM64 = ARCHITECTURES["aarch64"]
@@ -15,7 +15,7 @@ GUEST = Guest(kernel="k", initrd="i", disk="d", driver="ahci")
 
 
 @pytest.mark.parametrize("row", ARCHITECTURES.values(), ids=list(ARCHITECTURES))
-def test_each_row_is_whole_and_unlike_the_others(row: Architecture) -> None:
+def test_each_architecture_has_complete_and_distinct_fields(row: Architecture) -> None:
     for part in (row, row.guest):
         missing = [f.name for f in fields(part) if not getattr(part, f.name)]
         assert set(missing) <= OPTIONAL
@@ -25,20 +25,20 @@ def test_each_row_is_whole_and_unlike_the_others(row: Architecture) -> None:
             assert getattr(row, field.name) not in [getattr(each, field.name) for each in others]
 
 
-def test_of_an_architecture_without_a_row_only_the_name_is_known() -> None:
-    other = architecture_of("riscv64")
+def test_unsupported_architecture_has_only_name() -> None:
+    other = lookup_architecture("riscv64")
     assert other == Architecture(name="riscv64")
     assert (other.exit(42), other.guest.qemu) == (b"", "")
-    assert architecture_of("x86_64") is X86_64
+    assert lookup_architecture("x86_64") is X86_64
 
 
-def test_a_program_ends_with_its_code() -> None:
+def test_machine_code_for_exit_syscall_is_correct() -> None:
     assert X86_64.exit(42) == b"\xbf\x2a\0\0\0\xb8\x3c\0\0\0\x0f\x05"
     # mov x0, #42; mov x8, #93 (exit); svc #0
     assert ARM64.exit(42) == bytes.fromhex("400580d2 a80b80d2 010000d4")
 
 
-def test_the_guest_is_a_machine_of_the_hosts_own_architecture() -> None:
+def test_qemu_command_matches_host_architecture() -> None:
     arm = " ".join(qemu_command(GUEST, "/f", ARM64))
     assert arm.startswith("qemu-system-aarch64 -machine virt,gic-version=max -accel tcg")
     assert "-cpu cortex-a72" in arm
@@ -60,11 +60,13 @@ FILES = [
 ]
 
 
-def test_the_grub_of_arm64_is_found_beside_that_of_another_architecture() -> None:
+def test_arm64_grub_is_selected_on_esp_that_also_has_x86_files() -> None:
     option = LoadOption(description="x", partition=PARTITION, file="/EFI/debian/shimaa64.efi")
-    found = image_of(option, [], [PARTITION], FILES, ARM64)
-    assert found == Image("EFI/debian", ("shimaa64.efi", "grubaa64.efi", "mmaa64.efi"))
+    found = find_booted_grub_image(option, [], [PARTITION], FILES, ARM64)
+    assert found == LoaderImage("EFI/debian", ("shimaa64.efi", "grubaa64.efi", "mmaa64.efi"))
     bare = replace(option, file="")
-    assert image_of(bare, [], [PARTITION], FILES, ARM64) == Image("EFI/BOOT", ("BOOTAA64.EFI",))
-    assert is_grub("/EFI/debian/GRUBAA64.EFI", ARM64)
-    assert not is_grub("/EFI/debian/grubx64.efi", ARM64)
+    assert find_booted_grub_image(bare, [], [PARTITION], FILES, ARM64) == LoaderImage(
+        "EFI/BOOT", ("BOOTAA64.EFI",)
+    )
+    assert is_grub_or_shim("/EFI/debian/GRUBAA64.EFI", ARM64)
+    assert not is_grub_or_shim("/EFI/debian/grubx64.efi", ARM64)

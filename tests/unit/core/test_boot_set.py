@@ -6,12 +6,12 @@ import pytest
 
 from tests.unit.core.verify.samples import boot_set
 from trialboot.core.boot_set import BootSet, initrd_identity
-from trialboot.core.command_line import lost_words, plain_command_line, word_of
+from trialboot.core.command_line import argument_value, normalize_command_line, removed_arguments
 from trialboot.core.facts import Unknown
 from trialboot.core.file_tree import Tree, tree_identity
 from trialboot.core.loaders.kept_boot import KeptBoot
-from trialboot.core.record import parse, plain
-from trialboot.core.words import shown
+from trialboot.core.record import parse_record, plain
+from trialboot.core.words import short_fingerprint
 
 
 @pytest.mark.parametrize("part", [field.name for field in fields(BootSet)])
@@ -20,16 +20,16 @@ def test_each_part_is_in_the_fingerprint(part: str) -> None:
     assert changed.fingerprint != boot_set().fingerprint
 
 
-def test_without_a_device_tree_a_record_is_as_before_there_were_any() -> None:
+def test_record_omits_devicetree_key_when_unset() -> None:
     """A release that does not know the field refuses it."""
     with_one = replace(boot_set(), devicetree="tree")
     assert "devicetree" not in plain(boot_set())
     assert plain(with_one)["devicetree"] == "tree"
     for each in (boot_set(), with_one):
-        assert parse(BootSet, plain(each)) == each
+        assert parse_record(BootSet, plain(each)) == each
 
 
-def test_a_boot_entry_names_each_file_by_its_key() -> None:
+def test_named_files_pairs_each_path_with_its_bls_key() -> None:
     kept = KeptBoot(boot_set=boot_set(), kernel="/k", initrds=("/a", "/b"), devicetree="/d")
     assert kept.named_files == (
         ("linux", "/k"), ("initrd", "/a"), ("initrd", "/b"), ("devicetree", "/d"),
@@ -37,14 +37,14 @@ def test_a_boot_entry_names_each_file_by_its_key() -> None:
     assert replace(kept, initrds=(), devicetree="").named_files == (("linux", "/k"),)
 
 
-def test_a_value_cannot_slip_from_one_part_into_the_next() -> None:
+def test_fingerprint_distinguishes_parts_with_same_concatenation() -> None:
     one = replace(boot_set(), kernel="ab", initrd="c")
     other = replace(boot_set(), kernel="a", initrd="bc")
     assert one.fingerprint != other.fingerprint
 
 
-def test_a_fingerprint_stays_what_it_was_when_it_went_to_disk() -> None:
-    assert shown(boot_set().fingerprint) == "92f1d12e3dc6"
+def test_fingerprint_is_stable_across_releases() -> None:
+    assert short_fingerprint(boot_set().fingerprint) == "92f1d12e3dc6"
     assert len(boot_set().fingerprint) == 64
 
 
@@ -58,12 +58,12 @@ def test_a_fingerprint_stays_what_it_was_when_it_went_to_disk() -> None:
         (("a", "1"), ("b", "2"), ("c", "3")),
     ],
 )
-def test_another_path_or_content_is_another_tree(files: tuple[tuple[str, str], ...]) -> None:
+def test_tree_identity_changes_with_path_or_content(files: tuple[tuple[str, str], ...]) -> None:
     tree = Tree(files=(("a", "1"), ("b", "2")))
     assert tree_identity(Tree(files=files)) != tree_identity(tree)
 
 
-def test_the_time_of_a_change_is_not_part_of_a_tree() -> None:
+def test_tree_identity_ignores_change_time() -> None:
     files = (("a", "1"),)
     assert tree_identity(Tree(files=files, newest_change=7)) == tree_identity(Tree(files=files))
 
@@ -83,39 +83,41 @@ def test_the_time_of_a_change_is_not_part_of_a_tree() -> None:
         ("", ""),
     ],
 )
-def test_only_words_that_say_where_things_lie_are_dropped(line: str, plain: str) -> None:
-    assert plain_command_line(line) == plain_command_line(plain) == plain
+def test_cmdline_normalization_drops_only_loader_and_trialboot_arguments(
+    line: str, plain: str
+) -> None:
+    assert normalize_command_line(line) == normalize_command_line(plain) == plain
 
 
-def test_the_last_word_of_a_key_wins() -> None:
-    assert word_of("root=a panic=1 root=b=c", "root") == "b=c"
+def test_last_occurrence_of_kernel_argument_wins() -> None:
+    assert argument_value("root=a panic=1 root=b=c", "root") == "b=c"
 
 
-def test_an_absent_word_is_unknown_and_not_empty() -> None:
-    assert word_of("root=a", "panic") == Unknown("panic= is not on the command line")
-    assert word_of("panic=", "panic") == ""
+def test_absent_kernel_argument_is_unknown_not_empty() -> None:
+    assert argument_value("root=a", "panic") == Unknown("panic= is not on the command line")
+    assert argument_value("panic=", "panic") == ""
 
 
-def test_names_and_command_lines_that_are_no_utf_8_have_an_identity() -> None:
+def test_non_utf8_names_and_cmdlines_can_be_hashed() -> None:
     odd = b"caf\xe9".decode("utf-8", "surrogateescape")
     assert tree_identity(Tree(files=((odd, "1"),))) != tree_identity(Tree(files=(("cafe", "1"),)))
     plain = boot_set()
     assert replace(plain, command_line=odd).fingerprint != plain.fingerprint
 
 
-def test_one_initrd_is_its_own_identity_and_several_have_one_in_their_order() -> None:
+def test_initrd_identity_is_single_hash_or_order_dependent_combination() -> None:
     assert [initrd_identity(()), initrd_identity(["a"])] == ["", "a"]
     assert len({initrd_identity(names) for names in ("ab", "ba", "abc", "a")}) == 4
 
 
-def test_what_is_kept_is_booted_with_words_that_make_no_other_boot_set() -> None:
+def test_trialboot_arguments_of_kept_boot_do_not_change_its_boot_set() -> None:
     whole, words = boot_set(), ("trialboot.boot=f", "trialboot.modules=/m")
     kept = KeptBoot(boot_set=whole, kernel="/k", words=words)
     assert kept.command_line == f"{whole.command_line} trialboot.boot=f trialboot.modules=/m"
-    assert plain_command_line(kept.command_line) == whole.command_line
+    assert normalize_command_line(kept.command_line) == whole.command_line
 
 
-def test_the_words_that_a_command_line_lacks() -> None:
+def test_arguments_removed_from_cmdline_are_listed() -> None:
     before = 'ro a=1 "dyndbg=file x.c +p" quiet'
-    assert lost_words(before, "quiet ro") == ("a=1", '"dyndbg=file x.c +p"')
-    assert lost_words(before, f"{before} more") == ()
+    assert removed_arguments(before, "quiet ro") == ("a=1", '"dyndbg=file x.c +p"')
+    assert removed_arguments(before, f"{before} more") == ()

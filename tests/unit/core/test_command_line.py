@@ -16,5 +16,5 @@ from trialboot.core.command_line import is_fips
         ("", False),
     ],
 )
-def test_the_last_fips_argument_counts(line: str, *, expected: bool) -> None:
+def test_last_fips_argument_wins(line: str, *, expected: bool) -> None:
     assert is_fips(line) is expected

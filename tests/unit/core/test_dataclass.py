@@ -34,7 +34,7 @@ OURS, STANDARD = _classes(dataclass), _classes(dataclasses.dataclass)
 
 
 @pytest.mark.parametrize(("place", "sized"), [OURS, STANDARD])
-def test_values_are_made_compared_sorted_and_printed(place, sized):
+def test_init_comparison_hash_and_repr_match_standard_dataclass(place, sized):
     assert place("/b") == place("/b", "a") != place("/a")
     assert hash(place("/b")) == hash(place("/b", "a"))
     assert place("/b") != sized("/b")
@@ -48,7 +48,7 @@ def test_values_are_made_compared_sorted_and_printed(place, sized):
 
 
 @pytest.mark.parametrize(("place", "sized"), [OURS, STANDARD])
-def test_wrong_values_and_changes_are_refused(place, sized):
+def test_invalid_arguments_and_mutation_of_frozen_instance_raise(place, sized):
     with pytest.raises(TypeError):
         place()
     with pytest.raises(TypeError):
@@ -61,14 +61,14 @@ def test_wrong_values_and_changes_are_refused(place, sized):
         del place("/b").folder
 
 
-def test_signatures_and_types_can_be_read_before_a_value_is_made():
+def test_signature_and_type_hints_are_available_before_first_instance():
     for ours, standard in zip(_classes(dataclass), _classes(dataclasses.dataclass), strict=True):
         parameters = inspect.signature(ours).parameters
         assert list(parameters) == list(inspect.signature(standard).parameters)
         assert typing.get_type_hints(ours.__init__) == typing.get_type_hints(standard.__init__)
 
 
-def test_one_that_is_not_frozen_can_be_changed():
+def test_unfrozen_dataclass_is_mutable():
     @dataclass(slots=True)
     class Draft:
         text: str = ""

@@ -6,7 +6,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from trialboot.core.plain_text import as_json, one_line, typed, visible, with_plain_quotes
+from trialboot.core.plain_text import (
+    as_json,
+    escape_unprintable,
+    one_line,
+    sanitize_user_reason,
+    with_plain_quotes,
+)
 
 RED = "\x1b[31m"
 
@@ -23,27 +29,27 @@ RED = "\x1b[31m"
         ("half \ud800 \U000e0001", r"half \ud800 \U000e0001"),
     ],
 )
-def test_a_line_shows_what_cannot_be_printed(text, shown):
+def test_unprintable_characters_are_escaped_or_replaced_by_spaces(text, shown):
     assert one_line(text) == shown
 
 
-def test_what_is_kept_stays():
-    assert visible(f"a\n\tb{RED}", kept="\n\t") == "a\n\tb\\x1b[31m"
+def test_allowed_control_characters_are_not_escaped():
+    assert escape_unprintable(f"a\n\tb{RED}", kept="\n\t") == "a\n\tb\\x1b[31m"
 
 
-def test_a_reason_ends_where_nobody_reads_on():
-    assert typed("the disk is\nfull") == "the disk is full"
-    assert typed("x" * 1000) == "x" * 1000
-    assert typed("x" * 2_000_000) == f"{'x' * 1000} ..."
+def test_typed_reason_is_flattened_and_truncated_to_1000_characters():
+    assert sanitize_user_reason("the disk is\nfull") == "the disk is full"
+    assert sanitize_user_reason("x" * 1000) == "x" * 1000
+    assert sanitize_user_reason("x" * 2_000_000) == f"{'x' * 1000} ..."
 
 
-def test_what_is_to_be_copied_stands_in_ascii_quotes():
+def test_guillemets_are_converted_to_ascii_quotes():
     assert with_plain_quotes("see «trialboot why»; «grep 'a b'»") == (
         "see 'trialboot why'; \"grep 'a b'\""
     )
 
 
-def test_json_has_escapes_that_stand_for_the_same():
+def test_json_escapes_unprintable_characters_losslessly():
     assert as_json(["é", 1]) == '["é", 1]'
     value = {"why": f"{RED}\x9b\u202e\U000e0001\udce9é\n"}
     text = as_json(value, indent=1)
@@ -53,7 +59,7 @@ def test_json_has_escapes_that_stand_for_the_same():
 
 
 @given(st.text().filter(lambda text: "\u200c" not in text and "\u200d" not in text))
-def test_whatever_comes_is_one_line_and_the_same_in_json(text):
+def test_arbitrary_text_becomes_printable_and_round_trips_through_json(text):
     assert one_line(text).isprintable()
     assert json.loads(as_json([text])) == [text]
     assert as_json([text]).isprintable()

@@ -10,14 +10,14 @@ from hypothesis import strategies as st
 
 from tests.unit.core.verify.samples import NETWORK, boot_set, contract
 from trialboot.core.facts import BootId, EntryId, Unknown
-from trialboot.core.record import parse, plain
+from trialboot.core.record import parse_record, plain
 from trialboot.core.trial.actions import BootOnce, ForgetOnce, Reboot, Unpin
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice, Decision, Trial
 from trialboot.core.verify.contract import Contract
 from trialboot.core.verify.facts import Network, Unit
-from trialboot.core.verify.judging import Patience
+from trialboot.core.verify.judging import VerdictTimeLimits
 from trialboot.core.verify.verdict import Check, CheckAnswer
 from trialboot.core.words import Outcome, Phase
 
@@ -28,39 +28,41 @@ def through_json(value: object) -> Any:
 
 def refused(kind: type, value: object) -> str:
     with pytest.raises(ValueError, match=r".") as error:
-        parse(kind, value)
+        parse_record(kind, value)
     return str(error.value)
 
 
 @settings(suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large])
 @given(st.from_type(Decision))
-def test_every_decision_survives_the_disk(decision: Decision) -> None:
-    assert parse(Decision, through_json(decision)) == decision
+def test_arbitrary_decision_round_trips_through_json(decision: Decision) -> None:
+    assert parse_record(Decision, through_json(decision)) == decision
 
 
 @settings(suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large])
 @pytest.mark.parametrize("kind", [Contract, Judgement, Outlook, Network])
 @given(st.data())
-def test_every_other_record_survives_the_disk(kind: type, data: st.DataObject) -> None:
+def test_contract_judgement_outlook_and_network_round_trip_through_json(
+    kind: type, data: st.DataObject
+) -> None:
     value: object = data.draw(st.from_type(kind))
-    assert parse(kind, through_json(value)) == value
+    assert parse_record(kind, through_json(value)) == value
 
 
-def test_a_learned_contract_survives_the_disk() -> None:
-    assert parse(Contract, through_json(contract())) == contract()
-    assert parse(Network, through_json(NETWORK)) == NETWORK
+def test_learned_contract_round_trips_through_json() -> None:
+    assert parse_record(Contract, through_json(contract())) == contract()
+    assert parse_record(Network, through_json(NETWORK)) == NETWORK
 
 
-def test_what_a_newer_release_has_added_to_a_contract_is_not_missed() -> None:
+def test_unknown_keys_are_ignored_in_contract_but_rejected_in_its_links() -> None:
     record = through_json(contract())
     record["queues"] = [{"is": "Queue", "link": "eth0"}]
     record["cni"]["mode"] = "native"
-    assert parse(Contract, record) == contract()
+    assert parse_record(Contract, record) == contract()
     record["links"][0]["queues"] = 4
     assert refused(Contract, record) == "record.links[0]: unknown key: queues"
 
 
-def test_a_decision_on_disk_looks_as_documented() -> None:
+def test_serialized_decision_has_documented_format() -> None:
     decision = Decision(trial=Trial(), todo=(BootOnce(EntryId("a>b")), Reboot("why", BootId("1"))))
     record = plain(decision)
     assert record["is"] == "Decision"
@@ -76,21 +78,21 @@ def test_a_frozenset_is_written_as_a_list() -> None:
     assert plain(frozenset({Phase.ARMED})) == ["armed"]
 
 
-def test_what_json_has_already_stays_as_it_is() -> None:
+def test_native_json_values_are_serialized_unchanged() -> None:
     assert plain((1, None, {"a": [True]})) == [1, None, {"a": [True]}]
 
 
-def test_a_key_that_may_be_absent_gets_its_default() -> None:
-    assert parse(Decision, {"trial": {}}) == Decision(trial=Trial())
+def test_missing_optional_key_gets_default() -> None:
+    assert parse_record(Decision, {"trial": {}}) == Decision(trial=Trial())
 
 
-def test_a_whole_number_may_stand_for_a_float() -> None:
-    patience = parse(Patience, {"settle": 5})
-    assert patience == Patience(settle=5.0)
+def test_integer_is_accepted_for_float_field() -> None:
+    patience = parse_record(VerdictTimeLimits, {"settle": 5})
+    assert patience == VerdictTimeLimits(settle=5.0)
     assert type(patience.settle) is float
 
 
-def test_a_switch_is_not_a_number() -> None:
+def test_boolean_is_rejected_for_int_field() -> None:
     unit = {"name": "kubelet.service", "state": "active", "restarts": True}
     assert refused(Unit, unit) == "record.restarts: int expected, found bool"
 
@@ -100,8 +102,8 @@ class Pair:
     both: tuple[str, int]
 
 
-def test_items_of_a_pair_are_counted_and_checked_one_by_one() -> None:
-    assert parse(Pair, {"both": ["a", 1]}) == Pair(both=("a", 1))
+def test_fixed_tuple_is_checked_for_length_and_item_types() -> None:
+    assert parse_record(Pair, {"both": ["a", 1]}) == Pair(both=("a", 1))
     assert refused(Pair, {"both": ["a"]}) == "record.both: 2 items expected, found 1"
     assert refused(Pair, {"both": ["a", "b"]}) == "record.both[1]: int expected, found str"
     assert refused(Pair, {"both": "ab"}) == "record.both: list expected, found str"
@@ -113,9 +115,9 @@ class Series:
     numbers: tuple[float, ...] = ()
 
 
-def test_the_wrong_item_of_a_series_is_named() -> None:
+def test_error_names_index_of_invalid_list_item() -> None:
     right = Series(pairs=(("a", "b"), ("c", "d")), numbers=(0.5, 1.0))
-    assert parse(Series, {"pairs": [["a", "b"], ["c", "d"]], "numbers": [0.5, 1]}) == right
+    assert parse_record(Series, {"pairs": [["a", "b"], ["c", "d"]], "numbers": [0.5, 1]}) == right
     assert refused(Series, {"numbers": [0.5, 1, True, 2]}).startswith("record.numbers[2]: ")
     assert refused(Series, {"pairs": [["a", "b"], ["c", 1]]}).startswith("record.pairs[1][1]: ")
 
@@ -168,24 +170,24 @@ BROKEN: dict[str, tuple[object, str]] = {
 
 
 @pytest.mark.parametrize(("value", "told"), BROKEN.values(), ids=BROKEN)
-def test_what_is_wrong_is_named_with_its_place(value: object, told: str) -> None:
+def test_parse_error_names_problem_and_field_path(value: object, told: str) -> None:
     assert refused(Decision, value).startswith(told)
 
 
-def test_an_object_that_says_it_is_something_else_is_refused() -> None:
+def test_object_with_wrong_type_tag_is_rejected() -> None:
     assert "Unpin" in refused(ForgetOnce, plain(Unpin()))
 
 
-def test_the_reader_may_name_the_file() -> None:
+def test_parse_error_includes_given_file_name() -> None:
     with pytest.raises(ValueError, match=r"^trial\.json: missing key: trial$"):
-        parse(Decision, {}, "trial.json")
+        parse_record(Decision, {}, "trial.json")
 
 
 def test_unknown_is_read_back_as_unknown_and_never_as_empty() -> None:
     blind = Network(
         links=Unknown("EPERM"), addresses=(), routes=(), rules=(), attachments=Unknown("")
     )
-    back = parse(Network, through_json(blind))
+    back = parse_record(Network, through_json(blind))
     assert back.links == Unknown("EPERM")
     assert back.attachments == Unknown("")
     assert back.addresses == ()
@@ -193,10 +195,10 @@ def test_unknown_is_read_back_as_unknown_and_never_as_empty() -> None:
 
 @given(st.from_type(Decision), st.floats(0, 1, exclude_max=True))
 @settings(suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large])
-def test_a_file_cut_short_is_a_value_error(decision: Decision, part: float) -> None:
+def test_truncated_file_raises_value_error(decision: Decision, part: float) -> None:
     text = json.dumps(plain(decision))
     with pytest.raises(ValueError, match=r"."):
-        parse(Decision, json.loads(text[: int(len(text) * part)]))
+        parse_record(Decision, json.loads(text[: int(len(text) * part)]))
 
 
 JSON = st.recursive(
@@ -212,36 +214,36 @@ JSON = st.recursive(
 
 
 @given(JSON)
-def test_no_json_breaks_the_reader_other_than_by_a_value_error(value: object) -> None:
+def test_arbitrary_json_parses_or_raises_only_value_error(value: object) -> None:
     try:
-        decision = parse(Decision, value)
+        decision = parse_record(Decision, value)
     except ValueError as error:
         assert str(error)  # noqa: PT017  any JSON may also be right
     else:
-        assert parse(Decision, through_json(decision)) == decision
+        assert parse_record(Decision, through_json(decision)) == decision
 
 
 @pytest.mark.parametrize("outcome", Outcome)
-def test_a_word_is_written_as_its_value(outcome: Outcome) -> None:
-    assert parse(Outcome, through_json(outcome)) is outcome
+def test_enum_member_round_trips_through_json(outcome: Outcome) -> None:
+    assert parse_record(Outcome, through_json(outcome)) is outcome
 
 
-def test_a_list_may_stand_where_one_of_several_kinds_does() -> None:
+def test_union_type_accepts_each_alternative_including_list() -> None:
     kind: Any = tuple[str, ...] | Unknown
-    assert parse(kind, ["a"]) == ("a",)
-    assert parse(kind, plain(Unknown("why"))) == Unknown("why")
-    assert parse(int | None, None) is None
-    assert parse(int | None, 5) == 5
+    assert parse_record(kind, ["a"]) == ("a",)
+    assert parse_record(kind, plain(Unknown("why"))) == Unknown("why")
+    assert parse_record(int | None, None) is None
+    assert parse_record(int | None, 5) == 5
 
 
-def test_a_number_that_is_too_large_is_named() -> None:
+def test_float_overflow_raises_value_error() -> None:
     with pytest.raises(ValueError, match="record: a number is too large"):
-        parse(float, 10**400)
+        parse_record(float, 10**400)
 
 
 def test_a_renamed_field_keeps_its_key_on_disk() -> None:
     check = Check(name="load", answer=CheckAnswer.FAIL, conclusive=True)
     record = through_json(check)
-    assert (record["proof"], parse(Check, record)) == (True, check)
+    assert (record["proof"], parse_record(Check, record)) == (True, check)
     assert refused(Check, {**record, "conclusive": True}) == "record: unknown key: conclusive"
     assert refused(Check, {**record, "proof": 1}) == "record.proof: bool expected, found int"

@@ -7,7 +7,7 @@ import pytest
 from trialboot.core.regex import regex
 
 
-def test_it_finds_the_same():
+def test_search_and_sub_behave_like_re_compile():
     for ours, standard in (
         (regex(r"^(a+)b", re.IGNORECASE), re.compile(r"^(a+)b", re.IGNORECASE)),
         (regex(rb"(a+)"), re.compile(rb"(a+)")),
@@ -18,7 +18,7 @@ def test_it_finds_the_same():
             assert ours.sub(text[:0], text) == standard.sub(text[:0], text)
 
 
-def test_a_wrong_one_is_refused_when_it_is_used():
+def test_invalid_pattern_raises_on_first_use():
     wrong = regex("(")
     with pytest.raises(re.error):
         wrong.match("")

@@ -10,13 +10,13 @@ from trialboot.core import sha256
 TEXT = b"kernel\0initrd"
 
 
-def test_it_is_the_hash_that_all_others_compute() -> None:
+def test_digest_matches_hashlib() -> None:
     assert sha256.sha256(TEXT) == hashlib.sha256(TEXT).hexdigest()
 
 
-def test_without_an_implementation_of_its_own_python_has_that_of_hashlib(
+def test_hashlib_is_used_when_builtin_sha256_module_is_missing(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     for name in ("_sha2", "_sha256"):
         monkeypatch.setitem(sys.modules, name, None)
-    assert sha256._implementation() is hashlib
+    assert sha256._import_sha256_module() is hashlib

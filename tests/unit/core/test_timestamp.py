@@ -5,29 +5,29 @@ from datetime import datetime, timedelta, timezone
 from trialboot.core.timestamp import (
     NEVER,
     Timestamp,
-    later,
+    add_seconds,
+    format_short_time,
     seconds_since,
-    timestamp_of,
-    to_the_minute,
+    to_timestamp,
 )
 
 NOON = Timestamp("2026-01-31T12:00:00Z")
 
 
-def test_seconds_are_added_up_to_the_last_time_there_is():
-    assert later(NOON, 86460) == "2026-02-01T12:01:00Z"
-    assert later(NOON, 1e30) == "9999-12-31T23:59:59Z"
-    assert later(NEVER, 1) == NEVER
+def test_adding_seconds_saturates_at_year_9999():
+    assert add_seconds(NOON, 86460) == "2026-02-01T12:01:00Z"
+    assert add_seconds(NOON, 1e30) == "9999-12-31T23:59:59Z"
+    assert add_seconds(NEVER, 1) == NEVER
 
 
-def test_people_read_a_time_without_year_and_seconds():
-    assert (to_the_minute(NOON), to_the_minute(NEVER)) == ("01-31 12:00Z", "")
+def test_short_format_omits_year_and_seconds():
+    assert (format_short_time(NOON), format_short_time(NEVER)) == ("01-31 12:00Z", "")
 
 
-def test_a_moment_is_written_in_utc_without_fractions():
+def test_timestamp_is_formatted_in_utc_without_fractions():
     east = timezone(timedelta(hours=2))
-    assert timestamp_of(datetime(2026, 1, 31, 14, 0, 0, 999, east)) == NOON
-    assert timestamp_of(datetime(2026, 1, 31, 12)) == NOON  # noqa: DTZ001  it has no zone
+    assert to_timestamp(datetime(2026, 1, 31, 14, 0, 0, 999, east)) == NOON
+    assert to_timestamp(datetime(2026, 1, 31, 12)) == NOON  # noqa: DTZ001  it has no zone
 
 
 def test_seconds_are_counted_between_two_times():

@@ -1,10 +1,10 @@
 """Words that are stored and sent by their released names, and read by people as others."""
 
-from trialboot.core.words import Phase, read_as
+from trialboot.core.words import Phase, phase_display_name
 from trialboot.features.history.rules.boots import End
 
 
-def test_people_read_of_a_failure() -> None:
-    assert read_as(Phase.CONDEMNED) == read_as(End.CONDEMNED) == "failed"
-    assert read_as(Phase.RECOVERED) == "recovered"
+def test_condemned_is_displayed_as_failed_but_stored_unchanged() -> None:
+    assert phase_display_name(Phase.CONDEMNED) == phase_display_name(End.CONDEMNED) == "failed"
+    assert phase_display_name(Phase.RECOVERED) == "recovered"
     assert Phase.CONDEMNED == End.CONDEMNED == "condemned"

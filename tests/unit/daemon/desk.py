@@ -7,12 +7,12 @@ from types import SimpleNamespace
 
 from tests.fakes.folder import NOON, Clock, folder_host, write
 from trialboot.core.errors import HostError, TrialbootError
-from trialboot.core.timestamp import timestamp_of
+from trialboot.core.timestamp import to_timestamp
 from trialboot.core.trial.values import Trial
-from trialboot.daemon.jobs import Tools
+from trialboot.daemon.jobs import DaemonContext
 from trialboot.daemon.loop import Loop
 from trialboot.daemon.state import StatePublisher
-from trialboot.report.state import View
+from trialboot.report.state import StateSources
 from trialboot.writers import store
 
 
@@ -37,15 +37,15 @@ class Desk:
     def write(self, path: str, text: str) -> Path:
         return write(self.host.path("/"), path, text)
 
-    def begins(self) -> Tools:
+    def begins(self) -> DaemonContext:
         """Start the daemon, as after an upgrade."""
-        view = View(at=timestamp_of(NOON), mode="armed", trial=Trial(), outlook=None)
+        view = StateSources(at=to_timestamp(NOON), mode="armed", trial=Trial(), outlook=None)
         self.loop = Loop(self.host)
         self.publisher = StatePublisher(self.host, self.loop.timer(lambda: None), lambda: view)
         jobs = SimpleNamespace(
             start=lambda _unit: self.start(), run=lambda _unit, limit: self.run(limit)
         )
-        return Tools(self.host, self.loop, self.publisher, jobs)
+        return DaemonContext(self.host, self.loop, self.publisher, jobs)
 
     def start(self) -> bool:
         if not self.refuses_jobs:
@@ -61,10 +61,10 @@ class Desk:
 
     def result(self) -> str:
         """Have the worker run, and give how its job has ended."""
-        store.forget_trouble(self.host, self.worker)
+        store.clear_trouble(self.host, self.worker)
         if self.error:
             trouble = store.Trouble(kind=type(self.error).__name__, why=str(self.error))
-            store.save(self.host, store.trouble_of(self.worker), trouble)
+            store.save(self.host, store.trouble_record(self.worker), trouble)
             return "failed"
         self.work()
         return "done"
@@ -80,6 +80,6 @@ class Desk:
         before, end = len(self.starts), self.clock.seconds + seconds
         while self.clock.seconds < end:
             self.clock.sleep(1)
-            for task in self.loop.take_due():
+            for task in self.loop.pop_due_timers():
                 task()
         return len(self.starts) - before

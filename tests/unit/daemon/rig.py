@@ -14,14 +14,14 @@ from trialboot.core.facts import Unknown
 from trialboot.core.trial.actions import Action
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice, Decision, Trial
-from trialboot.daemon.jobs import Jobs, Tools
-from trialboot.daemon.judging import Judging
+from trialboot.daemon.jobs import DaemonContext, Jobs
+from trialboot.daemon.judging import VerdictHandler
 from trialboot.daemon.loop import Loop
 from trialboot.daemon.settings import CurrentConfig
-from trialboot.daemon.snapshots import Snapshots
+from trialboot.daemon.snapshots import SnapshotScheduler
 from trialboot.daemon.state import StatePublisher
 from trialboot.daemon.trial import TrialRunner
-from trialboot.report.state import View
+from trialboot.report.state import StateSources
 from trialboot.report.state_file import read_state
 from trialboot.writers import store
 
@@ -139,9 +139,9 @@ class Rig:
         self.publisher = StatePublisher(host, loop.timer(lambda: None), self._view)
         self.settings = CurrentConfig(host, self.publisher)
         bus: Any = self.bus
-        tools = Tools(host, loop, self.publisher, Jobs(host, bus, loop, self.publisher))
+        tools = DaemonContext(host, loop, self.publisher, Jobs(host, bus, loop, self.publisher))
         tools.jobs.watch()
-        self.snapshots = Snapshots(tools)
+        self.snapshots = SnapshotScheduler(tools)
         self.runner = TrialRunner(
             tools,
             self.snapshots,
@@ -151,10 +151,10 @@ class Rig:
             decision=decision,
             reload=loop.timer(self.reload),
         )
-        self.judging = Judging(tools, bus, self.snapshots, self.runner, self.settings)
+        self.judging = VerdictHandler(tools, bus, self.snapshots, self.runner, self.settings)
 
-    def _view(self) -> View:
-        return View(
+    def _view(self) -> StateSources:
+        return StateSources(
             at=self.host.moment(),
             mode=str(self.runner.mode),
             trial=self.trial,
@@ -175,7 +175,7 @@ class Rig:
     def leave_trouble(self, worker: str, error: TrialbootError) -> None:
         """Store why a worker has failed, as its service does."""
         trouble = store.Trouble(kind=type(error).__name__, why=str(error), **vars(error))
-        store.trouble_of(worker).save(self.host, trouble)
+        store.trouble_record(worker).save(self.host, trouble)
 
     def configure(self, mode: str) -> None:
         """Write the configuration, which the daemon has not read then."""
@@ -212,7 +212,7 @@ class Rig:
         A snapshot ends at once, without a result. The node worker is left out.
         """
         self.clock.sleep(seconds)
-        for task in self.loop.take_due():
+        for task in self.loop.pop_due_timers():
             task()
         started, self.bus.started = self.bus.started, []
         if "snapshot" in started:

@@ -17,7 +17,9 @@ from trialboot import __version__
         ("start", 2, "unrecognized arguments: start"),
     ],
 )
-def test_a_word_behind_its_name_is_answered(word: str, code: int, said: str) -> None:
+def test_daemon_handles_help_version_and_unknown_arguments(
+    word: str, code: int, said: str
+) -> None:
     done = subprocess.run(
         [sys.executable, "-m", "trialboot.daemon", word],
         env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)},

@@ -210,7 +210,7 @@ def play(root: Path, scene: Scene, lost: str = "", **fault: Any) -> tuple[object
 @pytest.mark.parametrize("lasts", [False, True], ids=["once", "for a while"])
 @pytest.mark.parametrize("writes", [False, True], ids=["reads", "writes"])
 @pytest.mark.parametrize("name", SCENES)
-def test_no_error_ends_the_daemon_or_changes_a_trial(
+def test_disk_error_never_crashes_daemon_or_changes_trial_outcome(
     tmp_path: Path, name: str, *, writes: bool, lasts: bool
 ) -> None:
     scene = SCENES[name]
@@ -222,7 +222,7 @@ def test_no_error_ends_the_daemon_or_changes_a_trial(
             return
 
 
-def test_a_verdict_does_not_wait_for_ever_for_a_snapshot_whose_end_was_missed(
+def test_missed_snapshot_job_completion_does_not_block_verdict(
     tmp_path: Path,
 ) -> None:
     scene = SCENES["a trial"]

@@ -18,7 +18,7 @@ from tests.unit.core.trial.samples import (
     judged,
 )
 from tests.unit.daemon.rig import Rig, outlook_of
-from trialboot.config import Verify
+from trialboot.config import VerifyConfig
 from trialboot.core.errors import ConfigError
 from trialboot.core.trial.judging import SHORTEST_PAUSE
 from trialboot.core.verify.unlearned import Unlearned
@@ -27,7 +27,7 @@ from trialboot.core.words import Outcome, Phase
 from trialboot.daemon.jobs import CANCELED
 from trialboot.writers import store
 
-TIMES = Verify()
+TIMES = VerifyConfig()
 
 
 def begin(rig: Rig) -> None:
@@ -182,7 +182,7 @@ def test_sound_verdict_during_a_shutdown_counts(start) -> None:
 def test_verification_from_before_the_trial_is_repeated_at_once(start, caplog) -> None:
     rig = start(replace(WAITING, boot=LATER))
     begin(rig)
-    rig.runner.learn_boot(outlook_of(NEW, NEW))
+    rig.runner.handle_running_boot_set(outlook_of(NEW, NEW))
     end(rig, SOUND)
     assert (rig.trial.phase, store.JUDGEMENT.load(rig.host)) == (Phase.TRIAL, None)
     assert rig.later() == ["verify"]
@@ -213,7 +213,7 @@ def test_unsound_boot_is_verified_again_when_the_api_server_is_back(
 ) -> None:
     rig = start(replace(STEADY, judged=verdict))
     for answered in answers:
-        rig.judging.follow_api_server(answered=answered)
+        rig.judging.on_api_server_result(answered=answered)
     assert ("the API server answers again" in caplog.text) is is_repeated
     assert rig.later() == (["verify"] if is_repeated else [])
 
@@ -222,7 +222,7 @@ def test_running_verification_is_not_repeated_when_the_api_server_is_back(start)
     rig = start(replace(STEADY, judged=WORSE))
     begin(rig)
     for answered in (False, True):
-        rig.judging.follow_api_server(answered=answered)
+        rig.judging.on_api_server_result(answered=answered)
     rig.later()
     end(rig, WORSE)
     assert "verify" not in rig.later()

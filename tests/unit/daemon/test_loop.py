@@ -34,10 +34,10 @@ def loop(tmp_path: Path, clock: Clock) -> Iterator[Loop]:
 
 
 def run_due(loop: Loop) -> list[object]:
-    return [task() for task in loop.take_due()]
+    return [task() for task in loop.pop_due_timers()]
 
 
-def test_a_timer_is_due_once_its_time_has_come(loop: Loop, clock: Clock) -> None:
+def test_timer_fires_once_after_its_delay(loop: Loop, clock: Clock) -> None:
     first, second = loop.timer(lambda: "a"), loop.timer(lambda: "b")
     first.set(5)
     second.set(10)
@@ -50,9 +50,7 @@ def test_a_timer_is_due_once_its_time_has_come(loop: Loop, clock: Clock) -> None
     assert run_due(loop) == []
 
 
-def test_a_timer_that_is_set_again_is_due_later_and_a_cancelled_one_never(
-    loop: Loop, clock: Clock
-) -> None:
+def test_reset_timer_fires_later_and_cancelled_timer_never_fires(loop: Loop, clock: Clock) -> None:
     first, second = loop.timer(lambda: "a"), loop.timer(lambda: "b")
     first.set(5)
     second.set(5)
@@ -81,10 +79,10 @@ def test_timers_with_the_same_task_are_independent(loop: Loop) -> None:
     first.set(0)
     second.set(0)
     first.cancel()
-    assert loop.take_due() == [str]
+    assert loop.pop_due_timers() == [str]
 
 
-def test_a_burst_delays_a_timer_that_is_set_but_not_for_ever(loop: Loop, clock: Clock) -> None:
+def test_event_burst_postpones_timer_only_up_to_a_limit(loop: Loop, clock: Clock) -> None:
     timer = loop.timer(lambda: "a")
     for _ in range(2):
         timer.set(300)
@@ -97,7 +95,7 @@ def test_a_burst_delays_a_timer_that_is_set_but_not_for_ever(loop: Loop, clock: 
         assert run_due(loop) == ["a"]
 
 
-def test_a_burst_begins_anew_once_its_timer_was_cancelled(loop: Loop, clock: Clock) -> None:
+def test_cancelling_timer_resets_its_burst_limit(loop: Loop, clock: Clock) -> None:
     timer = loop.timer(print)
     timer.set_after_burst(5)
     timer.cancel()
@@ -106,7 +104,7 @@ def test_a_burst_begins_anew_once_its_timer_was_cancelled(loop: Loop, clock: Clo
     assert timer.is_set
 
 
-def test_it_sleeps_until_the_next_timer_and_no_longer(loop: Loop) -> None:
+def test_loop_sleeps_only_until_next_timer(loop: Loop) -> None:
     loop.timer(print).set(0.05)
     loop.timer(print).set(60)
     started = time.monotonic()
@@ -115,14 +113,14 @@ def test_it_sleeps_until_the_next_timer_and_no_longer(loop: Loop) -> None:
     assert 0.04 < time.monotonic() - started < 5
 
 
-def test_what_is_due_does_not_shorten_a_wait_for_a_worker(loop: Loop) -> None:
+def test_overdue_timer_does_not_shorten_explicit_wait(loop: Loop) -> None:
     loop.timer(print).set(0)
     started = time.monotonic()
     loop.wait(0.05)
     assert time.monotonic() - started > 0.04
 
 
-def test_a_readable_descriptor_wakes_it_and_its_call_is_made(loop: Loop) -> None:
+def test_readable_descriptor_wakes_loop_and_runs_callback(loop: Loop) -> None:
     reading, writing = os.pipe()
     heard: list[bytes] = []
     loop.watch(reading, lambda: heard.append(os.read(reading, 10)))
@@ -135,7 +133,7 @@ def test_a_readable_descriptor_wakes_it_and_its_call_is_made(loop: Loop) -> None
         os.close(descriptor)
 
 
-def test_what_is_drained_does_not_wake_it_twice(loop: Loop) -> None:
+def test_drained_descriptor_wakes_loop_only_once(loop: Loop) -> None:
     reading, writing = os.pipe()
     os.set_blocking(reading, False)
     heard: list[bool] = []
@@ -177,7 +175,7 @@ def test_a_signal_may_set_a_timer_while_the_timers_are_examined(loop: Loop, cloc
     assert by_signals[0].is_set
 
 
-def test_a_signal_wakes_it(loop: Loop) -> None:
+def test_signal_wakes_loop_and_runs_handler(loop: Loop) -> None:
     before = signal.getsignal(signal.SIGUSR1)
     heard: list[bool] = []
     try:

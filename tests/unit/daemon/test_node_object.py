@@ -12,7 +12,14 @@ from trialboot.core.facts import BootId
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.reboot_cordon import AFTER_BOOT
 from trialboot.core.trial.values import Trial
-from trialboot.daemon.node_object import DAILY, FIRST_PAUSE, LIMIT, LONGEST_RUN, SOON, NodeObject
+from trialboot.daemon.node_object import (
+    DAILY,
+    FIRST_PAUSE,
+    LIMIT,
+    LONGEST_RUN,
+    SOON,
+    NodeReconciler,
+)
 from trialboot.writers import store
 from trialboot.writers.store import RETRY_REQUEST
 
@@ -33,21 +40,21 @@ class NodeDesk(Desk):
         self.enabled = self.ready = True
         self.cordoned = False
         """By somebody else."""
-        self.node = NodeObject(super().begins(), lambda: self.enabled)
+        self.node = NodeReconciler(super().begins(), lambda: self.enabled)
         self.end = self.node.end
 
     def boots(self, uptime: float) -> None:
         self.write("/proc/uptime", f"{uptime:.2f} 0.00\n")
 
     def work(self) -> None:
-        desired = store.load_desired(self.host)
+        desired = store.load_desired_state(self.host)
         delivered = store.Delivered(
             desired=desired,
             cordoned=desired.cordoned or self.cordoned,
             foreign=self.cordoned,
             ready=self.ready,
         )
-        store.save_delivered(self.host, delivered)
+        store.save_delivered_state(self.host, delivered)
 
 
 @pytest.fixture
@@ -56,7 +63,7 @@ def desk(tmp_path: Path) -> NodeDesk:
 
 
 @pytest.mark.parametrize("uptime", [10, 90000])
-def test_a_desires_cordon_is_looked_at_all_the_time(desk: NodeDesk, uptime: float) -> None:
+def test_node_is_polled_frequently_while_cordon_is_desired(desk: NodeDesk, uptime: float) -> None:
     """Somebody may drain the node, or take the cordon off."""
     desk.boots(uptime)
     desk.node.tell(CORDON)
@@ -64,7 +71,7 @@ def test_a_desires_cordon_is_looked_at_all_the_time(desk: NodeDesk, uptime: floa
     assert desk.later(4 * SOON) == 4
 
 
-def test_the_looks_go_on_after_a_restart_and_become_rare_with_the_desired_state(
+def test_polling_resumes_after_restart_and_slows_after_uncordon(
     desk: NodeDesk,
 ) -> None:
     desk.node.tell(CORDON)
@@ -77,7 +84,7 @@ def test_the_looks_go_on_after_a_restart_and_become_rare_with_the_desired_state(
     assert desk.later(2 * HOUR) == 0
 
 
-def test_a_look_whose_end_is_missed_is_repeated(desk: NodeDesk) -> None:
+def test_polling_continues_if_worker_exit_is_missed(desk: NodeDesk) -> None:
     """While systemd starts itself anew (daemon-reexec), it is not heard on the bus."""
     desk.end = lambda _result: None
     desk.node.tell(CORDON)
@@ -86,7 +93,7 @@ def test_a_look_whose_end_is_missed_is_repeated(desk: NodeDesk) -> None:
     assert desk.later(LONGEST_RUN + 3 * SOON) == 4
 
 
-def test_a_node_that_is_to_be_free_is_looked_at_once_a_day(desk: NodeDesk) -> None:
+def test_uncordoned_node_is_polled_once_a_day(desk: NodeDesk) -> None:
     """A restored etcd brings an old cordon back, and a new registration loses the condition."""
     assert desk.node.seen_at == ""
     desk.node.tell(FREE)
@@ -96,7 +103,7 @@ def test_a_node_that_is_to_be_free_is_looked_at_once_a_day(desk: NodeDesk) -> No
     assert desk.later(DAILY) == 1
 
 
-def test_labels_follow_the_trial_but_not_its_verdicts(desk: NodeDesk) -> None:
+def test_labels_are_updated_on_phase_change_but_not_on_verdict(desk: NodeDesk) -> None:
     desk.node.tell(FREE)
     desk.node.relabel(BLESSED, None)
     assert desk.later(HOUR) == 1
@@ -106,7 +113,7 @@ def test_labels_follow_the_trial_but_not_its_verdicts(desk: NodeDesk) -> None:
     assert desk.later(HOUR) == 1
 
 
-def test_change_while_the_worker_runs_reaches_the_labels(desk: NodeDesk) -> None:
+def test_phase_change_during_worker_run_triggers_another_label_update(desk: NodeDesk) -> None:
     """systemd merges the second start into the job that has read the old trial."""
     desk.end = lambda _result: None
     desk.node.tell(FREE)
@@ -118,12 +125,12 @@ def test_change_while_the_worker_runs_reaches_the_labels(desk: NodeDesk) -> None
     assert desk.later(HOUR) == 1
 
 
-def test_request_for_a_retry_is_taken_once(desk: NodeDesk) -> None:
+def test_retry_request_is_consumed_once(desk: NodeDesk) -> None:
     store.save(desk.host, RETRY_REQUEST, AT)
-    assert [desk.node.take_retry_request() for _ in range(2)] == [True, False]
+    assert [desk.node.consume_retry_request() for _ in range(2)] == [True, False]
 
 
-def test_a_cordon_of_somebody_else_is_looked_at_until_it_is_gone(desk: NodeDesk) -> None:
+def test_cordon_set_by_someone_else_is_polled_until_removed(desk: NodeDesk) -> None:
     desk.cordoned = True
     desk.node.tell(FREE)
     assert desk.later(2 * SOON + 1) == 3
@@ -133,7 +140,7 @@ def test_a_cordon_of_somebody_else_is_looked_at_until_it_is_gone(desk: NodeDesk)
     assert desk.later(2 * HOUR) == 1
 
 
-def test_a_node_that_is_not_ready_yet_is_looked_at_until_it_is(desk: NodeDesk) -> None:
+def test_not_ready_node_is_polled_until_ready(desk: NodeDesk) -> None:
     """Nothing is learned from a node that the cluster calls not ready."""
     desk.ready = False
     desk.node.tell(FREE)
@@ -143,38 +150,38 @@ def test_a_node_that_is_not_ready_yet_is_looked_at_until_it_is(desk: NodeDesk) -
 
 
 def test_a_desired_state_of_another_boot_is_not_delivered(desk: NodeDesk) -> None:
-    store.save_desired(desk.host, replace(FREE, boot="a"))
+    store.save_desired_state(desk.host, replace(FREE, boot="a"))
     desk.node.start()
     assert desk.later(2 * DAILY) == 0
 
 
-def test_a_boot_has_a_desired_state_of_its_own_once_it_is_known_what_runs(desk: NodeDesk) -> None:
-    store.save_desired(desk.host, replace(CORDON, reason="TrialAhead", boot="a"))
+def test_new_boot_replaces_desired_state_of_previous_boot(desk: NodeDesk) -> None:
+    store.save_desired_state(desk.host, replace(CORDON, reason="TrialAhead", boot="a"))
     steady = Trial(boot=BootId("b"))
     desk.node.begin(steady, AT)
     assert desk.later(1) == 1
-    desired = store.load_delivered(desk.host).desired
+    desired = store.load_delivered_state(desk.host).desired
     assert (desired.boot, desired.cordoned, desired.condition) == ("b", False, "Unknown")
     desk.node.begin(steady, AT)
     assert desk.later(HOUR) == 0, "it is told once"
 
 
-def test_a_node_that_never_told_the_cluster_anything_begins_with_nothing(desk: NodeDesk) -> None:
+def test_new_boot_without_earlier_desired_state_starts_no_worker(desk: NodeDesk) -> None:
     desk.node.begin(Trial(boot=BootId("b")), AT)
     assert desk.later(HOUR) == 0
 
 
-def test_a_candidate_is_cordoned_within_seconds_after_an_outage(desk: NodeDesk) -> None:
+def test_cordon_is_applied_within_seconds_after_api_outage(desk: NodeDesk) -> None:
     """As soon as the API server is back, it sends pods to a node that is not cordoned."""
     desk.error = ClusterAwayError("it did not answer")
     desk.node.tell(CORDON)
     desk.later(600)
     desk.error = None
     assert desk.later(FIRST_PAUSE) == 1
-    assert store.is_delivered(desk.host)
+    assert store.is_desired_state_delivered(desk.host)
 
 
-def test_a_look_that_fails_is_repeated_soon_and_told(desk: NodeDesk) -> None:
+def test_failed_node_poll_is_retried_and_reported(desk: NodeDesk) -> None:
     desk.boots(90000)
     desk.node.tell(CORDON)
     desk.later(1)
@@ -187,7 +194,7 @@ def test_a_look_that_fails_is_repeated_soon_and_told(desk: NodeDesk) -> None:
     assert desk.publisher.trouble == ()
 
 
-def test_a_refusal_that_lasts_is_told_once_and_asked_about_once_an_hour(
+def test_persistent_403_is_logged_once_and_retried_hourly(
     desk: NodeDesk, caplog: pytest.LogCaptureFixture
 ) -> None:
     desk.error = RefusedError("403: forbidden")
@@ -197,7 +204,7 @@ def test_a_refusal_that_lasts_is_told_once_and_asked_about_once_an_hour(
     assert caplog.messages == ["node: 403: forbidden"]
 
 
-def test_each_verdict_that_says_the_same_is_no_reason_to_ask_again(desk: NodeDesk) -> None:
+def test_unchanged_desired_state_does_not_reset_retry_backoff(desk: NodeDesk) -> None:
     desk.error = RefusedError("403: forbidden")
     desk.node.tell(FREE)
     desk.later(3 * HOUR)
@@ -210,7 +217,7 @@ def test_each_verdict_that_says_the_same_is_no_reason_to_ask_again(desk: NodeDes
     assert desk.later(1) == 1, "a cordon is news"
 
 
-def test_a_cordon_is_looked_at_although_the_condition_is_refused(desk: NodeDesk) -> None:
+def test_cordon_is_still_polled_if_condition_update_is_forbidden(desk: NodeDesk) -> None:
     """Else nobody sees in time that the node is drained, or that the cordon is gone."""
     desk.node.tell(CORDON)
     desk.later(1)
@@ -219,51 +226,51 @@ def test_a_cordon_is_looked_at_although_the_condition_is_refused(desk: NodeDesk)
     assert desk.later(4 * SOON) == 4
 
 
-def test_a_short_refusal_costs_a_trial_seconds(desk: NodeDesk) -> None:
+def test_transient_403_delays_cordon_only_by_seconds(desk: NodeDesk) -> None:
     """An API server that starts refuses what it allows a moment later."""
     desk.error = RefusedError("403: forbidden")
     desk.node.tell(CORDON)
     desk.later(10)
     desk.error = None
     assert desk.later(10) == 1
-    assert store.is_delivered(desk.host)
+    assert store.is_desired_state_delivered(desk.host)
 
 
-def test_a_desired_state_that_changes_while_the_worker_runs_is_delivered_and_no_trouble(
+def test_desired_state_changed_during_worker_run_is_sent_without_error(
     desk: NodeDesk, caplog: pytest.LogCaptureFixture
 ) -> None:
     desk.node.tell(CORDON)
     desk.later(1)
-    store.save_desired(desk.host, FREE)
+    store.save_desired_state(desk.host, FREE)
     desk.node.end("done")
     assert caplog.messages == []
     assert desk.later(10) == 1
-    assert store.is_delivered(desk.host)
+    assert store.is_desired_state_delivered(desk.host)
 
 
-def test_what_is_delivered_before_a_reboot_is_looked_at_if_that_does_not_come(
+def test_polling_continues_after_pre_reboot_sync_if_no_reboot_follows(
     desk: NodeDesk,
 ) -> None:
     desk.node.tell(CORDON)
-    desk.loop.take_due()  # the reboot comes before the next turn of the loop
-    desk.node.hurry()
+    desk.loop.pop_due_timers()  # the reboot comes before the next turn of the loop
+    desk.node.deliver_before_reboot()
     assert len(desk.starts) == 1
-    desk.node.hurry()
+    desk.node.deliver_before_reboot()
     assert len(desk.starts) == 1, "all is delivered"
     assert desk.later(2 * SOON) == 2
 
 
-def test_a_systemd_that_does_not_answer_holds_no_reboot_up(desk: NodeDesk) -> None:
+def test_unresponsive_systemd_does_not_block_pre_reboot_sync(desk: NodeDesk) -> None:
     desk.node.tell(CORDON)
     desk.refuses_jobs = True
-    desk.node.hurry()
+    desk.node.deliver_before_reboot()
     assert desk.publisher.trouble == ("node: systemd does not answer",)
     assert desk.later(2 * SOON) == 0
     desk.refuses_jobs = False
     assert desk.later(SOON) == 1
 
 
-def test_a_cluster_that_is_left_is_asked_no_more_and_is_no_trouble(desk: NodeDesk) -> None:
+def test_disabling_node_integration_stops_polling_and_clears_error(desk: NodeDesk) -> None:
     desk.error = ClusterAwayError("it did not answer")
     desk.node.tell(CORDON)
     desk.later(10)

@@ -14,7 +14,7 @@ from trialboot.core.facts import BootId, Unknown
 from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.transaction import State
 from trialboot.daemon.package_runs import JOURNAL, MAX_BYTES, PackageRuns
-from trialboot.host.record_repair import losses
+from trialboot.host.record_repair import read_loss_messages
 from trialboot.readers.spool import FOLDER
 from trialboot.writers import store
 
@@ -60,12 +60,12 @@ def place(tmp_path: Path) -> Place:
     return Place(tmp_path)
 
 
-def test_nothing_heard_is_nothing_told(place: Place) -> None:
+def test_no_journal_is_written_without_hook_notes(place: Place) -> None:
     assert place.runs().add_notes() == ()
     assert not (place.root / JOURNAL.lstrip("/")).exists()
 
 
-def test_a_run_is_under_way_from_its_begin_to_its_end(place: Place) -> None:
+def test_package_run_is_active_between_begin_and_end_notes(place: Place) -> None:
     runs = place.runs()
     place.note(300, "begin", KERNEL)
     assert runs.add_notes()
@@ -76,7 +76,7 @@ def test_a_run_is_under_way_from_its_begin_to_its_end(place: Place) -> None:
     assert (runs.touches_boot, runs.manager) == (True, "")
 
 
-def test_a_run_of_other_packages_does_not_touch_the_boot(place: Place) -> None:
+def test_run_of_unrelated_packages_does_not_affect_boot(place: Place) -> None:
     runs = place.runs()
     place.note(300, "begin", "vim - - none < 9 amd64 none /vim.deb")
     place.note(310, "end")
@@ -84,13 +84,13 @@ def test_a_run_of_other_packages_does_not_touch_the_boot(place: Place) -> None:
     assert runs.touches_boot is False
 
 
-def test_the_journal_outlives_the_daemon(place: Place) -> None:
+def test_package_journal_survives_daemon_restart(place: Place) -> None:
     place.note(300, "begin", KERNEL)
     place.runs().add_notes()
     assert place.runs().manager == "apt"
 
 
-def test_notes_stay_while_the_journal_cannot_be_written(place: Place) -> None:
+def test_hook_notes_are_kept_while_package_journal_is_unwritable(place: Place) -> None:
     runs = place.runs()
     place.note(300, "begin", KERNEL)
     (place.root / JOURNAL.lstrip("/")).mkdir()
@@ -102,7 +102,7 @@ def test_notes_stay_while_the_journal_cannot_be_written(place: Place) -> None:
     assert place.notes() == []
 
 
-def test_a_dead_leader_ends_its_run(place: Place) -> None:
+def test_run_is_marked_interrupted_when_apt_process_dies(place: Place) -> None:
     runs = place.runs()
     place.note(300, "begin", KERNEL)
     runs.add_notes()
@@ -112,7 +112,7 @@ def test_a_dead_leader_ends_its_run(place: Place) -> None:
     assert runs.journal[-1].state is State.INTERRUPTED
 
 
-def test_a_run_that_nobody_leads_is_over_after_ten_silent_minutes(place: Place) -> None:
+def test_run_without_known_process_ends_after_ten_idle_minutes(place: Place) -> None:
     runs = place.runs()
     place.note(300, "begin", KERNEL, chain="")
     runs.add_notes()
@@ -128,7 +128,7 @@ def test_a_run_that_nobody_leads_is_over_after_ten_silent_minutes(place: Place) 
 DPKG = "var/lib/dpkg/lock"
 
 
-def test_a_run_whose_leader_was_killed_goes_on_while_its_dpkg_does(place: Place) -> None:
+def test_run_of_killed_apt_stays_active_while_dpkg_lock_is_held(place: Place) -> None:
     runs = place.runs()
     place.note(300, "begin", KERNEL)
     runs.add_notes()
@@ -141,7 +141,7 @@ def test_a_run_whose_leader_was_killed_goes_on_while_its_dpkg_does(place: Place)
     assert runs.journal[-1].why.endswith("is gone and never reported its end")
 
 
-def test_a_leader_that_stays_keeps_no_silent_run_open(place: Place) -> None:
+def test_idle_run_ends_without_dpkg_lock_even_if_apt_is_alive(place: Place) -> None:
     runs = place.runs()
     place.note(300, "begin", KERNEL)
     runs.add_notes()
@@ -152,7 +152,7 @@ def test_a_leader_that_stays_keeps_no_silent_run_open(place: Place) -> None:
     assert (runs.manager, runs.journal[-1].why) == ("", "it never reported its end")
 
 
-def test_what_the_database_tells_is_remembered_before_its_list_is_accepted(place: Place) -> None:
+def test_reconcile_closes_run_and_stores_new_package_list(place: Place) -> None:
     runs = place.runs()
     place.note(300, "begin", KERNEL)
     place.note(310, "end")
@@ -169,7 +169,7 @@ def test_what_the_database_tells_is_remembered_before_its_list_is_accepted(place
 NOT_READ = Unknown("the database cannot be read")
 
 
-def test_a_list_is_not_accepted_whose_difference_nobody_told(place: Place) -> None:
+def test_new_package_list_is_stored_only_after_its_changes_are_recorded(place: Place) -> None:
     """A snapshot saw a newer list, the daemon died, the next snapshot could read nothing."""
     runs = place.runs()
     store.save(place.host, store.PACKAGES, ())
@@ -184,9 +184,7 @@ def test_a_list_is_not_accepted_whose_difference_nobody_told(place: Place) -> No
 
 
 @pytest.mark.parametrize("before", [None, "", "no list"])
-def test_the_first_list_is_accepted_as_one_to_hold_the_next_against(
-    place: Place, before: str | None
-) -> None:
+def test_first_package_list_becomes_the_baseline(place: Place, before: str | None) -> None:
     if before is not None:
         place.write(store.PACKAGES, before)
     place.write(store.PACKAGES_SEEN, "first")
@@ -194,15 +192,15 @@ def test_the_first_list_is_accepted_as_one_to_hold_the_next_against(
     assert place.host.read_text(store.PACKAGES) == "first"
 
 
-def test_a_journal_that_is_too_large_is_not_read_but_set_aside(place: Place) -> None:
+def test_oversized_journal_is_moved_aside(place: Place) -> None:
     store.save(place.host, JOURNAL, ())
     path = place.root / JOURNAL.lstrip("/")
     path.write_bytes(path.read_bytes().ljust(MAX_BYTES))
     place.runs()
-    assert losses(place.host) == ()
+    assert read_loss_messages(place.host) == ()
     path.write_bytes(path.read_bytes() + b" ")
     place.runs()
-    assert f"has {MAX_BYTES + 1} bytes" in losses(place.host)[0]
+    assert f"has {MAX_BYTES + 1} bytes" in read_loss_messages(place.host)[0]
     assert not path.exists()
 
 
@@ -210,14 +208,14 @@ def test_a_journal_that_cannot_be_read_is_set_aside(place: Place) -> None:
     place.write(JOURNAL, json.dumps({"format": 9}))
     runs = place.runs()
     assert runs.journal == ()
-    assert "it was set aside as" in losses(place.host)[0]
+    assert "it was set aside as" in read_loss_messages(place.host)[0]
     assert list((place.root / "var/lib/trialboot").glob("transactions.json.unreadable-*"))
 
 
-def test_a_disk_on_which_no_journal_can_be_set_aside_ends_no_daemon(place: Place) -> None:
+def test_failure_to_move_corrupt_journal_aside_does_not_crash(place: Place) -> None:
     place.write(JOURNAL, json.dumps({"format": 9}))
     stamp = place.host.now().strftime("%Y%m%dT%H%M%SZ")
     place.write(f"{JOURNAL}.unreadable-{stamp}/in-its-way", "")
     runs = place.runs()
     assert runs.journal == ()
-    assert f"{JOURNAL} cannot be set aside: " in losses(place.host)[0]
+    assert f"{JOURNAL} cannot be set aside: " in read_loss_messages(place.host)[0]

@@ -12,7 +12,7 @@ import pytest
 from tests.unit.core.verify.samples import boot_set
 from trialboot.core.errors import HostError, NotGivenBackError, StoreError, TrialbootError
 from trialboot.core.facts import BootId, EntryId
-from trialboot.core.record import parse, plain
+from trialboot.core.record import parse_record, plain
 from trialboot.core.trial.actions import (
     PIN_ACTIONS,
     Action,
@@ -37,13 +37,13 @@ from trialboot.core.trial.events import (
     Retried,
     Seen,
 )
-from trialboot.core.trial.loader_release import after
+from trialboot.core.trial.loader_release import remaining_decision
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.values import Choice, Condemned, Decision, Policy, Trial
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
-from trialboot.daemon.performing import advance, finish
+from trialboot.daemon.performing import decide_and_perform, perform_remaining_actions
 
 AT: Final = "2026-01-01T00:00:00Z"
 NOW, LATER = BootId("boot-now"), BootId("boot-later")
@@ -131,7 +131,7 @@ class World:
         self.effects += 1
 
     def stored(self) -> Decision:
-        return parse(Decision, json.loads(self.held or self.disk))
+        return parse_record(Decision, json.loads(self.held or self.disk))
 
     def restart(self) -> None:
         self.boot, self.held = LATER, ""
@@ -164,7 +164,7 @@ class Case:
         )
 
     def told(self, world: World) -> Decision:
-        return advance(self.trial, self.event, self.policy, world)
+        return decide_and_perform(self.trial, self.event, self.policy, world)
 
 
 def parts(case: Case) -> tuple[Trial, Event, Policy]:
@@ -230,11 +230,11 @@ def cases_where(applies: Callable[[Case], bool]) -> pytest.MarkDecorator:
     return pytest.mark.parametrize("case", chosen, ids=name_of)
 
 
-def test_the_cases_hold_every_action() -> None:
+def test_generated_cases_cover_every_action() -> None:
     assert {type(action) for case in CASES for action in case.todo} == set(get_args(Action))
 
 
-def test_the_cases_hold_every_event_that_has_actions_and_every_phase() -> None:
+def test_generated_cases_cover_every_acting_event_and_every_phase() -> None:
     assert {type(case.event) for case in CASES} == {
         *(Booted, BootPartitionFull, Damaged, Judgement, Seen, KeepFailed)
     }
@@ -242,15 +242,15 @@ def test_the_cases_hold_every_event_that_has_actions_and_every_phase() -> None:
 
 
 @every_case
-def test_all_is_done_and_nothing_is_left(case: Case) -> None:
+def test_all_actions_are_performed_and_none_stays_pending(case: Case) -> None:
     world = case.world()
     decision = case.told(world)
-    assert decision == world.stored() == after(step(*parts(case)), len(case.todo))
+    assert decision == world.stored() == remaining_decision(step(*parts(case)), len(case.todo))
     assert len(world.reboots) == sum(isinstance(action, Reboot) for action in case.todo)
 
 
 @every_case
-def test_a_power_cut_before_the_record_leaves_all_as_it_was(case: Case) -> None:
+def test_power_cut_before_decision_is_stored_changes_nothing(case: Case) -> None:
     world, before = case.world(power=0), case.world()
     with pytest.raises(PowerCutError):
         case.told(world)
@@ -258,7 +258,7 @@ def test_a_power_cut_before_the_record_leaves_all_as_it_was(case: Case) -> None:
 
 
 @every_case
-def test_power_cuts_anywhere_also_while_finishing_end_the_same(case: Case) -> None:
+def test_repeated_power_cuts_at_any_step_give_same_final_state(case: Case) -> None:
     whole = case.world()
     case.told(whole)
     for first, second in product(range(1, whole.effects), (*range(whole.effects), -1)):
@@ -268,9 +268,9 @@ def test_power_cuts_anywhere_also_while_finishing_end_the_same(case: Case) -> No
         reboots = list(world.reboots)
         world.boot, world.power = LATER, second
         with suppress(PowerCutError):
-            finish(world.stored(), world)
+            perform_remaining_actions(world.stored(), world)
         world.power = -1
-        assert finish(world.stored(), world) == whole.stored()
+        assert perform_remaining_actions(world.stored(), world) == whole.stored()
         assert ends_as(world, whole, case)
         assert world.reboots == reboots, "a reboot that names the left boot was made again"
 
@@ -284,7 +284,7 @@ def ends_as(cut: World, whole: World, case: Case) -> bool:
 
 
 @every_case
-def test_a_daemon_that_dies_in_the_same_boot_ends_the_same_and_reboots(case: Case) -> None:
+def test_daemon_crash_at_any_step_gives_same_final_state_and_reboot(case: Case) -> None:
     whole = case.world()
     case.told(whole)
     for power in range(1, whole.effects):
@@ -292,7 +292,7 @@ def test_a_daemon_that_dies_in_the_same_boot_ends_the_same_and_reboots(case: Cas
         with pytest.raises(PowerCutError):
             case.told(world)
         world.power = -1
-        finish(world.stored(), world)
+        perform_remaining_actions(world.stored(), world)
         assert world.end() == whole.end()
         assert set(world.reboots) == set(whole.reboots)
 
@@ -302,9 +302,7 @@ HANDS: Final = {"pin": PIN_ACTIONS, "tell": (Tell,), "reboot": (Reboot,)}
 
 @pytest.mark.parametrize("hand", HANDS)
 @every_case
-def test_a_hand_that_fails_leaves_the_rest_on_disk_and_finishing_completes_it(
-    case: Case, hand: str
-) -> None:
+def test_failed_action_stays_stored_and_is_completed_on_resume(case: Case, hand: str) -> None:
     concerned = [i for i, action in enumerate(case.todo) if isinstance(action, HANDS[hand])]
     whole = case.world()
     case.told(whole)
@@ -327,15 +325,15 @@ def test_a_hand_that_fails_leaves_the_rest_on_disk_and_finishing_completes_it(
             case.told(world)
         first = concerned[0] - (hand == "reboot")  # what secures a reboot is part of it
         assert world.stored().todo == case.todo[first:]
-        assert after(world.stored(), len(case.todo)) == whole.stored()
+        assert remaining_decision(world.stored(), len(case.todo)) == whole.stored()
     world.broken.clear()
-    assert finish(world.stored(), world) == whole.stored()
+    assert perform_remaining_actions(world.stored(), world) == whole.stored()
     assert world.end() == whole.end()
     assert world.reboots == whole.reboots
 
 
 @cases_where(lambda case: Unpin in map(type, case.todo))
-def test_a_loader_that_cannot_be_given_back_holds_up_no_verdict(case: Case) -> None:
+def test_failed_unpin_does_not_block_verdict_and_is_retried(case: Case) -> None:
     world = case.world()
     world.broken["pin"] = NotGivenBackError("update-grub fails")
     held = case.told(world)
@@ -344,7 +342,7 @@ def test_a_loader_that_cannot_be_given_back_holds_up_no_verdict(case: Case) -> N
     assert not world.desired.cordoned
     assert "could not be given back" in world.desired.message
     world.broken.clear()
-    later = advance(held.trial, case.event, case.policy, world)
+    later = decide_and_perform(held.trial, case.event, case.policy, world)
     assert (later.todo, later.trial.pinned, world.default) == ((), False, "")
     assert "own again" in later.trial.story[-1].text
 
@@ -357,7 +355,7 @@ def runs_or_ends_a_trial(case: Case) -> bool:
 
 
 @cases_where(lambda case: not runs_or_ends_a_trial(case))
-def test_what_cannot_be_remembered_is_not_done(case: Case) -> None:
+def test_decision_that_cannot_be_stored_is_not_performed(case: Case) -> None:
     world, before = case.world(), case.world()
     world.broken["save"] = StoreError("the disk is full")
     with pytest.raises(StoreError, match="full"):
@@ -366,7 +364,7 @@ def test_what_cannot_be_remembered_is_not_done(case: Case) -> None:
 
 
 @cases_where(runs_or_ends_a_trial)
-def test_a_full_disk_holds_no_trial_up(case: Case) -> None:
+def test_full_disk_does_not_block_trial_or_rollback(case: Case) -> None:
     whole, world = case.world(), case.world()
     case.told(whole)
     world.broken = dict.fromkeys(("save", "tell"), StoreError("the disk is full"))
@@ -377,7 +375,7 @@ def test_a_full_disk_holds_no_trial_up(case: Case) -> None:
     assert world.stored() == Decision(trial=case.trial), "the record is the one before"
 
 
-def test_a_disk_that_fills_up_during_a_rollback_does_not_hold_it_up() -> None:
+def test_rollback_completes_if_disk_fills_up_midway() -> None:
     case = next(c for c in CASES if Reboot in map(type, c.todo))
     whole = case.world()
     case.told(whole)
@@ -386,13 +384,13 @@ def test_a_disk_that_fills_up_during_a_rollback_does_not_hold_it_up() -> None:
         with pytest.raises(PowerCutError):
             case.told(world)
         world.power, world.broken["save"] = -1, StoreError("the disk is full")
-        finish(world.stored(), world)
+        perform_remaining_actions(world.stored(), world)
         # The daemon dies at an instant, and the disk is full for the next one.
         assert set(world.reboots) == (set() if power == 0 else {NOW})
         assert power == 0 or (world.default, world.once) == ("6.1-good", "")
 
 
-def test_neither_a_held_record_nor_a_boot_in_memory_makes_up_for_no_room_at_all() -> None:
+def test_no_reboot_if_persistent_and_volatile_storage_both_fail() -> None:
     case = next(c for c in CASES if Reboot in map(type, c.todo))
     world = case.world()
     world.broken = dict.fromkeys(("save", "hold"), StoreError("nothing takes it"))
@@ -401,7 +399,7 @@ def test_neither_a_held_record_nor_a_boot_in_memory_makes_up_for_no_room_at_all(
     assert world.reboots == []
 
 
-def test_a_one_shot_is_not_set_again_where_that_cannot_be_remembered() -> None:
+def test_consumed_one_shot_is_not_set_again_if_disk_is_full() -> None:
     case = next(c for c in CASES if BootOnce in map(type, c.todo))
     world = case.world(power=len(case.todo) + 1)  # all is done, and its rest not yet stored
     with pytest.raises(PowerCutError):
@@ -410,18 +408,20 @@ def test_a_one_shot_is_not_set_again_where_that_cannot_be_remembered() -> None:
     world.boot, world.once, world.power = LATER, "", -1  # the loader has consumed it
     world.broken["save"] = StoreError("the disk is full")
     with pytest.raises(StoreError):
-        finish(world.stored(), world)
+        perform_remaining_actions(world.stored(), world)
     assert world.once == ""
 
 
-def test_an_event_that_changes_nothing_is_not_even_written() -> None:
+def test_event_that_changes_nothing_causes_no_disk_write() -> None:
     trial = Trial(boot=NOW, running=GOOD, known_good=GOOD.boot_set, pinned=True)
     world = World(power=0)
-    assert advance(trial, Seen(at=AT, wanted=GOOD), ARMED, world) == Decision(trial=trial)
+    assert decide_and_perform(trial, Seen(at=AT, wanted=GOOD), ARMED, world) == Decision(
+        trial=trial
+    )
     assert world.disk == ""
 
 
-def test_a_reboot_is_decided_on_disk_before_it_is_made() -> None:
+def test_reboot_decision_is_stored_before_rebooting() -> None:
     trial = Trial(
         boot=NOW,
         running=NEW,
@@ -434,7 +434,7 @@ def test_a_reboot_is_decided_on_disk_before_it_is_made() -> None:
     world.broken["reboot"] = HostError("an inhibitor holds it")
     worse = Judgement(at=AT, boot=NOW, verdict=Verdict(outcome=Outcome.WORSE, reasons=("gone",)))
     with pytest.raises(HostError, match="inhibitor"):
-        advance(trial, worse, ARMED, world)
+        decide_and_perform(trial, worse, ARMED, world)
     assert world.stored().trial.phase is Phase.CONDEMNED
     # Who takes it up again checks again that it ends on the known-good.
     assert world.stored().todo == (Secure(GOOD.boot_set), Reboot("verdict worse: gone", NOW))

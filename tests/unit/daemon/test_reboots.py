@@ -8,7 +8,7 @@ from trialboot.config import Mode
 from trialboot.core.errors import HostError, RebootDelayedError
 from trialboot.core.trial.actions import Reboot, Secure
 from trialboot.core.trial.inhibitors import PATIENCE
-from trialboot.core.trial.values import tell_cluster
+from trialboot.core.trial.values import make_node_update
 from trialboot.daemon.trial import DELAYED, TRY_AGAIN
 
 ROLLBACK = (Secure(GOOD.boot_set), Reboot("verdict worse", HERE))
@@ -95,7 +95,7 @@ def test_failed_secure_is_followed_by_no_reboot(start) -> None:
 
 
 def test_lock_delays_the_reboot_until_patience_is_over(start) -> None:
-    rig = start(LEAVING, tell_cluster(LEAVING, AT, "TrialFailed", "worse"), *ROLLBACK)
+    rig = start(LEAVING, make_node_update(LEAVING, AT, "TrialFailed", "worse"), *ROLLBACK)
     rig.bus.locks = [BACKUP]
     rig.runner.finish()
     assert rig.later() == ["pin"]

@@ -64,7 +64,7 @@ def test_changed_trial_relabels_the_node(start) -> None:
     rig.runner.advance(judged(SOUND))
     rig.later()
     rig.runner.advance(HOLD)
-    assert rig.runner.node.start in rig.loop.take_due()
+    assert rig.runner.node.start in rig.loop.pop_due_timers()
 
 
 def test_stored_one_shot_is_not_set_in_observe_mode(start, caplog) -> None:
@@ -98,7 +98,7 @@ def test_only_a_one_shot_masks_the_kexec_script(start, todo, masked) -> None:
 def test_drill_has_its_order_on_disk(start) -> None:
     rig = start(replace(STEADY, judged=SOUND))
     rig.runner.advance(DrillWanted(at=AT, boot=HERE, failure=Failure.PANIC))
-    assert drill.read_order(rig.host, rig.trial) is not None
+    assert drill.read_drill_order(rig.host, rig.trial) is not None
 
 
 # --- a decision that is not finished
@@ -292,5 +292,5 @@ def test_give_back_trouble_ends_once_an_armed_host_knows_its_next_boot(
 ) -> None:
     rig = postponed_give_back(start, mode)
     rig.pin_errors = [NotGivenBackError("update-grub fails")]
-    rig.runner.learn_next(outlook_of(GOOD, wanted))
+    rig.runner.handle_wanted_boot_set(outlook_of(GOOD, wanted))
     assert ("boot loader" in rig.troubles) is stays

@@ -34,7 +34,7 @@ from trialboot.core.trial.values import (
     Hold,
     Probation,
     Trial,
-    tell_cluster,
+    make_node_update,
 )
 from trialboot.core.words import Phase
 from trialboot.daemon.trial import MAX_UNKNOWN_SECONDS
@@ -57,7 +57,7 @@ def of_last_boot(trial: Trial) -> Trial:
 def test_booted_candidate_begins_its_trial(start) -> None:
     rig = start(of_last_boot(WAITING))
     assert not rig.runner.knows_what_runs
-    assert rig.runner.learn_boot(outlook_of(NEW, NEW))
+    assert rig.runner.handle_running_boot_set(outlook_of(NEW, NEW))
     assert (rig.stored.trial.phase, rig.runner.knows_what_runs) == (Phase.TRIAL, True)
 
 
@@ -65,30 +65,32 @@ def test_snapshot_from_before_a_late_one_shot_is_repeated(start) -> None:
     rig = start(of_last_boot(WAITING), BootOnce(NEW.entry))
     rig.runner.finish()
     rig.later()
-    assert rig.runner.learn_boot(outlook_of(GOOD, NEW)) is False
+    assert rig.runner.handle_running_boot_set(outlook_of(GOOD, NEW)) is False
     assert rig.later() == ["snapshot"]
-    assert rig.runner.learn_boot(outlook_of(GOOD, NEW, once_pending=True))
+    assert rig.runner.handle_running_boot_set(outlook_of(GOOD, NEW, once_pending=True))
     assert (rig.trial.phase, rig.trial.condemned) == (Phase.ARMED, ())
 
 
 def test_unfinished_decision_is_finished_before_the_boot_is_learned(start) -> None:
     rig = start(of_last_boot(STEADY), ForgetOnce())
-    assert rig.runner.learn_boot(UNCHANGED)
+    assert rig.runner.handle_running_boot_set(UNCHANGED)
     assert (rig.pinned, rig.trial.boot) == (["ForgetOnce"], HERE)
 
 
 @pytest.mark.parametrize(("running", "boot"), [(GOOD, HERE), (BLIND, LATER)])
 def test_desired_state_is_renewed_once_it_is_known_what_runs(start, running, boot) -> None:
     rig = start(of_last_boot(STEADY))
-    store.save_desired(rig.host, tell_cluster(rig.trial, AT, "BootProven", "sound").desired)
-    rig.runner.learn_boot(outlook_of(running, GOOD))
-    assert store.load_desired(rig.host).boot == boot
+    store.save_desired_state(
+        rig.host, make_node_update(rig.trial, AT, "BootProven", "sound").desired
+    )
+    rig.runner.handle_running_boot_set(outlook_of(running, GOOD))
+    assert store.load_desired_state(rig.host).boot == boot
 
 
 def test_record_that_has_become_readable_replaces_its_placeholder(start) -> None:
     rig = start(Trial(report_only="the record cannot be read"))
     store.save_decision(rig.host, Decision(trial=STEADY))
-    rig.runner.learn_boot(UNCHANGED)
+    rig.runner.handle_running_boot_set(UNCHANGED)
     assert rig.trial == STEADY
 
 
@@ -96,7 +98,7 @@ def test_record_that_is_damaged_later_does_not_replace_the_trial(start) -> None:
     rig = start(STEADY)
     for file in rig.host.path(store.STATE).rglob("decision.json"):
         file.write_text("{")
-    rig.runner.learn_boot(UNCHANGED)
+    rig.runner.handle_running_boot_set(UNCHANGED)
     assert rig.trial == STEADY
 
 
@@ -104,7 +106,7 @@ def test_crash_of_the_last_boot_counts_for_the_probation(start) -> None:
     rig = start(of_last_boot(ON_PROBATION))
     end = BootEnd(boot=LATER, found_in=HERE, at=AT, release="6.1-new", how=Ending.PANIC)
     store.ENDS.save(rig.host, Ends(boot=HERE, ends=(end,)))
-    rig.runner.learn_boot(outlook_of(NEW, NEW))
+    rig.runner.handle_running_boot_set(outlook_of(NEW, NEW))
     assert rig.trial.probation.crashes == 1
     assert rig.runner.probation_seconds == 7 * 86400
 
@@ -113,7 +115,7 @@ def test_boot_that_obeyed_a_drill_is_cut_off(start) -> None:
     wanted = Drill(failure=Failure.NETWORK, at=AT, boot=LATER, entry=GOOD.entry)
     rig = start(of_last_boot(replace(STEADY, drill=wanted)))
     drill.ORDER.save(rig.host, Order(at=AT, boot=LATER, failed_at=AT, failed=HERE))
-    rig.runner.learn_boot(UNCHANGED)
+    rig.runner.handle_running_boot_set(UNCHANGED)
     assert rig.trial.drill.cut_off == HERE
 
 
@@ -122,7 +124,7 @@ def test_boot_that_obeyed_a_drill_is_cut_off(start) -> None:
 
 def test_change_is_armed(start) -> None:
     rig = start(STEADY)
-    rig.runner.learn_next(outlook_of(GOOD, NEW))
+    rig.runner.handle_wanted_boot_set(outlook_of(GOOD, NEW))
     assert (rig.pinned, rig.troubles) == ([PIN_AND_TRY], {})
     assert rig.later(MAX_UNKNOWN_SECONDS) == ["pin"]
 
@@ -130,40 +132,40 @@ def test_change_is_armed(start) -> None:
 def test_snapshot_retries_an_unfinished_decision_once(start) -> None:
     rig = start(STEADY, ForgetOnce())
     rig.pin_errors = [HostError("grubenv is read-only")] * 2
-    rig.runner.learn_next(outlook_of(GOOD, NEW))
+    rig.runner.handle_wanted_boot_set(outlook_of(GOOD, NEW))
     assert (rig.pinned, rig.trial) == (["ForgetOnce"], STEADY)
 
 
 def test_nothing_is_armed_before_this_boot_is_stored(start) -> None:
     rig = start(of_last_boot(STEADY))
-    rig.runner.learn_next(outlook_of(GOOD, NEW))
+    rig.runner.handle_wanted_boot_set(outlook_of(GOOD, NEW))
     assert rig.pinned == []
 
 
 @pytest.mark.parametrize("mode", ["armed", "observe"])
 def test_uncontrolled_loader_is_a_trouble_only_if_armed(start, mode) -> None:
     rig = start(STEADY, mode=mode)
-    rig.runner.learn_next(replace(UNCHANGED, controlled=False))
+    rig.runner.handle_wanted_boot_set(replace(UNCHANGED, controlled=False))
     assert ("loader" in rig.troubles) is (mode == "armed")
 
 
 def test_repair_is_checked_by_one_more_snapshot(start) -> None:
     rig = start(STEADY)
-    rig.runner.learn_next(DAMAGED)
+    rig.runner.handle_wanted_boot_set(DAMAGED)
     assert rig.troubles == {"known-good": "it is not whole: its kernel is gone"}
     assert (rig.pinned, rig.later()) == (["Repair good"], ["pin", "snapshot"])
-    rig.runner.learn_next(DAMAGED)
+    rig.runner.handle_wanted_boot_set(DAMAGED)
     assert rig.later() == ["pin"], "lasting damage must not cause a loop"
-    rig.runner.learn_next(DAMAGED)
+    rig.runner.handle_wanted_boot_set(DAMAGED)
     assert rig.later() == ["pin", "snapshot"]
-    rig.runner.learn_next(UNCHANGED)
+    rig.runner.handle_wanted_boot_set(UNCHANGED)
     assert rig.troubles == {}
 
 
 def test_repair_that_was_not_decided_needs_no_snapshot(start) -> None:
     rig = start(STEADY)
     rig.break_disk()
-    rig.runner.learn_next(DAMAGED)
+    rig.runner.handle_wanted_boot_set(DAMAGED)
     assert rig.later() == []
 
 
@@ -173,20 +175,20 @@ def test_repair_that_was_not_decided_needs_no_snapshot(start) -> None:
 def test_room_is_made_only_while_the_known_good_is_intact(start, outlook, done) -> None:
     rig = start(replace(STEADY, previous=OTHER.boot_set))
     crowded = BootPartitionFull(at=AT, fingerprint=OTHER.boot_set.fingerprint, why="3 MiB free")
-    rig.runner.learn_next(replace(outlook, crowded=crowded))
+    rig.runner.handle_wanted_boot_set(replace(outlook, crowded=crowded))
     assert rig.pinned == [done]
 
 
 def test_cured_boot_set_is_armed_by_the_same_snapshot(start) -> None:
     rig = start(replace(RECOVERED, condemned=(replace(condemned(NEW), programs=("cilium 1",)),)))
-    rig.runner.learn_next(outlook_of(GOOD, NEW, taken_with="cilium 2"))
+    rig.runner.handle_wanted_boot_set(outlook_of(GOOD, NEW, taken_with="cilium 2"))
     assert rig.pinned == [PIN_AND_TRY]
 
 
 def test_change_that_ends_a_guard_is_armed_by_the_same_snapshot(start) -> None:
     guarded = replace(ON_PROBATION.probation, guard=NEW.entry)
     rig = start(replace(ON_PROBATION, probation=guarded))
-    rig.runner.learn_next(outlook_of(NEW, OTHER, once=NEW))
+    rig.runner.handle_wanted_boot_set(outlook_of(NEW, OTHER, once=NEW))
     assert rig.pinned == [
         "ForgetOnce, PinKnownGood new",
         "PinKnownGood new, Keep other, BootOnce other",
@@ -195,19 +197,19 @@ def test_change_that_ends_a_guard_is_armed_by_the_same_snapshot(start) -> None:
 
 def test_loader_is_given_back_after_a_day_without_a_known_next_boot(start) -> None:
     rig = start(STEADY)
-    rig.runner.learn_next(UNKNOWN)
+    rig.runner.handle_wanted_boot_set(UNKNOWN)
     assert rig.starts_after(MAX_UNKNOWN_SECONDS, "snapshot")
     assert rig.trial.pinned
-    rig.runner.learn_next(UNKNOWN)
+    rig.runner.handle_wanted_boot_set(UNKNOWN)
     assert not rig.trial.pinned
 
 
 def test_known_next_boot_restarts_that_day(start) -> None:
     rig = start(STEADY)
-    rig.runner.learn_next(UNKNOWN)
-    rig.runner.learn_next(UNCHANGED)
+    rig.runner.handle_wanted_boot_set(UNKNOWN)
+    rig.runner.handle_wanted_boot_set(UNCHANGED)
     assert rig.later(MAX_UNKNOWN_SECONDS) == []
-    rig.runner.learn_next(UNKNOWN)
+    rig.runner.handle_wanted_boot_set(UNKNOWN)
     assert rig.trial.pinned
 
 
@@ -217,7 +219,7 @@ def held_until(time: str) -> Trial:
 
 def test_end_of_a_hold_takes_a_snapshot(start) -> None:
     rig = start(held_until("2026-01-01T01:00:00Z"))
-    rig.runner.learn_next(UNCHANGED)
+    rig.runner.handle_wanted_boot_set(UNCHANGED)
     assert rig.troubles == {}
     assert rig.starts_after(3601, "snapshot")
 
@@ -226,7 +228,7 @@ def test_end_of_a_hold_takes_a_snapshot(start) -> None:
 def test_only_a_synchronised_clock_ends_a_hold(start, is_synchronised) -> None:
     rig = start(held_until("2025-01-01T00:00:00Z"))
     rig.bus.is_synchronised = is_synchronised
-    rig.runner.learn_next(UNCHANGED)
+    rig.runner.handle_wanted_boot_set(UNCHANGED)
     assert (rig.trial.hold is None) is is_synchronised
     assert ("hold" in rig.troubles) is not is_synchronised
     assert rig.starts_after(LOOK_AGAIN, "snapshot") is not is_synchronised
@@ -259,13 +261,13 @@ def test_recall_applies_to_the_known_good_of_a_known_boot(start, trial, recalled
 def test_retry_request_on_the_node_forgives_and_takes_a_snapshot(start) -> None:
     rig = start(RECOVERED)
     store.RETRY_REQUEST.save(rig.host, AT)
-    rig.runner.end_delivery("done")
+    rig.runner.on_node_worker_ended("done")
     assert (rig.trial.condemned, rig.snapshots.stale, rig.later()) == ((), True, ["snapshot"])
 
 
 def test_end_of_the_node_worker_is_reported_and_recorded(start) -> None:
     rig = start(RECOVERED)
     rig.leave_trouble("node", HostError("no route"))
-    rig.runner.end_delivery("failed")
+    rig.runner.on_node_worker_ended("failed")
     assert rig.troubles == {"node": "no route"}
     assert rig.observer.decisions == [Decision(trial=RECOVERED)]

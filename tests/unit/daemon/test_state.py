@@ -9,7 +9,7 @@ from tests.fakes.folder import folder_host
 from trialboot.core.trial.values import Trial
 from trialboot.daemon.loop import Loop
 from trialboot.daemon.state import StatePublisher
-from trialboot.report.state import View
+from trialboot.report.state import StateSources
 from trialboot.writers import store
 
 
@@ -21,15 +21,15 @@ from trialboot.writers import store
         ("canceled", "timeout", "the worker ended: canceled"),
     ],
 )
-def test_a_worker_that_had_no_time_is_no_riddle(
+def test_worker_timeout_or_failure_is_reported_with_its_cause(
     tmp_path: Path, result: str, systemd: str, told: str
 ) -> None:
     def call(*words: Any, **_: Any) -> Any:
         return systemd if words[-1] == "Result" else "/unit"
 
     host = folder_host(tmp_path, call=call)
-    view = View(at="2026-01-01T00:00:00Z", mode="armed", trial=Trial(), outlook=None)
+    view = StateSources(at="2026-01-01T00:00:00Z", mode="armed", trial=Trial(), outlook=None)
     publisher = StatePublisher(host, Loop(host).timer(print), lambda: view)
     assert publisher.add_worker_trouble("snapshot", result, None) == told
-    store.save(host, store.trouble_of("snapshot"), store.Trouble(kind="x", why="no /boot"))
+    store.save(host, store.trouble_record("snapshot"), store.Trouble(kind="x", why="no /boot"))
     assert publisher.add_worker_trouble("snapshot", result, None) == "no /boot"

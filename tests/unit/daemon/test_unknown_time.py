@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from trialboot.core.errors import HostError
-from trialboot.daemon.clock import ClockWatch, UnknownTime
+from trialboot.daemon.clock import ClockWatch, UnknownBootSetTimer
 from trialboot.host.door import Host
 from trialboot.writers import store
 
@@ -52,23 +52,23 @@ def since(machine: Machine) -> object:
     return store.load(machine.host, store.UNKNOWN_SINCE, str)
 
 
-def test_it_is_counted_over_restarts_and_reboots(tmp_path: Path) -> None:
+def test_elapsed_time_is_counted_across_restarts_and_reboots(tmp_path: Path) -> None:
     machine = Machine(tmp_path)
-    first = UnknownTime(machine.host)
+    first = UnknownBootSetTimer(machine.host)
     assert first.seconds() == 0
     machine.passes(3600)
     assert first.seconds() == 3600
     machine.uptime = 5.0
     machine.time += timedelta(hours=1)
-    assert UnknownTime(machine.host).seconds() == 7200
+    assert UnknownBootSetTimer(machine.host).seconds() == 7200
 
 
-def test_a_clock_that_is_ahead_until_it_is_synchronised_ends_nothing(tmp_path: Path) -> None:
+def test_unsynchronised_clock_in_the_future_does_not_add_elapsed_time(tmp_path: Path) -> None:
     machine = Machine(tmp_path)
-    UnknownTime(machine.host).seconds()
+    UnknownBootSetTimer(machine.host).seconds()
     machine.uptime, machine.synchronised = 5.0, False
     machine.time += timedelta(days=4000)
-    booted = UnknownTime(machine.host)
+    booted = UnknownBootSetTimer(machine.host)
     assert booted.seconds() == 0
     machine.passes(30)
     assert booted.seconds() == 30
@@ -76,10 +76,10 @@ def test_a_clock_that_is_ahead_until_it_is_synchronised_ends_nothing(tmp_path: P
     assert booted.seconds() == 600
 
 
-def test_a_clock_that_is_behind_when_it_begins_does_not_end_it_later(tmp_path: Path) -> None:
+def test_clock_jump_from_1970_does_not_add_elapsed_time(tmp_path: Path) -> None:
     machine = Machine(tmp_path)
     machine.time, machine.synchronised = datetime(1970, 1, 1, tzinfo=timezone.utc), False
-    unknown = UnknownTime(machine.host)
+    unknown = UnknownBootSetTimer(machine.host)
     assert unknown.seconds() == 0
     assert since(machine) is None
     machine.passes(60)
@@ -88,28 +88,28 @@ def test_a_clock_that_is_behind_when_it_begins_does_not_end_it_later(tmp_path: P
     assert since(machine) == "2026-03-01T11:59:00Z"
 
 
-def test_what_an_older_release_stored_by_a_clock_that_was_ahead_is_begun_anew(
+def test_stored_start_time_in_the_future_is_reset(
     tmp_path: Path,
 ) -> None:
     machine = Machine(tmp_path)
     store.save(machine.host, store.UNKNOWN_SINCE, "2036-01-01T00:00:00Z")
-    assert UnknownTime(machine.host).seconds() == 0
+    assert UnknownBootSetTimer(machine.host).seconds() == 0
     assert since(machine) == "2026-03-01T12:00:00Z"
 
 
-def test_without_a_service_that_synchronises_the_clock_counts_after_hours(
+def test_clock_is_trusted_after_six_hours_without_timedated(
     tmp_path: Path,
 ) -> None:
     machine = Machine(tmp_path)
     store.save(machine.host, store.UNKNOWN_SINCE, "2026-02-28T12:00:00Z")
     machine.synchronised = None
-    unknown = UnknownTime(machine.host)
+    unknown = UnknownBootSetTimer(machine.host)
     assert unknown.seconds() == 0
     machine.passes(6 * 3600)
     assert unknown.seconds() == DAY + 6 * 3600
 
 
-def test_a_clock_that_was_synchronised_is_asked_again_only_after_a_jump(tmp_path: Path) -> None:
+def test_ntp_status_is_queried_again_only_after_clock_jump(tmp_path: Path) -> None:
     machine = Machine(tmp_path)
     clock = ClockWatch(machine.host)
     steps: tuple[Callable[[], object], ...] = (

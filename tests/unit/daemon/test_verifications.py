@@ -12,7 +12,7 @@ from trialboot.daemon.verifications import (
     LONGEST_RUN,
     QUIET_AFTER_NETWORK,
     TRY_AGAIN,
-    Verifications,
+    VerificationScheduler,
 )
 
 NETWORKD = "systemd-networkd.service"
@@ -26,7 +26,7 @@ class VerifyDesk(Desk):
         super().begins()
         self.clock.seconds = 1000.0
         self.held, self.early = False, 0.0
-        self.verifications = Verifications(
+        self.verifications = VerificationScheduler(
             self.host,
             self.loop,
             start=self.start,
@@ -53,14 +53,14 @@ def desk(tmp_path: Path) -> VerifyDesk:
     return VerifyDesk(tmp_path)
 
 
-def test_the_first_one_begins_once(desk: VerifyDesk) -> None:
+def test_first_verification_starts_only_once(desk: VerifyDesk) -> None:
     desk.verifications.begin_first()
     desk.verifications.end(PAUSE)
     desk.verifications.begin_first()
     assert len(desk.starts) == 1
 
 
-def test_the_first_one_lets_the_start_of_the_system_end(desk: VerifyDesk) -> None:
+def test_first_verification_waits_for_system_startup_to_finish(desk: VerifyDesk) -> None:
     desk.early = 40.0
     desk.verifications.begin_first()
     desk.later(5)
@@ -76,7 +76,7 @@ def test_the_first_one_lets_the_start_of_the_system_end(desk: VerifyDesk) -> Non
     assert len(desk.starts) == 1
 
 
-def test_the_network_is_not_verified_apart_while_the_first_one_is_to_come(
+def test_network_restart_before_first_verification_adds_no_extra_run(
     desk: VerifyDesk,
 ) -> None:
     desk.early = 40.0
@@ -88,7 +88,7 @@ def test_the_network_is_not_verified_apart_while_the_first_one_is_to_come(
     assert desk.starts == [1040.0]
 
 
-def test_what_is_asked_for_meanwhile_follows_once(desk: VerifyDesk) -> None:
+def test_requests_during_a_run_cause_one_follow_up_run(desk: VerifyDesk) -> None:
     desk.verifications.begin()
     for _ in range(3):
         desk.verifications.request()
@@ -103,7 +103,9 @@ def test_what_is_asked_for_meanwhile_follows_once(desk: VerifyDesk) -> None:
 
 
 @pytest.mark.parametrize("is_asked_for", [False, True])
-def test_one_whose_end_was_lost_is_begun_again(desk: VerifyDesk, *, is_asked_for: bool) -> None:
+def test_verification_is_restarted_if_its_exit_was_missed(
+    desk: VerifyDesk, *, is_asked_for: bool
+) -> None:
     desk.verifications.begin()
     if is_asked_for:
         desk.verifications.request()
@@ -111,14 +113,14 @@ def test_one_whose_end_was_lost_is_begun_again(desk: VerifyDesk, *, is_asked_for
     assert len(desk.starts) == 2
 
 
-def test_what_systemd_refuses_is_tried_again(desk: VerifyDesk) -> None:
+def test_verification_start_refused_by_systemd_is_retried(desk: VerifyDesk) -> None:
     desk.refuses_jobs = True
     desk.verifications.begin()
     desk.later(TRY_AGAIN)
     assert len(desk.starts) == 2
 
 
-def test_what_is_held_back_begins_as_soon_as_nothing_holds_it(desk: VerifyDesk) -> None:
+def test_blocked_verification_starts_once_unblocked(desk: VerifyDesk) -> None:
     desk.held = True
     desk.verifications.request()
     desk.later(10 * CHECK_AGAIN)
@@ -128,7 +130,7 @@ def test_what_is_held_back_begins_as_soon_as_nothing_holds_it(desk: VerifyDesk) 
     assert len(desk.starts) == 1
 
 
-def test_a_burst_is_named_once_and_verified_once_it_rests(desk: VerifyDesk) -> None:
+def test_burst_of_service_restarts_causes_one_verification_when_quiet(desk: VerifyDesk) -> None:
     desk.judge()
     desk.later(SHORTEST_PAUSE)
     assert desk.hear("cron.service") == ""
@@ -144,7 +146,7 @@ def test_a_burst_is_named_once_and_verified_once_it_rests(desk: VerifyDesk) -> N
     assert len(desk.starts) == 1
 
 
-def test_a_verification_that_begins_answers_the_burst_before_it(desk: VerifyDesk) -> None:
+def test_started_verification_covers_earlier_service_restarts(desk: VerifyDesk) -> None:
     desk.hear(NETWORKD)
     desk.verifications.begin()
     desk.verifications.end(PAUSE)
@@ -152,7 +154,9 @@ def test_a_verification_that_begins_answers_the_burst_before_it(desk: VerifyDesk
     assert len(desk.starts) == 1
 
 
-def test_restarts_without_rest_are_not_waited_for_for_ever(desk: VerifyDesk) -> None:
+def test_continuous_service_restarts_do_not_postpone_verification_forever(
+    desk: VerifyDesk,
+) -> None:
     for _ in range(int(LONGEST_BURST) + 1):
         desk.hear(NETWORKD)
         desk.later(1)
@@ -161,7 +165,7 @@ def test_restarts_without_rest_are_not_waited_for_for_ever(desk: VerifyDesk) -> 
 
 
 @pytest.mark.parametrize("every", [1, 5, 11, 45])
-def test_a_service_that_crashes_for_an_hour_has_it_verified_once_a_minute_at_most(
+def test_crash_looping_service_triggers_at_most_one_run_per_minute(
     desk: VerifyDesk, every: int
 ) -> None:
     took = 30

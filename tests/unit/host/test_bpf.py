@@ -19,50 +19,52 @@ KINDS = {
 
 
 @pytest.mark.parametrize("count", [64, 65, 4096])
-def test_room_is_made_for_many_programs(count: int) -> None:
+def test_query_buffer_grows_for_many_programs(count: int) -> None:
     kernel = FakeKernel(attached={INET4_CONNECT: list(range(1, count + 1))})
 
-    assert bpf.query(kernel.syscall, 3, INET4_CONNECT) == tuple(range(1, count + 1))
+    assert bpf.query_attached_programs(kernel.syscall, 3, INET4_CONNECT) == tuple(
+        range(1, count + 1)
+    )
 
 
-def test_room_is_not_made_without_end() -> None:
+def test_query_fails_when_programs_exceed_buffer_limit() -> None:
     kernel = FakeKernel(attached={INET4_CONNECT: list(range(1, 5000))})
 
     with pytest.raises(OSError, match="No space left"):
-        bpf.query(kernel.syscall, 3, INET4_CONNECT)
+        bpf.query_attached_programs(kernel.syscall, 3, INET4_CONNECT)
 
 
 @pytest.mark.parametrize("kind", KINDS)
 def test_all_objects_of_a_kind_are_listed(kind: bpf.ObjectKind) -> None:
-    assert list(bpf.ids(KINDS[kind].syscall, kind)) == [7, 9]
+    assert list(bpf.iter_object_ids(KINDS[kind].syscall, kind)) == [7, 9]
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_a_kind_that_the_kernel_does_not_know_has_none(kind: bpf.ObjectKind) -> None:
+def test_object_kind_unsupported_by_kernel_lists_no_ids(kind: bpf.ObjectKind) -> None:
     kernel = FakeKernel(refused={-kind.list: errno.EINVAL})
 
-    assert list(bpf.ids(kernel.syscall, kind)) == []
+    assert list(bpf.iter_object_ids(kernel.syscall, kind)) == []
 
 
-def test_a_list_that_may_not_be_read_is_an_error() -> None:
+def test_listing_ids_without_privilege_raises_permission_error() -> None:
     kernel = FakeKernel(refused={-bpf.MAP_GET_NEXT_ID: errno.EPERM})
 
     with pytest.raises(PermissionError):
-        list(bpf.ids(kernel.syscall, bpf.MAPS))
+        list(bpf.iter_object_ids(kernel.syscall, bpf.MAPS))
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_an_object_that_went_away_is_not_described(kind: bpf.ObjectKind) -> None:
+def test_read_info_returns_none_for_removed_object(kind: bpf.ObjectKind) -> None:
     assert bpf.read_info(KINDS[kind].syscall, kind, 8) is None
 
 
-def test_a_link_that_is_only_being_made_is_not_there_yet() -> None:
+def test_read_info_returns_none_for_link_still_being_created() -> None:
     kernel = FakeKernel(bpf_links={7: b"7"}, refused={-bpf.LINKS.open: errno.EAGAIN})
 
     assert bpf.read_info(kernel.syscall, bpf.LINKS, 7) is None
 
 
-def test_an_object_is_described_and_closed() -> None:
+def test_read_info_returns_info_and_closes_descriptor() -> None:
     kernel = FakeKernel({2: "in"})
 
     info = bpf.read_info(kernel.syscall, bpf.PROGRAMS, 2)
@@ -73,7 +75,7 @@ def test_an_object_is_described_and_closed() -> None:
         os.fstat(kernel.descriptors[0])
 
 
-def test_a_program_is_closed_even_if_it_tells_nothing() -> None:
+def test_descriptor_is_closed_when_read_info_fails() -> None:
     kernel = FakeKernel({2: "in"}, refused={-bpf.OBJ_GET_INFO_BY_FD: errno.EPERM})
 
     with pytest.raises(PermissionError):
@@ -94,17 +96,17 @@ def test_a_program_is_closed_even_if_it_tells_nothing() -> None:
         (b"\xff\x01", "\ufffd\x01"),
     ],
 )
-def test_a_maps_name_has_no_number_at_its_end(told: bytes, base: str) -> None:
+def test_map_name_strips_numeric_suffix(told: bytes, base: str) -> None:
     assert bpf.map_name(bytes(24) + told.ljust(16, b"\0") + bytes(48)) == base
 
 
-def test_a_processor_without_a_number_for_bpf_is_refused_not_guessed() -> None:
+def test_unknown_cpu_architecture_raises_enosys() -> None:
     with pytest.raises(OSError, match="vax") as caught:
         bpf.bpf(bpf.PROG_QUERY, ctypes.create_string_buffer(64), "vax")
     assert caught.value.errno == errno.ENOSYS
 
 
-def test_the_true_system_call_tells_its_errno() -> None:
+def test_real_syscall_with_invalid_command_raises_oserror() -> None:
     with pytest.raises(OSError, match=r"bpf\(2\) command 999"):
         bpf.bpf(999, ctypes.create_string_buffer(64))
 
@@ -113,7 +115,7 @@ def _open() -> int:
     return os.open("/dev/null", os.O_RDONLY | os.O_CLOEXEC)
 
 
-def test_a_refusal_comes_with_the_verifiers_log() -> None:
+def test_rejected_program_error_includes_verifier_log() -> None:
     def kernel(command: int, attributes: bpf.Attributes) -> int:
         assert command == bpf.PROG_LOAD
         kind, count, _, _, level, size, log = struct.unpack_from("=IIQQIIQ", attributes)
@@ -126,7 +128,7 @@ def test_a_refusal_comes_with_the_verifiers_log() -> None:
     assert (refused.value.errno, refused.value.log) == (errno.EINVAL, "R1 is not a scalar\n")
 
 
-def test_a_verifier_that_was_interrupted_is_asked_again() -> None:
+def test_program_load_is_retried_on_eagain() -> None:
     left = [BlockingIOError()] * 3
 
     def kernel(_command: int, attributes: bpf.Attributes) -> int:
@@ -138,7 +140,7 @@ def test_a_verifier_that_was_interrupted_is_asked_again() -> None:
     assert bpf.load_program(kernel, 18, bytes(8), expected_attach=14) == 7
 
 
-def test_a_map_is_made_as_it_is_asked_for() -> None:
+def test_create_map_passes_type_and_sizes_to_kernel() -> None:
     def kernel(command: int, attributes: bpf.Attributes) -> int:
         assert command == bpf.MAP_CREATE
         assert struct.unpack_from("=IIII", attributes) == (3, 4, 4, 1)

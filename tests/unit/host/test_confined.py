@@ -15,13 +15,15 @@ ROOM = 2 << 30
 NETWORK = Path("/proc/self/ns/net")
 
 
-def test_the_answer_comes_back_also_a_long_and_an_empty_one() -> None:
+def test_empty_short_and_long_results_are_returned() -> None:
     for answer in (b"", b"yes", bytes(300_000)):
-        assert confined.call(lambda answer=answer: answer, seconds=20, memory=ROOM) == answer  # type: ignore[misc]
+        assert (
+            confined.call_in_child(lambda answer=answer: answer, seconds=20, memory=ROOM) == answer
+        )  # type: ignore[misc]
 
 
-def test_it_is_another_process() -> None:
-    there = confined.call(lambda: str(os.getpid()).encode(), seconds=20, memory=ROOM)
+def test_function_runs_in_separate_process() -> None:
+    there = confined.call_in_child(lambda: str(os.getpid()).encode(), seconds=20, memory=ROOM)
     assert int(there) != os.getpid()
 
 
@@ -58,12 +60,14 @@ def _grow() -> bytes:
         (lambda: bytes(3 << 20), 20, "its result is too large"),
     ],
 )
-def test_how_it_ended_is_told(function: confined.Function, seconds: float, why: str) -> None:
+def test_child_failure_raises_error_with_cause(
+    function: confined.Function, seconds: float, why: str
+) -> None:
     with pytest.raises(HostError, match=why):
-        confined.call(function, seconds=seconds, memory=ROOM)
+        confined.call_in_child(function, seconds=seconds, memory=ROOM)
 
 
-def test_a_child_that_holds_out_against_its_alarm_is_killed(
+def test_child_that_ignores_sigalrm_is_killed(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     def deaf() -> bytes:
@@ -72,10 +76,10 @@ def test_a_child_that_holds_out_against_its_alarm_is_killed(
 
     monkeypatch.setattr(confined, "_GRACE", 0.1)
     with pytest.raises(HostError, match="it took more than 0 s"):
-        confined.call(deaf, seconds=0.1, memory=ROOM)
+        confined.call_in_child(deaf, seconds=0.1, memory=ROOM)
 
 
-def test_namespaces_are_its_own() -> None:
+def test_child_gets_its_own_network_namespace() -> None:
     if os.geteuid() != 0:
         pytest.skip("needs root")
     here = str(NETWORK.readlink())
@@ -83,12 +87,12 @@ def test_namespaces_are_its_own() -> None:
     def look() -> bytes:
         return str(NETWORK.readlink()).encode()
 
-    there = confined.call(look, seconds=20, memory=ROOM, namespaces=confined.NEW_NETWORK)
+    there = confined.call_in_child(look, seconds=20, memory=ROOM, namespaces=confined.NEW_NETWORK)
     assert there.decode() != here
     assert str(NETWORK.readlink()) == here
 
 
 def test_no_child_is_left_behind() -> None:
     before = psutil.Process().children()  # of other tests
-    confined.call(lambda: b"", seconds=20, memory=ROOM)
+    confined.call_in_child(lambda: b"", seconds=20, memory=ROOM)
     assert set(psutil.Process().children()) <= set(before)

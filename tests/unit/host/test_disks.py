@@ -7,7 +7,7 @@ import pytest
 
 from trialboot.host.door import Host
 from trialboot.host.mounts import Mount, disks_below
-from trialboot.host.sectors import read_written_sectors, write_sectors
+from trialboot.host.sectors import read_sectors_uncached, write_sectors
 
 PARTITIONS = {
     "sda": ("sda1", "sda2"),
@@ -55,7 +55,7 @@ LAYOUTS = {
 
 
 @pytest.mark.parametrize(("device", "source", "disks"), LAYOUTS.values(), ids=LAYOUTS)
-def test_the_disks_are_found_below_each_layer(
+def test_backing_disks_are_found_through_partitions_raid_and_lvm(
     host: Host, device: str, source: str, disks: tuple[str, ...]
 ) -> None:
     if device:
@@ -64,7 +64,7 @@ def test_the_disks_are_found_below_each_layer(
     assert disks_below(host, mount) == disks
 
 
-def test_a_host_without_disks_has_none(tmp_path: Path) -> None:
+def test_no_backing_disks_on_host_without_block_devices(tmp_path: Path) -> None:
     mount = Mount(root="/", place="/", file_system="ext4", device="8:1", source="/dev/sda1")
     assert disks_below(Host(root=tmp_path), mount) == ()
 
@@ -73,11 +73,11 @@ def test_sectors_are_read_across_pages_and_up_to_the_end(tmp_path: Path) -> None
     content = bytes(range(256)) * 64
     (tmp_path / "disk").write_bytes(content)
     host = Host(root=tmp_path)
-    assert read_written_sectors(host, "/disk", 3584, 1024) == content[3584:4608]
-    assert read_written_sectors(host, "/disk", 16000, 4096) == content[16000:]
+    assert read_sectors_uncached(host, "/disk", 3584, 1024) == content[3584:4608]
+    assert read_sectors_uncached(host, "/disk", 16000, 4096) == content[16000:]
 
 
-def test_what_is_read_back_after_a_write_comes_from_the_disk(
+def test_sector_write_evicts_affected_pages_from_page_cache(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The kernel forgets whole pages only, and a block of GRUB is smaller than one."""

@@ -12,25 +12,25 @@ from trialboot.core.errors import HostError
 from trialboot.host.door import Host, NotHandedInError, utc_now
 
 
-def test_absolute_paths_lie_below_the_root(tmp_path: Path) -> None:
+def test_absolute_paths_resolve_under_host_root(tmp_path: Path) -> None:
     host = Host(root=tmp_path)
     assert host.path("/etc/x") == tmp_path / "etc/x"
     assert host.path("//etc/x") == tmp_path / "etc/x"
     assert Host().path("/etc/x") == Path("/etc/x")
 
 
-def test_text_is_read_and_bytes_that_are_none_do_not_stop_it(tmp_path: Path) -> None:
+def test_read_text_replaces_invalid_utf8(tmp_path: Path) -> None:
     (tmp_path / "a").write_bytes(b"caf\xc3\xa9 \xff")
     assert Host(root=tmp_path).read_text("/a") == "café \ufffd"
 
 
-def test_a_file_that_cannot_be_read_is_named_as_the_host_knows_it(tmp_path: Path) -> None:
+def test_read_error_names_path_without_root_prefix(tmp_path: Path) -> None:
     with pytest.raises(HostError, match=r"^/proc/none: No such file or directory$") as error:
         Host(root=tmp_path).read_text("/proc/none")
     assert error.value.exit_code == 74
 
 
-def test_a_dangling_link_is_not_there(tmp_path: Path) -> None:
+def test_exists_is_false_for_dangling_symlink(tmp_path: Path) -> None:
     (tmp_path / "link").symlink_to("nowhere")
     assert not Host(root=tmp_path).exists("/link")
 
@@ -43,14 +43,14 @@ def test_the_clock_is_utc() -> None:
 # --- the bus ------------------------------------------------------------------------------------
 
 
-def test_only_who_calls_the_bus_pays_for_its_library() -> None:
+def test_importing_the_module_does_not_import_dbus() -> None:
     program = "import sys, trialboot.host.door; sys.exit('dbus' in sys.modules)"
     environment = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
     done = subprocess.run([sys.executable, "-c", program], check=False, env=environment)
     assert done.returncode == 0
 
 
-def test_a_name_that_no_file_can_have_is_not_there(tmp_path: Path) -> None:
+def test_exists_is_false_for_overlong_name_and_symlink_loop(tmp_path: Path) -> None:
     host = Host(root=tmp_path)
     assert not host.exists(f"/boot/vmlinuz-{'6' * 300}")
     (tmp_path / "loop").symlink_to("loop")
@@ -72,14 +72,14 @@ def test_a_name_that_no_file_can_have_is_not_there(tmp_path: Path) -> None:
     ],
     ids=["run", "run_check", "call", "now", "sleep", "monotonic"],
 )
-def test_a_folder_refuses_what_no_test_has_handed_in(
+def test_fake_root_host_rejects_calls_that_were_not_injected(
     tmp_path: Path, ask: Callable[[Host], object]
 ) -> None:
     with pytest.raises(NotHandedInError):
         ask(Host(root=tmp_path))
 
 
-def test_a_folder_uses_what_is_handed_in(tmp_path: Path) -> None:
+def test_fake_root_host_uses_injected_runner_and_clock(tmp_path: Path) -> None:
     host = Host(root=tmp_path, run=lambda argv: argv[0], now=utc_now)
     assert host.run(["true"]) == "true"
     assert host.moment().endswith("Z")

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.efi import LoadOption, format_option
+from trialboot.core.loaders.efi import LoadOption, format_load_option
 from trialboot.host import efi_variables
 from trialboot.host.door import Host
 
@@ -24,7 +24,7 @@ def file(root: Path, name: str) -> Path:
     return folder / f"{name}-{GUID}"
 
 
-def test_a_variable_is_attributes_and_value(tmp_path: Path) -> None:
+def test_variable_is_written_with_attributes_and_can_be_removed(tmp_path: Path) -> None:
     host, place = Host(root=tmp_path), file(tmp_path, "BootNext")
     assert efi_variables.read(host, "BootNext") is None
     for _ in range(2):
@@ -35,7 +35,7 @@ def test_a_variable_is_attributes_and_value(tmp_path: Path) -> None:
     assert not place.exists()
 
 
-def test_what_it_holds_already_is_not_written_again(tmp_path: Path) -> None:
+def test_unchanged_value_is_not_rewritten(tmp_path: Path) -> None:
     host, place = Host(root=tmp_path), file(tmp_path, "BootNext")
     efi_variables.write(host, "BootNext", b"\3\0")
     first = place.stat()
@@ -43,14 +43,14 @@ def test_what_it_holds_already_is_not_written_again(tmp_path: Path) -> None:
     assert place.stat().st_mtime_ns == first.st_mtime_ns
 
 
-def test_another_set_of_attributes_is_another_variable(tmp_path: Path) -> None:
+def test_variable_with_different_attributes_is_rewritten(tmp_path: Path) -> None:
     host, place = Host(root=tmp_path), file(tmp_path, "BootNext")
     place.write_bytes(b"\6\0\0\0\3\0")
     efi_variables.write(host, "BootNext", b"\3\0")
     assert place.read_bytes() == b"\7\0\0\0\3\0"
 
 
-def test_each_vendor_has_variables_of_its_own(tmp_path: Path) -> None:
+def test_variables_are_separated_by_vendor_guid(tmp_path: Path) -> None:
     host = Host(root=tmp_path)
     file(tmp_path, "BootNext")
     efi_variables.write(host, "X", b"ours", "4a67b082-0a4c-41cf-b6c7-440b29bb8c4f")
@@ -58,7 +58,7 @@ def test_each_vendor_has_variables_of_its_own(tmp_path: Path) -> None:
     assert efi_variables.read(host, "X", "4a67b082-0a4c-41cf-b6c7-440b29bb8c4f") == b"ours"
 
 
-def test_what_the_firmware_refuses_leaves_no_file(
+def test_write_rejected_by_firmware_leaves_no_file(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     host, place = Host(root=tmp_path), file(tmp_path, "BootNext")
@@ -80,19 +80,19 @@ def test_a_folder_in_place_of_a_variable_is_an_error(tmp_path: Path) -> None:
             act(host, "BootNext")
 
 
-def test_a_host_without_uefi_has_no_options(tmp_path: Path) -> None:
-    assert efi_variables.options(Host(root=tmp_path)) == {}
+def test_host_without_uefi_has_no_boot_options(tmp_path: Path) -> None:
+    assert efi_variables.read_boot_options(Host(root=tmp_path)) == {}
 
 
-def test_options_are_told_by_the_names_that_they_have(tmp_path: Path) -> None:
+def test_boot_options_are_listed_by_exact_variable_name(tmp_path: Path) -> None:
     known = LoadOption(description="x")
     for name in ("Boot000a", "Boot000A"):
-        file(tmp_path, name).write_bytes(struct.pack("<I", 7) + format_option(known))
+        file(tmp_path, name).write_bytes(struct.pack("<I", 7) + format_load_option(known))
     file(tmp_path, "Boot0001").write_bytes(b"")
     for other in ("BootOrder", "OsIndications", "Boot00001"):
         file(tmp_path, other).write_bytes(b"\7\0\0\0x")
     (file(tmp_path, "x").parent / "Boot0002-00000000-0000-0000-0000-000000000000").write_bytes(b"")
-    found = efi_variables.options(Host(root=tmp_path))
+    found = efi_variables.read_boot_options(Host(root=tmp_path))
     assert found == {
         "Boot000A": known,
         "Boot000a": known,
@@ -111,7 +111,7 @@ def guard(place: Path, sign: str) -> bool:
     return subprocess.run(words, check=False, capture_output=True).returncode == 0
 
 
-def test_a_guarded_variable_is_written_and_guarded_again(tmp_path: Path) -> None:
+def test_immutable_variable_is_written_and_made_immutable_again(tmp_path: Path) -> None:
     host, place = Host(root=tmp_path), file(tmp_path, "Guarded")
     place.write_bytes(b"\7\0\0\0old")
     if os.geteuid() != 0 or not guard(place, "+i"):

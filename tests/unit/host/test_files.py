@@ -9,16 +9,16 @@ import pytest
 from tests.unit.loaders.host_folder import PowerCutError, power_for
 from trialboot.core.errors import VaultError
 from trialboot.host.files import (
-    errors_as,
     make_folder,
     remove_durably,
     remove_if_empty,
+    reraise_oserror_as,
     write_durably,
 )
 from trialboot.host.hashes import file_sha256
 
 
-def test_a_record_is_replaced_with_its_mode_whatever_the_umask(tmp_path: Path) -> None:
+def test_durable_write_sets_mode_regardless_of_umask(tmp_path: Path) -> None:
     before = os.umask(0o077)
     try:
         write_durably(tmp_path / "a", b"1", mode=0o644)
@@ -31,7 +31,7 @@ def test_a_record_is_replaced_with_its_mode_whatever_the_umask(tmp_path: Path) -
 
 
 @pytest.mark.parametrize("effects", range(4))
-def test_a_power_cut_leaves_the_old_record_or_the_new_one(tmp_path: Path, effects: int) -> None:
+def test_durable_write_is_atomic_across_power_cut(tmp_path: Path, effects: int) -> None:
     file = tmp_path / "a"
     write_durably(file, b"old")
     try:
@@ -44,20 +44,20 @@ def test_a_power_cut_leaves_the_old_record_or_the_new_one(tmp_path: Path, effect
     assert [path.name for path in tmp_path.iterdir()] == ["a"]
 
 
-def test_a_draft_that_a_power_cut_left_is_no_obstacle(tmp_path: Path) -> None:
+def test_leftover_temp_file_does_not_block_write(tmp_path: Path) -> None:
     (tmp_path / ".a.draft").write_bytes(b"half of something longer")
     write_durably(tmp_path / "a", b"x")
     assert {path.name: path.read_bytes() for path in tmp_path.iterdir()} == {"a": b"x"}
 
 
-def test_a_file_that_another_process_deletes_first_is_no_error(
+def test_removing_concurrently_deleted_file_succeeds(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(Path, "exists", lambda _: True)
     assert remove_durably(tmp_path / "a")
 
 
-def test_an_error_names_the_file_also_where_the_system_does_not(
+def test_fsync_and_read_errors_include_file_name(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def full(_: int) -> None:
@@ -65,9 +65,15 @@ def test_an_error_names_the_file_also_where_the_system_does_not(
 
     (tmp_path / "damaged").symlink_to("/proc/self/mem")
     monkeypatch.setattr(os, "fsync", full)
-    with pytest.raises(VaultError, match=rf"^{tmp_path}/new: No space"), errors_as(VaultError):
+    with (
+        pytest.raises(VaultError, match=rf"^{tmp_path}/new: No space"),
+        reraise_oserror_as(VaultError),
+    ):
         write_durably(tmp_path / "new", b"x")
-    with pytest.raises(VaultError, match=rf"^{tmp_path}/damaged: Inp"), errors_as(VaultError):
+    with (
+        pytest.raises(VaultError, match=rf"^{tmp_path}/damaged: Inp"),
+        reraise_oserror_as(VaultError),
+    ):
         file_sha256(tmp_path / "damaged")
 
 

@@ -14,7 +14,7 @@ def readable(descriptor: int) -> bool:
     return bool(select.select([descriptor], [], [], 0.2)[0])
 
 
-def test_a_watched_folder_tells_of_what_is_renamed_into_it(tmp_path: Path) -> None:
+def test_rename_into_watched_folder_triggers_event(tmp_path: Path) -> None:
     watched, other = tmp_path / "spool", tmp_path / "other"
     watched.mkdir()
     other.write_text("x")
@@ -28,7 +28,7 @@ def test_a_watched_folder_tells_of_what_is_renamed_into_it(tmp_path: Path) -> No
         os.close(descriptor)
 
 
-def test_a_folder_that_is_not_there_cannot_be_watched(tmp_path: Path) -> None:
+def test_watching_missing_folder_fails_without_leaking_descriptor(tmp_path: Path) -> None:
     descriptors = set(Path("/proc/self/fd").iterdir())
     with pytest.raises(HostError, match="gone cannot be watched: No such file or directory"):
         watch_folders({tmp_path / "gone": IN_MOVED_TO})

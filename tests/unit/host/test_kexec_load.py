@@ -9,29 +9,29 @@ from tests.fakes.folder import write
 from trialboot.host import kexec_load
 
 
-def test_one_initrd_is_handed_over_as_it_is(tmp_path: Path) -> None:
+def test_single_initrd_is_passed_without_copying(tmp_path: Path) -> None:
     initrd = write(tmp_path, "initrd", b"12345")
-    with kexec_load.joined([initrd]) as file:
+    with kexec_load.open_concatenated_initrds([initrd]) as file:
         assert os.fstat(file.fileno()).st_ino == initrd.stat().st_ino
 
 
-def test_several_initrds_begin_at_four_bytes(tmp_path: Path) -> None:
+def test_multiple_initrds_are_joined_with_four_byte_alignment(tmp_path: Path) -> None:
     initrds = [write(tmp_path, f"{n}", c) for n, c in enumerate((b"12345", b"", b"1234", b"1"))]
-    with kexec_load.joined(initrds) as file:
+    with kexec_load.open_concatenated_initrds(initrds) as file:
         assert os.pread(file.fileno(), 100, 0) == b"12345\0\0\00012341\0\0\0"
 
 
 @pytest.mark.parametrize("initrds", [0, 1, 2])
-def test_what_is_no_kernel_is_refused_and_names_the_call(tmp_path: Path, initrds: int) -> None:
+def test_invalid_kernel_raises_error_naming_the_syscall(tmp_path: Path, initrds: int) -> None:
     kernel = write(tmp_path, "vmlinuz", b"no kernel")
     files = [write(tmp_path, f"initrd{n}", b"x") for n in range(initrds)]
     with pytest.raises(OSError, match="kexec_file_load") as error:
-        kexec_load.stage(kernel, files, "ro")
+        kexec_load.stage_kernel(kernel, files, "ro")
     assert error.value.errno
 
 
-def test_files_that_are_not_there_are_told(tmp_path: Path) -> None:
+def test_missing_kernel_or_initrd_raises_file_not_found(tmp_path: Path) -> None:
     with pytest.raises(FileNotFoundError):
-        kexec_load.stage(tmp_path / "vmlinuz", [], "ro")
+        kexec_load.stage_kernel(tmp_path / "vmlinuz", [], "ro")
     with pytest.raises(FileNotFoundError):
-        kexec_load.stage(write(tmp_path, "vmlinuz", b"x"), [tmp_path / "initrd"], "ro")
+        kexec_load.stage_kernel(write(tmp_path, "vmlinuz", b"x"), [tmp_path / "initrd"], "ro")

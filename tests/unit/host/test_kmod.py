@@ -16,7 +16,13 @@ from hypothesis import strategies as st
 
 from tests.fakes.module_files import PACK, depmod, install, missing, module, program
 from trialboot.core.errors import HostError
-from trialboot.host.kmod import MAX_MODULE_BYTES, look_up, unpack_gzip, unpack_xz, unpack_zstd
+from trialboot.host.kmod import (
+    MAX_MODULE_BYTES,
+    resolve_module_aliases,
+    unpack_gzip,
+    unpack_xz,
+    unpack_zstd,
+)
 
 RELEASE = "9.9.9-toy"
 NO_ZSTD = pytest.mark.skipif(bool(missing(".ko.zst")), reason=missing(".ko.zst") or "it is there")
@@ -40,17 +46,17 @@ def is_answer(unpack: Callable[[bytes], memoryview], packed: bytes) -> bool:
 
 
 @pytest.mark.parametrize("ending", ENDINGS)
-def test_what_was_packed_is_unpacked(ending: str) -> None:
+def test_compressed_module_round_trips(ending: str) -> None:
     assert UNPACK[ending](PACK[ending](SUCH)) == SUCH
 
 
 @pytest.mark.parametrize("ending", ENDINGS)
-def test_nothing_is_packed_and_unpacked(ending: str) -> None:
+def test_compressed_empty_file_round_trips(ending: str) -> None:
     assert bytes(UNPACK[ending](PACK[ending](b""))) == b""
 
 
 @pytest.mark.parametrize("ending", ENDINGS)
-def test_what_was_cut_short_is_refused(ending: str) -> None:
+def test_truncated_compressed_module_is_rejected(ending: str) -> None:
     packed = PACK[ending](SUCH)
     for kept in (0, 1, 4, 13, len(packed) // 2, len(packed) - 1):
         with pytest.raises(HostError, match="it cannot be unpacked: "):
@@ -58,19 +64,19 @@ def test_what_was_cut_short_is_refused(ending: str) -> None:
 
 
 @pytest.mark.parametrize("ending", ENDINGS)
-def test_a_bomb_is_refused(ending: str) -> None:
+def test_decompression_bomb_is_rejected(ending: str) -> None:
     with pytest.raises(HostError, match="it unpacks to more than 64 MiB"):
         UNPACK[ending](PACK[ending](bytes(MAX_MODULE_BYTES + 1)))
 
 
-def test_a_zstd_frame_that_only_claims_much_is_refused() -> None:
+def test_zstd_frame_declaring_huge_size_is_rejected() -> None:
     claims = bytes.fromhex("28b52ffd e0 0000000000000010 010000")
     with pytest.raises(HostError, match="it unpacks to more than 64 MiB"):
         unpack_zstd(claims)
 
 
 @NO_ZSTD
-def test_zstd_frames_that_do_not_tell_their_size_are_unpacked() -> None:
+def test_zstd_frames_without_content_size_are_unpacked() -> None:
     stream = subprocess.run(
         [program("zstd"), "-q", "-c", "--no-content-size"],
         input=SUCH,
@@ -80,7 +86,7 @@ def test_zstd_frames_that_do_not_tell_their_size_are_unpacked() -> None:
     assert unpack_zstd(stream + stream) == SUCH * 2
 
 
-def test_an_xz_stream_that_asks_for_much_memory_is_refused() -> None:
+def test_xz_stream_exceeding_memory_limit_is_rejected() -> None:
     header = bytearray(PACK[".ko.xz"](b"x"))
     header[16] = 34  # the size of the dictionary, 512 MiB, and the header's sum over it
     header[20:24] = struct.pack("<I", zlib.crc32(bytes(header[12:20])))
@@ -105,14 +111,14 @@ def test_a_damaged_stream_is_unpacked_or_refused(ending: str, data: st.DataObjec
     assert is_answer(UNPACK[ending], bytes(packed))
 
 
-def test_a_library_that_is_not_there_is_named(tmp_path: Path) -> None:
+def test_missing_shared_library_is_named_in_error(tmp_path: Path) -> None:
     with pytest.raises(HostError, match=r"^libnothing\.so\.9 cannot be used: "):
         unpack_zstd(b"", library="libnothing.so.9")
     with pytest.raises(HostError, match=r"^libnothing\.so\.9 cannot be used: "):
-        look_up(tmp_path, (), library="libnothing.so.9")
+        resolve_module_aliases(tmp_path, (), library="libnothing.so.9")
 
 
-def test_a_library_that_is_another_one_is_refused() -> None:
+def test_library_without_required_symbols_is_rejected() -> None:
     with pytest.raises(HostError, match=r"^libc\.so\.6 cannot be used: .*ZSTD_decompressBound"):
         unpack_zstd(b"", library="libc.so.6")
 
@@ -149,9 +155,9 @@ def tree(whole: Path, tmp_path: Path) -> Path:
     return Path(shutil.copytree(whole, tmp_path / RELEASE))
 
 
-def test_modules_answer_to_aliases_as_modprobe_finds_them(whole: Path) -> None:
+def test_aliases_resolve_to_modules_like_modprobe(whole: Path) -> None:
     asked = ("pci:v00008086d00001533sv1", "pci:v00008086d0001sv1", "both", "fs-inner", "none", "")
-    assert look_up(whole, asked) == (
+    assert resolve_module_aliases(whole, asked) == (
         ("pci:v00008086d00001533sv1", ("one", "two")),
         ("pci:v00008086d0001sv1", ("one",)),
         ("both", ("one", "other_name")),
@@ -162,8 +168,8 @@ def test_modules_answer_to_aliases_as_modprobe_finds_them(whole: Path) -> None:
 
 
 @given(alias=st.text(max_size=60))
-def test_any_alias_is_answered(whole: Path, alias: str) -> None:
-    ((asked, modules),) = look_up(whole, (alias,))
+def test_lookup_of_arbitrary_alias_never_raises(whole: Path, alias: str) -> None:
+    ((asked, modules),) = resolve_module_aliases(whole, (alias,))
     assert asked == alias
     assert isinstance(modules, tuple)
 
@@ -171,68 +177,70 @@ def test_any_alias_is_answered(whole: Path, alias: str) -> None:
 @pytest.mark.parametrize(
     "alias", ["a[b", "a]b", "[" * 999, "x" * 5000, "[" * 10**6, "\udcff", "a\0b"]
 )
-def test_what_can_be_no_alias_has_no_module(whole: Path, alias: str) -> None:
-    assert look_up(whole, (alias,)) == ((alias, ()),)
+def test_malformed_alias_matches_no_module(whole: Path, alias: str) -> None:
+    assert resolve_module_aliases(whole, (alias,)) == ((alias, ()),)
 
 
-def test_a_kernel_that_tells_nothing_of_what_is_built_in_is_asked_all_the_same(
+def test_lookup_works_with_empty_or_missing_builtin_alias_index(
     tree: Path,
 ) -> None:
     (tree / "modules.builtin.alias.bin").write_bytes(b"")
-    assert look_up(tree, ("both", "fs-inner")) == (
+    assert resolve_module_aliases(tree, ("both", "fs-inner")) == (
         ("both", ("one", "other_name")),
         ("fs-inner", ()),
     )
     (tree / "modules.builtin.alias.bin").unlink()
-    assert look_up(tree, ("both",)) == (("both", ("one", "other_name")),)
+    assert resolve_module_aliases(tree, ("both",)) == (("both", ("one", "other_name")),)
 
 
-def test_a_kernel_without_modules_is_asked_all_the_same(tmp_path: Path) -> None:
+def test_lookup_works_for_kernel_without_modules(tmp_path: Path) -> None:
     need_depmod()
     tree = install(tmp_path, RELEASE, {})
     depmod(tmp_path, RELEASE)
-    assert look_up(tree, ("both",)) == (("both", ()),)
+    assert resolve_module_aliases(tree, ("both",)) == (("both", ()),)
 
 
 INDEXES = ("modules.dep.bin", "modules.alias.bin", "modules.builtin.bin")
 
 
 @pytest.mark.parametrize("name", INDEXES)
-def test_an_index_that_is_not_there_is_told(tree: Path, name: str) -> None:
+def test_missing_index_is_named_in_error(tree: Path, name: str) -> None:
     (tree / name).unlink()
     with pytest.raises(HostError, match=f"^{name} cannot be read: No such file or directory$"):
-        look_up(tree, ("both",))
+        resolve_module_aliases(tree, ("both",))
 
 
 @pytest.mark.parametrize("name", [*INDEXES, "modules.builtin.alias.bin"])
-def test_an_index_that_was_cut_short_anywhere_never_reaches_libkmod(tree: Path, name: str) -> None:
+def test_truncated_index_is_rejected_before_libkmod_reads_it(tree: Path, name: str) -> None:
     index = (tree / name).read_bytes()
     root = struct.unpack_from(">III", index)[2] & 0x0FFFFFFF
     unfinished = index[:8] + bytes(4) + index[12:]
     for left in (*(index[:kept] for kept in {1, 11, 12, root // 2, root}), unfinished):
         (tree / name).write_bytes(left)
         with pytest.raises(HostError, match=f"^{name} is (cut short|damaged): run depmod$"):
-            look_up(tree, ("both",))
+            resolve_module_aliases(tree, ("both",))
 
 
 @pytest.mark.parametrize("head", [b"\0" * 12, b"\xb0\x07\xf4\x57\0\x03\0\0\0\0\0\x0c", b"#" * 12])
-def test_an_index_of_another_kind_is_refused(tree: Path, head: bytes) -> None:
+def test_index_with_wrong_magic_or_version_is_rejected(tree: Path, head: bytes) -> None:
     (tree / "modules.alias.bin").write_bytes(head + bytes(99))
     with pytest.raises(HostError, match=r"^modules\.alias\.bin is damaged: run depmod$"):
-        look_up(tree, ("both",))
+        resolve_module_aliases(tree, ("both",))
 
 
-def test_the_missing_index_of_symbols_is_told_by_libkmod(tree: Path) -> None:
+def test_missing_symbol_index_raises_libkmod_error(tree: Path) -> None:
     (tree / "modules.symbols.bin").unlink()
     with pytest.raises(HostError, match=r"^libkmod cannot read .*: No such file or directory$"):
-        look_up(tree, ("both",))
+        resolve_module_aliases(tree, ("both",))
 
 
 def test_libkmod_writes_nothing_to_the_journal(tree: Path) -> None:
     (tree / "modules.symbols.bin").unlink()
     words = (
-        "import sys; from pathlib import Path; from trialboot.host.kmod import look_up\n"
-        f"try: look_up(Path({str(tree)!r}), ('a[b',))\nexcept Exception: sys.exit(7)"
+        "import sys; from pathlib import Path; from trialboot.host.kmod import "
+        "resolve_module_aliases\n"
+        f"try: resolve_module_aliases(Path({str(tree)!r}), ('a[b',))\nexcept Exception: "
+        "sys.exit(7)"
     )
     env = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
     done = subprocess.run(
@@ -246,7 +254,7 @@ def test_libkmod_writes_nothing_to_the_journal(tree: Path) -> None:
     name=st.sampled_from([*INDEXES, "modules.builtin.alias.bin"]),
     places=st.lists(st.tuples(st.integers(12), st.integers(0, 255)), min_size=1, max_size=8),
 )
-def test_an_index_with_any_damage_is_looked_up_or_refused_and_nobody_dies(
+def test_randomly_corrupted_index_never_crashes_lookup(
     tree: Path, whole: Path, name: str, places: list[tuple[int, int]]
 ) -> None:
     index = bytearray((whole / name).read_bytes())
@@ -254,7 +262,7 @@ def test_an_index_with_any_damage_is_looked_up_or_refused_and_nobody_dies(
         index[12 + place % (len(index) - 12)] = value
     (tree / name).write_bytes(index)
     with suppress(HostError):
-        assert len(look_up(tree, ("both", "one", "fs-inner"))) == 3
+        assert len(resolve_module_aliases(tree, ("both", "one", "fs-inner"))) == 3
     shutil.copy(whole / name, tree / name)
 
 
@@ -279,22 +287,22 @@ DAMAGE = {
 
 
 @pytest.mark.parametrize("root", DAMAGE.values(), ids=DAMAGE)
-def test_what_would_lead_libkmod_astray_is_refused(tree: Path, root: bytes) -> None:
+def test_index_with_malformed_trie_node_is_rejected(tree: Path, root: bytes) -> None:
     head = struct.pack(">III", 0xB007F457, 0x00020001, ALL)
     (tree / "modules.dep.bin").write_bytes(head + root)
     with pytest.raises(HostError, match=r"^modules\.dep\.bin is damaged: run depmod$"):
-        look_up(tree, ("both",))
+        resolve_module_aliases(tree, ("both",))
 
 
-def test_an_index_that_is_whole_is_read_once(tree: Path) -> None:
+def test_index_validation_is_cached_until_file_changes(tree: Path) -> None:
     known: dict[str, str] = {}
-    first = look_up(tree, ("both",), known=known)
+    first = resolve_module_aliases(tree, ("both",), known=known)
     assert len(known) == 4
     assert set(known.values()) == {"whole"}
     before = dict(known)
-    assert look_up(tree, ("both",), known=known) == first
+    assert resolve_module_aliases(tree, ("both",), known=known) == first
     assert known == before
     place = tree / "modules.alias.bin"
     place.write_bytes(place.read_bytes()[:-1])
     with pytest.raises(HostError):
-        look_up(tree, ("both",), known=known)
+        resolve_module_aliases(tree, ("both",), known=known)

@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 
 from tests.fakes.folder import folder_host, write
-from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, read_tree
-from trialboot.host.module_links import linked_modules, with_linked
+from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
+from trialboot.host.module_links import find_external_module_links, resolve_external_module_links
 
 TREE = "/lib/modules/6.2"
 
@@ -23,7 +23,7 @@ TREE = "/lib/modules/6.2"
         ("/opt/gone/nic.ko", None),
     ],
 )
-def test_a_link_that_leads_out_of_the_tree_is_the_module_behind_it(
+def test_symlink_out_of_module_tree_is_hashed_as_its_target(
     tmp_path: Path, target: str, module: str | None
 ) -> None:
     write(tmp_path, "lib/modules/6.2/kernel/a.ko", "a")
@@ -32,19 +32,19 @@ def test_a_link_that_leads_out_of_the_tree_is_the_module_behind_it(
     link = tmp_path / "lib/modules/6.2/weak-updates/nic.ko"
     link.parent.mkdir()
     link.symlink_to(target)
-    tree = read_tree(tmp_path / TREE.lstrip("/"), endings=MODULE_ENDINGS)
+    tree = hash_tree(tmp_path / TREE.lstrip("/"), endings=MODULE_ENDINGS)
     host = folder_host(tmp_path)
     place = tmp_path / module if module else None
-    found = linked_modules(host, TREE, tree)["weak-updates/nic.ko"]
+    found = find_external_module_links(host, TREE, tree)["weak-updates/nic.ko"]
     assert (found and found.resolve()) == place
-    whole = with_linked(host, TREE, tree, {})
+    whole = resolve_external_module_links(host, TREE, tree, {})
     linked = [("weak-updates/nic.ko", file_sha256(place))] if place else []
     own = ("kernel/a.ko", file_sha256(tmp_path / "lib/modules/6.2/kernel/a.ko"))
     assert whole.files == (own, *linked)
     assert whole.links == ()
 
 
-def test_a_tree_without_such_links_is_what_it_was(tmp_path: Path) -> None:
+def test_tree_without_external_module_symlinks_is_unchanged(tmp_path: Path) -> None:
     write(tmp_path, "lib/modules/6.2/kernel/a.ko")
     write(tmp_path, "usr/src/headers/x.ko")
     for name, target in {
@@ -54,17 +54,17 @@ def test_a_tree_without_such_links_is_what_it_was(tmp_path: Path) -> None:
         "build": "/usr/src/headers",
     }.items():
         (tmp_path / "lib/modules/6.2" / name).symlink_to(target)
-    tree = read_tree(tmp_path / "lib/modules/6.2")
+    tree = hash_tree(tmp_path / "lib/modules/6.2")
     assert len(tree.files) == 5
-    assert with_linked(folder_host(tmp_path), TREE, tree, {}) is tree
+    assert resolve_external_module_links(folder_host(tmp_path), TREE, tree, {}) is tree
 
 
-def test_a_newer_module_behind_a_link_is_a_change_of_the_tree(tmp_path: Path) -> None:
+def test_newer_symlink_target_advances_tree_change_time(tmp_path: Path) -> None:
     module = write(tmp_path, "lib/modules/6.1/extra/nic.ko")
     write(tmp_path, "lib/modules/6.2/kernel/a.ko")
     (tmp_path / "lib/modules/6.2/nic.ko").symlink_to("../6.1/extra/nic.ko")
-    old = read_tree(tmp_path / "lib/modules/6.2")
+    old = hash_tree(tmp_path / "lib/modules/6.2")
     while int(module.stat().st_ctime) <= old.newest_change:
         module.touch()
-    whole = with_linked(folder_host(tmp_path), TREE, old, {})
+    whole = resolve_external_module_links(folder_host(tmp_path), TREE, old, {})
     assert whole.newest_change == int(module.stat().st_ctime)

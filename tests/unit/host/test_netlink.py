@@ -11,7 +11,7 @@ from tests.fakes.netlink_messages import DONE, INTERRUPTED, attribute, message
 from trialboot.host import netlink
 
 
-def test_messages_of_several_datagrams_are_one_dump() -> None:
+def test_dump_is_assembled_from_multiple_datagrams() -> None:
     first = message(16, b"one") + message(16, b"four")
     second = message(16, b"last") + DONE
 
@@ -36,7 +36,9 @@ def test_messages_of_several_datagrams_are_one_dump() -> None:
         "no end", "no answer", "half a header", "half a body", "a length below the header's",
     ],
 )  # fmt: skip
-def test_a_dump_that_is_not_whole_is_an_error(datagrams: list[bytes], problem: int) -> None:
+def test_incomplete_or_failed_dump_raises_matching_errno(
+    datagrams: list[bytes], problem: int
+) -> None:
     with pytest.raises(OSError, match=r"netlink|changed|cut short") as caught:
         netlink.parse_dump(datagrams)
 
@@ -48,33 +50,33 @@ def test_an_acknowledgement_ends_a_dump() -> None:
 
 
 @pytest.mark.parametrize("chain", [b"\x05", b"\x08\0\x01\0abc", b"\x03\0\x01\0", b"\0\0\0\0"])
-def test_attributes_cut_short_are_an_error(chain: bytes) -> None:
+def test_truncated_attributes_raise_error(chain: bytes) -> None:
     with pytest.raises(OSError, match="cut short"):
         netlink.parse_attributes(chain)
 
 
-def test_attributes_lose_their_flags_and_padding() -> None:
+def test_attribute_flags_and_padding_are_stripped() -> None:
     chain = attribute(0x8000 | 2, b"abc") + attribute(3, b"")
 
     assert netlink.parse_attributes(chain) == {2: b"abc", 3: b""}
 
 
-def test_attributes_may_begin_behind_a_header() -> None:
+def test_attributes_are_parsed_from_given_offset() -> None:
     assert netlink.parse_attributes(b"head" + attribute(3, b"abcd"), 4) == {3: b"abcd"}
 
 
 @pytest.mark.parametrize("times", [1, 4])
-def test_an_interrupted_dump_is_asked_for_again_after_a_pause(times: int) -> None:
+def test_interrupted_dump_is_retried_after_pause(times: int) -> None:
     answers = [[message(16, b"torn", INTERRUPTED)]] * times + [[message(16, b"whole"), DONE]]
     pauses: list[float] = []
 
-    found = netlink.dump(lambda _request: answers.pop(0), 18, b"", pauses.append)
+    found = netlink.request_dump(lambda _request: answers.pop(0), 18, b"", pauses.append)
 
     assert found == (b"whole",)
     assert len(pauses) == times
 
 
-def test_a_dump_interrupted_five_times_is_given_up() -> None:
+def test_dump_fails_after_five_interruptions() -> None:
     asked: list[bytes] = []
 
     def interrupted(request: bytes) -> list[bytes]:
@@ -82,33 +84,33 @@ def test_a_dump_interrupted_five_times_is_given_up() -> None:
         return [message(16, b"torn", INTERRUPTED)]
 
     with pytest.raises(InterruptedError):
-        netlink.dump(interrupted, 18, b"body", lambda _seconds: None)
+        netlink.request_dump(interrupted, 18, b"body", lambda _seconds: None)
     assert len(asked) == 5
     assert asked[0] == struct.pack("=IHHII", 20, 18, 0x301, 1, 0) + b"body"
 
 
-def test_what_is_no_dump_asks_for_the_acknowledgement_that_ends_it() -> None:
+def test_non_dump_request_sets_ack_flag() -> None:
     asked: list[bytes] = []
 
     def answer(request: bytes) -> list[bytes]:
         asked.append(request)
         return [message(88, b"told"), message(2, struct.pack("=i", 0))]
 
-    assert netlink.ask(answer, 90, b"body") == (b"told",)
+    assert netlink.request_with_ack(answer, 90, b"body") == (b"told",)
     assert asked == [struct.pack("=IHHII", 20, 90, 0x5, 1, 0) + b"body"]
 
 
-def test_an_error_is_not_asked_for_again() -> None:
+def test_dump_is_not_retried_after_enobufs() -> None:
     def refused(_request: bytes) -> list[bytes]:
         raise OSError(errno.ENOBUFS, "No buffer space available")
 
     with pytest.raises(OSError, match="No buffer space") as caught:
-        netlink.dump(refused, 18, b"", lambda _seconds: pytest.fail("it waited"))
+        netlink.request_dump(refused, 18, b"", lambda _seconds: pytest.fail("it waited"))
     assert caught.value.errno == errno.ENOBUFS
 
 
 @given(st.lists(st.binary(max_size=80), max_size=4))
-def test_any_datagrams_are_a_dump_or_an_error(datagrams: list[bytes]) -> None:
+def test_arbitrary_datagrams_parse_or_raise_oserror(datagrams: list[bytes]) -> None:
     try:
         bodies = netlink.parse_dump(datagrams)
     except OSError:
@@ -117,7 +119,7 @@ def test_any_datagrams_are_a_dump_or_an_error(datagrams: list[bytes]) -> None:
 
 
 @given(st.binary(max_size=80), st.integers(0, 8))
-def test_any_chain_is_attributes_or_an_error(chain: bytes, at: int) -> None:
+def test_arbitrary_attribute_bytes_parse_or_raise_oserror(chain: bytes, at: int) -> None:
     try:
         found = netlink.parse_attributes(chain, at)
     except OSError:

@@ -8,16 +8,18 @@ from contextlib import redirect_stderr, redirect_stdout
 import pytest
 
 from trialboot.core.errors import HostError
-from trialboot.host.output import complain, say
+from trialboot.host.output import print_error, print_line
 
 
-def test_each_text_is_one_line(capfd: pytest.CaptureFixture[str]) -> None:
-    say("a\nb\x1b[31m")
-    complain("c\x07")
+def test_message_is_printed_on_one_line_with_controls_escaped(
+    capfd: pytest.CaptureFixture[str],
+) -> None:
+    print_line("a\nb\x1b[31m")
+    print_error("c\x07")
     assert capfd.readouterr() == ("a b\\x1b[31m\n", "c\\x07\n")
 
 
-def test_a_reader_that_has_seen_enough_is_no_error() -> None:
+def test_broken_pipe_exits_silently_with_zero() -> None:
     script = "from trialboot.host.output import say\nfor n in range(100000): say(f'line {n}')"
     with subprocess.Popen(
         [sys.executable, "-c", script],
@@ -32,12 +34,12 @@ def test_a_reader_that_has_seen_enough_is_no_error() -> None:
     assert writer.returncode == 0
 
 
-def test_only_an_answer_must_not_be_lost() -> None:
+def test_write_error_is_fatal_on_stdout_but_ignored_on_stderr() -> None:
     with os.fdopen(os.open("/dev/full", os.O_WRONLY), "w") as full, redirect_stderr(full):
-        complain("nobody reads this")
+        print_error("nobody reads this")
     with (
         os.fdopen(os.open("/dev/full", os.O_WRONLY), "w") as full,
         redirect_stdout(full),
         pytest.raises(HostError, match="No space left on device"),
     ):
-        say("the answer")
+        print_line("the answer")

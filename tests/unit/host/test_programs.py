@@ -7,43 +7,43 @@ from pathlib import Path
 import pytest
 
 from trialboot.core.errors import HostError
-from trialboot.host.programs import Ran, run_check, run_command
+from trialboot.host.programs import ProgramResult, run_check, run_command
 
 
-def test_a_command_gives_its_output() -> None:
+def test_run_command_returns_stdout() -> None:
     assert run_command(["printf", "a b\\n"]) == "a b\n"
 
 
-def test_output_that_is_not_utf_8_is_read_all_the_same() -> None:
+def test_invalid_utf8_in_output_is_replaced() -> None:
     assert run_command(["printf", "caf\\351"]) == "caf\N{REPLACEMENT CHARACTER}"
     with pytest.raises(HostError, match=r"with 3: caf\N{REPLACEMENT CHARACTER}$"):
         run_command(["sh", "-c", "printf 'caf\\351' >&2; exit 3"])
 
 
-def test_a_failing_command_is_told_as_typed_with_its_last_words() -> None:
+def test_command_error_includes_command_and_last_stderr_line() -> None:
     with pytest.raises(HostError) as error:
         run_command(["sh", "-c", "echo out; echo first >&2; echo last >&2; exit 3"])
     assert str(error.value).endswith("exit 3» exited with 3: last")
 
 
-def test_a_silent_failing_command_is_told_by_its_code() -> None:
+def test_command_error_without_stderr_shows_exit_code() -> None:
     with pytest.raises(HostError, match=r"^«false» exited with 1$"):
         run_command(["false"])
 
 
-def test_a_command_that_takes_too_long_is_ended() -> None:
+def test_command_is_killed_on_timeout() -> None:
     began = time.monotonic()
     with pytest.raises(HostError, match=r"^«sleep 30» took more than 0 s$"):
         run_command(["sleep", "30"], timeout=0.2)
     assert time.monotonic() - began < 10
 
 
-def test_a_command_that_is_not_there_is_told() -> None:
+def test_missing_command_raises_error() -> None:
     with pytest.raises(HostError, match="cannot be started: No such file"):
         run_command(["no-such-command-here"])
 
 
-def test_a_command_gets_no_input_and_a_plain_environment() -> None:
+def test_command_gets_empty_stdin_and_minimal_environment() -> None:
     assert run_command(["cat"]) == ""
     names = {line.partition("=")[0] for line in run_command(["env"]).splitlines()}
     assert names == {"PATH", "LC_ALL", "HOME"}
@@ -52,7 +52,7 @@ def test_a_command_gets_no_input_and_a_plain_environment() -> None:
 # --- programs of somebody else ------------------------------------------------------------------
 
 
-def checked(script: str, seconds: float = 20.0, most_bytes: int = 64) -> Ran:
+def checked(script: str, seconds: float = 20.0, most_bytes: int = 64) -> ProgramResult:
     ran = run_check(
         ["/bin/sh", "-c", script],
         seconds=seconds,
@@ -85,7 +85,9 @@ def is_alive(pid: int) -> bool:
         ("seq 100000; echo end; exit 2", 2, b"end\n"),
     ],
 )
-def test_a_check_is_run_to_its_end(script: str, code: int, output: bytes) -> None:
+def test_run_check_returns_exit_code_and_output_tail(
+    script: str, code: int, output: bytes
+) -> None:
     ran = checked(script)
     assert ran.code == code
     assert ran.output.endswith(output)
@@ -93,13 +95,13 @@ def test_a_check_is_run_to_its_end(script: str, code: int, output: bytes) -> Non
 
 
 @pytest.mark.parametrize("script", ["sleep 60", "trap '' TERM; while :; do sleep 9; done"])
-def test_a_check_that_never_ends_is_ended(script: str) -> None:
+def test_hanging_check_is_killed_on_timeout(script: str) -> None:
     ran = checked(f"echo began; {script}", seconds=0.3)
     assert (ran.code, ran.output) == (None, b"began\n")
     assert ran.seconds < 3
 
 
-def test_a_check_that_prints_without_end_costs_no_memory() -> None:
+def test_check_with_huge_output_uses_bounded_memory() -> None:
     before = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
     ran = checked("head -c 1000000000 /dev/zero; echo done", seconds=14)
     assert ran.output in {b"\0" * 59 + b"done\n", b"\0" * 64}
@@ -121,7 +123,7 @@ def test_a_child_in_a_session_of_its_own_is_not_waited_for() -> None:
     assert (ran.code, ran.seconds < 3) == (2, True)
 
 
-def test_a_child_that_prints_on_and_on_is_not_listened_to() -> None:
+def test_detached_child_with_endless_output_does_not_block_check() -> None:
     ran = checked("setsid timeout 4 yes & exit 2")
     assert (ran.code, ran.seconds < 3) == (2, True)
 
@@ -136,7 +138,7 @@ def test_a_child_that_prints_on_and_on_is_not_listened_to() -> None:
         (b"", 0o700, "Exec format error"),
     ],
 )
-def test_a_check_that_cannot_be_started_is_told(
+def test_unstartable_check_raises_error_with_reason(
     tmp_path: Path, content: bytes | None, mode: int, told: str
 ) -> None:
     program = tmp_path / "program"

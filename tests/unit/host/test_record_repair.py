@@ -40,22 +40,20 @@ def copy_of(host: Host) -> Path:
     return host.path("/var/lib/trialboot/copies/reached.json")
 
 
-def test_the_records_that_decide_something_have_a_copy() -> None:
+def test_critical_records_have_backup_copy() -> None:
     assert {
         *(f"{store.STATE}/decision.json", CONTRACTS, store.REACHED, MANIFEST, RECORD),
         *(store.DESIRED, store.DELIVERED, store.MEMBERSHIP),
     } == records.COPIED
 
 
-def test_other_records_have_none(host: Host) -> None:
+def test_non_critical_record_has_no_backup_copy(host: Host) -> None:
     records.save(host, store.COUNTERS, ())
     assert not host.path("/var/lib/trialboot/copies").exists()
 
 
 @pytest.mark.parametrize("damage", [None, "", "{", '{"format": 1, "value": ["a", ', NEWER])
-def test_a_lost_record_is_read_from_its_copy_and_written_anew(
-    host: Host, damage: str | None
-) -> None:
+def test_missing_or_corrupt_record_is_restored_from_copy(host: Host, damage: str | None) -> None:
     records.save(host, REACHED, ("a", "b"))
     if damage is None:
         file_of(host).unlink()
@@ -63,43 +61,43 @@ def test_a_lost_record_is_read_from_its_copy_and_written_anew(
         file_of(host).write_text(damage)
     assert records.load(host, REACHED, WORDS) == ("a", "b")
 
-    text = record_repair.repair(host, REACHED, WORDS)
+    text = record_repair.repair_record(host, REACHED, WORDS)
     assert text.endswith("; its copy took its place")
     assert records.load_file(file_of(host), WORDS, "") == ("a", "b")
-    (told,) = record_repair.losses(host)
+    (told,) = record_repair.read_loss_messages(host)
     assert told == f"{text}. Nothing else is lost: look for errors of this disk"
-    aside = [path.read_text() for path in records.set_aside_files(host, REACHED)]
+    aside = [path.read_text() for path in records.list_set_aside_files(host, REACHED)]
     assert aside == ([] if damage is None else [damage]), "what could not be read is kept"
 
 
-def test_a_whole_record_gets_the_copy_that_an_older_release_did_not_write(host: Host) -> None:
+def test_stale_copy_is_refreshed_from_intact_record(host: Host) -> None:
     records.save(host, REACHED, ("new",))
-    file_of(host).write_bytes(records.as_record(("older release",)))
-    assert record_repair.repair(host, REACHED, WORDS) == ""
+    file_of(host).write_bytes(records.serialize_record(("older release",)))
+    assert record_repair.repair_record(host, REACHED, WORDS) == ""
     assert copy_of(host).read_bytes() == file_of(host).read_bytes()
-    assert record_repair.losses(host) == ()
+    assert record_repair.read_loss_messages(host) == ()
 
 
-def test_a_copy_that_the_disk_does_not_give_is_written_anew(host: Host) -> None:
+def test_copy_with_io_error_is_rewritten(host: Host) -> None:
     records.save(host, REACHED, ("a",))
     copy_of(host).unlink()
     copy_of(host).symlink_to("/proc/self/mem")  # reading it fails with EIO
-    assert record_repair.repair(host, REACHED, WORDS) == ""
+    assert record_repair.repair_record(host, REACHED, WORDS) == ""
     assert copy_of(host).read_bytes() == file_of(host).read_bytes()
 
 
-def test_what_cannot_be_read_anywhere_stays_unknown_and_where_it_is(host: Host) -> None:
+def test_corrupt_record_with_corrupt_copy_is_unknown_and_left_in_place(host: Host) -> None:
     records.save(host, REACHED, ("a",))
     file_of(host).write_text("{")
     copy_of(host).write_text("[")
-    assert record_repair.repair(host, REACHED, WORDS, from_older=True) == ""
+    assert record_repair.repair_record(host, REACHED, WORDS, from_older=True) == ""
     found = records.load(host, REACHED, WORDS)
     assert isinstance(found, Unknown)
     assert found.why.startswith(f"{REACHED}: ")
     assert file_of(host).read_text() == "{"
 
 
-def test_a_record_that_is_gone_and_has_a_damaged_copy_was_there(host: Host) -> None:
+def test_missing_record_with_corrupt_copy_is_unknown_not_absent(host: Host) -> None:
     records.save(host, REACHED, ("a",))
     file_of(host).unlink()
     copy_of(host).write_text("[")
@@ -110,32 +108,32 @@ def test_a_record_that_is_gone_and_has_a_damaged_copy_was_there(host: Host) -> N
     assert records.load(host, REACHED, WORDS) is None
 
 
-def test_where_all_is_gone_the_newest_file_counts_that_can_be_read_again(host: Host) -> None:
+def test_record_without_copy_is_restored_from_newest_readable_set_aside_file(host: Host) -> None:
     for time, words in (("20260101", ("old",)), ("20260301", ("new",))):
         records.save(host, f"{REACHED}.unreadable-{time}T000000Z", words)
     newest = file_of(host, f"{REACHED}.unreadable-20260401T000000Z")
     newest.write_text("{")
-    assert record_repair.repair(host, REACHED, WORDS) == ""
-    assert record_repair.repair(host, REACHED, WORDS, from_older=True) == (
+    assert record_repair.repair_record(host, REACHED, WORDS) == ""
+    assert record_repair.repair_record(host, REACHED, WORDS, from_older=True) == (
         f"{REACHED} was gone; reached.json.unreadable-20260301T000000Z took its place"
     )
     assert records.load(host, REACHED, WORDS) == ("new",)
-    assert len(records.set_aside_files(host, REACHED)) == 3
+    assert len(records.list_set_aside_files(host, REACHED)) == 3
 
 
-def test_what_is_there_wins_over_what_was_set_aside(host: Host) -> None:
+def test_existing_record_takes_precedence_over_set_aside_file(host: Host) -> None:
     records.save(host, f"{REACHED}.unreadable-20990101T000000Z", ("set aside",))
     records.save(host, REACHED, ("present",))
-    assert record_repair.repair(host, REACHED, WORDS, from_older=True) == ""
+    assert record_repair.repair_record(host, REACHED, WORDS, from_older=True) == ""
     assert records.load(host, REACHED, WORDS) == ("present",)
 
 
-def test_without_any_file_there_is_no_record(host: Host) -> None:
-    assert record_repair.repair(host, REACHED, WORDS, from_older=True) == ""
+def test_record_without_any_file_loads_as_none(host: Host) -> None:
+    assert record_repair.repair_record(host, REACHED, WORDS, from_older=True) == ""
     assert records.load(host, REACHED, WORDS) is None
 
 
-def test_a_copy_that_cannot_be_renewed_is_deleted(host: Host) -> None:
+def test_copy_is_deleted_when_its_update_fails(host: Host) -> None:
     records.save(host, REACHED, ("old",))
     copy_of(host).with_name(".reached.json.draft").mkdir()  # as on a full disk
     records.save(host, REACHED, ("new",))
@@ -143,36 +141,36 @@ def test_a_copy_that_cannot_be_renewed_is_deleted(host: Host) -> None:
     assert records.load(host, REACHED, WORDS) == ("new",)
 
 
-def test_a_disk_that_takes_nothing_is_an_error_and_the_copy_is_still_read(host: Host) -> None:
+def test_failed_restore_raises_error_and_copy_is_still_read(host: Host) -> None:
     records.save(host, REACHED, ("a",))
     file_of(host).unlink()
     file_of(host).with_name(".reached.json.draft").mkdir()
     with pytest.raises(StoreError, match=r"reached\.json cannot be restored: "):
-        record_repair.repair(host, REACHED, WORDS)
+        record_repair.repair_record(host, REACHED, WORDS)
     assert records.load(host, REACHED, WORDS) == ("a",)
 
 
 # --- what is told -------------------------------------------------------------------------------
 
 
-def test_a_repaired_record_is_told_for_a_day_and_a_lost_one_until_there_is_one_again(
+def test_repair_notice_expires_but_loss_notice_stays_until_cleared(
     host: Host, tmp_path: Path
 ) -> None:
     record_repair.report_loss(host, REACHED, "repaired", is_repaired=True)
     record_repair.report_loss(host, CONTRACTS, "lost")
-    assert record_repair.losses(host) == ("lost", "repaired")
+    assert record_repair.read_loss_messages(host) == ("lost", "repaired")
     up(tmp_path, 100 + record_repair.SHOWN + 1)
-    assert record_repair.losses(host) == ("lost",)
-    record_repair.forget(host, CONTRACTS)
-    assert record_repair.losses(host) == ()
+    assert record_repair.read_loss_messages(host) == ("lost",)
+    record_repair.delete_loss_note(host, CONTRACTS)
+    assert record_repair.read_loss_messages(host) == ()
 
 
-def test_a_repaired_record_is_not_forgotten_at_once(host: Host) -> None:
+def test_forget_does_not_clear_repair_notice(host: Host) -> None:
     record_repair.report_loss(host, REACHED, "repaired", is_repaired=True)
-    record_repair.forget(host, REACHED)
-    assert record_repair.losses(host) == ("repaired",)
+    record_repair.delete_loss_note(host, REACHED)
+    assert record_repair.read_loss_messages(host) == ("repaired",)
 
 
-def test_what_cannot_be_told_stops_nothing(tmp_path: Path) -> None:
+def test_report_loss_without_uptime_is_silently_skipped(tmp_path: Path) -> None:
     record_repair.report_loss(folder_host(tmp_path), REACHED, "without an uptime")
     assert list(tmp_path.iterdir()) == []

@@ -10,21 +10,23 @@ from trialboot.core.verify.proof import Means, Way
 from trialboot.host import confined
 from trialboot.host.door import Host
 from trialboot.host.sockets import open_socket
-from trialboot.readers.reachability import Door, reach
+from trialboot.readers.reachability import Door, probe_addresses
 
 
-def test_a_family_that_is_refused_says_so() -> None:
+def test_unsupported_address_family_is_named_in_error() -> None:
     refused = socket.AF_ECONET  # no kernel has it any more: it answers as a sandbox does
     with pytest.raises(HostError, match=r"no socket of AF_ECONET: .*not supported"):
         open_socket(refused)
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can give up its rights")
-def test_a_ping_without_the_right_to_send_it_is_no_silence() -> None:
+def test_unprivileged_ping_raises_error_instead_of_reporting_no_reply() -> None:
     def ask_as_nobody() -> bytes:
         os.setuid(65534)
-        reach(Host(), [Way(means=Means.PING, address="127.0.0.1")], Door(index=0, gateway=""), 1.0)
+        probe_addresses(
+            Host(), [Way(means=Means.PING, address="127.0.0.1")], Door(index=0, gateway=""), 1.0
+        )
         return b"it was called silent"
 
     with pytest.raises(HostError, match=r"no socket of AF_INET: .*not permitted"):
-        confined.call(ask_as_nobody, seconds=10, memory=1 << 32)
+        confined.call_in_child(ask_as_nobody, seconds=10, memory=1 << 32)

@@ -40,7 +40,7 @@ def words(path: Path) -> list[str] | Unknown:
     return read_rows(path, "SELECT word FROM words", lambda rows: [word for (word,) in rows])
 
 
-def test_reading_writes_nothing_beside_the_database(path: Path) -> None:
+def test_reading_changes_and_creates_no_files(path: Path) -> None:
     with closing(sqlite3.connect(path)) as base:
         base.execute("PRAGMA journal_mode = WAL")
     before = path.read_bytes()
@@ -49,7 +49,7 @@ def test_reading_writes_nothing_beside_the_database(path: Path) -> None:
     assert path.read_bytes() == before
 
 
-def test_what_a_running_program_has_finished_is_seen(
+def test_only_committed_rows_of_active_writer_are_read(
     path: Path, writer: sqlite3.Connection
 ) -> None:
     writer.execute("BEGIN IMMEDIATE")
@@ -57,7 +57,7 @@ def test_what_a_running_program_has_finished_is_seen(
     assert words(path) == ["first", "second"]
 
 
-def test_what_a_killed_program_had_finished_is_seen(path: Path) -> None:
+def test_committed_rows_in_wal_of_killed_writer_are_read(path: Path) -> None:
     child = os.fork()
     if child == 0:
         base = sqlite3.connect(path, isolation_level=None)
@@ -77,7 +77,7 @@ def test_a_locked_database_is_unknown(path: Path, writer: sqlite3.Connection) ->
     assert words(path) == Unknown("database is locked")
 
 
-def test_a_database_that_changes_meanwhile_is_unknown(path: Path) -> None:
+def test_database_modified_during_read_is_unknown(path: Path) -> None:
     assert read_rows(path, "SELECT 1", lambda _: os.utime(path)) == Unknown(
         "it changed while it was read"
     )
@@ -97,7 +97,7 @@ def test_a_query_that_never_ends_is_stopped(path: Path) -> None:
         (None, ""),
     ],
 )
-def test_what_is_no_database_is_unknown(path: Path, content: bytes | None, why: str) -> None:
+def test_invalid_database_file_is_unknown(path: Path, content: bytes | None, why: str) -> None:
     path.unlink()
     if content is None:
         path.mkdir()
@@ -110,7 +110,7 @@ def test_what_is_no_database_is_unknown(path: Path, content: bytes | None, why: 
 
 @given(st.data())
 @settings(suppress_health_check=[HealthCheck.function_scoped_fixture], max_examples=60)
-def test_a_damaged_database_never_stops_the_reading(path: Path, data: st.DataObject) -> None:
+def test_reading_corrupted_database_never_raises(path: Path, data: st.DataObject) -> None:
     place = path.with_name("damaged")
     place.write_bytes(data.draw(damaged(path.read_bytes(), most=20)))
     assert isinstance(words(place), list | Unknown)

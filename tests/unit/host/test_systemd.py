@@ -9,7 +9,7 @@ import pytest
 from tests.fakes.folder import folder_host
 from trialboot.core.errors import HostError
 from trialboot.host.door import Host
-from trialboot.host.systemd import is_systemd_here, run_unit, why_it_failed
+from trialboot.host.systemd import is_booted_with_systemd, run_unit, why_unit_failed
 
 UNIT = "trialboot-prove.service"
 
@@ -53,7 +53,7 @@ class Systemd:
 
 
 @pytest.mark.parametrize(("lasts", "result"), [(0, "success"), (9, "exit-code"), (30, "timeout")])
-def test_a_service_is_waited_for_and_its_result_given(lasts: float, result: str) -> None:
+def test_run_unit_waits_for_job_and_returns_result(lasts: float, result: str) -> None:
     systemd = Systemd(lasts=lasts, result=result)
     assert run_unit(systemd.host, UNIT, 60) == result
     assert lasts <= systemd.clock <= lasts + 1
@@ -61,7 +61,7 @@ def test_a_service_is_waited_for_and_its_result_given(lasts: float, result: str)
     assert {*systemd.called[1:]} == {("LoadUnit", UNIT)}
 
 
-def test_a_service_without_end_is_stopped() -> None:
+def test_service_is_stopped_on_timeout() -> None:
     systemd = Systemd(lasts=1e9)
     with pytest.raises(HostError, match=r"^trialboot-prove\.service did not end within 60 s$"):
         run_unit(systemd.host, UNIT, 60)
@@ -69,7 +69,7 @@ def test_a_service_without_end_is_stopped() -> None:
     assert 60 <= systemd.clock <= 61
 
 
-def test_a_systemd_that_refuses_is_told() -> None:
+def test_start_unit_error_is_propagated() -> None:
     def refuse(*_: Any) -> Any:
         raise HostError("org.freedesktop.systemd1 StartUnit: Unit not found.")
 
@@ -77,17 +77,17 @@ def test_a_systemd_that_refuses_is_told() -> None:
         run_unit(Host(call=refuse), UNIT, 60)
 
 
-def test_systemd_is_told_by_its_folder(tmp_path: Path) -> None:
-    assert not is_systemd_here(Host(root=tmp_path))
+def test_systemd_is_detected_by_run_directory(tmp_path: Path) -> None:
+    assert not is_booted_with_systemd(Host(root=tmp_path))
     (tmp_path / "run/systemd/system").mkdir(parents=True)
-    assert is_systemd_here(Host(root=tmp_path))
+    assert is_booted_with_systemd(Host(root=tmp_path))
 
 
-def test_a_service_that_had_no_time_or_no_memory_says_so() -> None:
-    assert "time limit" in why_it_failed(Systemd(result="timeout").host, UNIT)
-    assert "memory" in why_it_failed(Systemd(result="oom-kill").host, UNIT)
-    assert why_it_failed(Systemd(result="exit-code").host, UNIT) == ""
+def test_failure_reason_names_timeout_and_oom_kill() -> None:
+    assert "time limit" in why_unit_failed(Systemd(result="timeout").host, UNIT)
+    assert "memory" in why_unit_failed(Systemd(result="oom-kill").host, UNIT)
+    assert why_unit_failed(Systemd(result="exit-code").host, UNIT) == ""
 
 
-def test_where_systemd_does_not_answer_nothing_is_added(tmp_path: Path) -> None:
-    assert why_it_failed(folder_host(tmp_path), UNIT) == ""
+def test_failure_reason_is_empty_when_systemd_is_unreachable(tmp_path: Path) -> None:
+    assert why_unit_failed(folder_host(tmp_path), UNIT) == ""

@@ -3,7 +3,7 @@
 from tests.unit.answers import known
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import next_entry
-from trialboot.loaders.menu_files import host_path, read_menu
+from trialboot.loaders.menu_files import read_menu, to_host_path
 
 
 def against(loader, entry):
@@ -19,5 +19,5 @@ def protection_of(loader):
 def boots(loader):
     """Return what would boot now; fail if its files are missing."""
     entry = next_entry(loader.state()).entry
-    assert all(isinstance(host_path(loader.host, file), str) for file in entry.files)
+    assert all(isinstance(to_host_path(loader.host, file), str) for file in entry.files)
     return entry

@@ -8,13 +8,13 @@ from tests.unit.loaders.host_folder import SIMPLE, make_node, pinned
 from trialboot.core.loaders.efi import (
     LoadOption,
     Partition,
-    boot_number,
-    format_number,
-    format_option,
-    format_order,
-    parse_number,
-    parse_option,
-    parse_order,
+    format_boot_number,
+    format_boot_order,
+    format_load_option,
+    parse_boot_number,
+    parse_boot_order,
+    parse_boot_variable_name,
+    parse_load_option,
 )
 
 GUID = "8be4df61-93ca-11d2-aa0d-00e098032b8c"
@@ -58,18 +58,22 @@ class Firmware:
 
     def entries(self):
         names = [path.name.removesuffix(f"-{GUID}") for path in self.file("x").parent.iterdir()]
-        return {n: parse_option(self.get(n) or b"") for n in names if boot_number(n) is not None}
+        return {
+            n: parse_load_option(self.get(n) or b"")
+            for n in names
+            if parse_boot_variable_name(n) is not None
+        }
 
     def order(self):
-        return parse_order(self.get("BootOrder") or b"")
+        return parse_boot_order(self.get("BootOrder") or b"")
 
     def next_entry(self):
         """Follow BootNext as the firmware does."""
         value = self.get("BootNext")
         if value is None:
             return None
-        number = parse_number(value)
-        return {boot_number(n): o for n, o in self.entries().items()}[number]  # type: ignore[index]  # a number or a failed test
+        number = parse_boot_number(value)
+        return {parse_boot_variable_name(n): o for n, o in self.entries().items()}[number]  # type: ignore[index]  # a number or a failed test
 
     def start(self):
         """Start as the firmware does: BootNext is gone before anything runs."""
@@ -85,11 +89,11 @@ def uefi_node(root):
     for name in ("shimx64", "grubx64", "mmx64", "fbx64"):
         node.write(f"/boot/efi/EFI/debian/{name}.efi", f"{name} 1")
     firmware = Firmware(root)
-    firmware.put("Boot0000", format_option(DEBIAN))
-    firmware.put("Boot0001", format_option(OTHER))
+    firmware.put("Boot0000", format_load_option(DEBIAN))
+    firmware.put("Boot0001", format_load_option(OTHER))
     firmware.put("Boot000a", b"odd")
-    firmware.put("BootOrder", format_order([0, 1, 2, 1]))
-    firmware.put("BootCurrent", format_number(0))
+    firmware.put("BootOrder", format_boot_order([0, 1, 2, 1]))
+    firmware.put("BootCurrent", format_boot_number(0))
     return node, firmware
 
 

@@ -18,11 +18,11 @@ from trialboot.core.errors import HostError
 from trialboot.core.file_tree import tree_identity
 from trialboot.core.loaders.menu import KNOWN_GOOD, next_entry
 from trialboot.host.door import Host
-from trialboot.host.hashes import file_sha256, read_tree
+from trialboot.host.hashes import file_sha256, hash_tree
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.menu_files import read_menu
 from trialboot.writers.vault import boot_sets, parts
-from trialboot.writers.vault.boot_sets import Sources
+from trialboot.writers.vault.boot_sets import BootSetSources
 
 HERE = Path(__file__).parent
 PLAIN = (HERE / "debian12-grub.cfg").read_text(encoding="utf-8")
@@ -135,12 +135,12 @@ class Node:
             kernel=file_sha256(self.root / f"boot/vmlinuz-{release}"),
             initrd=file_sha256(self.root / f"boot/initrd.img-{release}"),
             modules="m",
-            firmware=tree_identity(read_tree(self.root / "lib/firmware")),
+            firmware=tree_identity(hash_tree(self.root / "lib/firmware")),
             command_line=OLD_LINE,
         )
 
     def sources(self, release="6.1.0-56-amd64"):
-        return Sources(
+        return BootSetSources(
             kernel=f"/boot/vmlinuz-{release}",
             initrds=(f"/boot/initrd.img-{release}",),
             firmware="/lib/firmware",
@@ -172,7 +172,7 @@ def make_node(root, **mkconfig):
 def kept(node):
     """Keep the old kernel."""
     boot_set = node.boot_set()
-    boot_sets.keep(node.host, boot_set, node.sources())
+    boot_sets.keep_boot_set(node.host, boot_set, node.sources())
     return parts.boot_files(node.host, boot_set.fingerprint)
 
 

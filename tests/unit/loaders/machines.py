@@ -20,13 +20,13 @@ from trialboot.core.file_tree import tree_identity
 from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.core.loaders.menu import KNOWN_GOOD, MenuEntry
 from trialboot.host.door import Host
-from trialboot.host.hashes import file_sha256, read_tree
+from trialboot.host.hashes import file_sha256, hash_tree
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_bls import GrubBls
 from trialboot.loaders.interface import Loader
 from trialboot.loaders.systemd_boot import SystemdBoot
 from trialboot.writers.vault import boot_sets, parts
-from trialboot.writers.vault.boot_sets import Sources
+from trialboot.writers.vault.boot_sets import BootSetSources
 
 
 @dataclass(frozen=True)
@@ -37,7 +37,7 @@ class Machine:
     loader: Loader
     boot_set: BootSet
     """That of the older kernel."""
-    sources: Sources
+    sources: BootSetSources
     old: str
     """The entry of the older kernel."""
     new: str
@@ -46,7 +46,7 @@ class Machine:
 
     def kept(self) -> KeptBoot:
         """Keep the older kernel."""
-        boot_sets.keep(self.host, self.boot_set, self.sources)
+        boot_sets.keep_boot_set(self.host, self.boot_set, self.sources)
         return self.files
 
     @property
@@ -75,7 +75,7 @@ def of_debian(node):
 
 
 def of_fedora(made):
-    sources = Sources(
+    sources = BootSetSources(
         kernel=f"/boot/vmlinuz-{FEDORA_OLD}",
         initrds=(f"/boot/initramfs-{FEDORA_OLD}.img",),
         firmware="/lib/firmware",
@@ -89,7 +89,7 @@ def of_fedora(made):
 
 def of_systemd_boot(made, folder="/boot/efi"):
     files = f"{folder}/{MACHINE}/{OLD}"
-    sources = Sources(
+    sources = BootSetSources(
         kernel=f"{files}/linux", initrds=(f"{files}/initrd.img-{OLD}",), firmware="/lib/firmware"
     )
     boot_set = boot_set_of(made.host, OLD, sources, "root=UUID=a ro panic=10")
@@ -116,7 +116,7 @@ def boot_set_of(host, release, sources, line):
         kernel=file_sha256(host.path(sources.kernel)),
         initrd=file_sha256(host.path(sources.initrds[0])),
         modules="m",
-        firmware=tree_identity(read_tree(host.path("/lib/firmware"))),
+        firmware=tree_identity(hash_tree(host.path("/lib/firmware"))),
         command_line=line,
     )
 

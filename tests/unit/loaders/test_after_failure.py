@@ -7,7 +7,12 @@ import pytest
 from tests.unit.boot_hosts import controlled_systemd_boot
 from tests.unit.loaders.asked import protection_of
 from tests.unit.loaders.efi_host import ESP, OTHER, Firmware
-from trialboot.core.loaders.efi import LoadOption, format_number, format_option, format_order
+from trialboot.core.loaders.efi import (
+    LoadOption,
+    format_boot_number,
+    format_boot_order,
+    format_load_option,
+)
 from trialboot.loaders.systemd_boot import SystemdBoot
 
 LOADER = LoadOption(
@@ -30,9 +35,9 @@ def start(host, *options):
     """Have the firmware try these options one after the other; the first was started."""
     firmware = Firmware(host.root)
     for number, option in enumerate(options):
-        firmware.put(f"Boot{number:04X}", format_option(option))
-    firmware.put("BootOrder", format_order(range(len(options))))
-    firmware.put("BootCurrent", format_number(0))
+        firmware.put(f"Boot{number:04X}", format_load_option(option))
+    firmware.put("BootOrder", format_boot_order(range(len(options))))
+    firmware.put("BootCurrent", format_boot_number(0))
 
 
 def told(host):
@@ -42,13 +47,13 @@ def told(host):
     return "".join(note.removeprefix(case) for note in notes if note.startswith(case))
 
 
-def test_the_same_loader_behind_it_boots_the_known_good(host):
+def test_no_warning_if_next_boot_option_is_same_loader(host):
     start(host, LOADER, COPY, OTHER)
     assert told(host) == ""
 
 
 @pytest.mark.parametrize("other", [OTHER, DISK, replace(COPY, partition=replace(ESP, number=2))])
-def test_what_else_would_start_is_told(host, other):
+def test_warning_names_different_next_boot_option(host, other):
     start(host, LOADER, other, COPY)
     assert told(host) == (
         f"may go on with «{other.description}»: put a second entry of systemd-boot behind the "
@@ -56,7 +61,7 @@ def test_what_else_would_start_is_told(host, other):
     )
 
 
-def test_another_program_of_that_name_is_another_loader(host):
+def test_warning_if_fallback_loader_file_differs_or_is_missing(host):
     start(host, LOADER, COPY)
     host.write(f"/boot/efi{COPY.file}", "GRUB")
     assert "may go on with «UEFI OS»" in told(host)
@@ -64,7 +69,7 @@ def test_another_program_of_that_name_is_another_loader(host):
     assert "may go on with «UEFI OS»" in told(host)
 
 
-def test_nothing_behind_it_is_told(host):
+def test_warning_if_no_boot_option_follows_loader(host):
     start(host, LOADER)
     assert told(host).startswith("may have nothing else to start: ")
 
@@ -72,7 +77,7 @@ def test_nothing_behind_it_is_told(host):
 @pytest.mark.parametrize(
     ("name", "value"), [("BootOrder", b"\0"), ("Boot0001", b"odd"), ("BootOrder", None)]
 )
-def test_what_cannot_be_read_is_not_known(host, name, value):
+def test_unreadable_efi_variables_make_next_boot_option_unknown(host, name, value):
     start(host, LOADER, COPY)
     if value is None:
         Firmware(host.root).file(name).unlink()
@@ -86,7 +91,9 @@ def test_what_cannot_be_read_is_not_known(host, name, value):
     ("setting", "reboots"),
     [("", False), ("auto", False), ("no", False), ("YES", True), ("yes\nreboot-on-error x", True)],
 )
-def test_a_newer_loader_can_reboot_instead(host, setting, *, reboots):
+def test_systemd_boot_258_is_advised_to_enable_reboot_on_error_unless_set(
+    host, setting, *, reboots
+):
     host.efi(LoaderInfo=NEWER)
     start(host, LOADER, OTHER)
     host.write("/boot/efi/loader/loader.conf", f"timeout 3\nreboot-on-error {setting}\n")

@@ -6,9 +6,9 @@ import pytest
 
 from tests.fakes.boot_programs import SECTOR, boot_sector, core_image, installed
 from tests.unit.loaders.host_folder import UUID, make_node
-from trialboot.core.loaders.boot_path import Instead
+from trialboot.core.loaders.boot_path import MenuDiversion
 from trialboot.core.loaders.menu import Menu
-from trialboot.loaders.menu_files import read_instead, read_menu
+from trialboot.loaders.menu_files import read_menu, read_menu_diversion
 
 OTHER = "99999999-1111-2222-3333-444455556666"
 WINDOWS = b"\x33\xc0".ljust(SECTOR - 2, b"\0") + b"\x55\xaa"
@@ -43,7 +43,7 @@ def host(root, **disks):
 
 
 def is_own(node):
-    return isinstance(read_menu(node.host), Menu) and read_instead(node.host) is None
+    return isinstance(read_menu(node.host), Menu) and read_menu_diversion(node.host) is None
 
 
 @pytest.mark.parametrize(
@@ -58,7 +58,7 @@ def is_own(node):
         bytes(40 * SECTOR),
     ],
 )
-def test_the_hosts_own_menu_and_what_is_not_known_change_nothing(tmp_path, core):
+def test_own_or_unidentifiable_core_image_keeps_host_menu(tmp_path, core):
     assert is_own(host(tmp_path, sda=installed(core)))
 
 
@@ -70,18 +70,20 @@ def test_the_hosts_own_menu_and_what_is_not_known_change_nothing(tmp_path, core)
     ],
 )
 @pytest.mark.parametrize("beside", ["sdb", "cciss!c0d0"])
-def test_another_system_has_installed_its_grub(tmp_path, core, found_by, beside):
+def test_grub_installed_by_another_system_is_detected(tmp_path, core, found_by, beside):
     menu = f"the menu of another system ({found_by}), to which /dev/sda leads"
-    told = Instead(f"GRUB reads {menu}, and not /boot/grub/grub.cfg", "grub-install /dev/sda")
+    told = MenuDiversion(
+        f"GRUB reads {menu}, and not /boot/grub/grub.cfg", "grub-install /dev/sda"
+    )
     node = host(tmp_path, **{"sda": installed(core), beside: EMPTY})
-    assert read_instead(node.host) == told
+    assert read_menu_diversion(node.host) == told
     # Where the image is the one in /boot, this host's own grub-install has written it.
     (tmp_path / "boot/grub/i386-pc").mkdir()
     (tmp_path / "boot/grub/i386-pc/core.img").write_bytes(core)
     assert is_own(node)
 
 
-def test_a_bios_may_start_another_disk(tmp_path):
+def test_foreign_grub_is_not_reported_if_another_disk_may_boot(tmp_path):
     """Then nobody can tell which of the two it is."""
     other = installed(image("(,msdos5)/boot/grub"))
     node = host(tmp_path, sda=other, sdb=WINDOWS)
@@ -91,10 +93,10 @@ def test_a_bios_may_start_another_disk(tmp_path):
 
 
 @pytest.mark.parametrize("first", [WINDOWS, EMPTY, boot_sector(1 << 40), boot_sector(1 << 60)])
-def test_a_disk_without_grub_tells_nothing(tmp_path, first):
+def test_disk_without_valid_grub_keeps_host_menu(tmp_path, first):
     assert is_own(host(tmp_path, sda=first))
 
 
-def test_a_cd_that_is_not_there_starts_nothing(tmp_path):
+def test_cd_and_loop_devices_do_not_count_as_boot_disks(tmp_path):
     node = host(tmp_path, sda=installed(image("(,msdos5)/boot/grub")), sr0=WINDOWS, loop0=WINDOWS)
-    assert read_instead(node.host) is not None
+    assert read_menu_diversion(node.host) is not None

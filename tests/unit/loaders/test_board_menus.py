@@ -9,12 +9,12 @@ from tests.unit.nextboot.snapshots import look, set_of
 from tests.unit.workers.debian_host import NEW, OLD, debian
 from trialboot.core.architecture import ARCHITECTURES
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.booted_entry import entry_of
+from trialboot.core.loaders.booted_entry import find_booted_entry
 from trialboot.core.loaders.extlinux import EXTLINUX
 from trialboot.core.loaders.menu import next_entry
 from trialboot.daemon.snapshots import WATCHED
-from trialboot.features.doctor.examination import examine
-from trialboot.features.doctor.rules.diagnosis import against_arming, diagnose
+from trialboot.features.doctor.examination import read_host_facts
+from trialboot.features.doctor.rules.diagnosis import arming_obstacles, diagnose
 from trialboot.loaders.board_menus import CONFIG_TXT, EXTLINUX_CONF, RASPBERRY_PI
 from trialboot.loaders.menu_files import read_menu
 
@@ -54,7 +54,7 @@ def u_boot(host):
     host.write("/boot/extlinux/extlinux.conf", LABEL.format(OLD))
 
 
-def test_of_two_kernels_with_the_same_arguments_the_running_one_is_found(board):
+def test_running_kernel_is_found_among_entries_with_same_arguments(board):
     board.write("/boot/extlinux/extlinux.conf", LABEL.format(NEW) + LABEL.format(OLD))
     assert menu_of(board).loader == EXTLINUX
     board.boots(OLD, command_line=LINE)
@@ -65,7 +65,7 @@ def test_of_two_kernels_with_the_same_arguments_the_running_one_is_found(board):
 
 
 @pytest.mark.parametrize("folder", ["/boot", ""], ids=["one partition", "/boot of its own"])
-def test_the_running_kernel_is_found_behind_the_links_that_an_upgrade_moves(board, folder):
+def test_running_kernel_is_found_through_vmlinuz_symlinks_after_upgrade(board, folder):
     for ending, release in (("", NEW), (".old", OLD)):
         for name in ("vmlinuz", "initrd.img"):
             board.host.path(f"/boot/{name}{ending}").symlink_to(f"{name}-{release}")
@@ -79,7 +79,9 @@ def test_the_running_kernel_is_found_behind_the_links_that_an_upgrade_moves(boar
     [("", OLD), ("52\n", OLD), ("114\n", NEW), ("208\n", NEW)],
     ids=["U-Boot", "Syslinux", "GRUB", "kexec"],
 )
-def test_a_menu_that_another_loader_has_left_behind_does_not_count(board, started_by, release):
+def test_leftover_extlinux_conf_is_ignored_when_booted_by_grub_or_kexec(
+    board, started_by, release
+):
     board.write("/boot/extlinux/extlinux.conf", LABEL.format(OLD))
     board.menu(NEW)
     if started_by:
@@ -87,7 +89,7 @@ def test_a_menu_that_another_loader_has_left_behind_does_not_count(board, starte
     assert set_of(look(board).wanted).release == release
 
 
-def test_an_upgrade_of_a_raspberry_pi_is_seen(board):
+def test_raspberry_pi_kernel_upgrade_is_detected(board):
     pi(board)
     assert menu_of(board).loader == RASPBERRY_PI
     before = look(board)
@@ -97,16 +99,16 @@ def test_an_upgrade_of_a_raspberry_pi_is_seen(board):
 
 
 @pytest.mark.parametrize("make", [u_boot, pi])
-def test_doctor_says_why_nothing_can_be_tried(board, make):
+def test_doctor_explains_why_u_boot_and_pi_hosts_cannot_be_armed(board, make):
     make(board)
     menu = menu_of(board)
-    (against, *_) = against_arming(diagnose(examine(board.host)))
+    (against, *_) = arming_obstacles(diagnose(read_host_facts(board.host)))
     assert menu.untried
     assert f"the boot loader is {menu.loader}: " in against
     assert against.endswith(f"; {menu.untried}")
 
 
-def test_a_prefix_counts_where_the_kernel_is(board):
+def test_os_prefix_applies_only_if_kernel_exists_there(board):
     pi(board, f"{UBUNTU}os_prefix=current/\n")
     (entry,) = menu_of(board).entries
     assert entry.kernel == "/boot/firmware/vmlinuz"
@@ -118,7 +120,7 @@ def test_a_prefix_counts_where_the_kernel_is(board):
     assert entry.arguments == "ro other"
 
 
-def test_older_systems_have_their_files_in_boot(board):
+def test_older_pi_layout_with_files_in_boot_is_read(board):
     pi(board, "auto_initramfs=1\n", folder="/boot")
     board.write("/boot/kernel8.img", gzip_image(OLD))
     board.write("/boot/initramfs8", "initrd")
@@ -126,26 +128,26 @@ def test_older_systems_have_their_files_in_boot(board):
     assert (entry.kernel, entry.initrds) == ("/boot/kernel8.img", ("/boot/initramfs8",))
 
 
-def test_a_boot_by_tryboot_is_not_that_of_config_txt(board):
+def test_booted_entry_is_unknown_after_tryboot(board):
     pi(board)
     board.write("/proc/device-tree/chosen/bootloader/tryboot", b"\0\0\0\1")
-    found = entry_of(menu_of(board), LINE)
+    found = find_booted_entry(menu_of(board), LINE)
     assert found == Unknown("this boot was started by tryboot.txt")
 
 
-def test_a_raspberry_pi_that_starts_u_boot_has_its_menu(board):
+def test_raspberry_pi_that_chainloads_u_boot_uses_extlinux_menu(board):
     pi(board, "kernel=u-boot.bin\n")
     board.write("/boot/extlinux/extlinux.conf", LABEL.format(OLD))
     assert menu_of(board).loader == EXTLINUX
 
 
-def test_with_uefi_these_files_are_of_another_life(board):
+def test_config_txt_is_ignored_on_uefi_host(board):
     pi(board)
     board.write("/sys/firmware/efi/fw_platform_size", "64\n")
     assert isinstance(read_menu(board.host), Unknown)
 
 
-def test_what_cannot_be_read_says_why(board):
+def test_unsupported_oversized_or_empty_menu_file_gives_unknown(board):
     board.write("/boot/extlinux/extlinux.conf", "include x\n")
     menu = read_menu(board.host)
     assert isinstance(menu, Unknown)
@@ -161,7 +163,7 @@ def test_what_cannot_be_read_says_why(board):
 
 
 @pytest.mark.parametrize("path", [*EXTLINUX_CONF, *CONFIG_TXT])
-def test_a_change_of_a_boards_menu_is_noticed_without_a_package_run(path):
+def test_extlinux_and_config_txt_directories_are_watched(path):
     assert path.rpartition("/")[0] in WATCHED
 
 

@@ -17,7 +17,7 @@ from tests.unit.loaders.systemd_boot_host import variable
 from trialboot.core.errors import LoaderError
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.loaders.systemd_boot import ENTRY_PREFERRED, LOADER_VENDOR, OURS
-from trialboot.loaders.inherited import clean_entries, find_copies
+from trialboot.loaders.inherited import inherited_argument_warnings, strip_inherited_arguments
 
 BEFORE = "boot/efi/trialboot/systemd-boot-before.json"
 
@@ -188,11 +188,13 @@ def test_unreadable_files_are_neither_cleaned_nor_reported(tmp_path):
     write(tmp_path, "/etc/default/grub.d", "not a folder")
     (tmp_path / "boot/efi/EFI/Linux").mkdir(parents=True)
     make_unreadable(variable_file(tmp_path, "LoaderEntryDefault"))
-    assert clean_entries(machine.host) == find_copies(machine.host) == ()
+    assert (
+        strip_inherited_arguments(machine.host) == inherited_argument_warnings(machine.host) == ()
+    )
 
 
 def test_our_own_entry_is_not_reported_as_an_image(tmp_path):
     machine = systemd_boot(tmp_path)
     machine.install()
     (tmp_path / "boot/efi/EFI/Linux").mkdir(parents=True)
-    assert find_copies(machine.host) == ()
+    assert inherited_argument_warnings(machine.host) == ()

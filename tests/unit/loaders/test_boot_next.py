@@ -23,9 +23,9 @@ from trialboot.core.errors import LoaderError
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.loaders.efi import (
     LoadOption,
-    format_number,
-    format_option,
-    format_order,
+    format_boot_number,
+    format_boot_order,
+    format_load_option,
 )
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.trial.actions import PIN_ACTIONS, ForgetOnce, Secure
@@ -37,7 +37,7 @@ from trialboot.core.words import Level, Outcome, Phase
 from trialboot.host import efi_variables
 from trialboot.loaders.menu_files import read_menu
 from trialboot.loaders.one_shots.boot_next import BootNext
-from trialboot.loaders.one_shots.carriers import carrier_for, other_carriers
+from trialboot.loaders.one_shots.carriers import choose_carrier, installed_extra_carriers
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
 from trialboot.readers.efi import read_boot_next
 from trialboot.workers import pin
@@ -63,14 +63,14 @@ def test_a_candidate_is_booted_once_by_a_second_copy_of_grub(tmp_path):
     assert read_boot_next(node.host) == ""
 
 
-def test_firmware_that_keeps_boot_next_boots_the_candidate_once(tmp_path):
+def test_candidate_boots_only_once_even_if_firmware_keeps_bootnext(tmp_path):
     node, firmware, _ = armed(tmp_path)
     grub_takes(node)
     assert firmware.next_entry() == OURS
     assert reached(node) == KNOWN_GOOD
 
 
-def test_without_the_esp_it_is_not_known_and_forgotten_all_the_same(tmp_path):
+def test_one_shot_is_unknown_without_esp_but_can_still_be_cleared(tmp_path):
     """The variable is the firmware's: what it would start lies on a partition out of reach."""
     node, firmware, grub = armed(tmp_path)
     node.write("/proc/self/mountinfo", MOUNTS.replace("/boot/efi", "/srv"))
@@ -81,12 +81,12 @@ def test_without_the_esp_it_is_not_known_and_forgotten_all_the_same(tmp_path):
     assert reached(node) == KNOWN_GOOD
 
 
-def test_a_variable_that_cannot_be_read_hides_what_is_not_mounted(tmp_path):
+def test_unreadable_bootnext_with_unmounted_esp_makes_menu_unknown(tmp_path):
     node, firmware, grub = armed(tmp_path)
     firmware.file("BootNext").unlink()
     firmware.file("BootNext").mkdir()
     node.write("/proc/self/mountinfo", MOUNTS.replace("/boot/efi", "/srv"))
-    assert "not mounted" in BootNext(node.host, "/boot/efi").why_hidden()
+    assert "not mounted" in BootNext(node.host, "/boot/efi").why_one_shot_uncertain()
     assert isinstance(read_menu(node.host), Unknown)
     with pytest.raises(LoaderError, match="BootNext"):
         grub.forget_once()
@@ -95,12 +95,15 @@ def test_a_variable_that_cannot_be_read_hides_what_is_not_mounted(tmp_path):
 @pytest.mark.parametrize(
     ("value", "told"),
     [
-        (format_number(1), r"starts «Windows Boot Manager» \(Boot0001\) next; «efibootmgr -N»"),
-        (format_number(0x1A), "starts Boot001A next"),
+        (
+            format_boot_number(1),
+            r"starts «Windows Boot Manager» \(Boot0001\) next; «efibootmgr -N»",
+        ),
+        (format_boot_number(0x1A), "starts Boot001A next"),
         (b"odd", r"starts something that is not understood \(not two bytes"),
     ],
 )
-def test_another_boot_next_is_neither_forgotten_nor_replaced(tmp_path, value, told):
+def test_foreign_bootnext_is_neither_cleared_nor_replaced(tmp_path, value, told):
     _, firmware, grub = armed(tmp_path)
     firmware.put("BootNext", value)
     (taken,) = against(grub, OLD)  # nothing is armed until the next boot has used it up
@@ -111,9 +114,9 @@ def test_another_boot_next_is_neither_forgotten_nor_replaced(tmp_path, value, to
     assert firmware.get("BootNext") == value
 
 
-def test_firmware_that_puts_our_entry_into_its_order_is_put_right(tmp_path):
+def test_trial_entry_added_to_bootorder_by_firmware_is_removed(tmp_path):
     _, firmware, grub = armed(tmp_path)
-    firmware.put("BootOrder", format_order([3, 0, 1, 2, 1]))
+    firmware.put("BootOrder", format_boot_order([3, 0, 1, 2, 1]))
     grub.forget_once()
     assert firmware.order() == (0, 1, 2, 1)
 
@@ -135,13 +138,13 @@ def after_a_sound_trial(node):
     return [action for action in todo if isinstance(action, PIN_ACTIONS)]
 
 
-def test_a_sound_trial_leaves_nothing_with_firmware_that_keeps_what_it_was_told(tmp_path):
+def test_sound_trial_cleans_up_leftover_bootnext_and_bootorder_entry(tmp_path):
     node, firmware, grub = armed(tmp_path)
     grub_takes(node)
-    firmware.put("BootOrder", format_order([3, 0, 1, 2, 1]))
+    firmware.put("BootOrder", format_boot_order([3, 0, 1, 2, 1]))
     assert firmware.next_entry() == OURS
     for action in after_a_sound_trial(node):
-        pin.perform(node.host, grub, action, {})
+        pin.perform_action(node.host, grub, action, {})
         assert reached(node) == KNOWN_GOOD
     assert firmware.get("BootNext") is None
     assert firmware.order() == (0, 1, 2, 1)
@@ -150,24 +153,24 @@ def test_a_sound_trial_leaves_nothing_with_firmware_that_keeps_what_it_was_told(
 
 
 @pytest.mark.parametrize("cut", range(8))
-def test_a_power_cut_while_it_is_tidied_leads_to_the_known_good(tmp_path, cut):
+def test_power_cut_during_cleanup_boots_known_good(tmp_path, cut):
     node, firmware, grub = armed(tmp_path)
     grub_takes(node)
-    firmware.put("BootOrder", format_order([3, 0, 1, 2, 1]))
+    firmware.put("BootOrder", format_boot_order([3, 0, 1, 2, 1]))
     with suppress(PowerCutError), power_for(cut, tmp_path):
-        pin.perform(node.host, grub, ForgetOnce(spent=True), {})
+        pin.perform_action(node.host, grub, ForgetOnce(spent=True), {})
     assert reached(node) == KNOWN_GOOD
     assert firmware.next_entry() in {None, OURS}
-    pin.perform(node.host, grub, ForgetOnce(spent=True), {})
+    pin.perform_action(node.host, grub, ForgetOnce(spent=True), {})
     assert firmware.get("BootNext") is None
     assert firmware.order() == (0, 1, 2, 1)
 
 
-def test_what_grub_cannot_clear_is_followed_by_the_known_good(tmp_path):
+def test_next_entry_in_unwritable_grubenv_is_ignored(tmp_path):
     node, _, grub = armed(tmp_path)
     EnvironmentBlock(node.host).set(OLD)
     assert reached(node) == SIMPLE
-    for carrier in other_carriers(node.host, grub.state()):
+    for carrier in installed_extra_carriers(node.host, grub.state()):
         carrier.forget()
     assert grub.state().once == ""
     assert reached(node) == KNOWN_GOOD
@@ -182,11 +185,11 @@ def test_a_new_grub_on_the_esp_makes_the_copy_stale_until_it_is_copied_again(tmp
     assert reached(node) == SIMPLE
 
 
-def test_another_way_to_start_is_copied_anew(tmp_path):
+def test_grub_copy_is_replaced_when_host_boots_from_other_efi_path(tmp_path):
     node, firmware, grub = armed(tmp_path)
     node.write("/boot/efi/EFI/BOOT/BOOTX64.EFI", "unsigned grub")
-    firmware.put("Boot0001", format_option(LoadOption(description="UEFI Disk")))
-    firmware.put("BootCurrent", format_number(1))
+    firmware.put("Boot0001", format_load_option(LoadOption(description="UEFI Disk")))
+    firmware.put("BootCurrent", format_boot_number(1))
     grub.boot_once(SIMPLE)
     names = sorted(path.name for path in (tmp_path / FOLDER).iterdir())
     assert names == ["BOOTX64.EFI", "trial.env"]
@@ -195,14 +198,14 @@ def test_another_way_to_start_is_copied_anew(tmp_path):
     assert reached(node) == SIMPLE
 
 
-def test_in_the_trial_itself_the_copy_is_not_copied_from_itself(tmp_path):
+def test_original_grub_stays_copy_source_during_trial_boot(tmp_path):
     node, firmware, grub = armed(tmp_path)
-    firmware.put("BootCurrent", format_number(3))
+    firmware.put("BootCurrent", format_boot_number(3))
     grub.boot_once(OLD)
     assert block(node) == {"trialboot_once": OLD, "trialboot_source": "EFI/debian"}
 
 
-def test_protection_names_the_carrier(tmp_path):
+def test_protection_notes_name_bootnext_as_one_shot_carrier(tmp_path):
     _, _, grub = armed(tmp_path)
     found = protection_of(grub)
     assert found.level is not Level.NONE
@@ -211,10 +214,10 @@ def test_protection_names_the_carrier(tmp_path):
     assert against(grub, SIMPLE) == ()
 
 
-def test_where_grub_writes_its_own_block_that_is_the_carrier(tmp_path):
+def test_grubenv_is_carrier_when_grub_can_write_it(tmp_path):
     node, _ = boot_next_node(tmp_path)
     node.write("/proc/self/mountinfo", MOUNTS.replace("0:25", "8:1").replace("btrfs", "ext4"))
-    carrier = carrier_for(node.host)
+    carrier = choose_carrier(node.host)
     assert isinstance(carrier, EnvironmentBlock)
     carrier.set(OLD)
     assert (carrier.values(), carrier.words()) == ({"next_entry": OLD}, {})
@@ -257,7 +260,7 @@ def variables_gone(_, firmware):
         (lambda _, f: f.put("BootOrder", b"odd"), "BootOrder is not made of pairs"),
     ],
 )
-def test_why_boot_next_cannot_be_used(tmp_path, harm, why):
+def test_unusable_bootnext_gives_reason_and_writes_nothing(tmp_path, harm, why):
     node, firmware = boot_next_node(tmp_path)
     carrier = BootNext(node.host, "/boot/efi")
     assert carrier.against() == ()
@@ -269,7 +272,7 @@ def test_why_boot_next_cannot_be_used(tmp_path, harm, why):
     assert {p: p.read_bytes() for p in tmp_path.rglob("*") if p.is_file()} == before
 
 
-def test_variables_that_cannot_be_read_are_no_carrier(tmp_path):
+def test_unreadable_efi_variables_raise_loader_error(tmp_path):
     node, firmware = boot_next_node(tmp_path)
     firmware.file("BootNext").mkdir()
     firmware.file("BootCurrent").unlink()
@@ -282,27 +285,27 @@ def test_variables_that_cannot_be_read_are_no_carrier(tmp_path):
         carrier.pending()
 
 
-def test_an_esp_without_room_is_no_carrier(tmp_path):
+def test_esp_without_space_for_grub_copy_is_rejected(tmp_path):
     node, _ = boot_next_node(tmp_path)
     os.truncate(tmp_path / "boot/efi/EFI/debian/mmx64.efi", 1 << 50 >> 10)
     (why,) = BootNext(node.host, "/boot/efi").against()
     assert "no room for a copy of GRUB" in why
 
 
-def test_a_block_that_is_none_is_not_written(tmp_path):
+def test_trial_env_of_wrong_size_is_rejected(tmp_path):
     node, firmware = boot_next_node(tmp_path)
     node.write(f"/{FOLDER}/trial.env", "x" * 1025)
     carrier = BootNext(node.host, "/boot/efi")
     with pytest.raises(LoaderError, match="not a file of 1024 bytes"):
         carrier.set(OLD)
     assert firmware.get("BootNext") is None
-    firmware.put("Boot0003", format_option(OURS))
-    firmware.put("BootNext", format_number(3))
+    firmware.put("Boot0003", format_load_option(OURS))
+    firmware.put("BootNext", format_boot_number(3))
     with pytest.raises(LoaderError, match="not a file of 1024 bytes"):
         carrier.pending()
 
 
-def test_garbage_in_the_block_is_to_us_what_it_is_to_grub(tmp_path):
+def test_garbage_in_trial_env_is_treated_as_empty_and_overwritten(tmp_path):
     node, _, grub = armed(tmp_path)
     node.write(f"/{FOLDER}/trial.env", "garbage")
     assert reached(node) == KNOWN_GOOD
@@ -310,14 +313,14 @@ def test_garbage_in_the_block_is_to_us_what_it_is_to_grub(tmp_path):
     assert reached(node) == SIMPLE
 
 
-def test_a_menu_whose_one_shots_cannot_be_read_is_not_understood(tmp_path):
+def test_symlinked_trial_env_makes_menu_unknown(tmp_path):
     node, _, _ = armed(tmp_path)
     (tmp_path / FOLDER / "trial.env").unlink()
     (tmp_path / FOLDER / "trial.env").symlink_to("/etc/passwd")
     assert "trial.env" in why_not(read_menu(node.host))
 
 
-def test_firmware_that_forgets_what_it_was_told_is_noticed(tmp_path, monkeypatch):
+def test_efi_variable_write_dropped_by_firmware_raises_error(tmp_path, monkeypatch):
     node, _ = boot_next_node(tmp_path)
     monkeypatch.setattr(os, "write", lambda _, content: len(content))
     with pytest.raises(OSError, match="did not accept"):
@@ -326,7 +329,7 @@ def test_firmware_that_forgets_what_it_was_told_is_noticed(tmp_path, monkeypatch
 
 @pytest.mark.parametrize("code", [errno.EROFS, errno.ENOSPC, errno.EIO])
 @pytest.mark.parametrize("esp", [True, False], ids=["esp", "no-esp"])
-def test_a_disk_that_takes_no_write_any_more_holds_no_rollback_up(tmp_path, code, *, esp):
+def test_unwritable_disk_does_not_block_rollback(tmp_path, code, *, esp):
     """A bad candidate's root went read-only, or it has no vfat: its disk has the way back."""
     node, firmware, grub = armed(tmp_path)
     grub_takes(node)
@@ -336,6 +339,6 @@ def test_a_disk_that_takes_no_write_any_more_holds_no_rollback_up(tmp_path, code
     node.write("/proc/self/mountinfo", mounts.replace("/dev/sda2 rw", f"/dev/sda2 {state}"))
     before = (tmp_path / "boot/trialboot/known-good.sh").read_bytes()
     with refused_below(tmp_path / "boot", code, elsewhere="efi"):
-        pin.perform(node.host, grub, Secure(node.boot_set()), {})
+        pin.perform_action(node.host, grub, Secure(node.boot_set()), {})
     assert reached(node) == KNOWN_GOOD
     assert (tmp_path / "boot/trialboot/known-good.sh").read_bytes() == before

@@ -10,7 +10,12 @@ from tests.unit.loaders.disk import Disk, make_unreadable
 from tests.unit.loaders.efi_host import MOUNTS, boot_next_node, uefi_node
 from tests.unit.loaders.host_folder import OLD
 from trialboot.core.errors import LoaderError
-from trialboot.core.loaders.efi import LoadOption, format_number, format_option, format_order
+from trialboot.core.loaders.efi import (
+    LoadOption,
+    format_boot_number,
+    format_boot_order,
+    format_load_option,
+)
 from trialboot.core.loaders.menu import NOT_STARTED
 from trialboot.loaders.one_shots.boot_next import BootNext
 
@@ -49,8 +54,8 @@ def test_unknown_mounts_are_a_reason_against_it(tmp_path):
 @pytest.mark.parametrize(
     ("value", "named"),
     [
-        (format_number(1), "«Windows Boot Manager» .Boot0001."),
-        (format_number(9), "starts Boot0009 next"),
+        (format_boot_number(1), "«Windows Boot Manager» .Boot0001."),
+        (format_boot_number(9), "starts Boot0009 next"),
         (b"odd", "something that is not understood"),
     ],
 )
@@ -66,7 +71,7 @@ def test_foreign_boot_next_is_neither_replaced_nor_deleted(tmp_path, value, name
 
 def test_setting_again_takes_our_entry_out_of_the_boot_order(tmp_path):
     _, firmware, carrier = armed(uefi_node, tmp_path)
-    firmware.put("BootOrder", format_order([int(our_name(firmware)[4:], 16), 0]))
+    firmware.put("BootOrder", format_boot_order([int(our_name(firmware)[4:], 16), 0]))
     carrier.set(OLD)
     assert firmware.order() == (0,)
 
@@ -124,7 +129,7 @@ def test_one_shot_does_not_count_unless_the_copy_equals_its_source(tmp_path, har
 @pytest.mark.parametrize(("make", "pending"), [(uefi_node, OLD), (boot_next_node, "")])
 def test_partition_of_our_entry_matters_only_with_twin_esps(tmp_path, make, pending):
     _, firmware, carrier = armed(make, tmp_path)
-    firmware.put(our_name(firmware), format_option(ON_ANOTHER_DISK))
+    firmware.put(our_name(firmware), format_load_option(ON_ANOTHER_DISK))
     assert carrier.pending() == pending
 
 
@@ -136,18 +141,18 @@ def test_one_shot_counts_if_it_is_unknown_which_twin_is_mounted(tmp_path):
 
 def test_uncleared_block_without_boot_next_is_a_loss(tmp_path):
     _, firmware, carrier = armed(uefi_node, tmp_path)
-    assert not carrier.has_lost()
+    assert not carrier.has_lost_one_shot()
     firmware.start()
-    assert carrier.has_lost()
-    assert carrier.why_hidden() == NOT_STARTED
+    assert carrier.has_lost_one_shot()
+    assert carrier.why_one_shot_uncertain() == NOT_STARTED
 
 
 def test_unreadable_boot_next_is_no_loss(tmp_path):
     node, firmware, carrier = armed(uefi_node, tmp_path)
     make_unreadable(firmware.file("BootNext"))
-    assert carrier.has_lost() is False
+    assert carrier.has_lost_one_shot() is False
     node.write("/proc/self/mountinfo", MOUNTS.replace("/boot/efi", "/mnt"))
-    assert "not mounted" in carrier.why_hidden()
+    assert "not mounted" in carrier.why_one_shot_uncertain()
 
 
 def test_cleared_block_on_a_single_esp_proves_the_start_without_our_entry(tmp_path):
@@ -161,13 +166,13 @@ def test_cleared_block_on_a_single_esp_proves_the_start_without_our_entry(tmp_pa
 def test_on_a_mirrored_esp_only_a_missing_entry_is_a_loss(tmp_path):
     _, firmware, carrier = armed(mirrored, tmp_path)
     firmware.start()
-    assert (carrier.has_lost(), carrier.why_hidden()) == (False, "")
+    assert (carrier.has_lost_one_shot(), carrier.why_one_shot_uncertain()) == (False, "")
     entry = firmware.file(our_name(firmware))
     aside = entry.rename(tmp_path / "aside")
-    assert carrier.has_lost()
+    assert carrier.has_lost_one_shot()
     assert "has lost the entry" in carrier.why_perhaps_lost()
     (tmp_path / FOLDER / "trial.env").unlink()
-    assert not carrier.has_lost()
+    assert not carrier.has_lost_one_shot()
     aside.rename(entry)
     assert carrier.why_perhaps_lost() == ""
 

@@ -10,7 +10,7 @@ from tests.unit.loaders.host_folder import SIMPLE, kept, reached, refused_below
 from tests.unit.loaders.machines import tree
 from trialboot.core.loaders.grub import format_environment
 from trialboot.core.loaders.menu import BOOT_NEXT, KNOWN_GOOD, OWN_BLOCK, RAID_MEMBER, Carrier
-from trialboot.loaders.one_shots.carriers import carrier_for, why_perhaps_lost
+from trialboot.loaders.one_shots.carriers import choose_carrier, why_one_shot_may_be_lost
 from trialboot.loaders.one_shots.lost import LOST_BY
 from trialboot.loaders.one_shots.trial_block import SET_IN_THIS_BOOT
 from trialboot.writers.vault import boot_sets
@@ -50,13 +50,13 @@ def armed_by_boot_next(root):
     return node, firmware, grub, before
 
 
-def test_the_carrier_that_depends_on_least_is_preferred(tmp_path):
+def test_carrier_preference_is_plain_partition_then_raid_member_then_esp(tmp_path):
     node, _ = uefi_node(tmp_path)
-    assert known(carrier_for(node.host)).carrier == ON_ESP
+    assert known(choose_carrier(node.host)).carrier == ON_ESP
     put_on_raid(node)
-    assert known(carrier_for(node.host)).carrier.kind == RAID_MEMBER
+    assert known(choose_carrier(node.host)).carrier.kind == RAID_MEMBER
     add_partition(node)
-    assert known(carrier_for(node.host)).carrier == Carrier(OWN_BLOCK, "/boot/one-shot")
+    assert known(choose_carrier(node.host)).carrier == Carrier(OWN_BLOCK, "/boot/one-shot")
 
 
 @pytest.mark.parametrize("is_forgotten", [False, True])
@@ -74,7 +74,7 @@ def test_after_a_lost_one_shot_the_next_carrier_is_used(tmp_path, is_forgotten):
     assert used == [ON_ESP, BY_FIRMWARE, ON_ESP]
 
 
-def test_the_only_carrier_is_used_again_after_a_loss(tmp_path):
+def test_only_available_carrier_is_reused_after_lost_one_shot(tmp_path):
     node, firmware = boot_next_node(tmp_path)
     grub = arm(node)
     reboot_past_the_one_shot(node, firmware)
@@ -84,20 +84,20 @@ def test_the_only_carrier_is_used_again_after_a_loss(tmp_path):
     assert not node.host.exists(LOST_BY)
 
 
-def test_a_one_shot_that_was_booted_or_withdrawn_is_no_loss(tmp_path):
+def test_consumed_or_withdrawn_one_shot_is_not_recorded_as_lost(tmp_path):
     node, firmware = uefi_node(tmp_path)
     grub = arm(node)
     grub.forget_once()
     grub.boot_once(SIMPLE)
     (tmp_path / ESP_BLOCK).write_bytes(format_environment({"trialboot_once": ""}))
     reboot_past_the_one_shot(node, firmware)
-    assert why_perhaps_lost(node.host, grub.state(), SIMPLE) == ""
+    assert why_one_shot_may_be_lost(node.host, grub.state(), SIMPLE) == ""
     grub.boot_once(SIMPLE)
     assert grub.state().carrier == ON_ESP
     assert not node.host.exists(LOST_BY)
 
 
-def test_a_loss_that_cannot_be_recorded_does_not_prevent_deleting_the_one_shot(tmp_path):
+def test_lost_one_shot_is_cleared_even_if_loss_cannot_be_recorded(tmp_path):
     node, firmware = uefi_node(tmp_path)
     grub = arm(node)
     reboot_past_the_one_shot(node, firmware)
@@ -106,23 +106,25 @@ def test_a_loss_that_cannot_be_recorded_does_not_prevent_deleting_the_one_shot(t
     assert reached(node) == KNOWN_GOOD
 
 
-def test_a_missing_block_is_no_proof_that_the_candidate_started(tmp_path):
+def test_missing_trial_env_marks_one_shot_as_possibly_lost(tmp_path):
     node, _ = uefi_node(tmp_path)
     grub = arm(node)
     (tmp_path / ESP_BLOCK).unlink()
-    assert "nothing is left of its one-shot" in why_perhaps_lost(node.host, grub.state(), SIMPLE)
+    assert "nothing is left of its one-shot" in why_one_shot_may_be_lost(
+        node.host, grub.state(), SIMPLE
+    )
 
 
-def test_a_disk_that_has_left_its_raid_is_no_proof_that_the_candidate_started(tmp_path):
+def test_removed_raid_member_marks_one_shot_as_possibly_lost(tmp_path):
     node, firmware = uefi_node(tmp_path)
     put_on_raid(node)
     grub = arm(node)
     reboot_past_the_one_shot(node, firmware)
     (tmp_path / "sys/devices/md0/md/dev-sda2").rename(tmp_path / "gone")
-    assert "has left its RAID" in why_perhaps_lost(node.host, grub.state(), SIMPLE)
+    assert "has left its RAID" in why_one_shot_may_be_lost(node.host, grub.state(), SIMPLE)
 
 
-def test_the_one_shot_of_an_earlier_release_stays_until_the_next_is_set(tmp_path):
+def test_bootnext_set_by_older_release_is_kept_until_next_one_shot(tmp_path):
     node, firmware, grub, _ = armed_by_boot_next(tmp_path)
     assert reached(node) == SIMPLE
     grub.boot_once(SIMPLE)
@@ -132,12 +134,12 @@ def test_the_one_shot_of_an_earlier_release_stays_until_the_next_is_set(tmp_path
     assert not (tmp_path / "boot/efi/EFI/trialboot").exists()
 
 
-def test_a_new_known_good_entry_ends_the_carrier_of_an_earlier_release(tmp_path):
+def test_installing_known_good_replaces_carrier_of_older_release(tmp_path):
     node, firmware, grub, _ = armed_by_boot_next(tmp_path)
     grub.install(kept(node))
     assert (grub.state().carrier, reached(node)) == (ON_ESP, KNOWN_GOOD)
     assert firmware.get("BootNext") is None
-    assert why_perhaps_lost(node.host, grub.state(), SIMPLE)
+    assert why_one_shot_may_be_lost(node.host, grub.state(), SIMPLE)
 
 
 @pytest.mark.parametrize("is_taken_over", [False, True])
@@ -146,5 +148,5 @@ def test_a_host_that_an_earlier_release_armed_is_disarmed_completely(tmp_path, i
     if is_taken_over:
         grub.boot_once(SIMPLE)
     grub.remove()
-    boot_sets.drop(node.host, node.boot_set().fingerprint)
+    boot_sets.delete_boot_set(node.host, node.boot_set().fingerprint)
     assert tree(tmp_path) == before

@@ -21,11 +21,15 @@ from trialboot.loaders.menu_files import read_menu
 from trialboot.loaders.one_shots import carriers, second_block
 from trialboot.loaders.one_shots.boot_next import BootNext
 from trialboot.loaders.one_shots.efi_variable import set_variable
-from trialboot.loaders.one_shots.environment_block import BEFORE, EnvironmentBlock, against_block
-from trialboot.loaders.one_shots.kexec import Kexec, against_tools
-from trialboot.loaders.one_shots.lost import read_lost, record_lost
-from trialboot.loaders.one_shots.own_block import OwnBlock
-from trialboot.loaders.one_shots.raid_member import raid_members
+from trialboot.loaders.one_shots.environment_block import (
+    BEFORE,
+    EnvironmentBlock,
+    env_block_obstacles,
+)
+from trialboot.loaders.one_shots.kexec import KexecCarrier, why_kexec_tools_conflict
+from trialboot.loaders.one_shots.lost import read_failed_carriers, record_failed_carrier
+from trialboot.loaders.one_shots.own_block import PartitionCarrier
+from trialboot.loaders.one_shots.raid_member import raid_member_carriers
 from trialboot.loaders.one_shots.trial_block import SET_IN_THIS_BOOT
 
 ON_RAID = Carrier(RAID_MEMBER, raid_member_host.SERIALS["sda1"])
@@ -41,28 +45,30 @@ def test_other_carriers_are_the_menus_and_those_with_files_near_boot(tmp_path):
     node = raid_node(tmp_path, "".join(lines))
     for folder in folders:
         node.write(f"{folder}/trialboot/trial.env", "")
-    assert carriers.other_carriers(node.host, menu_of(Carrier(BOOT_NEXT, "/boot/efi"))) == [
-        OwnBlock(node.host, PLAIN),
-        OwnBlock(node.host, "/efi"),
+    assert carriers.installed_extra_carriers(
+        node.host, menu_of(Carrier(BOOT_NEXT, "/boot/efi"))
+    ) == [
+        PartitionCarrier(node.host, PLAIN),
+        PartitionCarrier(node.host, "/efi"),
         BootNext(node.host, "/boot/efi"),
     ]
 
 
 def test_carrier_on_a_disk_that_left_its_raid_is_an_error(tmp_path):
     with pytest.raises(LoaderError, match="has left its RAID"):
-        carriers.carrier_in(make_node(tmp_path).host, menu_of(ON_RAID))
+        carriers.carrier_used_by_menu(make_node(tmp_path).host, menu_of(ON_RAID))
 
 
 def test_one_shot_in_grubs_own_block_cannot_be_lost(tmp_path):
-    assert carriers.why_perhaps_lost(folder_host(tmp_path), menu_of(None), OLD) == ""
+    assert carriers.why_one_shot_may_be_lost(folder_host(tmp_path), menu_of(None), OLD) == ""
 
 
 def test_carrier_that_loses_again_is_recorded_once_and_last(tmp_path):
     host, first, second = folder_host(tmp_path), ON_RAID, Carrier(OWN_BLOCK, PLAIN)
     (tmp_path / "boot/trialboot").mkdir(parents=True)
     for carrier in (first, second, first):
-        record_lost(host, carrier)
-    assert read_lost(host) == (second, first)
+        record_failed_carrier(host, carrier)
+    assert read_failed_carriers(host) == (second, first)
 
 
 def test_name_that_is_no_text_is_not_written_to_a_variable(tmp_path):
@@ -74,12 +80,12 @@ def test_name_that_is_no_text_is_not_written_to_a_variable(tmp_path):
 
 
 def test_block_at_an_unknown_path_carries_no_one_shot(tmp_path):
-    reasons = against_block(make_node(tmp_path).host, Unknown("a loop"))
+    reasons = env_block_obstacles(make_node(tmp_path).host, Unknown("a loop"))
     assert reasons[0].endswith(": a loop")
 
 
 def test_unreadable_block_has_no_second_block():
-    assert second_block.against_second_block(Unknown("I/O error")) == ()
+    assert second_block.second_block_obstacles(Unknown("I/O error")) == ()
 
 
 @pytest.mark.parametrize("harm", [make_unreadable, lambda path: path.write_text("half")])
@@ -112,7 +118,7 @@ def with_second_block(root, **values):
 
 
 def forget_second(host):
-    second_block.forget_second_once(host, "/boot/grub2/grub.cfg", {"env_block": "1+2"})
+    second_block.clear_second_block_one_shot(host, "/boot/grub2/grub.cfg", {"env_block": "1+2"})
 
 
 def test_second_block_without_a_one_shot_is_not_written(tmp_path):
@@ -152,11 +158,11 @@ def test_second_block_needs_its_own_mount_and_no_other_btrfs(tmp_path):
 )
 def test_own_block_needs_a_known_writable_partition(tmp_path, change, reason):
     node = raid_node(tmp_path, MOUNTS.replace(*change))
-    assert reason in OwnBlock(node.host, PLAIN).against()[0]
+    assert reason in PartitionCarrier(node.host, PLAIN).against()[0]
 
 
 def test_link_in_the_place_of_the_block_is_neither_followed_nor_replaced(tmp_path):
-    carrier = OwnBlock(raid_node(tmp_path).host, PLAIN)
+    carrier = PartitionCarrier(raid_node(tmp_path).host, PLAIN)
     link = carrier.host.path(carrier.place)
     link.parent.mkdir()
     link.symlink_to("elsewhere")
@@ -167,11 +173,11 @@ def test_link_in_the_place_of_the_block_is_neither_followed_nor_replaced(tmp_pat
 
 
 def test_one_shot_is_lost_only_after_a_reboot(tmp_path):
-    carrier = OwnBlock(raid_node(tmp_path).host, PLAIN)
+    carrier = PartitionCarrier(raid_node(tmp_path).host, PLAIN)
     carrier.set(OLD)
-    assert not carrier.has_lost()
+    assert not carrier.has_lost_one_shot()
     carrier.host.path(SET_IN_THIS_BOOT).unlink()
-    assert carrier.has_lost()
+    assert carrier.has_lost_one_shot()
 
 
 # --- RAID members -------------------------------------------------------------------------------
@@ -180,7 +186,7 @@ def test_one_shot_is_lost_only_after_a_reboot(tmp_path):
 def test_foreign_boot_sectors_are_not_erased(tmp_path):
     node, foreign = raid_member_host.raid_node(tmp_path), b"\xeb" + raid_member_host.DISK[1:]
     device = write(tmp_path, "/dev/sda1", foreign)
-    member = raid_members(node.host)[0]
+    member = raid_member_carriers(node.host)[0]
     assert not member.has_files()
     member.remove()
     assert device.read_bytes() == foreign
@@ -189,20 +195,20 @@ def test_foreign_boot_sectors_are_not_erased(tmp_path):
 def test_unreadable_member_may_have_a_one_shot_until_it_fails(tmp_path):
     node = raid_member_host.raid_node(tmp_path)
     make_unreadable(tmp_path / "dev/sda1")
-    assert raid_members(node.host)[0].has_files()
-    assert "cannot be read" in carriers.why_perhaps_lost(node.host, menu_of(ON_RAID), OLD)
+    assert raid_member_carriers(node.host)[0].has_files()
+    assert "cannot be read" in carriers.why_one_shot_may_be_lost(node.host, menu_of(ON_RAID), OLD)
     node.write("/sys/devices/md0/md/dev-sda1/state", "faulty\n")
-    assert [each.member.name for each in raid_members(node.host)] == ["sdb1"]
+    assert [each.member.name for each in raid_member_carriers(node.host)] == ["sdb1"]
 
 
 # --- kexec --------------------------------------------------------------------------------------
 
 
 def test_kexec_leaves_the_marker_of_other_carriers_alone(tmp_path):
-    kexec = Kexec(allowed(tmp_path).host)
+    kexec = KexecCarrier(allowed(tmp_path).host)
     kexec.set(OLD)
     assert not kexec.host.exists(SET_IN_THIS_BOOT)
-    assert not kexec.has_lost()
+    assert not kexec.has_lost_one_shot()
     marker = write(tmp_path, SET_IN_THIS_BOOT)
     kexec.forget()
     assert marker.exists()
@@ -211,16 +217,16 @@ def test_kexec_leaves_the_marker_of_other_carriers_alone(tmp_path):
 def test_kernel_without_a_token_is_no_trial_whatever_the_block_holds(tmp_path):
     make_unreadable(tmp_path / BLOCK)
     kernel = Kernel(release="6.12", version="", command_line="ro", boot="b", by_kexec=True)
-    assert Kexec(folder_host(tmp_path)).has_started(kernel) is False
+    assert KexecCarrier(folder_host(tmp_path)).has_started(kernel) is False
 
 
 def test_last_setting_that_kexec_tools_read_decides(tmp_path):
     host = folder_host(tmp_path)
     write(tmp_path, "/etc/default/kexec", "LOAD_KEXEC=true\n")
-    assert against_tools(host) == ""
+    assert why_kexec_tools_conflict(host) == ""
     write(tmp_path, "/sbin/kexec")
     write(tmp_path, "/etc/default/kexec.d/empty")
     write(tmp_path, "/etc/default/kexec.d/off.dpkg-old", "LOAD_KEXEC=false\n")
-    assert against_tools(host) == "LOAD_KEXEC is on in /etc/default/kexec"
+    assert why_kexec_tools_conflict(host) == "LOAD_KEXEC is on in /etc/default/kexec"
     write(tmp_path, "/etc/default/kexec.d/off", "LOAD_KEXEC=false\n")
-    assert against_tools(host) == ""
+    assert why_kexec_tools_conflict(host) == ""

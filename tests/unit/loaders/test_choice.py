@@ -13,7 +13,7 @@ from tests.unit.loaders.machines import MAKERS
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import Menu
 from trialboot.core.loaders.systemd_boot import LOADER_VENDOR
-from trialboot.loaders.choice import NO_ENTRY, loader_of, loader_to_give_back, read_loader
+from trialboot.loaders.choice import NO_ENTRY, find_loader_to_unpin, loader_for_menu, read_loader
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_bls import GrubBls
 from trialboot.loaders.systemd_boot import SystemdBoot
@@ -38,26 +38,28 @@ def test_no_loader_without_a_menu_that_we_write(tmp_path):
 
 def test_reason_names_what_a_read_only_loader_lacks(tmp_path):
     host, menu = folder_host(tmp_path), Menu(entries=(), default_spec="", loader="extlinux")
-    assert why_not(loader_of(host, menu)).endswith("observe mode")
-    assert why_not(loader_of(host, replace(menu, untried="no one-shot"))).endswith("no one-shot")
+    assert why_not(loader_for_menu(host, menu)).endswith("observe mode")
+    assert why_not(loader_for_menu(host, replace(menu, untried="no one-shot"))).endswith(
+        "no one-shot"
+    )
 
 
 def test_readable_menu_decides_which_loader_is_given_back(tmp_path):
     host = folder_host(tmp_path)
-    assert loader_to_give_back(host, Menu(entries=(), default_spec="")) == Grub(host)
+    assert find_loader_to_unpin(host, Menu(entries=(), default_spec="")) == Grub(host)
 
 
 def test_files_decide_which_loader_is_given_back_without_a_menu(tmp_path):
     host = folder_host(tmp_path)
-    assert loader_to_give_back(host, UNREADABLE) == UNREADABLE
+    assert find_loader_to_unpin(host, UNREADABLE) == UNREADABLE
     for file, loader in (
         ("/boot/grub2/grubenv", GrubBls),
         ("/boot/grub/grub.cfg", Grub),
         ("/boot/loader/entries/trialboot-known-good.conf", GrubBls),
     ):
         write(tmp_path, file)
-        assert type(loader_to_give_back(host, UNREADABLE)) is loader
+        assert type(find_loader_to_unpin(host, UNREADABLE)) is loader
     BootHost(tmp_path).efi(LoaderInfo="systemd-boot 257")
-    assert type(loader_to_give_back(host, UNREADABLE)) is SystemdBoot
+    assert type(find_loader_to_unpin(host, UNREADABLE)) is SystemdBoot
     make_unreadable(host.path(f"{EFIVARS}/LoaderInfo-{LOADER_VENDOR}"))
-    assert type(loader_to_give_back(host, UNREADABLE)) is GrubBls
+    assert type(find_loader_to_unpin(host, UNREADABLE)) is GrubBls

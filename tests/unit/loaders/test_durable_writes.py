@@ -11,13 +11,13 @@ from tests.unit.loaders.host_folder import OLD, install, kept, make_node, pinned
 from tests.unit.loaders.machines import MAKERS, fedora, systemd_boot
 from tests.unit.loaders.own_block_host import PLAIN, on_raid, raid_node
 from trialboot.core.errors import HostError, LoaderError
-from trialboot.loaders.entries import replaced_file
+from trialboot.loaders.entries import write_with_rollback
 from trialboot.loaders.grub import Grub
-from trialboot.loaders.known_good_file import remove_file, write_for_hook
+from trialboot.loaders.known_good_file import remove_known_good_file, write_for_hook
 from trialboot.loaders.one_shots.boot_next import BootNext
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
-from trialboot.loaders.one_shots.kexec import Kexec
-from trialboot.loaders.one_shots.own_block import OwnBlock
+from trialboot.loaders.one_shots.kexec import KexecCarrier
+from trialboot.loaders.one_shots.own_block import PartitionCarrier
 
 OURS = {"saved_entry": "trialboot-known-good"}
 
@@ -75,7 +75,7 @@ def test_boot_entry_is_checkpointed_when_written_and_removed(tmp_path, disk):
 
 def test_own_block_is_checkpointed_and_removed_durably(tmp_path, disk):
     node = raid_node(tmp_path)
-    block, folder = OwnBlock(node.host, PLAIN), tmp_path / "boot/plain/trialboot"
+    block, folder = PartitionCarrier(node.host, PLAIN), tmp_path / "boot/plain/trialboot"
     block.set(OLD)
     assert disk.is_checkpointed(folder)
     other = node.write(f"{PLAIN}/trialboot/other", "")
@@ -96,7 +96,10 @@ def test_block_of_boot_next_is_deleted_durably(tmp_path, disk):
 
 
 def test_new_entry_file_is_deleted_durably_after_an_error(tmp_path, disk):
-    with pytest.raises(LoaderError, match="left unchanged"), replaced_file(tmp_path / "a", b"x"):
+    with (
+        pytest.raises(LoaderError, match="left unchanged"),
+        write_with_rollback(tmp_path / "a", b"x"),
+    ):
         raise LoaderError("refused")
     assert list(tmp_path.iterdir()) == []
     assert disk.is_synced(tmp_path)
@@ -104,7 +107,10 @@ def test_new_entry_file_is_deleted_durably_after_an_error(tmp_path, disk):
 
 def test_unchanged_entry_file_is_neither_written_nor_restored(tmp_path, disk):
     (tmp_path / "a").write_bytes(b"x")
-    with pytest.raises(LoaderError, match="left unchanged"), replaced_file(tmp_path / "a", b"x"):
+    with (
+        pytest.raises(LoaderError, match="left unchanged"),
+        write_with_rollback(tmp_path / "a", b"x"),
+    ):
         raise LoaderError("refused")
     assert disk.syncs == 0
 
@@ -117,7 +123,7 @@ def test_file_for_the_hook_is_rewritten_only_for_another_boot_set(tmp_path, disk
         disk.syncs = 0
         write_for_hook(node.host, boot_set)
         assert disk.syncs == 0
-    remove_file(node.host)
+    remove_known_good_file(node.host)
     assert not file.parent.exists()
 
 
@@ -156,7 +162,7 @@ def test_one_shot_that_survives_its_deletion_is_an_error(tmp_path, monkeypatch):
 
 
 def test_kexec_one_shot_that_survives_its_use_is_an_error(tmp_path, monkeypatch):
-    kexec = Kexec(make_node(tmp_path).host)
+    kexec = KexecCarrier(make_node(tmp_path).host)
     kexec.write({"trialboot_once": OLD})
     lose_writes(monkeypatch, "trial.env")
     with pytest.raises(LoaderError, match="still has the one-shot"):

@@ -9,15 +9,15 @@ from tests.unit.loaders.host_folder import OLD, SIMPLE, reached
 from trialboot.core.errors import LoaderError
 from trialboot.core.loaders.efi import (
     LoadOption,
-    format_number,
-    format_option,
-    format_order,
+    format_boot_number,
+    format_boot_order,
+    format_load_option,
 )
 from trialboot.core.loaders.menu import BOOT_NEXT, KNOWN_GOOD, Carrier
 from trialboot.core.words import Level
 from trialboot.loaders.one_shots.boot_next import BootNext
-from trialboot.loaders.one_shots.carriers import carrier_for
-from trialboot.loaders.one_shots.raid_member import RaidMember
+from trialboot.loaders.one_shots.carriers import choose_carrier
+from trialboot.loaders.one_shots.raid_member import RaidMemberCarrier
 
 ON_SECOND = LoadOption(
     description=OURS.description, partition=SECOND, file="/EFI/trialboot/shimx64.efi"
@@ -44,30 +44,30 @@ def test_a_candidate_is_booted_once_through_one_member(tmp_path):
     assert reached(node) == KNOWN_GOOD, "GRUB clears nothing: the firmware has"
 
 
-def test_grub_is_told_to_write_nothing(tmp_path):
+def test_carrier_on_raid_esp_is_marked_read_only_for_grub(tmp_path):
     armed(tmp_path)
     script = (tmp_path / "boot/trialboot/known-good.sh").read_text()
     assert "CARRIER=boot-next:/boot/efi\nCARRIER_READ_ONLY=yes\n" in script
 
 
-def test_an_esp_of_its_own_is_written_by_grub(tmp_path):
+def test_carrier_on_plain_esp_is_not_marked_read_only(tmp_path):
     node, _ = uefi_node(tmp_path)
     assert BootNext(node.host, "/boot/efi").words() == {"CARRIER": "boot-next:/boot/efi"}
 
 
-def test_the_member_that_the_firmware_has_started_from_is_taken(tmp_path):
+def test_bootnext_uses_raid_member_that_firmware_booted_from(tmp_path):
     node, firmware = mirrored(tmp_path)
-    firmware.put("BootCurrent", format_number(2))
+    firmware.put("BootCurrent", format_boot_number(2))
     BootNext(node.host, "/boot/efi").set(OLD)
     assert firmware.next_entry() == ON_SECOND
 
 
-def test_an_entry_for_the_other_member_tells_which_grub_it_is(tmp_path):
+def test_source_grub_is_identified_from_boot_entry_of_other_member(tmp_path):
     """In the trial itself, BootCurrent is ours, and BootOrder has an entry for one disk only."""
     node, firmware = mirrored(tmp_path)
-    firmware.put("Boot0000", format_option(ON_SECOND))
-    firmware.put("Boot0001", format_option(DEBIAN))
-    firmware.put("BootOrder", format_order([1]))
+    firmware.put("Boot0000", format_load_option(ON_SECOND))
+    firmware.put("Boot0001", format_load_option(DEBIAN))
+    firmware.put("BootOrder", format_boot_order([1]))
     BootNext(node.host, "/boot/efi").set(OLD)
     assert firmware.next_entry() == ON_SECOND
     assert block(node) == {"trialboot_once": OLD, "trialboot_source": "EFI/debian"}
@@ -78,7 +78,7 @@ def take_out(node, name):
 
 
 @pytest.mark.parametrize("leave", [fail, take_out])
-def test_an_entry_on_a_disk_that_has_left_is_no_one_shot(tmp_path, leave):
+def test_one_shot_on_failed_member_is_ignored_and_reset_on_other_member(tmp_path, leave):
     node, firmware, grub = armed(tmp_path)
     leave(node, "sda1")
     assert reached(node) == KNOWN_GOOD
@@ -135,7 +135,7 @@ def untold(node):
         (untold, "udev does not report"),
     ],
 )
-def test_why_it_cannot_be_used(tmp_path, harm, why):
+def test_unusable_raid_esp_gives_reason_and_sets_no_bootnext(tmp_path, harm, why):
     node, firmware = mirrored(tmp_path)
     carrier = BootNext(node.host, "/boot/efi")
     assert carrier.against() == ()
@@ -159,16 +159,16 @@ def rented(root, metadata):
     return node
 
 
-def test_where_a_member_of_boot_has_room_for_us_that_is_the_carrier(tmp_path):
+def test_raid_member_is_carrier_when_boot_array_has_metadata_1_2(tmp_path):
     """GRUB clears a one-shot there, whatever the firmware does."""
-    assert isinstance(carrier_for(rented(tmp_path, "1.2").host), RaidMember)
+    assert isinstance(choose_carrier(rented(tmp_path, "1.2").host), RaidMemberCarrier)
 
 
-def test_where_boot_has_metadata_at_the_end_boot_next_is_the_carrier(tmp_path):
-    assert isinstance(carrier_for(rented(tmp_path, "1.0").host), BootNext)
+def test_bootnext_is_carrier_when_boot_array_has_metadata_1_0(tmp_path):
+    assert isinstance(choose_carrier(rented(tmp_path, "1.0").host), BootNext)
 
 
-def test_where_the_disks_have_large_blocks_boot_next_is_the_carrier(tmp_path):
+def test_bootnext_is_carrier_on_disks_with_4k_sectors(tmp_path):
     node = rented(tmp_path, "1.2")
     node.write("/sys/devices/sda/queue/logical_block_size", "4096\n")
-    assert isinstance(carrier_for(node.host), BootNext)
+    assert isinstance(choose_carrier(node.host), BootNext)

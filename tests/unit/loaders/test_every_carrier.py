@@ -12,11 +12,11 @@ from trialboot.writers.vault import boot_sets
 def give_back(node, grub):
     for _ in range(2):
         grub.remove()
-    boot_sets.drop(node.host, node.boot_set().fingerprint)
+    boot_sets.delete_boot_set(node.host, node.boot_set().fingerprint)
 
 
 @pytest.mark.parametrize("make", MAKERS)
-def test_all_may_be_said_twice_and_ends_as_it_began(tmp_path, make):
+def test_operations_are_idempotent_and_removal_restores_host(tmp_path, make):
     node = make(tmp_path)
     before = tree(tmp_path)
     grub = pinned(node)
@@ -34,7 +34,7 @@ def test_all_may_be_said_twice_and_ends_as_it_began(tmp_path, make):
 
 @pytest.mark.deep
 @pytest.mark.parametrize("make", MAKERS)
-def test_a_power_cut_while_it_is_set_leaves_a_host_that_boots(tmp_path, make):
+def test_power_cut_while_setting_one_shot_leaves_host_bootable(tmp_path, make):
     for cut in every_cut(tmp_path):
         node = make(cut.root)
         before = tree(cut.root)

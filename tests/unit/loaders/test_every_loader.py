@@ -11,8 +11,8 @@ from tests.unit.loaders.machines import MAKERS, debian, fedora, systemd_boot, tr
 from trialboot.core.errors import LoaderError, VaultError
 from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.core.loaders.menu import KNOWN_GOOD, wanted_entry
-from trialboot.loaders.choice import loader_of
-from trialboot.loaders.entries import against_kernel
+from trialboot.loaders.choice import loader_for_menu
+from trialboot.loaders.entries import truncated_kernel_errors
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_bls import GrubBls
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
@@ -30,10 +30,10 @@ def with_own_default(make, root):
 
 
 @every
-def test_a_host_has_its_loader_and_no_other(tmp_path, make):
+def test_matching_loader_is_detected_and_other_loaders_refuse_to_act(tmp_path, make):
     machine = make(tmp_path)
     before = tree(tmp_path)
-    assert loader_of(machine.host, machine.loader.state()) == machine.loader
+    assert loader_for_menu(machine.host, machine.loader.state()) == machine.loader
     for kind in {Grub, GrubBls, SystemdBoot} - {type(machine.loader)}:
         other = kind(machine.host)
         acts = [other.state, lambda other=other: other.make_default(machine.old)]
@@ -46,7 +46,7 @@ def test_a_host_has_its_loader_and_no_other(tmp_path, make):
 
 @every
 @pytest.mark.parametrize("has_own", [False, True])
-def test_all_may_be_said_twice_and_ends_as_it_began(tmp_path, make, has_own):
+def test_operations_are_idempotent_and_removal_restores_host(tmp_path, make, has_own):
     machine = with_own_default(make, tmp_path) if has_own else make(tmp_path)
     own, before = machine.old if has_own else machine.new, tree(tmp_path)
     for _ in range(2):
@@ -61,13 +61,13 @@ def test_all_may_be_said_twice_and_ends_as_it_began(tmp_path, make, has_own):
     for _ in range(2):
         loader.remove()
     assert (machine.boots().id, loader.state().known_good) == (own, "")
-    boot_sets.drop(machine.host, machine.boot_set.fingerprint)
+    boot_sets.delete_boot_set(machine.host, machine.boot_set.fingerprint)
     assert tree(tmp_path) == before
 
 
 @every
 @pytest.mark.parametrize("is_taken_again", [False, True])
-def test_what_an_operator_sets_after_us_stays(tmp_path, make, is_taken_again):
+def test_default_and_one_shot_set_by_operator_survive_removal(tmp_path, make, is_taken_again):
     machine = with_own_default(make, tmp_path)
     loader = machine.pin()
     loader.make_default(machine.new)
@@ -82,7 +82,7 @@ def test_what_an_operator_sets_after_us_stays(tmp_path, make, is_taken_again):
 
 
 @every
-def test_the_package_managers_hook_is_told_what_our_entry_boots(tmp_path, make):
+def test_known_good_file_records_release_and_fingerprint(tmp_path, make):
     machine = make(tmp_path)
     machine.install()
     lines = machine.host.path(KNOWN_GOOD_FILE).read_text().splitlines()
@@ -91,12 +91,12 @@ def test_the_package_managers_hook_is_told_what_our_entry_boots(tmp_path, make):
 
 
 @every
-def test_the_vault_does_not_drop_what_our_entry_boots(tmp_path, make):
+def test_vault_refuses_to_drop_boot_set_of_known_good_entry(tmp_path, make):
     machine = make(tmp_path)
     machine.install()
     for _ in range(2):
         with pytest.raises(VaultError, match="known-good entry boots"):
-            boot_sets.drop(machine.host, machine.boot_set.fingerprint)
+            boot_sets.delete_boot_set(machine.host, machine.boot_set.fingerprint)
         machine.host.path(KNOWN_GOOD_FILE).unlink(missing_ok=True)
 
 
@@ -104,7 +104,7 @@ def test_the_vault_does_not_drop_what_our_entry_boots(tmp_path, make):
 
 
 @every
-def test_a_boot_set_that_is_not_kept_is_refused(tmp_path, make):
+def test_installing_boot_set_missing_from_vault_is_refused(tmp_path, make):
     machine = make(tmp_path)
     gone = KeptBoot(boot_set=machine.boot_set, kernel="/boot/trialboot/gone/vmlinuz")
     before = tree(tmp_path)
@@ -124,7 +124,7 @@ def test_a_boot_set_that_is_not_kept_is_refused(tmp_path, make):
         (systemd_boot, "a\nlinux /evil", "no boot entry can say"),
     ],
 )
-def test_what_an_entry_cannot_say_is_refused(tmp_path, make, line, why):
+def test_cmdline_that_boot_entry_cannot_represent_is_refused(tmp_path, make, line, why):
     machine = make(tmp_path)
     machine.install()
     files, before = machine.kept(), tree(tmp_path)
@@ -134,14 +134,14 @@ def test_what_an_entry_cannot_say_is_refused(tmp_path, make, line, why):
 
 
 @every
-def test_an_entry_that_is_not_listed_is_refused(tmp_path, make):
+def test_one_shot_for_nonexistent_entry_is_refused(tmp_path, make):
     with pytest.raises(LoaderError, match="no entry «gone»"):
         make(tmp_path).loader.boot_once("gone")
 
 
 @every
 @pytest.mark.parametrize("part", ["kernel", "initrd"])
-def test_an_entry_whose_file_is_gone_is_refused(tmp_path, make, part):
+def test_one_shot_for_entry_with_missing_file_is_refused(tmp_path, make, part):
     machine = make(tmp_path)
     file = machine.sources.kernel if part == "kernel" else machine.sources.initrds[0]
     machine.host.path(file).unlink()
@@ -155,7 +155,7 @@ KERNEL = image_parts(setup=b"a" * 700, text=b"b" * 3000)
 
 
 @every
-def test_a_kernel_that_was_cut_off_is_refused(tmp_path, make):
+def test_one_shot_for_truncated_kernel_is_refused(tmp_path, make):
     machine = make(tmp_path)
     kernel = machine.host.path(machine.sources.kernel)
     kernel.write_bytes(KERNEL)
@@ -168,12 +168,12 @@ def test_a_kernel_that_was_cut_off_is_refused(tmp_path, make):
         machine.loader.boot_once(machine.old)
 
 
-def test_a_kernel_that_cannot_be_read_is_left_to_others(tmp_path):
+def test_truncation_check_skips_missing_or_unreadable_kernel(tmp_path):
     machine = fedora(tmp_path)
     menu = machine.loader.state()
-    assert against_kernel(machine.host, menu, "gone") == ()
+    assert truncated_kernel_errors(machine.host, menu, "gone") == ()
     entry = replace(menu.entries[0], kernel="/loader")
-    assert against_kernel(machine.host, replace(menu, entries=(entry,)), entry.id) == ()
+    assert truncated_kernel_errors(machine.host, replace(menu, entries=(entry,)), entry.id) == ()
 
 
 # --- power --------------------------------------------------------------------------------------
@@ -190,7 +190,7 @@ def test_a_power_cut_anywhere_leaves_a_bootable_host(tmp_path, make, has_own):
             try_and_give_back(machine)
         if cut.happened:
             machine.boots()
-            for fingerprint in boot_sets.kept(machine.host):
+            for fingerprint in boot_sets.list_kept(machine.host):
                 boot_sets.verify(machine.host, fingerprint)
             try_and_give_back(machine)
         assert tree(cut.root) == before
@@ -201,4 +201,4 @@ def try_and_give_back(machine):
     loader.boot_once(machine.new)
     loader.forget_once()
     loader.remove()
-    boot_sets.drop(machine.host, machine.boot_set.fingerprint)
+    boot_sets.delete_boot_set(machine.host, machine.boot_set.fingerprint)

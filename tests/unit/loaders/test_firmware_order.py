@@ -8,7 +8,12 @@ from tests.unit.loaders.boot_next_host import mirrored
 from tests.unit.loaders.efi_host import DEBIAN, ESP, MOUNTS, NETWORK, Firmware, uefi_node
 from tests.unit.loaders.host_folder import make_node
 from trialboot.core.loaders.boot_path import BootOrder
-from trialboot.core.loaders.efi import LoadOption, format_number, format_option, format_order
+from trialboot.core.loaders.efi import (
+    LoadOption,
+    format_boot_number,
+    format_boot_order,
+    format_load_option,
+)
 from trialboot.loaders.firmware_order import read_boot_order
 
 PLAIN = BootOrder(started="Boot0000 «debian»", put_first="0000,0001")
@@ -21,29 +26,29 @@ def host(root, *entries, order):
     """Make a host with more entries: 3, 4 and on."""
     node, firmware = uefi_node(root)
     for number, entry in enumerate(entries, 3):
-        firmware.put(f"Boot{number:04X}", format_option(entry))
-    firmware.put("BootOrder", format_order(order))
+        firmware.put(f"Boot{number:04X}", format_load_option(entry))
+    firmware.put("BootOrder", format_boot_order(order))
     return node
 
 
-def test_a_host_with_one_grub_has_nothing_to_tell(tmp_path):
+def test_host_with_single_grub_has_no_boot_order_findings(tmp_path):
     """Windows comes second, and one entry is not understood."""
     node, _ = uefi_node(tmp_path)
     assert read_boot_order(node.host) == PLAIN
 
 
-def test_without_uefi_there_is_no_order(tmp_path):
+def test_boot_order_is_none_without_uefi(tmp_path):
     assert read_boot_order(make_node(tmp_path).host) is None
 
 
-def test_another_grub_that_comes_first_is_told(tmp_path):
+def test_other_grub_earlier_in_boot_order_is_reported(tmp_path):
     node = host(tmp_path, UBUNTU, order=(3, 0))
     assert read_boot_order(node.host) == replace(PLAIN, put_first="0000,0003")
     node.write("/boot/efi/EFI/ubuntu/shimx64.efi", "")
     told = replace(PLAIN, before="Boot0003 «ubuntu»", put_first="0000,0003")
     assert read_boot_order(node.host) == told
     # The person who has picked this boot's entry in the firmware's menu picks it once.
-    Firmware(tmp_path).put("BootOrder", format_order((3,)))
+    Firmware(tmp_path).put("BootOrder", format_boot_order((3,)))
     assert read_boot_order(node.host) == told
 
 
@@ -56,13 +61,13 @@ def test_another_grub_that_comes_first_is_told(tmp_path):
         LoadOption(description="UEFI PXE"),
     ],
 )
-def test_what_starts_no_other_grub_does_not_count(tmp_path, entry):
+def test_duplicate_inactive_and_non_grub_entries_are_ignored(tmp_path, entry):
     node = host(tmp_path, entry, order=(3, 0))
     node.write("/boot/efi/EFI/ubuntu/shimx64.efi", "")
     assert read_boot_order(node.host) == replace(PLAIN, put_first="0000,0003")
 
 
-def test_a_server_that_is_asked_first_is_told(tmp_path):
+def test_network_boot_earlier_in_boot_order_is_reported(tmp_path):
     node = host(tmp_path, order=(3, 0))
     Firmware(tmp_path).put("Boot0003", NETWORK)
     told = replace(PLAIN, server_before="Boot0003 «P»", put_first="0003,0000")
@@ -87,33 +92,33 @@ def test_the_advised_order_keeps_a_network_entry_ahead_of_the_disk(tmp_path, ord
     assert found.put_first == advised
 
 
-def test_a_second_esp_counts_while_its_disk_is_there(tmp_path):
+def test_second_esp_is_reported_only_while_its_disk_is_present(tmp_path):
     node = host(tmp_path, replace(DEBIAN, partition=SECOND), order=(0, 3))
     plain = replace(PLAIN, put_first="0000,0003")
     assert read_boot_order(node.host) == plain
     node.write(BY_ID, "")
     assert read_boot_order(node.host) == replace(plain, other_esp="Boot0003 «debian»")
-    Firmware(tmp_path).put("BootOrder", format_order((3, 0)))
+    Firmware(tmp_path).put("BootOrder", format_boot_order((3, 0)))
     assert read_boot_order(node.host) == replace(plain, before="Boot0003 «debian»")
 
 
-def test_the_members_of_a_raid_are_one_esp(tmp_path):
+def test_raid_members_are_treated_as_one_esp(tmp_path):
     node, firmware = mirrored(tmp_path)
-    firmware.put("BootOrder", format_order((2, 0)))
+    firmware.put("BootOrder", format_boot_order((2, 0)))
     node.write(BY_ID, "")
     assert read_boot_order(node.host) == replace(PLAIN, put_first="0000,0002")
 
 
-def test_an_esp_that_is_not_mounted_is_named(tmp_path):
+def test_unmounted_esp_is_reported_by_partuuid(tmp_path):
     node = host(tmp_path, order=(0, 1))
     node.write("/proc/self/mountinfo", MOUNTS.rpartition("24 ")[0])
     name = "03020100-0504-0706-0809-0a0b0c0d0e0f"
     assert read_boot_order(node.host) == replace(PLAIN, unmounted=name)
 
 
-def test_variables_out_of_reach_tell_nothing(tmp_path):
+def test_boot_order_is_none_if_bootcurrent_is_dangling_or_unreadable(tmp_path):
     node, firmware = uefi_node(tmp_path)
-    firmware.put("BootCurrent", format_number(7))
+    firmware.put("BootCurrent", format_boot_number(7))
     assert read_boot_order(node.host) is None
     firmware.file("BootCurrent").unlink()
     firmware.file("BootCurrent").mkdir()

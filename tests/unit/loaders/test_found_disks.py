@@ -5,7 +5,7 @@ import pytest
 from tests.fakes.folder import folder_host
 from tests.unit.answers import known
 from tests.unit.loaders.host_folder import UUID, make_node
-from trialboot.loaders.found_disks import read_twin
+from trialboot.loaders.found_disks import find_device_with_same_uuid
 from trialboot.loaders.menu_files import read_menu
 
 UDEV = """\
@@ -65,7 +65,7 @@ OWN = generated("hd0,gpt2", "AAAA")
         "set root=(hd0,gpt2)\n search --part-uuid --set=root aaaa-part",
     ],
 )
-def test_the_hosts_own_disk_is_known_by_each_of_its_names(tmp_path, find):
+def test_own_disk_is_recognized_by_device_label_or_partuuid(tmp_path, find):
     menu = OWN + generated("hd1,gpt1", "BBBB")
     assert doubt_of(tmp_path, menu, find, ("sda1", "sda2", "sdb1")) == ""
 
@@ -87,11 +87,11 @@ def test_the_hosts_own_disk_is_known_by_each_of_its_names(tmp_path, find):
         (OWN + generated("hd1,gpt2", "AAAA"), "set root=(hd0,gpt2)"),
     ],
 )
-def test_a_disk_that_may_be_another_one_stays_in_doubt(tmp_path, menu, find):
+def test_entry_on_possibly_foreign_disk_is_marked_uncertain(tmp_path, menu, find):
     assert "its files may be another system's" in doubt_of(tmp_path, menu, find)
 
 
-def test_the_number_of_a_disk_says_nothing_where_two_have_such_a_partition(tmp_path):
+def test_disk_number_is_ambiguous_if_two_disks_have_same_partition_number(tmp_path):
     doubt = doubt_of(tmp_path, OWN, "set root=(hd0,gpt2)", ("sda1", "sda2", "sdb2"))
     assert doubt == (
         "its files may be another system's: they are on (hd0,gpt2), and only "
@@ -100,12 +100,12 @@ def test_the_number_of_a_disk_says_nothing_where_two_have_such_a_partition(tmp_p
 
 
 @pytest.mark.parametrize("name", ["lvm/vg-root", "mduuid/0123", "cryptouuid/4567"])
-def test_names_that_do_not_count_disks_are_sure(tmp_path, name):
+def test_lvm_md_and_crypto_device_names_are_unambiguous(tmp_path, name):
     menu, find = generated(name, "AAAA"), f"set root=({name})"
     assert doubt_of(tmp_path, menu, find, ("sda1", "sda2", "sdb2")) == ""
 
 
-def test_a_disk_that_goes_while_it_is_looked_at_proves_nothing(tmp_path):
+def test_unreadable_partition_in_sysfs_leaves_entry_uncertain(tmp_path):
     (tmp_path / "sys/class/block/sdb2/partition").mkdir(parents=True)
     assert doubt_of(tmp_path, OWN, "set root=(hd0,gpt2)")
 
@@ -132,7 +132,9 @@ BY_UUID = "search --no-floppy --fs-uuid --set=root AAAA"
         ("set root=(hd0,1)", "set root=(hd1,1)", "(hd1,1)"),
     ],
 )
-def test_however_an_entry_finds_its_disk_it_is_known_whose_that_is(tmp_path, before, find, other):
+def test_foreign_disk_is_detected_for_every_search_and_set_root_syntax(
+    tmp_path, before, find, other
+):
     first = f"menuentry 'a' {{\n {before}\n linux /vmlinuz ro\n}}\n"
     doubt = f"its files may be another system's: they are on {other}" if other else ""
     assert doubt_of(tmp_path, first, find).partition(", and")[0] == doubt
@@ -157,38 +159,38 @@ def cloned(root, disk="sdb", *, uuid=UUID):
 @pytest.mark.parametrize(
     ("disk", "twin"), [("sdb", "/dev/sdb2"), ("cciss!c0d1p", "/dev/cciss/c0d1p2")]
 )
-def test_a_clone_is_found(tmp_path, disk, twin):
-    assert read_twin(cloned(tmp_path, disk).host) == twin
+def test_partition_with_same_uuid_is_reported_as_clone(tmp_path, disk, twin):
+    assert find_device_with_same_uuid(cloned(tmp_path, disk).host) == twin
 
 
-def test_another_file_system_is_none(tmp_path):
-    assert read_twin(cloned(tmp_path, uuid="another").host) == ""
+def test_partition_with_different_uuid_is_not_a_clone(tmp_path):
+    assert find_device_with_same_uuid(cloned(tmp_path, uuid="another").host) == ""
 
 
 @pytest.mark.parametrize("disk", ["loop0p", "nbd0p", "rbd0p"])
-def test_an_image_of_another_machine_is_none(tmp_path, disk):
-    assert read_twin(cloned(tmp_path, disk).host) == ""
+def test_loop_nbd_and_rbd_devices_are_not_clones(tmp_path, disk):
+    assert find_device_with_same_uuid(cloned(tmp_path, disk).host) == ""
 
 
-def test_the_parts_of_one_file_system_are_no_copies(tmp_path):
+def test_raid_multipath_and_btrfs_members_are_not_clones(tmp_path):
     """Those of an array, of a disk with two paths, and of btrfs."""
     node = cloned(tmp_path)
     node.write("/sys/devices/sdb/sdb2/holders/dm-0", "")
-    assert read_twin(node.host) == ""
+    assert find_device_with_same_uuid(node.host) == ""
     (tmp_path / "sys/devices/sdb/sdb2/holders/dm-0").unlink()
-    assert read_twin(node.host) == "/dev/sdb2"
+    assert find_device_with_same_uuid(node.host) == "/dev/sdb2"
     (tmp_path / "sys/devices/sda/sda2/md").mkdir()
-    assert read_twin(node.host) == ""
+    assert find_device_with_same_uuid(node.host) == ""
     (tmp_path / "sys/devices/sda/sda2/md").rmdir()
     node.write("/proc/self/mountinfo", BTRFS)
-    assert read_twin(node.host) == ""
+    assert find_device_with_same_uuid(node.host) == ""
 
 
-def test_what_is_not_known_is_not_told(tmp_path):
+def test_no_clone_is_reported_when_device_data_is_missing(tmp_path):
     node = cloned(tmp_path)
     (tmp_path / "run/udev/data/b8:18").unlink()
-    assert read_twin(node.host) == ""
+    assert find_device_with_same_uuid(node.host) == ""
     (tmp_path / "sys/devices/sdb/sdb2/dev").unlink()
-    assert read_twin(node.host) == ""
+    assert find_device_with_same_uuid(node.host) == ""
     node.write("/proc/self/mountinfo", "")
-    assert read_twin(node.host) == ""
+    assert find_device_with_same_uuid(node.host) == ""

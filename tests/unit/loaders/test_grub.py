@@ -37,19 +37,21 @@ def test_the_known_good_becomes_the_first_entry_and_the_default(tmp_path):
     assert entry.place == (0,)
     assert entry.kernel == f"/trialboot/{fingerprint}/vmlinuz"
     assert entry.initrds[1] == f"/trialboot/{fingerprint}/firmware.cpio"
-    words = f"trialboot.boot={fingerprint} trialboot.firmware={layout.firmware_of(fingerprint)}"
+    words = (
+        f"trialboot.boot={fingerprint} trialboot.firmware={layout.kept_firmware_path(fingerprint)}"
+    )
     assert entry.arguments == f"root=UUID=x ro quiet panic=10 {words}"
     assert not list((tmp_path / "boot/grub").glob("*.trialboot*"))
 
 
-def test_a_menu_that_has_the_known_good_is_not_made_again(tmp_path):
+def test_grub_cfg_is_not_regenerated_for_unchanged_known_good(tmp_path):
     node = make_node(tmp_path)
     for _ in range(2):
         pinned(node).boot_once(SIMPLE)
     assert node.mkconfig.ran == 2 * ["grub-mkconfig", "grub-script-check"]
 
 
-def test_both_pointers_go_in_one_write(tmp_path):
+def test_grubenv_holds_both_saved_entry_and_next_entry(tmp_path):
     node = make_node(tmp_path)
     grub = pinned(node)
     grub.boot_once(OLD)
@@ -61,7 +63,7 @@ def test_both_pointers_go_in_one_write(tmp_path):
 
 
 @pytest.mark.parametrize("garbage", [b"", b"\1" * 1024, b"saved_entry=x\n"])
-def test_a_broken_environment_starts_anew(tmp_path, garbage):
+def test_corrupt_grubenv_is_recreated(tmp_path, garbage):
     node = make_node(tmp_path, host_default="saved")
     (tmp_path / "boot/grub/grubenv").write_bytes(garbage)
     Grub(node.host).make_default(OLD)
@@ -74,7 +76,7 @@ OF_DEBIAN = (
 )
 
 
-def test_after_a_boot_no_old_one_shot_comes_back(tmp_path):
+def test_removal_after_reboot_does_not_restore_old_one_shot(tmp_path):
     node = make_node(tmp_path)
     (tmp_path / "boot/grub/grubenv").write_bytes(
         (OF_DEBIAN + b"prev_saved_entry=1\nsaved_entry=0\n").ljust(1024, b"#")
@@ -86,7 +88,7 @@ def test_after_a_boot_no_old_one_shot_comes_back(tmp_path):
     assert environment(node) == {"saved_entry": "1"}
 
 
-def test_an_environment_that_somebody_has_deleted_stays_away(tmp_path):
+def test_removal_does_not_recreate_deleted_grubenv(tmp_path):
     node = make_node(tmp_path)
     grub = pinned(node)
     (tmp_path / "boot/grub/grubenv").unlink()
@@ -101,7 +103,7 @@ def test_an_entry_without_a_kernel_is_refused(tmp_path):
         Grub(node.host).boot_once("a")
 
 
-def test_a_default_that_grub_would_not_follow_is_told(tmp_path):
+def test_default_that_grub_would_ignore_raises_error(tmp_path):
     node = make_node(tmp_path)
     with pytest.raises(LoaderError, match="would boot"):
         Grub(node.host).make_default(OLD)
@@ -116,7 +118,7 @@ def test_one_shot_that_the_menu_overrides_is_an_error(tmp_path):
 
 
 @pytest.mark.parametrize("spoil", [Path.mkdir, lambda path: path.symlink_to("elsewhere")])
-def test_an_environment_that_is_no_file_is_not_written(tmp_path, spoil):
+def test_grubenv_that_is_directory_or_dangling_symlink_is_refused(tmp_path, spoil):
     node = make_node(tmp_path)
     spoil(tmp_path / "boot/grub/grubenv")
     with pytest.raises(LoaderError, match="grubenv"):
@@ -124,7 +126,7 @@ def test_an_environment_that_is_no_file_is_not_written(tmp_path, spoil):
 
 
 @pytest.mark.parametrize("size", [1025, 64 * 1024 + 1])
-def test_an_environment_of_another_size_is_not_written(tmp_path, size):
+def test_grubenv_of_wrong_size_is_not_written(tmp_path, size):
     node = make_node(tmp_path, host_default="saved")
     content = b"# GRUB Environment Block\n".ljust(size, b"#")
     (tmp_path / "boot/grub/grubenv").write_bytes(content)
@@ -135,7 +137,7 @@ def test_an_environment_of_another_size_is_not_written(tmp_path, size):
 
 
 @given(st.binary(max_size=1100))
-def test_any_environment_is_followed_or_left_alone(block):
+def test_arbitrary_grubenv_is_updated_correctly_or_left_unchanged(block):
     with tempfile.TemporaryDirectory() as folder:
         node = make_node(Path(folder), host_default="saved")
         place = Path(folder) / "boot/grub/grubenv"
@@ -149,7 +151,7 @@ def test_any_environment_is_followed_or_left_alone(block):
 
 
 @pytest.mark.parametrize("tool", ["grub-mkconfig", "grub-script-check"])
-def test_a_failing_tool_changes_nothing(tmp_path, tool):
+def test_failing_grub_mkconfig_or_script_check_changes_nothing(tmp_path, tool):
     node = make_node(tmp_path, refuse=tool)
     before = (tmp_path / "boot/grub/grub.cfg").read_bytes()
     with pytest.raises(LoaderError, match="exited with 1"):
@@ -169,14 +171,14 @@ def test_a_failing_tool_changes_nothing(tmp_path, tool):
         (('set fallback="0 0"', "set default=0"), "overrides the one-shot"),
     ],
 )
-def test_a_menu_that_is_not_what_we_need_is_not_put_in_place(tmp_path, spoil, why):
+def test_generated_menu_that_fails_validation_is_not_installed(tmp_path, spoil, why):
     node = make_node(tmp_path, spoil=spoil)
     with pytest.raises(LoaderError, match=why):
         install(node)
     assert Grub(node.host).state().known_good == ""
 
 
-def test_a_menu_that_still_has_our_entry_is_not_taken_for_the_hosts_own(tmp_path):
+def test_removal_fails_if_regenerated_menu_still_has_known_good_entry(tmp_path):
     """Its files go next."""
     node = make_node(tmp_path)
     grub = pinned(node)
@@ -186,12 +188,12 @@ def test_a_menu_that_still_has_our_entry_is_not_taken_for_the_hosts_own(tmp_path
         grub.remove()
 
 
-def test_a_new_known_good_that_fails_leaves_the_old_one(tmp_path):
+def test_failed_install_keeps_previous_known_good_entry(tmp_path):
     node = make_node(tmp_path)
     grub = pinned(node)
     old = node.boot_set().fingerprint
     new = node.boot_set("6.12.117-amd64")
-    boot_sets.keep(node.host, new, node.sources("6.12.117-amd64"))
+    boot_sets.keep_boot_set(node.host, new, node.sources("6.12.117-amd64"))
     node.mkconfig.refuse = "grub-mkconfig"
     with pytest.raises(LoaderError):
         grub.install(parts.boot_files(node.host, new.fingerprint))

@@ -9,7 +9,7 @@ from tests.unit.loaders.asked import against, protection_of
 from tests.unit.loaders.bls_host import NEW, OLD, environment, install
 from tests.unit.loaders.machines import of_fedora
 from trialboot.core.errors import LoaderError
-from trialboot.core.loaders.blscfg import pairs_of
+from trialboot.core.loaders.blscfg import parse_entry_fields
 from trialboot.core.loaders.menu import KNOWN_GOOD, wanted_entry
 from trialboot.core.words import Level
 from trialboot.loaders.grub_bls import GrubBls
@@ -21,7 +21,7 @@ def boots(host):
     return of_fedora(host).boots()
 
 
-def test_the_known_good_is_a_file_of_ours_and_the_saved_entry(tmp_path):
+def test_known_good_is_installed_as_bls_entry_and_saved_default(tmp_path):
     host = controlled_fedora(tmp_path, saved_entry=NEW)
     loader = install(host)
     loader.make_default(KNOWN_GOOD)
@@ -51,7 +51,7 @@ def test_entry_avoids_the_lengths_that_grub_2_14_misreads(tmp_path, length):
     kept = of_fedora(host).kept()
     longer = replace(kept, words=(f"a={'b' * length}", *kept.words))
     GrubBls(host.host).install(longer)
-    entry = dict(pairs_of((tmp_path / ENTRY).read_text()))
+    entry = dict(parse_entry_fields((tmp_path / ENTRY).read_text()))
     assert len(f"linux {entry['linux']} {entry['options']}\n") % 16
     assert entry["options"].split() == longer.command_line.split()
 
@@ -59,7 +59,7 @@ def test_entry_avoids_the_lengths_that_grub_2_14_misreads(tmp_path, length):
 BTRFS = "23 22 8:2 / / rw - btrfs /dev/sda2 rw\n24 23 8:1 / /boot/efi rw - vfat /dev/sda1 rw\n"
 
 
-def test_a_block_on_the_esp_is_written_there(tmp_path):
+def test_grubenv_symlinked_to_esp_is_written_through_link(tmp_path):
     host = controlled_fedora(tmp_path, saved_entry=OLD)
     block = tmp_path / "boot/grub2/grubenv"
     real = tmp_path / "boot/efi/EFI/fedora/grubenv"
@@ -75,7 +75,7 @@ def test_a_block_on_the_esp_is_written_there(tmp_path):
     assert against(loader, OLD) == ()
 
 
-def test_what_counts_is_the_file_system_that_a_link_leads_to(tmp_path):
+def test_grubenv_writability_depends_on_filesystem_of_symlink_target(tmp_path):
     host = controlled_fedora(tmp_path)
     host.write("/proc/self/mountinfo", BTRFS)
     loader = GrubBls(host.host)
@@ -86,7 +86,7 @@ def test_what_counts_is_the_file_system_that_a_link_leads_to(tmp_path):
     assert against(loader, OLD) == ()
 
 
-def test_a_block_that_is_a_link_to_itself_is_refused(tmp_path):
+def test_grubenv_symlink_loop_is_refused(tmp_path):
     host = controlled_fedora(tmp_path)
     block = tmp_path / "boot/grub2/grubenv"
     block.unlink()
@@ -95,7 +95,7 @@ def test_a_block_that_is_a_link_to_itself_is_refused(tmp_path):
         GrubBls(host.host).forget_once()
 
 
-def test_on_a_root_file_system_grub_sees_boot_as_a_folder(tmp_path):
+def test_entry_paths_include_boot_when_it_is_on_root_filesystem(tmp_path):
     host = controlled_fedora(tmp_path)
     for file in (tmp_path / "boot/loader/entries").iterdir():
         file.write_text(file.read_text().replace(" /vmlinuz", " /boot/vmlinuz"))
@@ -107,7 +107,7 @@ def test_on_a_root_file_system_grub_sees_boot_as_a_folder(tmp_path):
 # --- refusals -----------------------------------------------------------------------------------
 
 
-def test_a_default_that_is_not_saved_is_refused(tmp_path):
+def test_make_default_is_refused_unless_grub_default_is_saved(tmp_path):
     host = controlled_fedora(tmp_path)
     menu = tmp_path / "boot/grub2/grub.cfg"
     menu.write_text(menu.read_text().replace('default="${saved_entry}"', 'default="0"'))
@@ -118,7 +118,7 @@ def test_a_default_that_is_not_saved_is_refused(tmp_path):
     assert environment(host) == before
 
 
-def test_an_entry_that_grub_would_start_otherwise_is_taken_back(tmp_path):
+def test_install_is_undone_if_menu_entry_with_same_id_shadows_known_good(tmp_path):
     """Somebody has an entry with our id in the menu, before those of loader/entries."""
     machine = of_fedora(controlled_fedora(tmp_path))
     words = f"ro trialboot.boot={machine.boot_set.fingerprint}"
@@ -133,7 +133,7 @@ def test_an_entry_that_grub_would_start_otherwise_is_taken_back(tmp_path):
 # --- protection ---------------------------------------------------------------------------------
 
 
-def test_it_says_that_it_is_untried(tmp_path):
+def test_protection_notes_that_loader_is_untested_on_fedora_and_rhel(tmp_path):
     found = protection_of(GrubBls(controlled_fedora(tmp_path).host))
     assert found.level is Level.USERSPACE_ONLY
     assert "not on Fedora, RHEL or Amazon Linux" in found.notes[0]
@@ -157,7 +157,7 @@ def on_btrfs(host):
     ("spoil", "why"),
     [(on_a_raid, "through md"), (on_btrfs, "on btrfs"), (without_mounts, "not known")],
 )
-def test_where_grub_cannot_clear_the_one_shot_nothing_is_booted_once(tmp_path, spoil, why):
+def test_one_shot_is_refused_where_grub_cannot_clear_it(tmp_path, spoil, why):
     host = controlled_fedora(tmp_path)
     loader = GrubBls(host.host)
     assert against(loader, NEW) == ()

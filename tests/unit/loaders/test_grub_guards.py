@@ -22,9 +22,9 @@ from trialboot.core.loaders.menu import KNOWN_GOOD, MenuEntry
 from trialboot.loaders import own_menu
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_bls import GrubBls
-from trialboot.loaders.grub_cfg import languages
+from trialboot.loaders.grub_cfg import possible_menu_locales
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE, format_for_grub, with_carrier
-from trialboot.loaders.one_shots.kexec import Kexec
+from trialboot.loaders.one_shots.kexec import KexecCarrier
 
 CFG = "boot/grub/grub.cfg"
 UNEVALUABLE = "set default=$cmdpath\n"
@@ -57,9 +57,9 @@ def test_one_shot_is_deleted_although_the_menu_is_unreadable(tmp_path):
 
 def test_one_shot_of_another_carrier_is_deleted(tmp_path):
     node = make_node(tmp_path)
-    Kexec(node.host).write({"trialboot_once": SIMPLE})
+    KexecCarrier(node.host).write({"trialboot_once": SIMPLE})
     Grub(node.host).boot_once(OLD)
-    assert Kexec(node.host).pending() == ""
+    assert KexecCarrier(node.host).pending() == ""
 
 
 def test_one_shot_is_replaced_without_a_moment_in_which_there_is_none(tmp_path, monkeypatch):
@@ -120,7 +120,7 @@ def test_one_shot_is_not_put_where_grub_cannot_clear_it(tmp_path):
 
 def test_unreadable_menu_is_regenerated_in_the_first_locale(tmp_path):
     node = make_node(tmp_path)
-    assert languages(node.host) == ()
+    assert possible_menu_locales(node.host) == ()
     node.write("/etc/default/locale", "LANG=de_DE.UTF-8\n")
     make_too_large(tmp_path / CFG)
     install(node)
@@ -201,8 +201,8 @@ EDITED = replace(BARE, initrds=("/microcode", "/initrd"), arguments="nosmt")
 
 
 def test_only_what_the_new_entry_lacks_is_lost():
-    assert own_menu.lost_by(EDITED, EDITED) == ()
-    assert own_menu.lost_by(EDITED, BARE) == ("/vmlinuz", "nosmt", "initrd /microcode")
+    assert own_menu.diff_dropped_items(EDITED, EDITED) == ()
+    assert own_menu.diff_dropped_items(EDITED, BARE) == ("/vmlinuz", "nosmt", "initrd /microcode")
 
 
 def test_loss_counts_while_the_same_known_good_has_what_was_lost(tmp_path):
@@ -210,13 +210,17 @@ def test_loss_counts_while_the_same_known_good_has_what_was_lost(tmp_path):
     (tmp_path / "boot/trialboot").mkdir()
     without = node.boot_set()
     good = replace(without, command_line="ro nosmt")
-    own_menu.keep(node.host, PLAIN, good.fingerprint, own_menu.lost_by(EDITED, BARE))
-    assert own_menu.read_lost(node.host, BARE, good) == ("nosmt", "initrd /microcode")
-    assert own_menu.read_lost(node.host, EDITED, good) == ()
-    assert own_menu.read_lost(node.host, BARE, replace(good, modules="other")) == ()
-    own_menu.keep(node.host, PLAIN, without.fingerprint, own_menu.lost_by(EDITED, BARE))
-    assert own_menu.read_lost(node.host, BARE, without) == ("initrd /microcode",)
-    own_menu.keep(node.host, PLAIN, good.fingerprint, ())
+    own_menu.save_backup(
+        node.host, PLAIN, good.fingerprint, own_menu.diff_dropped_items(EDITED, BARE)
+    )
+    assert own_menu.read_dropped_items(node.host, BARE, good) == ("nosmt", "initrd /microcode")
+    assert own_menu.read_dropped_items(node.host, EDITED, good) == ()
+    assert own_menu.read_dropped_items(node.host, BARE, replace(good, modules="other")) == ()
+    own_menu.save_backup(
+        node.host, PLAIN, without.fingerprint, own_menu.diff_dropped_items(EDITED, BARE)
+    )
+    assert own_menu.read_dropped_items(node.host, BARE, without) == ("initrd /microcode",)
+    own_menu.save_backup(node.host, PLAIN, good.fingerprint, ())
     assert not (tmp_path / "boot/trialboot/own-menu.lost").exists()
 
 
@@ -224,12 +228,12 @@ def test_loss_counts_while_the_same_known_good_has_what_was_lost(tmp_path):
 def test_outdated_copy_is_kept_only_if_it_has_edits(tmp_path, made):
     node = make_node(tmp_path)
     (tmp_path / "boot/trialboot").mkdir()
-    assert own_menu.is_edited(node.host) is False
-    own_menu.keep(node.host, made, "", ())
-    assert own_menu.own_menu(node.host, made) == PLAIN.encode()
+    assert own_menu.was_edited_by_hand(node.host) is False
+    own_menu.save_backup(node.host, made, "", ())
+    assert own_menu.menu_to_restore(node.host, made) == PLAIN.encode()
     node.write(CFG, "a newer menu")
     draft = node.write("/boot/grub/.grub.cfg.before-trialboot.draft", "half")
     for _ in range(2):
-        own_menu.forget(node.host)
+        own_menu.delete_backup(node.host)
         assert node.host.exists(own_menu.COPY) is (made != PLAIN)
     assert not draft.exists()

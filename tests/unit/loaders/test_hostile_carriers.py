@@ -101,7 +101,7 @@ HARMS: tuple[Harm, ...] = (cut, turned, gone, huge, random)
 
 @settings(max_examples=150, deadline=None)
 @given(place=st.sampled_from(PLACES), harm=st.sampled_from(HARMS), at=st.integers(0, 1 << 20))
-def test_a_spoiled_file_gives_an_answer_and_nothing_of_others_is_written(place, harm, at):
+def test_corrupt_file_causes_no_crash_and_no_write_to_foreign_files(place, harm, at):
     raw = harm((good() / place).read_bytes(), at)
     with spoiled(place, raw) as root:
         grub = Grub(folder_host(root))

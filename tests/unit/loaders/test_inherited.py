@@ -13,7 +13,7 @@ from tests.unit.boot_hosts import (
 )
 from tests.unit.loaders.host_folder import refused_below
 from trialboot.core.errors import LoaderError
-from trialboot.loaders.inherited import clean_entries, find_copies
+from trialboot.loaders.inherited import inherited_argument_warnings, strip_inherited_arguments
 
 WORDS = " trialboot.boot=c386 trialboot.firmware=/usr/lib/trialboot/kept/c386/firmware"
 
@@ -25,44 +25,44 @@ WORDS = " trialboot.boot=c386 trialboot.firmware=/usr/lib/trialboot/kept/c386/fi
         (systemd_boot, f"/boot/efi/loader/entries/{MACHINE}-{NEW}.conf"),
     ],
 )
-def test_an_entry_that_inherited_our_words_is_cleaned_once(tmp_path, make, name):
+def test_inherited_trialboot_arguments_are_removed_from_entry_once(tmp_path, make, name):
     host = make(tmp_path)
     entry = host.host.path(name)
     before = entry.read_text()
     ours = host.write(f"{name.rpartition('/')[0]}/trialboot-known-good.conf", f"options ro{WORDS}")
     host.write(name, before.replace(" ro ", f" ro{WORDS} "))
-    assert clean_entries(host.host) == (name,)
+    assert strip_inherited_arguments(host.host) == (name,)
     assert (entry.read_text(), WORDS in ours.read_text()) == (before, True)
-    assert clean_entries(host.host) == ()
+    assert strip_inherited_arguments(host.host) == ()
 
 
 def test_a_host_without_boot_entries_has_nothing_to_clean(tmp_path):
-    assert clean_entries(separate_boot(tmp_path).host) == ()
+    assert strip_inherited_arguments(separate_boot(tmp_path).host) == ()
 
 
-def test_an_entry_that_cannot_be_written_is_an_error_that_names_it(tmp_path):
+def test_unwritable_entry_raises_error_with_its_path(tmp_path):
     host = systemd_boot(tmp_path)
     name = f"/boot/efi/loader/entries/{MACHINE}-{NEW}.conf"
     host.write(name, f"options ro{WORDS}\n")
     with refused_below(tmp_path, 30), pytest.raises(LoaderError, match=f"{name}: Read-only"):
-        clean_entries(host.host)
+        strip_inherited_arguments(host.host)
 
 
 @pytest.mark.parametrize(
     "path", ["/etc/kernel/cmdline", "/etc/default/grub", "/etc/default/grub.d/a.cfg"]
 )
-def test_settings_with_our_words_are_told_and_not_edited(tmp_path, path):
+def test_trialboot_arguments_in_config_files_are_reported_not_edited(tmp_path, path):
     host = systemd_boot(tmp_path)
-    assert find_copies(host.host) == ()
+    assert inherited_argument_warnings(host.host) == ()
     file = host.write(path, f"root=UUID=a ro{WORDS}\n")
-    (told,) = find_copies(host.host)
+    (told,) = inherited_argument_warnings(host.host)
     assert told.startswith(
         f"{path} has «trialboot.boot=», which is for the known-good's own entry"
     )
     assert file.read_text() == f"root=UUID=a ro{WORDS}\n"
 
 
-def test_an_image_with_our_words_inside_is_told(tmp_path):
+def test_uki_with_embedded_trialboot_arguments_is_reported(tmp_path):
     host = systemd_boot(tmp_path)
     for name, words in (("a", ""), ("b", WORDS)):
         content = image_parts(
@@ -73,5 +73,5 @@ def test_an_image_with_our_words_inside_is_told(tmp_path):
             uname=b"6.1",
         )
         host.write(f"/boot/efi/EFI/Linux/{name}.efi", content)
-    (told,) = find_copies(host.host)
+    (told,) = inherited_argument_warnings(host.host)
     assert told.startswith("the unified kernel image b.efi has «trialboot.boot=»")

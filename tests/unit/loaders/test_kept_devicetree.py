@@ -9,8 +9,8 @@ from tests.unit.loaders.machines import MAKERS, debian
 from trialboot.core.errors import LoaderError, VaultError
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.host.hashes import file_sha256
-from trialboot.loaders.menu_files import host_path
-from trialboot.loaders.own_entry import edits
+from trialboot.loaders.menu_files import to_host_path
+from trialboot.loaders.own_entry import find_foreign_edits
 from trialboot.writers.vault import boot_sets, remains
 
 TREE = "/boot/board.dtb"
@@ -28,23 +28,23 @@ def with_tree(machine):
 
 
 @pytest.mark.parametrize("make", MAKERS)
-def test_the_known_good_boots_with_its_own_tree(tmp_path, make):
+def test_known_good_entry_loads_device_tree_from_vault(tmp_path, make):
     machine = with_tree(make(tmp_path))
     machine.host.path(TREE).unlink()
     kept = machine.files
     machine.loader.install(kept)
     menu = machine.loader.state()
     entry = next(each for each in menu.entries if each.id == KNOWN_GOOD)
-    place = host_path(machine.host, entry.devicetree)
+    place = to_host_path(machine.host, entry.devicetree)
     assert place == kept.devicetree
     assert machine.host.read_text(str(place)) == "tree"
-    assert edits(machine.host, menu, kept) == ()
+    assert find_foreign_edits(machine.host, menu, kept) == ()
     machine.host.path(kept.devicetree).unlink()
     with pytest.raises(LoaderError, match=r"devicetree\.dtb is not there"):
         machine.loader.install(kept)
 
 
-def test_a_damaged_tree_is_found_and_replaced_by_a_whole_one(tmp_path):
+def test_damaged_device_tree_is_detected_and_restored_from_host(tmp_path):
     machine = with_tree(debian(tmp_path))
     host, boot_set = machine.host, machine.boot_set
     file = host.path(machine.files.devicetree)
@@ -53,10 +53,12 @@ def test_a_damaged_tree_is_found_and_replaced_by_a_whole_one(tmp_path):
     with pytest.raises(VaultError, match=r"devicetree\.dtb is not what"):
         boot_sets.verify(host, boot_set.fingerprint)
     places = (remains.kept_sources(host, boot_set), machine.sources)
-    found = known(remains.remaining(host, boot_set, places, {}))
+    found = known(remains.find_intact_sources(host, boot_set, places, {}))
     assert found.devicetree == TREE
-    boot_sets.keep(host, boot_set, found)
+    boot_sets.keep_boot_set(host, boot_set, found)
     boot_sets.verify(host, boot_set.fingerprint)
     assert "device tree" in why_not(
-        remains.remaining(host, boot_set, [replace(machine.sources, devicetree="/gone")], {})
+        remains.find_intact_sources(
+            host, boot_set, [replace(machine.sources, devicetree="/gone")], {}
+        )
     )

@@ -14,7 +14,7 @@ from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.grub import format_environment, parse_environment
 from trialboot.core.loaders.menu import KEXEC, KNOWN_GOOD, Carrier
 from trialboot.core.words import Level
-from trialboot.loaders.one_shots.kexec import Kexec
+from trialboot.loaders.one_shots.kexec import KexecCarrier
 
 TRIAL = "0123456789abcdef"
 
@@ -28,7 +28,7 @@ def started_by_kexec(token):
     return Kernel(release="6.12", version="", command_line=line, boot=BootId("b"), by_kexec=True)
 
 
-def test_a_candidate_waits_for_the_reboot_and_the_menu_says_where(tmp_path):
+def test_kexec_one_shot_is_stored_in_trial_env_not_grubenv(tmp_path):
     node, grub = raid_alone(tmp_path)
     before = (tmp_path / "boot/grub/grubenv").read_bytes()
     for _ in range(2):
@@ -40,47 +40,47 @@ def test_a_candidate_waits_for_the_reboot_and_the_menu_says_where(tmp_path):
     assert reached(node) == SIMPLE
 
 
-def test_what_was_taken_waits_no_more_and_is_known_by_its_token(tmp_path):
+def test_consumed_one_shot_is_cleared_and_trial_is_recognized_by_token(tmp_path):
     node, grub = raid_alone(tmp_path)
     boot_once(grub)
-    Kexec(node.host).consume(TRIAL)
+    KexecCarrier(node.host).consume(TRIAL)
     assert reached(node) == KNOWN_GOOD
-    assert Kexec(node.host).has_started(started_by_kexec(TRIAL)) is True
-    assert Kexec(node.host).has_started(started_by_kexec("another")) is False
+    assert KexecCarrier(node.host).has_started(started_by_kexec(TRIAL)) is True
+    assert KexecCarrier(node.host).has_started(started_by_kexec("another")) is False
     # Forgetting what does not wait leaves the token of the trial that runs.
     grub.forget_once()
-    assert Kexec(node.host).has_started(started_by_kexec(TRIAL)) is True
+    assert KexecCarrier(node.host).has_started(started_by_kexec(TRIAL)) is True
     boot_once(grub)
-    assert Kexec(node.host).has_started(started_by_kexec(TRIAL)) is False
+    assert KexecCarrier(node.host).has_started(started_by_kexec(TRIAL)) is False
 
 
-def test_what_the_loader_started_is_no_trial_of_kexec(tmp_path):
+def test_boot_by_grub_or_manual_kexec_is_not_a_kexec_trial(tmp_path):
     node, _ = raid_alone(tmp_path)
-    Kexec(node.host).consume(TRIAL)
+    KexecCarrier(node.host).consume(TRIAL)
     told = started_by_kexec(TRIAL)
     by_grub = Kernel(release="6.12", version="", command_line=told.command_line, boot=told.boot)
     by_hand = Kernel(release="6.12", version="", command_line="ro", boot=told.boot, by_kexec=True)
-    assert Kexec(node.host).has_started(by_grub) is False
-    assert Kexec(node.host).has_started(by_hand) is False
+    assert KexecCarrier(node.host).has_started(by_grub) is False
+    assert KexecCarrier(node.host).has_started(by_hand) is False
 
 
-def test_a_block_that_cannot_be_read_is_not_known(tmp_path):
+def test_unreadable_trial_env_gives_unknown(tmp_path):
     node, _ = raid_alone(tmp_path)
     block = tmp_path / BLOCK
     block.parent.mkdir()
     block.mkdir()
     assert "not a file of 1024 bytes" in why_not(
-        Kexec(node.host).has_started(started_by_kexec(TRIAL))
+        KexecCarrier(node.host).has_started(started_by_kexec(TRIAL))
     )
     block.rmdir()
     block.parent.rmdir()
     block.parent.symlink_to("trialboot")
     assert "levels of symbolic links" in why_not(
-        Kexec(node.host).has_started(started_by_kexec(TRIAL))
+        KexecCarrier(node.host).has_started(started_by_kexec(TRIAL))
     )
 
 
-def test_what_grub_cannot_clear_in_its_own_block_is_not_taken_for_ours(tmp_path):
+def test_foreign_next_entry_in_unwritable_grubenv_is_ignored(tmp_path):
     """Somebody's grub-reboot, which the guard of 09_trialboot follows never, and keeps."""
     node, grub = raid_alone(tmp_path)
     block = tmp_path / "boot/grub/grubenv"
@@ -88,11 +88,11 @@ def test_what_grub_cannot_clear_in_its_own_block_is_not_taken_for_ours(tmp_path)
     block.write_bytes(format_environment({**words, "next_entry": OLD}))
     assert (grub.state().once, reached(node)) == ("", KNOWN_GOOD)
     boot_once(grub)
-    Kexec(node.host).consume(TRIAL)
+    KexecCarrier(node.host).consume(TRIAL)
     assert (grub.state().once, reached(node)) == ("", KNOWN_GOOD)
 
 
-def test_protection_tells_what_carries_it(tmp_path):
+def test_protection_names_kexec_as_carrier(tmp_path):
     _, grub = raid_alone(tmp_path)
     found = protection_of(grub)
     assert (found.level, found.against_once) == (Level.PANIC_ONLY, ())
@@ -101,7 +101,7 @@ def test_protection_tells_what_carries_it(tmp_path):
     assert against(grub, SIMPLE) == ()
 
 
-def test_whatever_else_forgets_is_taken_first(tmp_path):
+def test_other_usable_carrier_is_preferred_over_kexec(tmp_path):
     node, grub = raid_alone(tmp_path)
     boot_once(grub)
     node.write("/proc/self/mountinfo", MOUNTS)
@@ -136,30 +136,30 @@ def with_kexec_tools(node):
         ),
     ],
 )
-def test_why_it_cannot_be_used(tmp_path, harm, why):
+def test_unusable_kexec_gives_reason_and_refuses_one_shot(tmp_path, harm, why):
     node, grub = raid_alone(tmp_path)
     harm(node)
-    assert why in Kexec(node.host).against()[0]
+    assert why in KexecCarrier(node.host).against()[0]
     with pytest.raises(LoaderError, match="no one-shot through kexec"):
-        Kexec(node.host).set(OLD)
+        KexecCarrier(node.host).set(OLD)
     with pytest.raises(LoaderError):
         boot_once(grub)
     assert reached(node) == KNOWN_GOOD
 
 
-def test_a_host_that_could_is_told_how(tmp_path):
+def test_protection_suggests_by_kexec_setting_where_it_would_help(tmp_path):
     node, grub = raid_alone(tmp_path)
     node.write(CONFIG, 'mode = "armed"\n')
     assert "so does boot.by_kexec = true in trialboot.toml" in protection_of(grub).reasons[1]
 
 
 @pytest.mark.deep
-def test_a_power_cut_while_it_is_set_or_taken_leaves_a_host_that_boots(tmp_path):
+def test_power_cut_while_setting_or_consuming_one_shot_keeps_host_bootable(tmp_path):
     for cut in every_cut(tmp_path):
         node, grub = raid_alone(cut.root)
         with cut.power():
             boot_once(grub)
-            Kexec(node.host).consume(TRIAL)
+            KexecCarrier(node.host).consume(TRIAL)
         assert reached(node) in {KNOWN_GOOD, SIMPLE}
         boot_once(grub)
         assert reached(node) == SIMPLE

@@ -24,10 +24,10 @@ from tests.unit.boot_hosts import (
 )
 from tests.unit.loaders.host_folder import PLAIN
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.menu import Resolved, next_entry, wanted_entry
+from trialboot.core.loaders.menu import ResolvedEntry, next_entry, wanted_entry
 from trialboot.core.loaders.systemd_boot import LOADER_VENDOR
-from trialboot.loaders.choice import is_controlled, loader_of
-from trialboot.loaders.menu_files import host_path, read_menu
+from trialboot.loaders.choice import is_writable_loader, loader_for_menu
+from trialboot.loaders.menu_files import read_menu, to_host_path
 
 FEDORA_LINE = "root=/dev/mapper/fedora-root ro rhgb quiet skew_tick=1"
 LINE = 'root=/dev/sda2 ro "dyndbg=file x.c +p" quiet panic=10'
@@ -39,7 +39,7 @@ def menu_of(host):
 
 
 def chosen(answer):
-    assert isinstance(answer, Resolved), answer
+    assert isinstance(answer, ResolvedEntry), answer
     return answer.entry
 
 
@@ -73,7 +73,7 @@ def test_the_next_boot_is_found_in_every_layout(tmp_path, make, loader, files, l
     menu = menu_of(host)
     assert menu.loader == loader
     for entry in (chosen(next_entry(menu)), chosen(wanted_entry(menu))):
-        assert tuple(host_path(host.host, path) for path in entry.files) == files
+        assert tuple(to_host_path(host.host, path) for path in entry.files) == files
         assert entry.arguments == line
 
 
@@ -90,7 +90,7 @@ STUB = "search --fs-uuid --set=dev A\nset prefix=($dev)/grub2\nconfigfile $prefi
         (False, REST, FEDORA_NEW),
     ],
 )
-def test_with_uefi_a_menu_on_the_esp_is_the_one_that_grub_reads(
+def test_full_grub_cfg_on_esp_is_used_only_under_uefi(
     tmp_path,
     firmware,
     on_esp,
@@ -108,21 +108,21 @@ def test_with_uefi_a_menu_on_the_esp_is_the_one_that_grub_reads(
     assert chosen(next_entry(menu_of(host))).id == f"{MACHINE}-{release}"
 
 
-def test_a_grub_that_is_only_read_is_called_so(tmp_path):
+def test_grub2_without_bls_is_read_but_reported_as_not_controlled(tmp_path):
     """/boot/grub2 without boot entries, as on openSUSE and CentOS 7."""
     host = fedora(tmp_path)
     entry = "menuentry 'One' --id one {\n\tlinux /vmlinuz ro\n}\n"
     host.write("/boot/grub2/grub.cfg", f"set timeout=1\n{entry}")
     menu = menu_of(host)
-    assert not is_controlled(menu)
+    assert not is_writable_loader(menu)
     named = "GRUB in /boot/grub2 without boot entries: its menu is read and not controlled yet"
-    assert named in why_not(loader_of(host.host, menu))
-    assert loader_of(host.host, Unknown("torn")) == Unknown("torn")
+    assert named in why_not(loader_for_menu(host.host, menu))
+    assert loader_for_menu(host.host, Unknown("torn")) == Unknown("torn")
     assert chosen(next_entry(menu)).id == "one"
 
 
 @pytest.mark.parametrize("folder", ["/boot", "/efi", "/boot/efi"])
-def test_paths_begin_where_the_entry_lies(tmp_path, folder):
+def test_entry_paths_are_relative_to_partition_of_entry(tmp_path, folder):
     host = systemd_boot(tmp_path, folder)
     host.write(f"/boot/loader/entries/{MACHINE}-9.conf", "linux /gone\nsort-key a\n")
     assert chosen(next_entry(menu_of(host))).kernel == f"{folder}/{MACHINE}/{NEW}/linux"
@@ -137,13 +137,13 @@ def test_entries_of_the_boot_partition_join_those_of_the_esp(tmp_path):
     assert len(menu.entries) == 3
 
 
-def test_one_partition_under_two_names_is_read_once(tmp_path):
+def test_partition_reachable_by_two_paths_is_read_once(tmp_path):
     host = systemd_boot(tmp_path, "/boot")
     (tmp_path / "efi").symlink_to("boot")
     assert len(menu_of(host).entries) == 2
 
 
-def test_efi_variables_choose_for_systemd_boot(tmp_path):
+def test_efi_variables_select_systemd_boot_default_and_one_shot(tmp_path):
     old, new = f"{MACHINE}-{OLD}.conf", f"{MACHINE}-{NEW}.conf"
     host = systemd_boot(tmp_path, LoaderEntryDefault=old, LoaderEntrySelected=new)
     menu = menu_of(host)
@@ -156,7 +156,7 @@ def test_efi_variables_choose_for_systemd_boot(tmp_path):
     assert chosen(next_entry(menu_of(host))).id == new
 
 
-def test_a_unified_kernel_image_is_named_and_not_guessed(tmp_path):
+def test_invalid_uki_that_might_boot_next_is_named_as_reason(tmp_path):
     host = systemd_boot(tmp_path)
     host.write("/boot/efi/EFI/Linux/debian-7.efi", image_parts(osrel=b"ID=debian\n"))
     assert "«debian-7.efi»: this unified kernel image is not understood: it holds no" in why(host)
@@ -165,7 +165,7 @@ def test_a_unified_kernel_image_is_named_and_not_guessed(tmp_path):
 
 
 @pytest.mark.parametrize("content", [b"", b"MZ", image_parts(text=b"x"), image_parts(linux=b"k")])
-def test_what_systemd_boot_does_not_show_is_not_in_the_menu(tmp_path, content):
+def test_efi_files_that_systemd_boot_hides_are_omitted_from_menu(tmp_path, content):
     """An image that was copied in part, a memory test, a kernel without a name."""
     host = systemd_boot(tmp_path)
     host.write("/boot/efi/EFI/Linux/memtest.efi", content)
@@ -193,7 +193,7 @@ def test_a_unified_kernel_image_is_read(tmp_path):
 
 
 @pytest.mark.parametrize("place", ["EFI/Linux/a.efi.extra.d/a.addon.efi", "loader/addons/a.efi"])
-def test_what_adds_to_a_unified_image_puts_it_in_doubt(tmp_path, place):
+def test_uki_with_addon_makes_next_boot_unknown(tmp_path, place):
     host = systemd_boot(tmp_path)
     host.write("/boot/efi/EFI/Linux/a.efi", uki())
     host.write(f"/boot/efi/{place}")
@@ -201,7 +201,7 @@ def test_what_adds_to_a_unified_image_puts_it_in_doubt(tmp_path, place):
     assert "adds to it, which is not read yet" in why(host)
 
 
-def test_a_unified_image_with_a_text_of_any_length_is_refused(tmp_path):
+def test_uki_with_oversized_cmdline_is_refused(tmp_path):
     host = systemd_boot(tmp_path)
     host.write("/boot/efi/EFI/Linux/a.efi", uki(b"a" * (64 * 1024 + 1)))
     assert "its .cmdline has more than 65536 bytes" in why(host)
@@ -210,7 +210,7 @@ def test_a_unified_image_with_a_text_of_any_length_is_refused(tmp_path):
 # --- which loader it is -------------------------------------------------------------------------
 
 
-def test_of_two_loaders_the_one_that_says_so_counts(tmp_path):
+def test_loaderinfo_variable_decides_between_grub_and_systemd_boot(tmp_path):
     host = systemd_boot(tmp_path)
     host.kernels(OLD, NEW)
     host.write("/boot/grub/grub.cfg", PLAIN)
@@ -223,7 +223,7 @@ def test_of_two_loaders_the_one_that_says_so_counts(tmp_path):
     assert menu_of(host).loader == "systemd-boot"
 
 
-def test_of_two_loaders_none_is_guessed_where_the_variables_cannot_be_read(tmp_path):
+def test_loader_is_unknown_if_two_are_installed_and_efivars_is_empty(tmp_path):
     host = systemd_boot(tmp_path)
     for variable in (tmp_path / EFIVARS.lstrip("/")).iterdir():
         variable.unlink()
@@ -234,25 +234,25 @@ def test_of_two_loaders_none_is_guessed_where_the_variables_cannot_be_read(tmp_p
     assert menu_of(host).loader == "grub"
 
 
-def test_where_grub_says_that_it_is_there_its_menu_is_not_taken_from_elsewhere(tmp_path):
+def test_no_fallback_to_systemd_boot_if_loaderinfo_names_grub(tmp_path):
     host = systemd_boot(tmp_path)
     host.efi(LoaderInfo="GRUB 2.12")
     assert why(host).startswith("/boot/grub/grub.cfg: No such file")
 
 
-def test_a_loader_that_is_not_known_is_named(tmp_path):
+def test_unsupported_loader_is_named_in_reason(tmp_path):
     host = separate_boot(tmp_path)
     host.efi(LoaderInfo="rEFInd 0.14.2")
     assert why(host) == "the boot loader «rEFInd 0.14.2» is not understood"
 
 
-def test_without_a_loader_it_says_what_was_looked_for(tmp_path):
+def test_missing_loader_reason_lists_searched_paths(tmp_path):
     said = why(BootHost(tmp_path))
     for path in ("/boot/grub/grub.cfg", "/boot/grub2/grub.cfg", "/boot/loader/loader.conf"):
         assert path in said
 
 
-def test_systemd_boot_needs_no_settings_where_it_says_that_it_is_there(tmp_path):
+def test_systemd_boot_is_detected_by_loaderinfo_without_loader_conf(tmp_path):
     host = systemd_boot(tmp_path)
     (tmp_path / "boot/efi/loader/loader.conf").unlink()
     assert chosen(next_entry(menu_of(host))).id == f"{MACHINE}-{NEW}.conf"
@@ -271,14 +271,14 @@ def test_a_large_entry_is_refused_with_a_reason(tmp_path):
     assert "is refused" in why(fine)
 
 
-def test_more_entries_than_anybody_has_are_refused(tmp_path):
+def test_more_than_1000_entries_are_refused(tmp_path):
     for host in (fedora(tmp_path / "fedora"), systemd_boot(tmp_path / "esp", "/boot")):
         for number in range(1000):
             host.write(f"/boot/loader/entries/{number}.conf")
         assert why(host) == "loader/entries holds more than 1000 entries"
 
 
-def test_entries_that_are_large_together_are_refused(tmp_path):
+def test_entries_over_total_size_limit_are_refused(tmp_path):
     host = fedora(tmp_path)
     for number in range(65):
         host.write(f"/boot/loader/entries/{number}.conf", b"#" * 64 * 1024)
@@ -293,14 +293,14 @@ def test_entries_that_are_large_together_are_refused(tmp_path):
         (systemd_boot, "/boot/efi/EFI/Linux"),
     ],
 )
-def test_a_folder_that_cannot_be_read_is_no_empty_one(tmp_path, make, path):
+def test_unreadable_directory_is_not_treated_as_empty(tmp_path, make, path):
     host = make(tmp_path)
     shutil.rmtree(tmp_path / path.lstrip("/"), ignore_errors=True)
     host.write(path, "a file")
     assert why(host) == f"{path}: Not a directory"
 
 
-def test_efi_variables_that_cannot_be_read_are_no_missing_ones(tmp_path):
+def test_unreadable_efivars_is_not_treated_as_absent(tmp_path):
     host = systemd_boot(tmp_path)
     shutil.rmtree(tmp_path / EFIVARS.lstrip("/"))
     host.write(EFIVARS, "a file")
@@ -310,11 +310,11 @@ def test_efi_variables_that_cannot_be_read_are_no_missing_ones(tmp_path):
     assert "Too many levels of symbolic links" in why(host)
 
 
-def test_a_path_that_is_none_is_not_there(tmp_path):
+def test_entry_with_overlong_or_nul_path_is_skipped(tmp_path):
     host = systemd_boot(tmp_path)
     for name, path in (("long", "a" * 5000), ("odd", "a\0b")):
         host.write(f"/boot/efi/loader/entries/{name}.conf", f"linux /{path}\nsort-key a\n")
-        assert isinstance(host_path(host.host, f"/{path}"), Unknown)
+        assert isinstance(to_host_path(host.host, f"/{path}"), Unknown)
     assert chosen(next_entry(menu_of(host))).id == f"{MACHINE}-{NEW}.conf"
 
 
@@ -325,7 +325,7 @@ def test_a_huge_menu_is_refused(tmp_path, path):
     assert "more than 1048576 bytes" in why(host)
 
 
-def test_a_huge_environment_is_refused(tmp_path):
+def test_oversized_grubenv_is_refused(tmp_path):
     host = separate_boot(tmp_path)
     host.write("/boot/grub/grubenv", b"#" * (64 * 1024 + 1))
     assert "/boot/grub/grubenv is refused" in why(host)
@@ -334,7 +334,7 @@ def test_a_huge_environment_is_refused(tmp_path):
 @pytest.mark.parametrize(
     "path", ["/boot/efi/loader/loader.conf", f"{EFIVARS}/LoaderEntryDefault-{LOADER_VENDOR}"]
 )
-def test_a_setting_that_cannot_be_read_is_no_setting_that_is_missing(tmp_path, path):
+def test_unreadable_loader_setting_is_not_treated_as_absent(tmp_path, path):
     host = systemd_boot(tmp_path)
     place = tmp_path / path.lstrip("/")
     place.unlink(missing_ok=True)
@@ -342,7 +342,7 @@ def test_a_setting_that_cannot_be_read_is_no_setting_that_is_missing(tmp_path, p
     assert "Is a directory" in why(host)
 
 
-def test_a_variable_that_is_no_string_is_no_variable_that_is_missing(tmp_path):
+def test_non_utf16_efi_variable_is_not_treated_as_absent(tmp_path):
     host = systemd_boot(tmp_path)
     host.write(f"{EFIVARS}/LoaderEntryOneShot-{LOADER_VENDOR}", b"\7\0\0\0a")
     assert why(host) == f"{EFIVARS}/LoaderEntryOneShot-{LOADER_VENDOR}: it is not UTF-16"
@@ -368,9 +368,9 @@ ZFS = "1 0 0:24 / / rw - zfs rpool/ROOT/x rw\n2 1 0:30 / /boot rw - zfs bpool/BO
         (ZFS, "/BOOT/y@/k", None),
     ],
 )
-def test_a_path_of_grub_is_found_by_the_mounts(tmp_path, mounts, path, found):
+def test_grub_path_is_mapped_to_host_path_through_mount_table(tmp_path, mounts, path, found):
     host = BootHost(tmp_path)
     host.write("/boot/k")
     host.write("/proc/self/mountinfo", mounts)
-    answer = host_path(host.host, path)
+    answer = to_host_path(host.host, path)
     assert isinstance(answer, Unknown) if found is None else answer == found

@@ -9,17 +9,17 @@ from tests.unit.loaders.systemd_boot_host import NEW_ENTRY, install
 from trialboot.core.loaders.menu import KNOWN_GOOD, NOT_STARTED, next_entry
 from trialboot.core.loaders.systemd_boot import LOADER_VENDOR
 from trialboot.loaders.menu_files import read_menu
-from trialboot.loaders.one_shots.carriers import why_perhaps_lost
+from trialboot.loaders.one_shots.carriers import why_one_shot_may_be_lost
 
 LOST = "the firmware has lost the variable that was to boot it once"
 
 
 def perhaps_lost(host, entry):
     menu = known(read_menu(host))
-    return why_perhaps_lost(host, menu, entry)
+    return why_one_shot_may_be_lost(host, menu, entry)
 
 
-def test_systemd_boot_deletes_its_variable_and_nothing_else(tmp_path):
+def test_one_shot_consumed_by_systemd_boot_is_not_reported_as_lost(tmp_path):
     host = controlled_systemd_boot(tmp_path)
     loader = install(host)
     before = sorted(path.name for path in (host.root / EFIVARS[1:]).iterdir())
@@ -34,7 +34,7 @@ def test_systemd_boot_deletes_its_variable_and_nothing_else(tmp_path):
     assert sorted(path.name for path in (host.root / EFIVARS[1:]).iterdir()) == before
 
 
-def test_a_firmware_that_gets_an_older_memory_back_has_no_trace(tmp_path):
+def test_one_shot_is_reported_as_lost_after_nvram_reverts(tmp_path):
     host = controlled_systemd_boot(tmp_path)
     loader = install(host)
     loader.make_default(KNOWN_GOOD)
@@ -48,7 +48,7 @@ def test_a_firmware_that_gets_an_older_memory_back_has_no_trace(tmp_path):
     assert perhaps_lost(host.host, NEW_ENTRY) == LOST
 
 
-def test_a_copy_of_grub_that_never_ran_has_left_the_one_shot(tmp_path):
+def test_one_shot_is_reported_as_not_started_if_grub_copy_never_ran(tmp_path):
     node, firmware = boot_next_node(tmp_path)
     arm(node)
     firmware.start()
@@ -58,7 +58,7 @@ def test_a_copy_of_grub_that_never_ran_has_left_the_one_shot(tmp_path):
     assert default.entry.id == KNOWN_GOOD, "nothing boots the candidate"
 
 
-def test_a_copy_of_grub_that_ran_has_cleared_it(tmp_path):
+def test_one_shot_cleared_by_grub_copy_is_not_reported_as_lost(tmp_path):
     node, firmware = boot_next_node(tmp_path)
     arm(node)
     grub_takes(node)

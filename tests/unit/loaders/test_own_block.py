@@ -16,8 +16,8 @@ from trialboot.core.trial.actions import Secure
 from trialboot.core.words import Level
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.menu_files import read_menu
-from trialboot.loaders.one_shots.carriers import carrier_for
-from trialboot.loaders.one_shots.own_block import OwnBlock
+from trialboot.loaders.one_shots.carriers import choose_carrier
+from trialboot.loaders.one_shots.own_block import PartitionCarrier
 from trialboot.workers import pin
 from trialboot.writers.vault import parts
 
@@ -35,14 +35,14 @@ def test_a_candidate_is_booted_once(tmp_path):
     assert reached(node) == KNOWN_GOOD
 
 
-def test_grub_learns_of_the_file_system_from_the_known_good(tmp_path):
+def test_known_good_file_records_carrier_and_its_uuid(tmp_path):
     on_raid(tmp_path)
     script = (tmp_path / "boot/trialboot/known-good.sh").read_text()
     assert "CARRIER=own-block:/boot/plain\n" in script
     assert "CARRIER_UUID=0b7a4f6e-1111-4222-8333-944455556666\n" in script
 
 
-def test_what_else_is_in_the_folder_stays(tmp_path):
+def test_removal_keeps_foreign_files_in_carrier_directory(tmp_path):
     node, grub = on_raid(tmp_path)
     grub.boot_once(OLD)
     node.write("/boot/plain/trialboot/of-the-operator", "x")
@@ -50,7 +50,7 @@ def test_what_else_is_in_the_folder_stays(tmp_path):
     assert [path.name for path in (tmp_path / TRIAL).parent.iterdir()] == ["of-the-operator"]
 
 
-def test_a_host_whose_carrier_changes_gets_another_menu(tmp_path):
+def test_menu_drops_carrier_when_grubenv_becomes_writable(tmp_path):
     node, grub = on_raid(tmp_path)
     node.write("/proc/self/mountinfo", MOUNTS.replace("9:0", "8:1"))
     node.write("/run/udev/data/b8:1", "E:ID_FS_UUID=5f0c6b3e-1111-2222-3333-444455556666\n")
@@ -77,7 +77,7 @@ def test_a_partition_that_is_mounted_later_is_used_for_the_next_trial(tmp_path):
     assert reached(node) == SIMPLE
 
 
-def test_protection_and_obstacles_name_what_is_missing(tmp_path):
+def test_protection_and_obstacles_report_missing_plain_partition(tmp_path):
     node, grub = on_raid(tmp_path)
     assert protection_of(grub).level is not Level.NONE
     assert against(grub, SIMPLE) == ()
@@ -89,9 +89,9 @@ def test_protection_and_obstacles_name_what_is_missing(tmp_path):
     assert against(grub, SIMPLE) == found.reasons[:2]
 
 
-def test_a_boot_that_is_read_only_protects_nothing(tmp_path):
+def test_read_only_boot_filesystem_has_no_carrier(tmp_path):
     node = raid_node(tmp_path, MOUNTS.replace("/dev/md0 rw", "/dev/md0 ro,errors=remount-ro"))
-    found = carrier_for(node.host)
+    found = choose_carrier(node.host)
     assert isinstance(found, Unknown)
     assert "/ is mounted read-only" in found.why
     assert found.why in protection_of(Grub(node.host)).reasons
@@ -110,9 +110,9 @@ def without_uuid(node):
         (without_uuid, "udev reports no UUID"),
     ],
 )
-def test_why_it_cannot_be_used(tmp_path, harm, why):
+def test_unusable_partition_gives_reason_and_refuses_one_shot(tmp_path, harm, why):
     node = raid_node(tmp_path)
-    carrier = OwnBlock(node.host, PLAIN)
+    carrier = PartitionCarrier(node.host, PLAIN)
     harm(node)
     assert why in carrier.against()[0]
     with pytest.raises(LoaderError, match="no one-shot through"):
@@ -120,15 +120,15 @@ def test_why_it_cannot_be_used(tmp_path, harm, why):
     assert not (tmp_path / TRIAL).exists()
 
 
-def test_without_a_uuid_grub_cannot_be_told(tmp_path):
+def test_carrier_without_valid_uuid_raises_loader_error(tmp_path):
     node = raid_node(tmp_path)
     without_uuid(node)
     with pytest.raises(LoaderError, match="udev reports no UUID"):
-        OwnBlock(node.host, PLAIN).words()
+        PartitionCarrier(node.host, PLAIN).words()
 
 
 @pytest.mark.parametrize("spoil", [lambda p: p.mkdir(), lambda p: p.symlink_to("x")])
-def test_what_is_no_block_is_not_written(tmp_path, spoil):
+def test_trial_env_that_is_directory_or_symlink_is_refused(tmp_path, spoil):
     node, grub = on_raid(tmp_path)
     (tmp_path / TRIAL).parent.mkdir()
     spoil(tmp_path / TRIAL)
@@ -137,28 +137,28 @@ def test_what_is_no_block_is_not_written(tmp_path, spoil):
     assert isinstance(read_menu(node.host), Unknown)
 
 
-def test_a_folder_that_cannot_be_written_is_told(tmp_path):
+def test_failure_to_create_carrier_directory_raises_loader_error(tmp_path):
     _, grub = on_raid(tmp_path)
     (tmp_path / "boot/plain/trialboot").write_text("a file")
     with pytest.raises(LoaderError, match="File exists"):
         grub.boot_once(OLD)
 
 
-def test_a_folder_that_cannot_be_removed_is_told(tmp_path):
+def test_failure_to_remove_carrier_directory_raises_loader_error(tmp_path):
     _, grub = on_raid(tmp_path)
     (tmp_path / TRIAL).mkdir(parents=True)
     with pytest.raises(LoaderError, match="/boot/plain/trialboot"):
-        OwnBlock(grub.host, PLAIN).remove()
+        PartitionCarrier(grub.host, PLAIN).remove()
 
 
-def test_a_menu_whose_carrier_is_not_mounted_cannot_boot_once(tmp_path):
+def test_one_shot_is_refused_while_carrier_is_unmounted(tmp_path):
     node, grub = on_raid(tmp_path)
     node.write("/proc/self/mountinfo", MOUNTS.replace("/boot/plain", "/srv"))
     with pytest.raises(LoaderError, match="takes one-shots from /boot/plain"):
         grub.boot_once(OLD)
 
 
-def test_what_is_out_of_reach_is_neither_known_nor_forgotten(tmp_path):
+def test_one_shot_on_unmounted_carrier_is_unknown_and_cannot_be_cleared(tmp_path):
     """GRUB finds the partition by its UUID, whether or not Linux has it mounted."""
     node, grub = on_raid(tmp_path)
     grub.boot_once(SIMPLE)
@@ -181,7 +181,7 @@ def grub_takes(grub):
 
 
 @pytest.mark.parametrize("clear", [grub_takes, Grub.forget_once])
-def test_what_is_gone_is_known_to_be_gone_without_the_partition(tmp_path, clear):
+def test_consumed_or_cleared_one_shot_does_not_need_mounted_carrier(tmp_path, clear):
     """A candidate that lacks the driver of the partition is judged, and left, like any other."""
     node, grub = on_raid(tmp_path)
     grub.boot_once(SIMPLE)
@@ -191,7 +191,7 @@ def test_what_is_gone_is_known_to_be_gone_without_the_partition(tmp_path, clear)
     grub.forget_once()
 
 
-def test_a_one_shot_that_cannot_be_marked_is_not_set(tmp_path):
+def test_one_shot_is_not_set_if_run_marker_cannot_be_written(tmp_path):
     node, grub = on_raid(tmp_path)
     shutil.rmtree(tmp_path / "run/trialboot")
     node.write("/run/trialboot", "a file")
@@ -200,7 +200,7 @@ def test_a_one_shot_that_cannot_be_marked_is_not_set(tmp_path):
     assert reached(node) == KNOWN_GOOD
 
 
-def test_a_host_is_given_back_although_the_block_is_out_of_reach(tmp_path):
+def test_removal_succeeds_while_carrier_is_unmounted(tmp_path):
     node, grub = on_raid(tmp_path)
     grub.boot_once(SIMPLE)
     node.write("/proc/self/mountinfo", MOUNTS.replace("/boot/plain", "/srv"))
@@ -209,12 +209,12 @@ def test_a_host_is_given_back_although_the_block_is_out_of_reach(tmp_path):
 
 
 @pytest.mark.parametrize("code", [errno.EROFS, errno.ENOSPC, errno.EIO])
-def test_a_disk_that_takes_no_write_any_more_holds_no_rollback_up(tmp_path, code):
+def test_unwritable_disk_does_not_block_rollback(tmp_path, code):
     node, grub = on_raid(tmp_path)
     grub.boot_once(SIMPLE)
     grub_takes(grub)
     if code == errno.EROFS:
         node.write("/proc/self/mountinfo", MOUNTS.replace("/dev/md0 rw", "/dev/md0 ro"))
     with refused_below(tmp_path / "boot", code, elsewhere="plain"):
-        pin.perform(node.host, grub, Secure(node.boot_set()), {})
+        pin.perform_action(node.host, grub, Secure(node.boot_set()), {})
     assert reached(node) == KNOWN_GOOD

@@ -12,7 +12,7 @@ from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
 
 
 def edits(machine):
-    return own_entry.edits(machine.host, machine.loader.state(), machine.files)
+    return own_entry.find_foreign_edits(machine.host, machine.loader.state(), machine.files)
 
 
 def change(file, before, after):
@@ -38,7 +38,7 @@ def armed(make, root):
         ("/initrd.img", "/firmware.cpio", "loads /"),
     ],
 )
-def test_an_edit_is_told_and_written_again(tmp_path, make, before, after, told):
+def test_edited_known_good_entry_is_reported_and_restored(tmp_path, make, before, after, told):
     machine = armed(make, tmp_path)
     written = machine.entry.read_text()
     for _ in range(2):  # a tool that does it again and again
@@ -68,7 +68,7 @@ def raid(root):
 
 
 @pytest.mark.parametrize("make", [uefi_on_btrfs, raid])
-def test_on_other_layouts_an_armed_host_has_no_edits(tmp_path, make):
+def test_only_real_edits_are_reported_on_btrfs_and_raid_layouts(tmp_path, make):
     machine = make(tmp_path)
     assert edits(machine) == ()
     change(machine.entry, " panic=10 trialboot", " panic=10 mem=64M trialboot")
@@ -76,7 +76,7 @@ def test_on_other_layouts_an_armed_host_has_no_edits(tmp_path, make):
 
 
 @pytest.mark.parametrize("make", MAKERS)
-def test_blanks_and_notes_are_no_edit(tmp_path, make):
+def test_whitespace_and_comments_do_not_count_as_edits(tmp_path, make):
     machine = armed(make, tmp_path)
     change(machine.entry, " panic=10", "   panic=10")
     change(machine.entry, "linux", "# by hand\nlinux")
@@ -93,7 +93,7 @@ def test_blanks_and_notes_are_no_edit(tmp_path, make):
         (systemd_boot, "devicetree /x\nlinux", "loads the device tree /boot/efi/x"),
     ],
 )
-def test_another_command_or_line_is_told_and_removed(tmp_path, make, line, told):
+def test_added_command_or_line_is_reported_and_removed(tmp_path, make, line, told):
     machine = armed(make, tmp_path)
     if make is debian:
         change(machine.entry, "linux\t/trialboot", f"{line}\t/trialboot")
@@ -111,7 +111,7 @@ menuentry 'mine' $menuentry_id_option 'trialboot-known-good' {
 """
 
 
-def test_an_entry_with_our_id_before_ours_is_what_grub_takes(tmp_path):
+def test_earlier_entry_with_known_good_id_is_reported_and_removed(tmp_path):
     machine = armed(debian, tmp_path)
     change(machine.entry, "menuentry 'trialboot", f"{COPY}menuentry 'trialboot")
     assert edits(machine)[0] == "its boot entry now starts /vmlinuz-6.12.117-amd64"
@@ -119,7 +119,7 @@ def test_an_entry_with_our_id_before_ours_is_what_grub_takes(tmp_path):
     assert edits(machine) == ()
 
 
-def test_a_script_that_makes_such_an_entry_each_time_is_told(tmp_path):
+def test_install_fails_if_grub_mkconfig_emits_duplicate_known_good_id(tmp_path):
     machine = debian(tmp_path, spoil=("menuentry 'trialboot", f"{COPY}menuentry 'trialboot"))
     before = (tmp_path / "boot/grub/grub.cfg").read_bytes()
     with pytest.raises(
@@ -140,7 +140,7 @@ def test_a_script_that_makes_such_an_entry_each_time_is_told(tmp_path):
         ("KERNEL=", ". /etc/mine\nKERNEL=", "now has «. /etc/mine»"),
     ],
 )
-def test_the_file_that_the_entry_is_made_from_is_compared_too(tmp_path, before, after, told):
+def test_edited_known_good_sh_is_reported_and_restored(tmp_path, before, after, told):
     machine = armed(debian, tmp_path)
     written = machine.host.path(KNOWN_GOOD_FILE).read_text()
     change(machine.host.path(KNOWN_GOOD_FILE), before, after)
@@ -149,13 +149,13 @@ def test_the_file_that_the_entry_is_made_from_is_compared_too(tmp_path, before, 
     assert (edits(machine), machine.host.path(KNOWN_GOOD_FILE).read_text()) == ((), written)
 
 
-def test_a_kept_file_that_is_gone_is_no_edit(tmp_path):
+def test_missing_vault_file_does_not_count_as_edit(tmp_path):
     machine = armed(debian, tmp_path)
     machine.host.path(machine.files.kernel).unlink()
     assert edits(machine) == ()
 
 
-def test_a_menu_without_our_entry_has_no_edits(tmp_path):
+def test_menu_without_known_good_entry_has_no_edits(tmp_path):
     machine = debian(tmp_path)
     machine.kept()
     assert edits(machine) == ()

@@ -11,10 +11,10 @@ from trialboot.core.errors import LoaderError
 from trialboot.core.loaders.menu import KNOWN_GOOD, wanted_entry
 from trialboot.core.words import Level
 from trialboot.loaders.grub import Grub
-from trialboot.loaders.grub_cfg import against_drafting
+from trialboot.loaders.grub_cfg import regeneration_obstacles
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
 from trialboot.loaders.menu_files import read_menu
-from trialboot.loaders.own_menu import read_lost
+from trialboot.loaders.own_menu import read_dropped_items
 
 CFG = "boot/grub/grub.cfg"
 COPY = f"{CFG}.before-trialboot"
@@ -74,7 +74,7 @@ def wanted(node):
         'LANG=en_US.UTF-8\nLANGUAGE="de_DE:de:en"\n',
     ],
 )
-def test_a_title_in_the_hosts_language_means_the_same_entry(tmp_path, locale):
+def test_localized_default_title_selects_same_entry_after_install(tmp_path, locale):
     node = german_node(tmp_path, locale)
     before = (tmp_path / CFG).read_bytes()
     assert wanted(node) == OLD
@@ -88,7 +88,7 @@ def test_a_title_in_the_hosts_language_means_the_same_entry(tmp_path, locale):
 
 
 @pytest.mark.parametrize("default", [f"{NEWEST}>0", NEWEST, "0"])
-def test_a_menu_that_is_made_anew_is_in_the_hosts_language(tmp_path, default):
+def test_regenerated_menu_uses_host_locale(tmp_path, default):
     """In another one the title would name nothing, and the first entry has the same kernel."""
     node = german_node(tmp_path, "LANG=de_DE.UTF-8\n", default)
     grub = Grub(node.host)
@@ -99,21 +99,21 @@ def test_a_menu_that_is_made_anew_is_in_the_hosts_language(tmp_path, default):
     assert wanted(node) == (SIMPLE if default == "0" else NEW)
 
 
-def test_a_text_console_speaks_german_only_to_those_who_ask_for_it(tmp_path):
+def test_german_menu_on_text_console_stays_german(tmp_path):
     node = german_node(tmp_path, "LANG=de_DE.UTF-8\n", on_text_console=True)
     Grub(node.host).install(kept(node))
     assert wanted(node) == OLD
     assert NEWEST in (tmp_path / CFG).read_text()
 
 
-def test_a_menu_on_a_text_console_stays_english(tmp_path):
+def test_english_menu_on_text_console_stays_english(tmp_path):
     node = german_node(tmp_path, "LANG=de_DE.UTF-8\n", "0", on_text_console=True)
     node.write(CFG, node.mkconfig.menu())
     Grub(node.host).install(kept(node))
     assert NEWEST not in (tmp_path / CFG).read_text()
 
 
-def test_a_person_has_another_language_than_a_package_run(tmp_path):
+def test_locale_from_etc_environment_is_also_tried(tmp_path):
     """A login adds /etc/environment."""
     node = german_node(tmp_path, "LANG=en_US.UTF-8\n")
     node.write("/etc/environment", "PATH=/bin\nLC_ALL=de_DE.UTF-8\n")
@@ -121,7 +121,7 @@ def test_a_person_has_another_language_than_a_package_run(tmp_path):
     assert wanted(node) == OLD
 
 
-def test_a_default_that_a_new_menu_would_not_have_is_refused(tmp_path):
+def test_install_is_refused_if_regenerated_menu_changes_default_kernel(tmp_path):
     node = german_node(tmp_path, "LANG=fr_FR.UTF-8\n")
     before = (tmp_path / CFG).read_bytes()
     with pytest.raises(LoaderError, match="boots another kernel than the present one"):
@@ -130,7 +130,7 @@ def test_a_default_that_a_new_menu_would_not_have_is_refused(tmp_path):
     assert not (tmp_path / COPY).exists()
 
 
-def test_edits_by_hand_are_told_and_come_back(tmp_path):
+def test_manual_grub_cfg_edits_are_reported_and_restored_on_removal(tmp_path):
     node = make_node(tmp_path)
     edited = (PLAIN + EXTRA).encode()
     (tmp_path / CFG).write_bytes(edited)
@@ -161,7 +161,9 @@ BY_HAND = "mitigations=off intel_iommu=on"
         ("root=", "root=PARTUUID=x root=", ""),
     ],
 )
-def test_what_the_default_entry_has_by_hand_is_named_and_comes_back(tmp_path, plain, edited, told):
+def test_manual_additions_to_default_entry_are_reported_and_restored(
+    tmp_path, plain, edited, told
+):
     node = make_node(tmp_path)
     menu = PLAIN.replace(plain, edited)
     assert menu != PLAIN
@@ -174,14 +176,14 @@ def test_what_the_default_entry_has_by_hand_is_named_and_comes_back(tmp_path, pl
     notes = grub.protection(state).notes
     assert (told in " ".join(notes), "leaves out" in " ".join(notes)) == (True, bool(told))
     answer = wanted_entry(state)
-    assert bool(read_lost(node.host, answer.entry)) == bool(told)
-    assert read_lost(node.host, replace(answer.entry, kernel="/vmlinuz-newer")) == ()
+    assert bool(read_dropped_items(node.host, answer.entry)) == bool(told)
+    assert read_dropped_items(node.host, replace(answer.entry, kernel="/vmlinuz-newer")) == ()
     grub.remove()
     assert (tmp_path / CFG).read_text() == menu
-    assert read_lost(node.host, answer.entry) == ()
+    assert read_dropped_items(node.host, answer.entry) == ()
 
 
-def test_a_menu_that_the_host_made_meanwhile_stays(tmp_path):
+def test_removal_keeps_newer_generated_menu_and_leaves_backup(tmp_path):
     """A kernel has come: the old menu does not have it. The edits are left in the copy."""
     node = make_node(tmp_path)
     edited = (PLAIN + EXTRA).encode()
@@ -195,7 +197,7 @@ def test_a_menu_that_the_host_made_meanwhile_stays(tmp_path):
     assert (tmp_path / COPY).read_bytes() == edited
 
 
-def test_a_menu_from_before_the_installation_has_no_edits(tmp_path):
+def test_menu_generated_before_package_install_does_not_count_as_edited(tmp_path):
     """Since then grub-mkconfig names our script, also while that writes nothing."""
     node, newer = make_node(tmp_path), ""
     named = "\n### BEGIN /etc/grub.d/09_trialboot ###\n### END /etc/grub.d/09_trialboot ###\n"
@@ -209,7 +211,7 @@ def test_a_menu_from_before_the_installation_has_no_edits(tmp_path):
     assert not (tmp_path / COPY).exists()
 
 
-def test_an_older_version_has_kept_no_menu(tmp_path):
+def test_removal_regenerates_menu_when_no_backup_exists(tmp_path):
     node = make_node(tmp_path)
     grub = Grub(node.host)
     grub.install(kept(node))
@@ -219,7 +221,7 @@ def test_an_older_version_has_kept_no_menu(tmp_path):
     assert (tmp_path / CFG).read_text() == PLAIN
 
 
-def test_a_copy_that_cannot_be_kept_or_deleted_is_told(tmp_path):
+def test_failure_to_write_or_delete_menu_backup_raises_loader_error(tmp_path):
     node = make_node(tmp_path)
     grub = Grub(node.host)
     boot = kept(node)
@@ -254,7 +256,7 @@ def as_link(node):
     ("spoil", "why"),
     [(by_hand, "was not made by grub-mkconfig"), (as_link, "is a link")],
 )
-def test_a_menu_that_cannot_be_made_anew_is_left_alone(tmp_path, spoil, why):
+def test_hand_written_or_symlinked_grub_cfg_is_not_replaced(tmp_path, spoil, why):
     node = make_node(tmp_path)
     boot = kept(node)
     spoil(node)
@@ -272,12 +274,12 @@ def test_a_menu_that_cannot_be_made_anew_is_left_alone(tmp_path, spoil, why):
     assert (tmp_path / CFG).read_bytes() == before
 
 
-def test_a_menu_that_cannot_be_read_is_left_alone(tmp_path):
+def test_unreadable_grub_cfg_blocks_regeneration_but_missing_does_not(tmp_path):
     node = make_node(tmp_path)
     (tmp_path / CFG).unlink()
-    assert against_drafting(node.host) == ()
+    assert regeneration_obstacles(node.host) == ()
     (tmp_path / CFG).mkdir()
-    assert against_drafting(node.host) == ("/boot/grub/grub.cfg: Is a directory",)
+    assert regeneration_obstacles(node.host) == ("/boot/grub/grub.cfg: Is a directory",)
 
 
 def overtaken(node, times):
@@ -296,7 +298,7 @@ def overtaken(node, times):
     return node, drafted
 
 
-def test_a_menu_that_somebody_wrote_meanwhile_is_drafted_again(tmp_path):
+def test_menu_generation_is_retried_after_concurrent_write(tmp_path):
     node, drafted = overtaken(make_node(tmp_path), 2)
     grub = Grub(node.host)
     assert grub.install(kept(node)) == KNOWN_GOOD
@@ -305,7 +307,7 @@ def test_a_menu_that_somebody_wrote_meanwhile_is_drafted_again(tmp_path):
     assert not (tmp_path / DRAFT).exists()
 
 
-def test_a_menu_that_is_written_all_the_time_is_left_to_them(tmp_path):
+def test_install_gives_up_after_three_concurrent_menu_writes(tmp_path):
     node, drafted = overtaken(make_node(tmp_path), 9)
     grub = Grub(node.host)
     with pytest.raises(LoaderError, match="is changed again and again by somebody else"):
@@ -316,7 +318,7 @@ def test_a_menu_that_is_written_all_the_time_is_left_to_them(tmp_path):
     assert grub.state().known_good == ""
 
 
-def test_a_menu_that_was_not_there_is_made(tmp_path):
+def test_missing_grub_cfg_is_created(tmp_path):
     node = make_node(tmp_path)
     boot = kept(node)
     (tmp_path / CFG).unlink()

@@ -17,7 +17,7 @@ from trialboot.core.words import Level
 from trialboot.host.door import Host
 from trialboot.host.journals import checkpoint_journal
 from trialboot.loaders.grub import Grub
-from trialboot.loaders.safety_facts import WATCHDOG_IN_INITRD, watchdog_seconds
+from trialboot.loaders.safety_facts import WATCHDOG_IN_INITRD, read_watchdog_timeout
 
 FUTURE: Final = time.time() + 86400
 MOUNTS = "22 1 8:2 / / rw - {} /dev/sda2 rw\n23 22 0:5 / /proc rw - proc proc rw\n"
@@ -40,12 +40,12 @@ def node_host(root, *, file_system="ext4", usec=30_000_000):
     return folder_host(root, call=call)
 
 
-def test_a_plain_partition_with_panic_and_watchdog_is_full(tmp_path):
+def test_plain_partition_with_panic_and_watchdog_gives_full_protection(tmp_path):
     found = protection_of(Grub(node_host(tmp_path)))
     assert (found.level, found.reasons) == (Level.FULL, ())
 
 
-def test_a_hang_before_systemd_is_covered_by_an_initrd_made_for_it(tmp_path):
+def test_protection_is_panic_only_without_watchdog_in_initrd(tmp_path):
     host = node_host(tmp_path)
     for initrd in (tmp_path / "boot").glob("initrd*"):
         os.utime(initrd, (1, 1))
@@ -76,7 +76,7 @@ WATCHDOG = "/sys/class/watchdog/watchdog0/identity"
         ("/sys/devices/sda/md/level", "raid1\n", Level.NONE, "through md"),
     ],
 )
-def test_what_does_not_protect_is_named(tmp_path, path, content, level, why):
+def test_each_missing_safeguard_lowers_protection_with_reason(tmp_path, path, content, level, why):
     host = node_host(tmp_path)
     write(tmp_path, path, content)
     found = protection_of(Grub(host))
@@ -91,7 +91,7 @@ def test_a_watchdog_that_is_not_armed_does_not_protect(tmp_path, usec):
     assert "RuntimeWatchdogSec" in found.reasons[0]
 
 
-def test_what_is_not_known_does_not_protect(tmp_path):
+def test_unreadable_host_data_gives_protection_none(tmp_path):
     host = node_host(tmp_path)
     (tmp_path / "sys/dev/block/8:2").unlink()
     (tmp_path / "proc/cmdline").unlink()
@@ -106,7 +106,7 @@ def test_what_is_not_known_does_not_protect(tmp_path):
     assert "mountinfo" in protection_of(Grub(host)).reasons[0]
 
 
-def test_a_watchdog_whose_name_is_no_utf_8_is_one(tmp_path):
+def test_watchdog_with_non_utf8_identity_is_accepted(tmp_path):
     host = node_host(tmp_path)
     identity = tmp_path / "sys/class/watchdog/watchdog0/identity"
     identity.unlink()
@@ -114,18 +114,18 @@ def test_a_watchdog_whose_name_is_no_utf_8_is_one(tmp_path):
     assert protection_of(Grub(host)).level is Level.FULL
 
 
-def test_the_log_of_xfs_is_a_note(tmp_path):
+def test_xfs_adds_note_without_lowering_protection(tmp_path):
     found = protection_of(Grub(node_host(tmp_path, file_system="xfs")))
     assert found.level is Level.FULL
     assert "xfs" in found.notes[0]
     assert protection_of(Grub(node_host(tmp_path / "b", file_system="vfat"))).notes == ()
 
 
-def test_a_journal_that_cannot_be_written_through_is_a_note():
+def test_failed_journal_checkpoint_returns_note():
     assert "could not be checkpointed" in checkpoint_journal(Host(), Path("/proc"))
 
 
-def test_a_boot_that_is_no_mount_point_is_never_frozen(tmp_path):
+def test_boot_directory_that_is_not_a_mount_point_is_never_frozen(tmp_path):
     host = folder_host(tmp_path)
     host.path("/boot").mkdir()
     host.path("/proc/self").mkdir(parents=True)
@@ -137,14 +137,14 @@ def test_a_boot_that_is_no_mount_point_is_never_frozen(tmp_path):
     ("version", "seconds"),
     [("249.11-0ubuntu3.16", 0.0), ("250", math.inf), ("257.9-1~deb13u1", math.inf), ("", 0.0)],
 )
-def test_an_infinite_time_arms_nothing_before_systemd_250(tmp_path, version, seconds):
+def test_infinite_watchdog_timeout_counts_as_off_before_systemd_250(tmp_path, version, seconds):
     def call(*words):
         return version if words[-1] == "Version" else (1 << 64) - 1
 
-    assert watchdog_seconds(folder_host(tmp_path, call=call)) == seconds
+    assert read_watchdog_timeout(folder_host(tmp_path, call=call)) == seconds
 
 
-def test_the_watchdog_is_armed_by_the_initrd_of_the_kernel_not_by_a_small_one_beside(tmp_path):
+def test_initrd_watchdog_check_uses_main_initrd_not_extra_initrd(tmp_path):
     host = node_host(tmp_path)
     menu = host.path("/boot/grub/grub.cfg")
     text = re.sub(r"(initrd\t\S+)", r"\1 /tuned-initrd.img", menu.read_text())
@@ -157,4 +157,4 @@ def test_the_watchdog_is_armed_by_the_initrd_of_the_kernel_not_by_a_small_one_be
 
 
 def test_the_watchdog_time_is_in_seconds(tmp_path):
-    assert watchdog_seconds(node_host(tmp_path, usec=90_000_000)) == pytest.approx(90)
+    assert read_watchdog_timeout(node_host(tmp_path, usec=90_000_000)) == pytest.approx(90)

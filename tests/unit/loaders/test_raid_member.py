@@ -21,8 +21,8 @@ from trialboot.core.formats.small_fat import SIZE, SmallFat, format_small_fat, p
 from trialboot.core.loaders.grub import format_environment, parse_environment
 from trialboot.core.loaders.menu import KNOWN_GOOD, RAID_MEMBER, Carrier, next_entry
 from trialboot.core.words import Level
-from trialboot.host.raid import ArrayMember, members_below, write_boot_sectors
-from trialboot.loaders.one_shots.raid_member import raid_members
+from trialboot.host.raid import ArrayMember, raid_members_below, write_boot_sectors
+from trialboot.loaders.one_shots.raid_member import raid_member_carriers
 
 
 def on_raid(root):
@@ -38,7 +38,7 @@ def held(root, name="sda1"):
 
 
 def member(node, number=0):
-    return raid_members(node.host)[number]
+    return raid_member_carriers(node.host)[number]
 
 
 def test_a_candidate_is_booted_once(tmp_path):
@@ -55,20 +55,20 @@ def test_a_candidate_is_booted_once(tmp_path):
     assert reached(node) == KNOWN_GOOD
 
 
-def test_lvm_on_an_array_leads_to_its_members(tmp_path):
+def test_raid_members_are_found_below_lvm(tmp_path):
     node = raid_node(tmp_path)
     node.write("/sys/devices/dm-0/dm/uuid", "LVM-x\n")
     (tmp_path / "sys/devices/dm-0/slaves").mkdir()
     (tmp_path / "sys/devices/dm-0/slaves/md0").symlink_to(tmp_path / "sys/devices/md0")
     (tmp_path / "sys/dev/block/253:0").symlink_to(tmp_path / "sys/devices/dm-0")
-    assert [found.device for found in members_below(node.host, "253:0")] == [
+    assert [found.device for found in raid_members_below(node.host, "253:0")] == [
         "/dev/sda1",
         "/dev/sdb1",
     ]
-    assert members_below(node.host, "8:1") == ()
+    assert raid_members_below(node.host, "8:1") == ()
 
 
-def test_a_disk_that_failed_is_replaced_by_the_other(tmp_path):
+def test_other_member_becomes_carrier_after_disk_failure(tmp_path):
     node, grub = on_raid(tmp_path)
     grub.boot_once(OLD)
     grub.forget_once()
@@ -80,7 +80,7 @@ def test_a_disk_that_failed_is_replaced_by_the_other(tmp_path):
     assert reached(node) == SIMPLE
 
 
-def test_what_lies_on_a_disk_that_left_is_not_known(tmp_path):
+def test_one_shot_on_removed_member_is_unknown_until_next_boot(tmp_path):
     """GRUB may still read the disk, and boot the candidate."""
     node, grub = on_raid(tmp_path)
     grub.boot_once(SIMPLE)
@@ -94,7 +94,7 @@ def test_what_lies_on_a_disk_that_left_is_not_known(tmp_path):
     grub.make_default(KNOWN_GOOD)
 
 
-def test_a_disk_that_is_left_does_not_answer_for_one_that_left(tmp_path):
+def test_clearing_one_shot_on_removed_member_fails_despite_other_member(tmp_path):
     node, grub = on_raid(tmp_path)
     grub.boot_once(OLD)
     node.write("/sys/devices/md0/md/dev-sda1/state", "faulty\n")
@@ -105,7 +105,7 @@ def test_a_disk_that_is_left_does_not_answer_for_one_that_left(tmp_path):
             grub.forget_once()
 
 
-def test_a_disk_that_died_in_its_array_is_as_one_that_left(tmp_path):
+def test_dead_faulty_member_is_skipped_by_all_operations(tmp_path):
     """It stays a member, `faulty`, until somebody removes it."""
     node, grub = on_raid(tmp_path)
     node.write("/sys/devices/md0/md/dev-sda1/state", "faulty\n")
@@ -120,7 +120,7 @@ def test_a_disk_that_died_in_its_array_is_as_one_that_left(tmp_path):
     assert (tmp_path / "dev/sdb1").read_bytes() == DISK
 
 
-def test_a_one_shot_is_forgotten_on_a_disk_of_which_udev_tells_nothing(tmp_path):
+def test_one_shot_is_cleared_on_member_without_udev_data(tmp_path):
     """GRUB finds the block without udev, and would boot the candidate."""
     node, grub = on_raid(tmp_path)
     grub.boot_once(SIMPLE)
@@ -130,7 +130,7 @@ def test_a_one_shot_is_forgotten_on_a_disk_of_which_udev_tells_nothing(tmp_path)
     assert reached(node) == KNOWN_GOOD
 
 
-def test_a_candidate_is_armed_on_the_disk_that_is_left(tmp_path):
+def test_one_shot_is_set_on_remaining_member(tmp_path):
     node, grub = on_raid(tmp_path)
     (tmp_path / "sys/devices/md0/md/dev-sda1/block").unlink()
     grub.boot_once(SIMPLE)
@@ -155,7 +155,7 @@ def occupied(node):
         (occupied, "in the boot sectors of /dev/sda1: «Old bytes in a RAID member» in one-sho"),
     ],
 )
-def test_why_it_cannot_be_used(tmp_path, harm, why):
+def test_unusable_member_gives_reason_and_refuses_one_shot(tmp_path, harm, why):
     node = raid_node(tmp_path)
     harm(node)
     carrier = member(node)
@@ -164,7 +164,7 @@ def test_why_it_cannot_be_used(tmp_path, harm, why):
         carrier.set(OLD)
 
 
-def test_a_member_carries_one_shots_once_its_old_bytes_are_emptied(tmp_path):
+def test_member_becomes_usable_after_its_boot_sectors_are_zeroed(tmp_path):
     node = raid_node(tmp_path)
     occupied(node)
     assert member(node).against()
@@ -175,7 +175,7 @@ def test_a_member_carries_one_shots_once_its_old_bytes_are_emptied(tmp_path):
     assert member(node).against() == ()
 
 
-def test_a_device_that_cannot_be_written_is_told(tmp_path):
+def test_missing_device_node_raises_loader_error(tmp_path):
     node = raid_node(tmp_path)
     carrier = member(node)
     carrier.set(OLD)
@@ -185,7 +185,7 @@ def test_a_device_that_cannot_be_written_is_told(tmp_path):
             act()
 
 
-def test_a_one_shot_whose_array_gives_an_error_does_not_count_as_deleted(tmp_path):
+def test_array_read_error_is_not_mistaken_for_cleared_one_shot(tmp_path):
     node, grub = on_raid(tmp_path)
     seen = set()
     for _ in range(8):
@@ -197,16 +197,16 @@ def test_a_one_shot_whose_array_gives_an_error_does_not_count_as_deleted(tmp_pat
         assert reached(node) == (KNOWN_GOOD if is_deleted else SIMPLE)
 
 
-def test_a_write_that_has_no_effect_is_told(tmp_path, monkeypatch):
+def test_silently_dropped_write_raises_loader_error(tmp_path, monkeypatch):
     node = raid_node(tmp_path)
     monkeypatch.setattr(os, "pwrite", lambda _descriptor, piece, _offset: len(piece))
     with pytest.raises(LoaderError, match="what was written is not there"):
         member(node).set(OLD)
 
 
-def test_only_the_bytes_before_the_metadata_are_written(tmp_path):
+def test_write_reaching_into_raid_metadata_is_rejected(tmp_path):
     node = raid_node(tmp_path)
-    found: ArrayMember = members_below(node.host, "9:0")[0]
+    found: ArrayMember = raid_members_below(node.host, "9:0")[0]
     with pytest.raises(ValueError, match="4097 bytes for 4096"):
         write_boot_sectors(node.host, found, bytes(4097))
     assert (tmp_path / "dev/sda1").read_bytes() == DISK

@@ -8,7 +8,7 @@ from tests.fakes.folder import folder_host
 from tests.unit.answers import known
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import next_entry
-from trialboot.loaders.menu_files import host_path, read_menu
+from trialboot.loaders.menu_files import read_menu, to_host_path
 
 ASKS = 'if [ "$next_entry" ]; then set default="$next_entry"; else set default=0; fi\n'
 MENU = f"load_env\n{ASKS}menuentry 'a' --id a {{\n linux /vmlinuz ro\n}}\n"
@@ -21,7 +21,7 @@ def host_with(root, **files):
     return folder_host(root)
 
 
-def test_what_cannot_be_read_names_file_and_errno(tmp_path):
+def test_read_error_names_file_and_errno(tmp_path):
     host = host_with(tmp_path, grub_cfg=MENU)
     (tmp_path / "boot/grub/grubenv").mkdir()
     assert read_menu(host) == Unknown("/boot/grub/grubenv: Is a directory (errno 21)")
@@ -48,7 +48,7 @@ def test_a_custom_file_that_sets_the_default_is_obeyed(tmp_path):
 SUSE = 'if [ -f "/.snapshots/x.cfg" ]; then\n  source "/.snapshots/x.cfg"\nfi\n'
 
 
-def test_a_file_elsewhere_that_adds_entries_is_read(tmp_path):
+def test_entries_from_sourced_file_outside_boot_are_read(tmp_path):
     host = host_with(tmp_path, grub_cfg=MENU + SUSE)
     for entries in (["a"], ["a", "b"]):
         menu = known(read_menu(host))
@@ -73,7 +73,7 @@ SNAPSHOT = """
 """
 
 
-def test_a_file_for_each_of_many_snapshots_changes_no_default(tmp_path):
+def test_many_snapper_snapshot_files_are_read_without_changing_default(tmp_path):
     host = host_with(tmp_path, grub_cfg=MENU + SUSE)
     names = [f"/.snapshots/{number}/grub-snapshot.cfg" for number in range(60)]
     lines = "".join(f'if [ -f "{n}" ]; then\n  source "{n}"\nfi\n' for n in names)
@@ -93,7 +93,7 @@ def test_a_file_for_each_of_many_snapshots_changes_no_default(tmp_path):
     assert answer.entry.id == "a"
 
 
-def test_files_that_source_one_another_without_end_are_refused(tmp_path):
+def test_more_than_200_sourced_files_are_refused(tmp_path):
     names = [f"/boot/grub/{number}.cfg" for number in range(220)]
     host = host_with(tmp_path, grub_cfg=f"{MENU}source {names[0]}\n")
     for name, following in pairwise(names):
@@ -101,7 +101,7 @@ def test_files_that_source_one_another_without_end_are_refused(tmp_path):
     assert read_menu(host) == Unknown("/boot/grub/grub.cfg sources more than 200 files")
 
 
-def test_files_that_are_large_together_are_refused(tmp_path):
+def test_sourced_files_over_total_size_limit_are_refused(tmp_path):
     host = host_with(tmp_path, grub_cfg=f"{MENU}source /boot/grub/a\nsource /boot/grub/b\n")
     for name in ("a", "b"):
         (tmp_path / "boot/grub" / name).write_text("#" * 600_000, encoding="utf-8")
@@ -110,7 +110,7 @@ def test_files_that_are_large_together_are_refused(tmp_path):
     assert "what it sources have more than" in menu.why
 
 
-def test_proxmox_gives_grub_another_menu(tmp_path):
+def test_menu_is_unknown_on_host_with_proxmox_boot_tool(tmp_path):
     host = host_with(tmp_path, grub_cfg=MENU)
     (tmp_path / "etc/kernel").mkdir(parents=True)
     (tmp_path / "etc/kernel/proxmox-boot-uuids").write_text("7B07-0071\n", encoding="utf-8")
@@ -125,7 +125,7 @@ def on_disk(name, uuid):
 
 
 @pytest.mark.parametrize(("own", "doubted"), [("", ["b"]), ("1", ["b"]), ("2", ["a"])])
-def test_an_entry_of_another_installation_is_in_doubt(tmp_path, own, doubted):
+def test_entry_of_another_installation_is_marked_uncertain(tmp_path, own, doubted):
     host = host_with(tmp_path, grub_cfg=on_disk("a", "1") + on_disk("b", "2"))
     (tmp_path / "proc/self").mkdir(parents=True)
     mounts = "1 0 8:2 / / rw - ext4 /dev/sda2 rw\n"
@@ -145,7 +145,7 @@ def test_an_entry_of_another_installation_is_in_doubt(tmp_path, own, doubted):
         ("2 1 8:3 / /boot rw - ext4 /dev/sda3 rw\n", "/boot/vmlinuz"),
     ],
 )
-def test_of_two_links_the_one_on_the_file_system_of_boot_counts(tmp_path, boot, kernel):
+def test_ambiguous_vmlinuz_path_resolves_on_filesystem_holding_boot(tmp_path, boot, kernel):
     """Ubuntu leaves an old /vmlinuz behind; an administrator's entry may name it."""
     host = host_with(tmp_path)
     (tmp_path / "proc/self").mkdir(parents=True)
@@ -153,4 +153,4 @@ def test_of_two_links_the_one_on_the_file_system_of_boot_counts(tmp_path, boot, 
     (tmp_path / "proc/self/mountinfo").write_text(mounts, encoding="utf-8")
     (tmp_path / "boot/vmlinuz").touch()
     (tmp_path / "vmlinuz").touch()
-    assert host_path(host, "/vmlinuz") == kernel
+    assert to_host_path(host, "/vmlinuz") == kernel

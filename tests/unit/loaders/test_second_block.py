@@ -18,7 +18,7 @@ from tests.unit.loaders.host_folder import OLD, PLAIN, make_node, refused_below
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.grub import parse_environment
-from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, Resolved, next_entry, wanted_entry
+from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, ResolvedEntry, next_entry, wanted_entry
 from trialboot.loaders.grub_bls import GrubBls
 from trialboot.loaders.menu_files import read_menu
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
@@ -49,8 +49,8 @@ def chosen(host):
     """Return the entry of the next boot, and the host's own default."""
     menu = known(read_menu(host.host))
     answers = next_entry(menu), wanted_entry(menu)
-    assert isinstance(answers[0], Resolved), answers
-    assert isinstance(answers[1], Resolved), answers
+    assert isinstance(answers[0], ResolvedEntry), answers
+    assert isinstance(answers[1], ResolvedEntry), answers
     return answers[0].entry.id, answers[1].entry.id
 
 
@@ -64,7 +64,7 @@ def chosen(host):
         ({"next_entry": ENTRIES[FEDORA_OLD]}, {"next_entry": ""}, (FEDORA_NEW, FEDORA_NEW)),
     ],
 )
-def test_what_is_in_the_second_block_counts_more(tmp_path, file, values, found):
+def test_second_block_overrides_grubenv(tmp_path, file, values, found):
     host = fedora(tmp_path, env_block="512+1", **file)
     with_second(tmp_path, **values)
     assert chosen(host) == tuple(ENTRIES[name] for name in found)
@@ -77,7 +77,7 @@ def test_a_sector_without_a_block_has_no_variables(tmp_path):
     assert chosen(host)[0] == ENTRIES[FEDORA_OLD]
 
 
-def test_a_menu_that_knows_no_second_block_does_not_need_it(tmp_path):
+def test_second_block_is_ignored_if_grub_cfg_does_not_use_it(tmp_path):
     host = fedora(tmp_path, env_block="512+1")
     file = tmp_path / "boot/grub2/grub.cfg"
     file.write_text(file.read_text().replace("env_block", "other"), encoding="utf-8")
@@ -91,7 +91,7 @@ def test_a_menu_that_knows_no_second_block_does_not_need_it(tmp_path):
         ("(hd0)512+1", r"env_block=\(hd0\)512\+1: where"),
     ],
 )
-def test_a_second_block_out_of_reach_is_told(tmp_path, place, why):
+def test_inaccessible_second_block_makes_menu_unknown(tmp_path, place, why):
     host = fedora(tmp_path, env_block=place)
     with_second(tmp_path).unlink()
     menu = read_menu(host.host)
@@ -100,7 +100,7 @@ def test_a_second_block_out_of_reach_is_told(tmp_path, place, why):
     GrubBls(host.host).forget_once()
 
 
-def test_of_several_disks_it_is_not_known_which_one_grub_reads(tmp_path):
+def test_second_block_on_multi_device_btrfs_makes_menu_unknown(tmp_path):
     host = fedora(tmp_path, env_block="512+1")
     with_second(tmp_path)
     host.write("/sys/fs/btrfs/5f0c/devices/vda2")
@@ -111,7 +111,7 @@ def test_of_several_disks_it_is_not_known_which_one_grub_reads(tmp_path):
     assert "one disk of several" in menu.why
 
 
-def test_a_one_shot_is_deleted_there_and_none_is_set(tmp_path):
+def test_one_shot_in_second_block_can_be_cleared_but_not_set(tmp_path):
     host = controlled_fedora(tmp_path, env_block="512+1")
     device = with_second(tmp_path, other="a", next_entry=ENTRIES[FEDORA_OLD], last="b")
     file, size = (tmp_path / "boot/grub2/grubenv").read_bytes(), device.stat().st_size
@@ -125,7 +125,7 @@ def test_a_one_shot_is_deleted_there_and_none_is_set(tmp_path):
     assert chosen(host)[0] == ENTRIES[FEDORA_NEW]
 
 
-def test_a_one_shot_there_is_followed_beside_one_of_ours(tmp_path):
+def test_one_shot_in_second_block_is_honored_despite_other_carrier(tmp_path):
     node = make_node(tmp_path)
     node.write(
         "/boot/grub/grub.cfg", f"{PLAIN}# env_block\nset trialboot_carrier=kexec:/boot/grub\n"
@@ -143,7 +143,7 @@ def test_a_one_shot_there_is_followed_beside_one_of_ours(tmp_path):
     assert second(device) == {"next_entry": ""}
 
 
-def test_a_damaged_block_is_not_written_over_its_end(tmp_path):
+def test_damaged_second_block_is_not_written(tmp_path):
     host = fedora(tmp_path, env_block="512+1")
     device = with_second(tmp_path, next_entry="x", odd=512 * "y")
     before = device.read_bytes()
@@ -152,7 +152,7 @@ def test_a_damaged_block_is_not_written_over_its_end(tmp_path):
     assert device.read_bytes() == before
 
 
-def test_a_device_that_takes_no_writes_is_told(tmp_path):
+def test_busy_device_raises_loader_error(tmp_path):
     host = fedora(tmp_path, env_block="512+1")
     device = with_second(tmp_path, next_entry="x")
     busy = refused_below(device.parent, errno.EBUSY)

@@ -24,7 +24,7 @@ from trialboot.core.loaders.menu import BOOT_WORD, KNOWN_GOOD, next_entry, wante
 from trialboot.core.loaders.systemd_boot import LOADER_VENDOR, OURS
 from trialboot.core.trial.actions import Unpin
 from trialboot.core.words import Level
-from trialboot.loaders.menu_files import boot_sets
+from trialboot.loaders.menu_files import kept_boot_sets_dir
 from trialboot.loaders.systemd_boot import SystemdBoot
 from trialboot.workers import pin, uninstall
 from trialboot.writers.vault import boot_sets as vault
@@ -39,7 +39,7 @@ def boots(host):
 
 
 @pytest.mark.parametrize("folder", ["/boot", "/efi", "/boot/efi"])
-def test_the_known_good_is_an_entry_of_ours_on_the_partition_that_is_read(tmp_path, folder):
+def test_known_good_entry_is_installed_on_boot_partition_as_default(tmp_path, folder):
     host = controlled_systemd_boot(tmp_path, folder)
     loader = install(host, folder)
     loader.make_default(KNOWN_GOOD)
@@ -48,7 +48,7 @@ def test_the_known_good_is_an_entry_of_ours_on_the_partition_that_is_read(tmp_pa
     entry = boots(host)
     assert (entry.id, entry.kernel) == (KNOWN_GOOD, f"{kept}/vmlinuz")
     assert entry.initrds == (f"{kept}/initrd.img", f"{kept}/firmware.cpio")
-    words = f"trialboot.boot={print_of} trialboot.firmware={layout.firmware_of(print_of)}"
+    words = f"trialboot.boot={print_of} trialboot.firmware={layout.kept_firmware_path(print_of)}"
     assert entry.arguments == f"root=UUID=a ro panic=10 {words}"
     assert variable(host, "LoaderEntryDefault") == OURS
     assert loader.state().known_good == print_of
@@ -56,7 +56,7 @@ def test_the_known_good_is_an_entry_of_ours_on_the_partition_that_is_read(tmp_pa
     assert f"linux /trialboot/{print_of}/vmlinuz\n" in text
 
 
-def test_a_preferred_entry_gives_way_and_comes_back(tmp_path):
+def test_preferred_entry_is_overridden_by_pin_and_restored_on_removal(tmp_path):
     """systemd-boot 260 boots it before the default, again and again."""
     host = controlled_systemd_boot(tmp_path, LoaderEntryPreferred=NEW_ENTRY)
     host.write(f"{EFIVARS}/LoaderFeatures-{LOADER_VENDOR}", b"\7\0\0\0\xff\x3f\x08" + bytes(5))
@@ -79,7 +79,7 @@ def test_a_preferred_entry_gives_way_and_comes_back(tmp_path):
         assert variable(host, "LoaderEntryPreferred") == OLD_ENTRY
 
 
-def test_a_preferred_entry_that_its_operator_has_unset_stays_unset(tmp_path):
+def test_preferred_entry_unset_by_operator_is_not_restored(tmp_path):
     host = controlled_systemd_boot(
         tmp_path, LoaderEntryDefault=OLD_ENTRY, LoaderEntryPreferred=NEW_ENTRY
     )
@@ -93,7 +93,7 @@ def test_a_preferred_entry_that_its_operator_has_unset_stays_unset(tmp_path):
     assert variable(host, "LoaderEntryDefault") == OLD_ENTRY
 
 
-def test_disarm_waits_for_a_partition_that_is_not_mounted(tmp_path):
+def test_unpin_fails_while_esp_is_unmounted_and_succeeds_later(tmp_path):
     """What the variable held before ours lies there, and so does our entry, the first of all."""
     host = controlled_systemd_boot(tmp_path, LoaderEntryDefault=OLD_ENTRY)
     before = {path: path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()}
@@ -102,14 +102,14 @@ def test_disarm_waits_for_a_partition_that_is_not_mounted(tmp_path):
     esp, elsewhere = tmp_path / "boot/efi", tmp_path / "elsewhere"
     esp.rename(elsewhere)
     with pytest.raises(LoaderError, match="is its partition mounted"):
-        pin.perform(host.host, loader, Unpin(), {})
+        pin.perform_action(host.host, loader, Unpin(), {})
     elsewhere.rename(esp)
-    pin.perform(host.host, loader, Unpin(), {})
-    vault.drop(host.host, of_systemd_boot(host).boot_set.fingerprint)
+    pin.perform_action(host.host, loader, Unpin(), {})
+    vault.delete_boot_set(host.host, of_systemd_boot(host).boot_set.fingerprint)
     assert {path: path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()} == before
 
 
-def test_variables_are_given_back_while_the_partition_is_not_mounted(tmp_path):
+def test_uninstall_removes_efi_variables_while_esp_is_unmounted(tmp_path):
     host = controlled_systemd_boot(tmp_path)
     loader = install(host)
     loader.make_default(KNOWN_GOOD)
@@ -121,7 +121,7 @@ def test_variables_are_given_back_while_the_partition_is_not_mounted(tmp_path):
     assert left == {"BootOrder", "LoaderInfo", "LoaderFeatures"}
 
 
-def test_what_was_booted_last_counts_again_after_us(tmp_path):
+def test_removal_restores_saved_default_and_last_booted_entry(tmp_path):
     host = controlled_systemd_boot(
         tmp_path, LoaderEntryDefault="@saved", LoaderEntryLastBooted=OLD_ENTRY
     )
@@ -136,7 +136,7 @@ def test_what_was_booted_last_counts_again_after_us(tmp_path):
     assert variable(host, "LoaderEntryDefault") == "@saved"
 
 
-def test_a_pattern_of_the_host_is_not_what_boots(tmp_path):
+def test_known_good_overrides_default_pattern_in_loader_conf(tmp_path):
     host = controlled_systemd_boot(tmp_path)
     worn = f"{MACHINE}-{NEW}+0-3.conf"
     entries = tmp_path / "boot/efi/loader/entries"
@@ -153,7 +153,7 @@ def test_a_pattern_of_the_host_is_not_what_boots(tmp_path):
     ("version", "names"),
     [("257.9-1~deb13u1", f"{MACHINE}-{NEW}*.conf"), ("249.11-0ubuntu3.12", "")],
 )
-def test_a_candidate_is_booted_by_the_name_that_it_has_now(tmp_path, version, names):
+def test_one_shot_follows_entry_whose_boot_counter_changes(tmp_path, version, names):
     """systemd-boot 249 follows no patterns."""
     host = controlled_systemd_boot(tmp_path)
     host.efi(LoaderInfo=f"systemd-boot {version}")
@@ -165,7 +165,7 @@ def test_a_candidate_is_booted_by_the_name_that_it_has_now(tmp_path, version, na
         assert boots(host).id == NEW_ENTRY
 
 
-def test_nothing_is_tried_behind_a_menu_that_waits_for_a_key(tmp_path):
+def test_one_shot_is_refused_while_menu_waits_for_key(tmp_path):
     host = controlled_systemd_boot(tmp_path)
     host.write("/boot/efi/loader/loader.conf", "timeout menu-force\n")
     loader = SystemdBoot(host.host)
@@ -179,7 +179,7 @@ def test_nothing_is_tried_behind_a_menu_that_waits_for_a_key(tmp_path):
     assert boots(host).id == NEW_ENTRY
 
 
-def test_where_all_variables_are_lost_the_known_good_boots(tmp_path):
+def test_known_good_boots_after_efi_variables_are_lost(tmp_path):
     host = controlled_systemd_boot(tmp_path)
     install(host).make_default(KNOWN_GOOD)
     for name in ("LoaderEntryDefault", "LoaderInfo"):
@@ -190,7 +190,7 @@ def test_where_all_variables_are_lost_the_known_good_boots(tmp_path):
 # --- refusals -----------------------------------------------------------------------------------
 
 
-def test_bytes_that_are_no_text_stay_on_the_command_line(tmp_path):
+def test_non_utf8_bytes_in_cmdline_are_preserved(tmp_path):
     host = controlled_systemd_boot(tmp_path)
     machine = of_systemd_boot(host)
     odd = replace(machine.boot_set, command_line="root=UUID=a x=\udcff")
@@ -198,7 +198,7 @@ def test_bytes_that_are_no_text_stay_on_the_command_line(tmp_path):
     assert b"x=\xff trialboot.boot=" in (tmp_path / f"boot/efi/loader/entries/{OURS}").read_bytes()
 
 
-def test_an_entry_that_would_not_be_the_one_that_boots_is_taken_back(tmp_path):
+def test_install_is_undone_if_another_entry_shadows_known_good(tmp_path):
     host = controlled_systemd_boot(tmp_path)
     loader, kept = install(host), of_systemd_boot(host).boot_set
     other = replace(kept, initrd="", command_line="ro")
@@ -213,7 +213,7 @@ def test_an_entry_that_would_not_be_the_one_that_boots_is_taken_back(tmp_path):
     assert loader.state().known_good == kept.fingerprint
 
 
-def test_what_the_firmware_refuses_is_told(tmp_path):
+def test_efi_variable_access_failure_raises_loader_error(tmp_path):
     host = controlled_systemd_boot(tmp_path)
     (tmp_path / f"{EFIVARS}/LoaderEntryOneShot-{LOADER_VENDOR}".lstrip("/")).mkdir()
     loader = SystemdBoot(host.host)
@@ -222,7 +222,7 @@ def test_what_the_firmware_refuses_is_told(tmp_path):
             act()
 
 
-def test_what_was_before_us_and_cannot_be_read_is_not_guessed(tmp_path):
+def test_corrupt_variable_backup_blocks_pin_and_removal(tmp_path):
     host = controlled_systemd_boot(tmp_path)
     install(host).make_default(KNOWN_GOOD)
     host.write("/boot/efi/trialboot/systemd-boot-before.json", "{}")
@@ -233,7 +233,7 @@ def test_what_was_before_us_and_cannot_be_read_is_not_guessed(tmp_path):
     assert variable(host, "LoaderEntryDefault") == OURS
 
 
-def test_a_folder_of_the_root_file_system_is_no_boot_partition(tmp_path):
+def test_install_is_refused_if_esp_path_is_on_root_filesystem(tmp_path):
     host = controlled_systemd_boot(tmp_path)
     host.write("/proc/self/mountinfo", "22 1 8:2 / / rw - ext4 /dev/sda2 rw\n")
     with pytest.raises(LoaderError, match="not a mounted partition"):
@@ -241,7 +241,7 @@ def test_a_folder_of_the_root_file_system_is_no_boot_partition(tmp_path):
 
 
 @pytest.mark.parametrize("mounted", ["", "40 22 8:3 / /boot rw - ext4 /dev/sda3 rw\n"])
-def test_what_another_loader_left_in_boot_is_not_read(tmp_path, mounted):
+def test_leftover_grub_bls_entries_in_boot_are_ignored(tmp_path, mounted):
     """GRUB's boot entries on a host that has changed to systemd-boot."""
     host = controlled_systemd_boot(tmp_path)
     text = (tmp_path / "proc/self/mountinfo").read_text()
@@ -249,7 +249,7 @@ def test_what_another_loader_left_in_boot_is_not_read(tmp_path, mounted):
     host.write("/boot/vmlinuz", "kernel")
     host.write("/boot/loader/entries/left.conf", "linux /vmlinuz\nsort-key a\n")
     host.write("/boot/loader/loader.conf", "default left*\n")
-    assert boot_sets(host.host) == "/boot/efi/trialboot"
+    assert kept_boot_sets_dir(host.host) == "/boot/efi/trialboot"
     assert boots(host).id == NEW_ENTRY
     host.write("/proc/self/mountinfo", f"22 1 8:2 / / rw - ext4 /dev/sda2 rw\n{mounted}")
     assert "is its partition (the ESP) mounted?" in why_not(
@@ -257,7 +257,7 @@ def test_what_another_loader_left_in_boot_is_not_read(tmp_path, mounted):
     )
 
 
-def test_the_esp_of_another_disk_is_not_the_one_that_boots(tmp_path):
+def test_mounted_esp_is_rejected_if_loader_started_from_other_partition(tmp_path):
     host = controlled_systemd_boot(tmp_path)
     loader = install(host)
     loader.make_default(KNOWN_GOOD)
@@ -310,7 +310,7 @@ def mounts(old, new):
         (mounts("vfat", "ext4"), "not a mounted partition"),
     ],
 )
-def test_a_one_shot_that_cannot_be_relied_on_protects_nothing(tmp_path, spoil, why):
+def test_unusable_one_shot_gives_protection_none(tmp_path, spoil, why):
     host = controlled_systemd_boot(tmp_path)
     loader = SystemdBoot(host.host)
     assert against(loader, NEW_ENTRY) == ()
@@ -322,7 +322,7 @@ def test_a_one_shot_that_cannot_be_relied_on_protects_nothing(tmp_path, spoil, w
     assert why in found.reasons[0]
 
 
-def test_without_mounts_nothing_is_known(tmp_path):
+def test_missing_mountinfo_and_cmdline_are_reported_as_unknown(tmp_path):
     host = controlled_systemd_boot(tmp_path)
     (tmp_path / "proc/self/mountinfo").unlink()
     (tmp_path / "proc/cmdline").unlink()
@@ -332,7 +332,7 @@ def test_without_mounts_nothing_is_known(tmp_path):
     assert "the running command line is not known" in reasons
 
 
-def test_a_panic_and_a_hang_count_as_with_any_loader(tmp_path):
+def test_panic_and_watchdog_settings_determine_protection_level(tmp_path):
     host = controlled_systemd_boot(tmp_path)
     entry = f"/boot/efi/loader/entries/{MACHINE}-{NEW}.conf"
     text = (tmp_path / entry.lstrip("/")).read_text()
@@ -347,7 +347,7 @@ def test_a_panic_and_a_hang_count_as_with_any_loader(tmp_path):
 # --- unified images -----------------------------------------------------------------------------
 
 
-def test_a_unified_image_is_a_candidate_unless_secure_boot_is_on(tmp_path):
+def test_uki_can_be_booted_once_unless_secure_boot_is_on(tmp_path):
     host = controlled_systemd_boot(tmp_path)
     image = image_parts(
         linux=b"kernel", initrd=b"initrd", cmdline=b"root=UUID=a ro\0", osrel=b"ID=debian\n"

@@ -10,14 +10,19 @@ import pytest
 from tests.unit.loaders.efi_host import ESP, NETWORK, UDEV, Firmware, add_twin, arm
 from tests.unit.loaders.host_folder import SIMPLE, make_node, reached
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.efi import LoadOption, format_number, format_option, format_order
+from trialboot.core.loaders.efi import (
+    LoadOption,
+    format_boot_number,
+    format_boot_order,
+    format_load_option,
+)
 from trialboot.core.loaders.grub import format_environment
 from trialboot.core.loaders.menu import KNOWN_GOOD
-from trialboot.features.doctor.rules.boot import against_order
+from trialboot.features.doctor.rules.boot import check_efi_boot_order
 from trialboot.loaders.firmware_order import read_boot_order
 from trialboot.loaders.one_shots.boot_next import BootNext
-from trialboot.loaders.one_shots.carriers import carrier_for, why_perhaps_lost
-from trialboot.loaders.one_shots.raid_member import RaidMember
+from trialboot.loaders.one_shots.carriers import choose_carrier, why_one_shot_may_be_lost
+from trialboot.loaders.one_shots.raid_member import RaidMemberCarrier
 
 ESPS = {"sda1": "8:1", "sdb1": "8:17"}
 FILES = {
@@ -53,9 +58,9 @@ class Server:
         node.array("md1", "9:1", members=("sda3", "sdb3"))
         disk = LoadOption(description="UEFI OS", partition=ESP, file="/EFI/BOOT/BOOTX64.EFI")
         self.firmware.put("Boot0001", NETWORK)
-        self.firmware.put("Boot0002", format_option(disk))
-        self.firmware.put("BootOrder", format_order([1, 2]))
-        self.firmware.put("BootCurrent", format_number(2))
+        self.firmware.put("Boot0002", format_load_option(disk))
+        self.firmware.put("BootOrder", format_boot_order([1, 2]))
+        self.firmware.put("BootCurrent", format_boot_number(2))
         self.mounted = ""
         self.mount(mounted)
 
@@ -77,7 +82,7 @@ class Server:
 def test_a_raid_member_carries_the_one_shot_whichever_esp_is_mounted(tmp_path, after):
     server = Server(tmp_path)
     grub = arm(server.node)
-    assert isinstance(carrier_for(server.node.host), RaidMember)
+    assert isinstance(choose_carrier(server.node.host), RaidMemberCarrier)
     server.mount(after)
     assert reached(server.node) == SIMPLE
     grub.remove()
@@ -87,10 +92,10 @@ def test_a_raid_member_carries_the_one_shot_whichever_esp_is_mounted(tmp_path, a
 
 
 @pytest.mark.parametrize("mounted", ESPS)
-def test_boot_next_copies_the_grub_that_the_fallback_of_shim_leads_to(tmp_path, mounted):
+def test_bootnext_copies_grub_selected_by_shim_fallback(tmp_path, mounted):
     server = Server(tmp_path, mounted, OLD_BYTES)
     arm(server.node)
-    assert isinstance(carrier_for(server.node.host), BootNext)
+    assert isinstance(choose_carrier(server.node.host), BootNext)
     assert server.copies() == {"shimx64.efi": "shim", "grubx64.efi": "grub", "mmx64.efi": "mok"}
     assert reached(server.node) == SIMPLE
 
@@ -99,10 +104,10 @@ def test_boot_next_copies_the_grub_that_the_fallback_of_shim_leads_to(tmp_path, 
     ("missing", "why"),
     [("grubx64.efi", "has no grubx64.efi beside it"), ("BOOTX64.CSV", "fbx64.efi chooses among")],
 )
-def test_a_shim_that_leads_to_no_grub_is_not_copied(tmp_path, missing, why):
+def test_no_carrier_if_shim_fallback_finds_no_grub(tmp_path, missing, why):
     server = Server(tmp_path, sectors=OLD_BYTES)
     (tmp_path / "boot/efi/EFI/ubuntu" / missing).unlink()
-    found = carrier_for(server.node.host)
+    found = choose_carrier(server.node.host)
     assert isinstance(found, Unknown)
     assert why in found.why
     assert "/dev/sdb1 has the same UUID as /boot/efi" in found.why
@@ -110,7 +115,9 @@ def test_a_shim_that_leads_to_no_grub_is_not_copied(tmp_path, missing, why):
 
 @pytest.mark.parametrize("after", ESPS)
 @pytest.mark.parametrize("keeps_entry", [True, False])
-def test_a_candidate_that_never_started_has_not_failed(tmp_path, after, keeps_entry):
+def test_unstarted_one_shot_is_possibly_lost_whichever_esp_is_mounted(
+    tmp_path, after, keeps_entry
+):
     """The other ESP has the cleared block of an earlier trial."""
     server = Server(tmp_path, sectors=OLD_BYTES)
     grub = arm(server.node)
@@ -120,15 +127,15 @@ def test_a_candidate_that_never_started_has_not_failed(tmp_path, after, keeps_en
     if not keeps_entry:
         server.firmware.file("Boot0000").unlink()
     server.mount(after)
-    assert why_perhaps_lost(server.node.host, grub.state(), SIMPLE)
+    assert why_one_shot_may_be_lost(server.node.host, grub.state(), SIMPLE)
 
 
-def test_a_block_that_grub_has_cleared_on_the_mounted_esp_proves_the_start(tmp_path):
+def test_cleared_trial_env_on_mounted_esp_proves_candidate_started(tmp_path):
     server = Server(tmp_path, sectors=OLD_BYTES)
     grub = arm(server.node)
     server.firmware.start()
     (tmp_path / BLOCK).write_bytes(format_environment({"trialboot_once": ""}))
-    assert why_perhaps_lost(server.node.host, grub.state(), SIMPLE) == ""
+    assert why_one_shot_may_be_lost(server.node.host, grub.state(), SIMPLE) == ""
 
 
 def test_boot_next_is_removed_from_the_firmware_while_the_other_esp_is_mounted(tmp_path):
@@ -145,10 +152,10 @@ def test_boot_next_is_removed_from_the_firmware_while_the_other_esp_is_mounted(t
     assert reached(server.node) == KNOWN_GOOD
 
 
-def test_doctor_leaves_the_network_first_in_the_boot_order(tmp_path):
+def test_doctor_does_not_advise_reordering_when_network_boot_is_first(tmp_path):
     order = read_boot_order(Server(tmp_path).node.host)
     assert order is not None
-    row = against_order(order)
+    row = check_efi_boot_order(order)
     assert row is not None
     assert "rescue system" in row.remedy
     assert "efibootmgr" not in row.remedy
@@ -160,10 +167,10 @@ def test_doctor_accepts_the_entry_that_the_fallback_of_shim_adds(tmp_path, mount
     server = Server(tmp_path, mounted)
     server.node.write("/dev/disk/by-partuuid/03020100-0504-0706-0809-0a0b0c0d0e0f", "")
     added = LoadOption(description="ubuntu", partition=ESP, file="/EFI/ubuntu/shimx64.efi")
-    server.firmware.put("Boot0003", format_option(LoadOption(description="UEFI Misc Device")))
-    server.firmware.put("Boot0004", format_option(added))
-    server.firmware.put("BootOrder", format_order([4, 3, 2]))
-    server.firmware.put("BootCurrent", format_number(started))
+    server.firmware.put("Boot0003", format_load_option(LoadOption(description="UEFI Misc Device")))
+    server.firmware.put("Boot0004", format_load_option(added))
+    server.firmware.put("BootOrder", format_boot_order([4, 3, 2]))
+    server.firmware.put("BootCurrent", format_boot_number(started))
     order = read_boot_order(server.node.host)
     assert order is not None
-    assert against_order(order) is None
+    assert check_efi_boot_order(order) is None

@@ -13,10 +13,15 @@ from tests.unit.loaders.grub_image import grub_image
 from tests.unit.loaders.host_folder import OLD, PLAIN, UUID
 from tests.unit.screens.reader import as_nobody
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.boot_path import Instead
-from trialboot.core.loaders.efi import LoadOption, format_number, format_option, format_order
+from trialboot.core.loaders.boot_path import MenuDiversion
+from trialboot.core.loaders.efi import (
+    LoadOption,
+    format_boot_number,
+    format_boot_order,
+    format_load_option,
+)
 from trialboot.core.loaders.menu import Menu
-from trialboot.loaders.menu_files import read_instead, read_menu
+from trialboot.loaders.menu_files import read_menu, read_menu_diversion
 
 CFG = "/boot/efi/EFI/debian/grub.cfg"
 OTHER = "99999999-1111-2222-3333-444455556666"
@@ -29,7 +34,7 @@ MOUNTS = """\
 24 23 8:1 / /boot/efi rw - vfat /dev/sda1 rw
 """
 SIGNED = grub_image("/EFI/debian", "normal (memdisk)/grub.cfg\n")
-WHOLE_ON_ESP = Instead(
+WHOLE_ON_ESP = MenuDiversion(
     f"GRUB reads {CFG}, which boots /vmlinuz-6.1.0-56-amd64, and not /boot/grub/grub.cfg",
     "grub-install",
 )
@@ -43,7 +48,7 @@ def leads_to(uuid, path="/grub"):
 
 def other_system(uuid, led_by=CFG):
     menu = f"the menu of another system (UUID {uuid}), to which {led_by} leads"
-    return Instead(f"GRUB reads {menu}, and not /boot/grub/grub.cfg", "grub-install")
+    return MenuDiversion(f"GRUB reads {menu}, and not /boot/grub/grub.cfg", "grub-install")
 
 
 def host(root, on_esp="", image=SIGNED):
@@ -59,7 +64,7 @@ def host(root, on_esp="", image=SIGNED):
 
 
 def is_own(node):
-    return isinstance(read_menu(node.host), Menu) and read_instead(node.host) is None
+    return isinstance(read_menu(node.host), Menu) and read_menu_diversion(node.host) is None
 
 
 @pytest.mark.parametrize(
@@ -78,44 +83,46 @@ def is_own(node):
         "configfile $cmdpath/grub.cfg\n",
     ],
 )
-def test_the_hosts_own_menu_and_what_cannot_be_told_change_nothing(tmp_path, on_esp):
+def test_own_or_unresolvable_esp_stub_keeps_host_menu(tmp_path, on_esp):
     assert is_own(host(tmp_path, on_esp))
 
 
-def test_a_whole_menu_on_the_esp_is_the_one_that_counts(tmp_path):
+def test_full_menu_on_esp_is_reported_as_overriding_host_menu(tmp_path):
     node = host(tmp_path, WHOLE)
-    assert read_instead(node.host) == WHOLE_ON_ESP
+    assert read_menu_diversion(node.host) == WHOLE_ON_ESP
     why = f"{WHOLE_ON_ESP.found}; «grub-install» changes that"
     assert read_menu(node.host) == Unknown(why)
 
 
-def test_a_menu_on_the_esp_that_is_not_understood_counts_as_well(tmp_path):
-    found = read_instead(host(tmp_path, "set default=$grub_cpu\nmenuentry a { linux /a }\n").host)
+def test_unevaluable_menu_on_esp_is_reported_as_overriding_host_menu(tmp_path):
+    found = read_menu_diversion(
+        host(tmp_path, "set default=$grub_cpu\nmenuentry a { linux /a }\n").host
+    )
     assert f"GRUB reads {CFG}, of which it is not known what it boots (unevaluable" in found.found
 
 
-def test_an_entry_without_a_kernel_is_told_by_its_title(tmp_path):
-    found = read_instead(host(tmp_path, "menuentry 'Set-up' { fwsetup }\n").host)
+def test_esp_entry_without_kernel_is_reported_by_title(tmp_path):
+    found = read_menu_diversion(host(tmp_path, "menuentry 'Set-up' { fwsetup }\n").host)
     assert f"{CFG}, which boots «Set-up»," in found.found
 
 
-def test_lines_that_lead_to_another_disk_are_told(tmp_path):
-    assert read_instead(host(tmp_path, leads_to(OTHER)).host) == other_system(OTHER)
+def test_esp_stub_pointing_to_another_disk_is_reported(tmp_path):
+    assert read_menu_diversion(host(tmp_path, leads_to(OTHER)).host) == other_system(OTHER)
 
 
-def test_the_esp_may_be_searched_for_too(tmp_path):
+def test_stub_that_searches_for_esp_by_uuid_is_followed(tmp_path):
     node = host(tmp_path, "search -u --set=root 7b07-0071\nconfigfile /EFI/own/grub.cfg\n")
     assert is_own(node)
     node.write("/boot/efi/EFI/own/grub.cfg", WHOLE)
-    found = read_instead(node.host)
+    found = read_menu_diversion(node.host)
     assert found.found.startswith(
         "GRUB reads /boot/efi/EFI/own/grub.cfg, which boots /vmlinuz-6.1"
     )
 
 
-def test_a_menu_below_a_mount_is_another_one(tmp_path):
+def test_menu_hidden_under_boot_mount_is_reported_as_foreign(tmp_path):
     """update-grub was once run while /boot was not mounted."""
-    found = read_instead(host(tmp_path, leads_to(ROOT, "/boot/grub")).host)
+    found = read_menu_diversion(host(tmp_path, leads_to(ROOT, "/boot/grub")).host)
     assert found == other_system(f"{ROOT}, below what is mounted there")
 
 
@@ -131,54 +138,56 @@ def test_a_menu_below_a_mount_is_another_one(tmp_path):
         grub_image("(memdisk)/boot/grub"),
     ],
 )
-def test_the_file_on_the_esp_is_not_read_by_every_grub(tmp_path, image):
+def test_esp_grub_cfg_is_ignored_if_image_has_other_embedded_prefix(tmp_path, image):
     """grub-install without shim builds the way into the image, and writes no file beside it."""
     assert is_own(host(tmp_path, WHOLE, image))
 
 
-def test_an_image_may_lead_to_another_partition(tmp_path):
+def test_image_prefix_on_another_partition_is_reported(tmp_path):
     """A second system on this disk has installed its own GRUB over this one."""
-    found = read_instead(host(tmp_path, image=grub_image("(,gpt4)/boot/grub")).host)
+    found = read_menu_diversion(host(tmp_path, image=grub_image("(,gpt4)/boot/grub")).host)
     image = "/boot/efi/EFI/debian/grubx64.efi"
-    assert found == Instead(
+    assert found == MenuDiversion(
         f"GRUB reads the menu of another system (partition 4), to which {image} leads, "
         "and not /boot/grub/grub.cfg",
         "grub-install",
     )
 
 
-def test_a_number_says_nothing_of_a_boot_on_raid(tmp_path):
+def test_partition_number_in_prefix_is_ignored_when_boot_is_on_raid(tmp_path):
     node = host(tmp_path, image=grub_image("(,gpt4)/boot/grub"))
     (tmp_path / "sys/devices/sda/sda2/md").mkdir()
     assert is_own(node)
 
 
-def test_fedoras_file_beside_the_image_is_read(tmp_path):
-    assert read_instead(host(tmp_path, WHOLE, grub_image("/EFI/debian")).host) == WHOLE_ON_ESP
+def test_grub_cfg_next_to_fedora_style_image_is_read(tmp_path):
+    assert (
+        read_menu_diversion(host(tmp_path, WHOLE, grub_image("/EFI/debian")).host) == WHOLE_ON_ESP
+    )
 
 
 # --- what the firmware starts -------------------------------------------------------------------
 
 
-def test_a_menu_in_boot_grub2_counts_if_grub_reads_it(tmp_path):
+def test_menu_in_boot_grub2_is_used_if_esp_stub_points_there(tmp_path):
     node = host(tmp_path, leads_to(UUID, "/grub2"))
     node.write("/boot/grub2/grub.cfg", "set timeout=5\nmenuentry 'Only here' { linux /a }\n")
     menu = read_menu(node.host)
     assert [entry.title for entry in menu.entries] == ["Only here"]
-    assert read_instead(node.host) is None
+    assert read_menu_diversion(node.host) is None
 
 
-def test_the_removable_path_has_a_script_of_its_own(tmp_path):
+def test_removable_path_uses_own_grub_cfg_unless_shim_fallback_exists(tmp_path):
     node = host(tmp_path, leads_to(UUID))
     Firmware(tmp_path).put(
-        "Boot0000", format_option(LoadOption(description="disk", partition=ESP))
+        "Boot0000", format_load_option(LoadOption(description="disk", partition=ESP))
     )
     for name in ("BOOTX64.EFI", "grubx64.efi"):
         node.write(f"/boot/efi/EFI/BOOT/{name}", "")
     signed = grub_image("/boot/grub", "normal (memdisk)/grub.cfg\n")
     (tmp_path / "boot/efi/EFI/BOOT/grubx64.efi").write_bytes(signed)
     node.write("/boot/efi/EFI/BOOT/grub.cfg", leads_to(OTHER))
-    found = read_instead(node.host)
+    found = read_menu_diversion(node.host)
     led_by = "/boot/efi/EFI/BOOT/grub.cfg"
     assert found == other_system(OTHER, led_by)._replace(remedy="grub-install --removable")
     # shim prefers this program, which starts what a CSV file names: here Debian's own folder.
@@ -186,58 +195,58 @@ def test_the_removable_path_has_a_script_of_its_own(tmp_path):
     node.write("/boot/efi/EFI/debian/BOOTX64.CSV", "")
     assert is_own(node)
     node.write(CFG, WHOLE)
-    assert read_instead(node.host) == WHOLE_ON_ESP
+    assert read_menu_diversion(node.host) == WHOLE_ON_ESP
     node.write("/boot/efi/EFI/ubuntu/BOOTX64.CSV", "")
     assert is_own(node)
 
 
-def test_after_a_boot_through_our_own_entry_the_boot_order_counts(tmp_path):
+def test_bootorder_identifies_loader_after_boot_through_trial_entry(tmp_path):
     node, firmware = host(tmp_path, WHOLE), Firmware(tmp_path)
     ours = LoadOption(
         description="trialboot trial", partition=ESP, file="/EFI/trialboot/shimx64.efi"
     )
-    firmware.put("Boot0007", format_option(ours))
-    firmware.put("BootCurrent", format_number(7))
-    assert read_instead(node.host) == WHOLE_ON_ESP
-    firmware.put("BootOrder", format_order([]))
+    firmware.put("Boot0007", format_load_option(ours))
+    firmware.put("BootCurrent", format_boot_number(7))
+    assert read_menu_diversion(node.host) == WHOLE_ON_ESP
+    firmware.put("BootOrder", format_boot_order([]))
     assert is_own(node)
 
 
-def test_another_loader_than_grub_is_not_followed(tmp_path):
+def test_esp_menu_is_ignored_after_boot_by_non_grub_loader(tmp_path):
     node = host(tmp_path, WHOLE)
-    Firmware(tmp_path).put("BootCurrent", format_number(1))
+    Firmware(tmp_path).put("BootCurrent", format_boot_number(1))
     assert is_own(node)
 
 
-def test_a_boot_from_another_esp_or_a_server_is_not_followed(tmp_path):
+def test_esp_menu_is_ignored_after_boot_from_other_esp_or_network(tmp_path):
     node, firmware = host(tmp_path, WHOLE), Firmware(tmp_path)
     node.write("/run/udev/data/b8:1", UDEV.replace("UUID=03020100", "UUID=99020100"))
     assert is_own(node)
     node.write("/run/udev/data/b8:1", UDEV)
-    assert read_instead(node.host) == WHOLE_ON_ESP
+    assert read_menu_diversion(node.host) == WHOLE_ON_ESP
     card = bytes.fromhex("030b2500") + bytes(33) + bytes.fromhex("7fff0400")
     firmware.put("Boot0000", b"\1\0\0\0" + bytes([len(card), 0]) + b"P\0\0\0" + card)
     assert is_own(node)
 
 
-def test_without_the_esp_all_is_as_it_was(tmp_path):
+def test_host_menu_is_used_when_esp_is_unmounted(tmp_path):
     node = host(tmp_path, WHOLE)
     node.write("/proc/self/mountinfo", MOUNTS.rpartition("24 ")[0])
     assert is_own(node)
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can become somebody else")
-def test_an_esp_that_only_root_may_read_changes_nothing_for_others():
+def test_unprivileged_user_gets_host_menu_when_esp_is_root_only():
     with tempfile.TemporaryDirectory() as name:  # those of pytest are closed to others
         node = host(Path(name), WHOLE)
         Path(name).chmod(0o755)
         (node.root / "boot/efi").chmod(0o700)
         with as_nobody():
             assert is_own(node)
-        assert read_instead(node.host) == WHOLE_ON_ESP
+        assert read_menu_diversion(node.host) == WHOLE_ON_ESP
 
 
-def test_the_variables_may_be_out_of_reach(tmp_path):
+def test_host_menu_is_used_when_bootcurrent_is_unreadable(tmp_path):
     node, firmware = host(tmp_path, WHOLE), Firmware(tmp_path)
     firmware.file("BootCurrent").unlink()
     firmware.file("BootCurrent").mkdir()
@@ -245,25 +254,25 @@ def test_the_variables_may_be_out_of_reach(tmp_path):
 
 
 @pytest.mark.parametrize(("device", "name"), [("sda2", "sda2"), ("cciss/c0d0p2", "cciss!c0d0p2")])
-def test_btrfs_has_its_uuid_at_its_partition(tmp_path, device, name):
+def test_btrfs_uuid_is_looked_up_through_backing_partition(tmp_path, device, name):
     node = host(tmp_path, leads_to(OTHER))
     boot = f"23 22 0:25 /@boot /boot rw - btrfs /dev/{device} rw"
     node.write("/proc/self/mountinfo", MOUNTS.replace(MOUNTS.splitlines()[1], boot))
     assert is_own(node)
     node.write(f"/sys/class/block/{name}/dev", "8:2\n")
-    assert read_instead(node.host) == other_system(OTHER)
+    assert read_menu_diversion(node.host) == other_system(OTHER)
 
 
 # --- what to do ---------------------------------------------------------------------------------
 
 
-def test_each_distribution_has_its_own_way_back(tmp_path):
+def test_advised_repair_command_depends_on_distribution(tmp_path):
     node = host(tmp_path, WHOLE)
     (tmp_path / "boot/grub").rename(tmp_path / "boot/grub2")
-    found = read_instead(node.host)
+    found = read_menu_diversion(node.host)
     assert found.remedy == f"mv {CFG} /root/ && dnf reinstall grub2-common"
     node.write("/usr/sbin/shim-install", "")
-    found = read_instead(node.host)
+    found = read_menu_diversion(node.host)
     assert found.remedy == "shim-install"
 
 
@@ -280,20 +289,20 @@ def started_by(root, folder, on_esp):
     made.write(f"/boot/efi/EFI/{folder}/grub.cfg", on_esp)
     firmware = Firmware(root)
     entry = LoadOption(description=folder, partition=ESP, file=f"/EFI/{folder}/shimx64.efi")
-    firmware.put("Boot0000", format_option(entry))
-    firmware.put("BootCurrent", format_number(0))
+    firmware.put("Boot0000", format_load_option(entry))
+    firmware.put("BootCurrent", format_boot_number(0))
 
 
-def test_fedora_leads_from_the_esp_to_boot(tmp_path):
+def test_fedora_esp_stub_resolves_to_host_menu(tmp_path):
     fedora = controlled_fedora(tmp_path)
     search = f"search --no-floppy --root-dev-only --fs-uuid --set=dev {UUID}\n"
     lines = "set prefix=($dev)/grub2\nexport $prefix\nconfigfile $prefix/grub.cfg\n"
     started_by(tmp_path, "fedora", search + lines)
     assert isinstance(read_menu(fedora.host), Menu)
-    assert read_instead(fedora.host) is None
+    assert read_menu_diversion(fedora.host) is None
 
 
-def test_rhel_8_has_its_own_menu_on_the_esp(tmp_path):
+def test_rhel_8_menu_on_esp_is_accepted_as_host_menu(tmp_path):
     rhel = controlled_fedora(tmp_path)
     (tmp_path / "boot/grub2/grub.cfg").unlink()
     started_by(tmp_path, "redhat", FEDORA_CFG)
@@ -301,10 +310,10 @@ def test_rhel_8_has_its_own_menu_on_the_esp(tmp_path):
     (tmp_path / "etc/grub2-efi.cfg").symlink_to(tmp_path / "boot/efi/EFI/redhat/grub.cfg")
     rhel.write("/boot/efi/EFI/redhat/user.cfg", "GRUB2_PASSWORD=grub.pbkdf2.sha512.1\n")
     assert known(read_menu(rhel.host)).asks_password
-    assert read_instead(rhel.host) is None
+    assert read_menu_diversion(rhel.host) is None
 
 
-def test_opensuse_leads_to_a_subvolume(tmp_path):
+def test_opensuse_stub_resolves_to_host_menu_on_btrfs_subvolume(tmp_path):
     opensuse = BootHost(tmp_path)
     root = "22 1 0:25 /@/.snapshots/1/snapshot / rw - btrfs /dev/sda2 rw\n"
     esp = "24 22 8:1 / /boot/efi rw - vfat /dev/sda1 rw\n"
@@ -315,4 +324,4 @@ def test_opensuse_leads_to_a_subvolume(tmp_path):
     relative = 'set btrfs_relative_path="yes"\n'
     started_by(tmp_path, "opensuse", f"{relative}search --fs-uuid --set=root {UUID}\n{lines}")
     assert isinstance(read_menu(opensuse.host), Menu)
-    assert read_instead(opensuse.host) is None
+    assert read_menu_diversion(opensuse.host) is None

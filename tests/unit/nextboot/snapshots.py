@@ -21,7 +21,7 @@ from trialboot.nextboot import snapshot
 from trialboot.nextboot.outlook import read_outlook
 from trialboot.writers import hash_cache
 from trialboot.writers.vault import boot_sets
-from trialboot.writers.vault.boot_sets import Sources
+from trialboot.writers.vault.boot_sets import BootSetSources
 
 ENTRY_OF_OLD: Final = f"gnulinux-advanced-{UUID}>gnulinux-{OLD}-advanced-{UUID}"
 
@@ -35,7 +35,7 @@ def upgrade(host: Debian) -> None:
 def look(host: Debian, trial: Trial | None = None) -> Outlook:
     """Look as the worker does: with what was hashed before, and remembering what is hashed now."""
     cache = hash_cache.load(host.host)
-    taken = snapshot.take(host.host, cache)
+    taken = snapshot.take_snapshot(host.host, cache)
     found = read_outlook(host.host, trial or Trial(), taken, cache)
     hash_cache.save(host.host, cache)
     return found
@@ -72,13 +72,13 @@ def pinned(host: Debian, modules: str = "") -> tuple[BootSet, Trial]:
 
 def keep(host: Debian, boot_set: BootSet, release: str = OLD, modules: str = "") -> None:
     """Keep a boot set from the files that a kernel's packages have installed."""
-    sources = Sources(
+    sources = BootSetSources(
         kernel=f"/boot/vmlinuz-{release}",
         initrds=(f"/boot/initrd.img-{release}",),
         firmware="/lib/firmware",
         modules=modules,
     )
-    boot_sets.keep(host.host, boot_set, sources)
+    boot_sets.keep_boot_set(host.host, boot_set, sources)
 
 
 def boot_kept(host: Debian, more: str = "", modules: str = "") -> tuple[BootSet, Trial]:

@@ -17,7 +17,7 @@ def host(tmp_path: Path) -> Debian:
     return debian(tmp_path, machine="aarch64")
 
 
-def test_an_upgrade_is_seen_with_kernels_of_each_form(host: Debian) -> None:
+def test_upgrade_to_gzip_compressed_kernel_is_detected(host: Debian) -> None:
     first = look(host)
     assert set_of(first.running) == set_of(first.wanted)
     assert set_of(first.running).release == OLD
@@ -30,7 +30,9 @@ def test_an_upgrade_is_seen_with_kernels_of_each_form(host: Debian) -> None:
     assert after.sentence == f"The next boot switches the kernel {OLD} → {NEW}."
 
 
-def test_what_fails_on_another_architecture_may_do_here(host: Debian, tmp_path: Path) -> None:
+def test_same_change_on_other_architecture_has_different_cohort(
+    host: Debian, tmp_path: Path
+) -> None:
     """Ubuntu's kernels have one release for all of them."""
     other = debian(tmp_path / "other")
     for each in (host, other):
@@ -40,7 +42,7 @@ def test_what_fails_on_another_architecture_may_do_here(host: Debian, tmp_path: 
     assert look(host).like != look(other).like
 
 
-def test_another_device_tree_is_another_boot_set(host: Debian) -> None:
+def test_changed_device_tree_changes_boot_set_fingerprint(host: Debian) -> None:
     without = set_of(look(host).wanted)
     menu = menu_of(OLD).replace("\tinitrd", "\tdevicetree /d\n\tinitrd")
     host.write("/boot/grub/grub.cfg", menu)
@@ -54,7 +56,7 @@ def test_another_device_tree_is_another_boot_set(host: Debian) -> None:
     assert len({without.fingerprint, first.fingerprint, second.fingerprint}) == 3
 
 
-def test_systemd_boot_shows_unified_images_that_this_firmware_starts(host: Debian) -> None:
+def test_systemd_boot_menu_lists_only_ukis_of_host_architecture(host: Debian) -> None:
     mounts = "22 1 8:2 / / rw - ext4 /dev/sda2 rw\n30 22 8:1 / /efi rw - vfat /dev/sda1 rw\n"
     host.write("/proc/self/mountinfo", mounts)
     host.write("/efi/loader/loader.conf", "timeout 3\n")

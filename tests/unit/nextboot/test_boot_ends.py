@@ -10,10 +10,10 @@ from tests.unit.report.states import state
 from trialboot.core.facts import Keepers
 from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.values import Trial
-from trialboot.features.history.command import end_lines
-from trialboot.nextboot.boot_ends import UPTIMES, record_ends
-from trialboot.readers.crashes import read_keepers
-from trialboot.report.crashes import crashes_of
+from trialboot.features.history.command import boot_end_lines
+from trialboot.nextboot.boot_ends import UPTIMES, store_boot_ends
+from trialboot.readers.crashes import read_crash_capture_support
+from trialboot.report.crashes import crashes_to_json
 from trialboot.writers import store
 
 PANIC = "Kernel panic - not syncing: Fatal exception"
@@ -25,8 +25,8 @@ def boot(root: Path, name: str) -> Ends:
     write(root, "/proc/sys/kernel/random/boot_id", name)
     write(root, f"{UPTIMES}/{name}.up", "7.0\n")
     host = folder_host(root)
-    record_ends(host, Trial())
-    ends = store.load_ends(host)
+    store_boot_ends(host, Trial())
+    ends = store.load_boot_ends(host)
     assert ends
     return ends
 
@@ -45,7 +45,7 @@ def boot(root: Path, name: str) -> Ends:
         ("/sys/class/watchdog/watchdog0/bootstatus", "", "unknown"),
     ],
 )
-def test_evidence_decides_how_a_boot_ended(
+def test_boot_end_is_classified_from_pstore_kdump_or_watchdog(
     tmp_path: Path, path: str, content: str, how: str
 ) -> None:
     boot(tmp_path, "a")
@@ -64,24 +64,24 @@ def test_shutdown_is_recorded_once_and_its_file_is_deleted(tmp_path: Path) -> No
     assert boot(tmp_path, "b") == ends
 
 
-def test_log_that_is_archived_again_is_one_panic_on_the_screens(tmp_path: Path) -> None:
+def test_panic_log_archived_twice_is_counted_once(tmp_path: Path) -> None:
     boot(tmp_path, "a")
     for name in "bc":
         write(tmp_path, "/var/lib/systemd/pstore/dmesg-ramoops-0", LOG)
         ends = boot(tmp_path, name)
-    assert crashes_of(ends)["by_release"] == {"7.0": 1}
+    assert crashes_to_json(ends)["by_release"] == {"7.0": 1}
     lines = why(state(Trial(), ends=ends))
     assert lines[2:4] == ["last crash a panic of 7.0, 01-01 12:00 UTC", PANIC]
-    assert end_lines(ends.ends, NOON)[1:] == [
+    assert boot_end_lines(ends.ends, NOON)[1:] == [
         "Of the last 2 boots, 0 ended with a shutdown; the others:",
         "  01-01 12:00  a     7.0  panic",
         "  01-01 12:00  b     7.0  unknown",
     ]
 
 
-def test_pstore_without_a_backend_keeps_nothing(tmp_path: Path) -> None:
+def test_pstore_counts_as_available_only_with_a_backend(tmp_path: Path) -> None:
     write(tmp_path, "/sys/module/pstore/parameters/backend", "(null)\n")
-    assert read_keepers(folder_host(tmp_path)) == Keepers()
+    assert read_crash_capture_support(folder_host(tmp_path)) == Keepers()
     write(tmp_path, "/sys/module/pstore/parameters/backend", "erst\n")
     write(tmp_path, "/sys/kernel/kexec_crash_loaded", "1\n")
-    assert read_keepers(folder_host(tmp_path)) == Keepers(pstore="erst", kdump=True)
+    assert read_crash_capture_support(folder_host(tmp_path)) == Keepers(pstore="erst", kdump=True)

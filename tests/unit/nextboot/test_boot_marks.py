@@ -12,11 +12,11 @@ from trialboot.host.door import Host
 from trialboot.nextboot.boot_marks import (
     FORETOLD,
     MARKS,
-    end_marks,
-    foretell,
-    read_foretold,
+    disable_boot_marks,
+    read_boot_prediction,
     read_marks,
-    renew_marks,
+    reset_boot_marks,
+    save_boot_prediction,
 )
 
 NOW = 1_700_000_000
@@ -37,43 +37,43 @@ def boots(marks: tuple[Mark, ...]) -> list[str]:
 @pytest.fixture
 def host(tmp_path: Path) -> Host:
     made = folder_host(tmp_path)
-    foretell(made, FORETOLD_BY_A)
+    save_boot_prediction(made, FORETOLD_BY_A)
     return made
 
 
-def test_the_boots_before_this_one_are_read_in_their_order(host: Host) -> None:
+def test_marks_of_earlier_boots_are_read_oldest_first(host: Host) -> None:
     for boot, age in (("b", 10), ("c", 20), ("now", 0)):
         leave(host, boot, age)
     assert boots(read_marks(host, BootId("now"))) == ["c", "b"]
-    assert read_foretold(host, BootId("now")) == FORETOLD_BY_A
-    assert read_foretold(host, BootId("a")) is None, "it is about the boot after this one"
+    assert read_boot_prediction(host, BootId("now")) == FORETOLD_BY_A
+    assert read_boot_prediction(host, BootId("a")) is None, "it is about the boot after this one"
 
 
-def test_a_new_one_shot_begins_anew(host: Host) -> None:
+def test_new_one_shot_clears_earlier_marks(host: Host) -> None:
     leave(host, "b")
-    renew_marks(host)
+    reset_boot_marks(host)
     assert read_marks(host, BootId("now")) == ()
-    assert read_foretold(host, BootId("now")) is None
+    assert read_boot_prediction(host, BootId("now")) is None
     assert host.exists(MARKS), "the next boots leave marks"
 
 
-def test_the_first_one_shot_lets_boots_leave_marks(tmp_path: Path) -> None:
+def test_first_one_shot_creates_marks_directory(tmp_path: Path) -> None:
     made = folder_host(tmp_path)
-    renew_marks(made)  # a power cut may end this boot: no shutdown foretells anything
+    reset_boot_marks(made)  # a power cut may end this boot: no shutdown foretells anything
     leave(made, "b")
     assert boots(read_marks(made, BootId("now"))) == ["b"]
 
 
-def test_a_damaged_mark_hides_no_other(host: Host) -> None:
+def test_corrupt_marks_are_skipped(host: Host) -> None:
     leave(host, "b")
     host.path(f"{MARKS}/c.mark").write_text("version=Linux version 6.1\nli")
     host.path(f"{MARKS}/d.mark").mkdir()
     assert boots(read_marks(host, BootId("now"))) == ["b"]
 
 
-def test_nothing_is_left_where_nothing_is_pinned(host: Host) -> None:
+def test_end_marks_removes_all_mark_files_idempotently(host: Host) -> None:
     leave(host, "b")
-    end_marks(host)
+    disable_boot_marks(host)
     assert not host.exists(MARKS)
     assert not host.exists(FORETOLD)
-    end_marks(host)
+    disable_boot_marks(host)

@@ -41,14 +41,14 @@ def test_a_newer_kernel_is_tried_without_an_initrd_as_the_running_one_was(tmp_pa
     assert after.wanted.objections == ()
 
 
-def test_a_kernel_that_needed_its_initrd_is_not_compared_with_one_without(tmp_path: Path) -> None:
+def test_running_boot_set_is_unknown_after_fallback_to_initrd(tmp_path: Path) -> None:
     found = look(cloud_host(tmp_path, WITH))
     assert why(found.running) == why(found.changes) == NEEDS_INITRD
     assert not isinstance(found.wanted, Unknown)
 
 
 @pytest.mark.parametrize("loaded", ["nf_tables", "nf_tables bnx2"])
-def test_without_firmware_a_package_may_come_before_the_first_look(
+def test_missing_firmware_tree_counts_as_empty_unless_a_module_needs_it(
     tmp_path: Path, loaded: str
 ) -> None:
     """Our own package changes /usr/lib, and only its time tells that no firmware has gone."""
@@ -64,7 +64,7 @@ def test_without_firmware_a_package_may_come_before_the_first_look(
         assert set_of(running).firmware == tree_identity(Tree(files=()))
 
 
-def test_a_host_that_boots_with_an_initrd_is_told_what_leaves_it_out(tmp_path: Path) -> None:
+def test_switch_to_initrdless_boot_is_objection_naming_grub_force_partuuid(tmp_path: Path) -> None:
     """The setting of a cloud image came later than the boot that runs."""
     host = debian(tmp_path)
     host.boots(OLD)

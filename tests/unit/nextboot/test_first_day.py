@@ -12,12 +12,12 @@ from trialboot.core.facts import Unknown
 from trialboot.core.trial.actions import BootOnce, Keep, PinKnownGood
 from trialboot.core.trial.events import Judgement, Seen
 from trialboot.core.trial.machine import step
-from trialboot.core.trial.outlook import booted_of
+from trialboot.core.trial.outlook import to_booted_event
 from trialboot.core.trial.values import Choice, Policy, Trial
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
 from trialboot.writers.vault import boot_sets
-from trialboot.writers.vault.boot_sets import Sources
+from trialboot.writers.vault.boot_sets import BootSetSources
 
 ARMED = Policy(armed=True)
 
@@ -39,19 +39,19 @@ def assert_first_reboot_is_a_trial(host: Node, trial: Trial) -> None:
     """Decide as the daemon does, and keep the known-good from the files that are there now."""
     outlook = host.look()
     assert f"{OLD} runs, but has never booted with its present files" in outlook.provisional
-    trial = step(trial, booted_of(outlook), ARMED).trial
+    trial = step(trial, to_booted_event(outlook), ARMED).trial
     verdict = Verdict(outcome=Outcome.SOUND, reasons=())
     pinned = step(trial, Judgement(at=outlook.taken_at, boot=trial.boot, verdict=verdict), ARMED)
     keep = pinned.todo[0]
     assert isinstance(keep, Keep)
     assert keep.boot_set.release == OLD
-    sources = Sources(
+    sources = BootSetSources(
         kernel=host.image.format(OLD),
         initrds=(host.initrd.format(OLD),),
         firmware="/lib/firmware",
         modules=f"/lib/modules/{OLD}",
     )
-    boot_sets.keep(host.host, keep.boot_set, sources)
+    boot_sets.keep_boot_set(host.host, keep.boot_set, sources)
     host.remember(pinned.trial)
     outlook = host.look()
     assert outlook.provisional in outlook.not_seen
@@ -74,19 +74,19 @@ def test_host_updated_while_observed_tries_its_new_kernel(tmp_path: Path) -> Non
     observed = host.look()
     assert not observed.provisional, "an observed host reports all that has changed since its boot"
     host.arm()
-    assert_first_reboot_is_a_trial(host, step(Trial(), booted_of(observed), Policy()).trial)
+    assert_first_reboot_is_a_trial(host, step(Trial(), to_booted_event(observed), Policy()).trial)
 
 
-def test_kernel_that_comes_later_in_that_boot_is_tried(tmp_path: Path) -> None:
+def test_kernel_installed_after_arming_in_same_boot_is_tried(tmp_path: Path) -> None:
     host = updated_before_installation(tmp_path)
     host.arm()
     before = host.look()
     assert isinstance(before.running, Unknown)
     host.install_next()
-    assert_first_reboot_is_a_trial(host, step(Trial(), booted_of(before), ARMED).trial)
+    assert_first_reboot_is_a_trial(host, step(Trial(), to_booted_event(before), ARMED).trial)
 
 
-def test_rebuilt_kernel_is_no_way_back(tmp_path: Path) -> None:
+def test_rebuilt_running_kernel_cannot_be_provisional_known_good(tmp_path: Path) -> None:
     host = updated_before_installation(tmp_path).install_next()
     host.install_kernel(OLD, build="#2 SMP")
     assert isinstance(host.look().running, Unknown)

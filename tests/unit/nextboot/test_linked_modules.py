@@ -17,15 +17,15 @@ from trialboot.core.trial.events import Damaged
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice, Policy, Trial
-from trialboot.host.hashes import MODULE_ENDINGS, read_tree
+from trialboot.host.hashes import MODULE_ENDINGS, hash_tree
 from trialboot.loaders.grub import Grub
 from trialboot.workers import pin
 from trialboot.writers.vault import boot_sets
-from trialboot.writers.vault.boot_sets import Sources
+from trialboot.writers.vault.boot_sets import BootSetSources
 
 NIC = Part(folder="", references=1, version="2.13.0", aliases=("pci:v00001D0Fd0000EC20sv*",))
 MODULE = f"/lib/modules/{OLD}/extra/ena/ena.ko"
-SOURCES = Sources(
+SOURCES = BootSetSources(
     kernel=f"/boot/vmlinuz-{NEW}",
     initrds=(f"/boot/initrd.img-{NEW}",),
     firmware="/lib/firmware",
@@ -72,7 +72,7 @@ def rows(outlook: Outlook) -> list[tuple[Kind, str, str]]:
     return [(row.kind, row.before, row.after) for row in outlook.changes]
 
 
-def test_another_module_behind_the_link_is_told(made: Node) -> None:
+def test_changed_target_of_module_symlink_is_reported(made: Node) -> None:
     made.prove(NEW)
     assert rows(made.look()) == []
     install(made, "2.15.0")
@@ -80,7 +80,9 @@ def test_another_module_behind_the_link_is_told(made: Node) -> None:
 
 
 @pytest.mark.parametrize("has_run", [True, False], ids=["depmod", "no-depmod"])
-def test_a_link_that_leads_nowhere_is_a_missing_driver(made: Node, *, has_run: bool) -> None:
+def test_dangling_module_symlink_is_reported_as_missing_module(
+    made: Node, *, has_run: bool
+) -> None:
     made.prove(NEW)
     made.remove(MODULE)
     if has_run:
@@ -88,14 +90,14 @@ def test_a_link_that_leads_nowhere_is_a_missing_driver(made: Node, *, has_run: b
     assert (Kind.MODULE_MISSING, "loaded", "missing") in rows(made.look())
 
 
-def test_a_known_good_of_an_earlier_release_is_no_change(made: Node) -> None:
+def test_known_good_kept_by_older_trialboot_is_repaired_and_not_a_change(made: Node) -> None:
     """Its identity has the text of the link."""
     running = made.look().running
     assert isinstance(running, Choice)
-    tree = read_tree(made.host.path(f"/lib/modules/{NEW}"), endings=MODULE_ENDINGS)
+    tree = hash_tree(made.host.path(f"/lib/modules/{NEW}"), endings=MODULE_ENDINGS)
     earlier = replace(running.boot_set, modules=tree_identity(tree))
     assert earlier != running.boot_set
-    boot_sets.keep(made.host, earlier, SOURCES)
+    boot_sets.keep_boot_set(made.host, earlier, SOURCES)
     made.arm()
     made.remember(Trial(known_good=earlier, pinned=True, running=running))
     outlook = made.look()
@@ -107,7 +109,7 @@ def test_a_known_good_of_an_earlier_release_is_no_change(made: Node) -> None:
     trial = Trial(known_good=earlier, pinned=True, running=running)
     found = Damaged(at=outlook.taken_at, why=outlook.damage)
     assert step(trial, found, Policy(armed=True)).todo == (Repair(earlier),)
-    pin.perform(made.host, AnyLoader(made.host), Repair(earlier), {})
+    pin.perform_action(made.host, AnyLoader(made.host), Repair(earlier), {})
     repaired = made.look()
     assert rows(repaired) == []
     assert repaired.damage == tuple(why for why in outlook.damage if why != bare)

@@ -14,8 +14,8 @@ from trialboot.core.file_tree import tree_identity
 from trialboot.core.loaders.menu import Menu
 from trialboot.core.trial.actions import Keep, PinKnownGood, Repair
 from trialboot.core.trial.values import Decision, Trial
-from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, read_tree
-from trialboot.loaders.menu_files import host_path, read_menu
+from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
+from trialboot.loaders.menu_files import read_menu, to_host_path
 from trialboot.nextboot import snapshot
 from trialboot.nextboot.outlook import read_outlook
 from trialboot.workers import pin
@@ -42,15 +42,15 @@ def kept_by_an_older_version(host: BootHost, size: int) -> tuple[Trial, Path]:
     menu = read_menu(host.host)
     assert isinstance(menu, Menu)
     entry = next(known for known in menu.entries if known.kernel and known.initrds)
-    places = [host_path(host.host, path) for path in (entry.kernel, *entry.initrds)]
+    places = [to_host_path(host.host, path) for path in (entry.kernel, *entry.initrds)]
     kernel, initrd = (host.host.path(place) for place in places if not isinstance(place, Unknown))
     initrd.write_bytes(b"i" * size)
     good = BootSet(
         release=OLD,
         kernel=file_sha256(kernel),
         initrd=file_sha256(initrd),
-        modules=tree_identity(read_tree(host.root / f"lib/modules/{OLD}", endings=MODULE_ENDINGS)),
-        firmware=tree_identity(read_tree(host.root / "lib/firmware")),
+        modules=tree_identity(hash_tree(host.root / f"lib/modules/{OLD}", endings=MODULE_ENDINGS)),
+        firmware=tree_identity(hash_tree(host.root / "lib/firmware")),
         command_line=entry.arguments,
     )
     trial = Trial(known_good=good, pinned=True)
@@ -66,12 +66,12 @@ def kept_by_an_older_version(host: BootHost, size: int) -> tuple[Trial, Path]:
 
 
 def damage(host: BootHost, trial: Trial) -> tuple[str, ...]:
-    found = read_outlook(host.host, trial, snapshot.take(host.host, {}), {}).damage
+    found = read_outlook(host.host, trial, snapshot.take_snapshot(host.host, {}), {}).damage
     return tuple(told for told in found if told == NOT_FOUND)
 
 
 @pytest.mark.parametrize("power_cut", [False, True])
-def test_it_is_compressed_where_systemd_boot_puts_it_at_an_odd_place(
+def test_repair_compresses_firmware_cpio_left_unaligned_by_systemd_boot(
     tmp_path: Path, power_cut
 ) -> None:
     host = controlled_systemd_boot(tmp_path)
@@ -92,7 +92,7 @@ def test_it_is_compressed_where_systemd_boot_puts_it_at_an_odd_place(
 @pytest.mark.parametrize(
     ("make", "size"), [(controlled_systemd_boot, 4096), (controlled_fedora, 4097)]
 )
-def test_it_stays_where_the_kernel_finds_it(tmp_path: Path, make, size) -> None:
+def test_uncompressed_firmware_cpio_is_accepted_if_aligned(tmp_path: Path, make, size) -> None:
     host = make(tmp_path)
     trial, _ = kept_by_an_older_version(host, size)
     assert damage(host, trial) == ()

@@ -44,7 +44,7 @@ from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.file_tree import Tree, tree_identity
 from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.grub import format_environment
-from trialboot.core.loaders.grub_lexer import as_script
+from trialboot.core.loaders.grub_lexer import quote_command_line
 from trialboot.core.loaders.menu import BOOT_WORD, INSTEAD_WORD, KEXEC_WORD, KNOWN_GOOD
 from trialboot.core.protection import Protection
 from trialboot.core.trial.events import Seen
@@ -58,7 +58,7 @@ from trialboot.host.hashes import file_sha256
 from trialboot.loaders import own_menu
 from trialboot.loaders.one_shots.kexec import KNOWN_BY
 from trialboot.nextboot import read_errors, snapshot
-from trialboot.nextboot.boot_marks import foretell
+from trialboot.nextboot.boot_marks import save_boot_prediction
 from trialboot.nextboot.outlook import read_outlook
 from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
@@ -91,7 +91,7 @@ def upgraded(host: Debian) -> Debian:
 # --- what runs, what would boot -----------------------------------------------------------------
 
 
-def test_nothing_pinned_and_nothing_changed(host: Debian) -> None:
+def test_unchanged_unpinned_host_reports_no_changes(host: Debian) -> None:
     outlook = look(host)
     assert rows(outlook) == []
     assert outlook.sentence == NOTHING
@@ -100,7 +100,7 @@ def test_nothing_pinned_and_nothing_changed(host: Debian) -> None:
     assert outlook.taken_at == "2026-01-02T12:30:15Z"
 
 
-def test_a_boot_set_is_told_by_what_its_files_hold(host: Debian) -> None:
+def test_boot_set_is_identified_by_file_hashes_and_command_line(host: Debian) -> None:
     found = set_of(look(host).running)
     assert found.release == OLD
     assert found.kernel == file_sha256(host.root / f"boot/vmlinuz-{OLD}")
@@ -108,7 +108,7 @@ def test_a_boot_set_is_told_by_what_its_files_hold(host: Debian) -> None:
     assert found.command_line == ARGUMENTS
 
 
-def test_a_new_kernel_is_told_old_to_new(upgraded: Debian) -> None:
+def test_kernel_upgrade_is_reported_with_old_and_new_release(upgraded: Debian) -> None:
     outlook = look(upgraded)
     assert outlook.sentence == f"The next boot switches the kernel {OLD} → {NEW}."
     assert rows(outlook) == [(Area.KERNEL, "release", OLD, NEW)]
@@ -117,7 +117,7 @@ def test_a_new_kernel_is_told_old_to_new(upgraded: Debian) -> None:
     assert outlook.wanted.summary == outlook.sentence
 
 
-def test_what_runs_stays_what_this_boot_loaded_whatever_becomes_of_its_files(
+def test_running_boot_set_is_remembered_after_its_files_are_deleted(
     host: Debian,
 ) -> None:
     first = look(host).running
@@ -125,7 +125,7 @@ def test_what_runs_stays_what_this_boot_loaded_whatever_becomes_of_its_files(
     assert look(host).running == first
 
 
-def test_what_an_earlier_boot_loaded_says_nothing_of_this_one(host: Debian) -> None:
+def test_running_boot_set_is_determined_again_after_reboot(host: Debian) -> None:
     look(host)
     host.write(f"/boot/initrd.img-{OLD}", "rebuilt")
     host.boots(OLD, boot=NEXT_BOOT)
@@ -143,7 +143,7 @@ def test_the_older_kernel_booted_by_hand_is_recognized_by_its_entry(host: Debian
     assert rows(outlook) == [(Area.KERNEL, "release", OLD, NEW)]
 
 
-def test_a_one_shot_is_told_and_does_not_count_as_what_the_host_wants(host: Debian) -> None:
+def test_one_shot_is_reported_and_does_not_change_wanted_boot_set(host: Debian) -> None:
     upgrade(host)
     host.write("/boot/grub/grubenv", format_environment({"next_entry": ENTRY_OF_OLD}))
     outlook = look(host)
@@ -152,7 +152,7 @@ def test_a_one_shot_is_told_and_does_not_count_as_what_the_host_wants(host: Debi
     assert set_of(outlook.wanted).release == NEW
 
 
-def test_what_a_one_shot_leads_to_is_told_as_a_boot_set(host: Debian) -> None:
+def test_one_shot_entry_is_resolved_to_its_boot_set(host: Debian) -> None:
     first = look(host)
     assert first.once is None
     wanted = first.wanted
@@ -177,7 +177,7 @@ fi
 
 
 @pytest.mark.parametrize("once", ["memtest", "windows", "uefi-firmware", "1st", ENTRY_OF_OLD])
-def test_somebodys_one_shot_is_left_alone_whatever_it_boots(host: Debian, once: str) -> None:
+def test_foreign_one_shot_is_kept_even_if_its_entry_is_unreadable(host: Debian, once: str) -> None:
     _, trial = boot_kept(host)
     upgrade(host)
     (host.root / f"boot/vmlinuz-{OLD}").unlink()
@@ -193,7 +193,7 @@ def test_somebodys_one_shot_is_left_alone_whatever_it_boots(host: Debian, once: 
     assert f"somebody has set «{once}» to boot once" in decision.trial.story[-1].text
 
 
-def test_an_entry_with_several_initrds_is_told_by_all_of_them(host: Debian) -> None:
+def test_change_in_any_of_several_initrds_is_detected(host: Debian) -> None:
     host.write("/boot/microcode.img", "microcode 1")
     menu = menu_of(OLD).replace("initrd\t/initrd", "initrd\t/microcode.img /initrd")
     host.write("/boot/grub/grub.cfg", menu)
@@ -212,7 +212,7 @@ def test_an_entry_with_several_initrds_is_told_by_all_of_them(host: Debian) -> N
         (f"/lib/firmware/{FIRMWARE}", "the firmware tree has changed since this boot"),
     ],
 )
-def test_a_file_that_changed_after_this_boot_makes_what_runs_unknown(
+def test_file_changed_since_boot_makes_running_boot_set_unknown(
     host: Debian, path: str, told: str
 ) -> None:
     boot_after_all(host)
@@ -223,7 +223,7 @@ def test_a_file_that_changed_after_this_boot_makes_what_runs_unknown(
     assert set_of(outlook.wanted).release == OLD
 
 
-def test_a_purge_and_a_new_installation_in_one_boot_still_know_what_runs(host: Debian) -> None:
+def test_running_boot_set_stays_known_after_purge_and_reinstall(host: Debian) -> None:
     """The vault's hard links have changed the ctime of all files by then."""
     boot_after_all(host)
     before = look(host).running
@@ -243,26 +243,26 @@ def test_a_purge_and_a_new_installation_in_one_boot_still_know_what_runs(host: D
     ],
     ids=["another release than the entry holds", "a command line that no entry has"],
 )
-def test_what_runs_is_not_known_where_it_is_no_entry(
+def test_running_boot_set_is_unknown_if_no_menu_entry_matches(
     host: Debian, release: str, arguments: str, told: str
 ) -> None:
     host.boots(release, command_line=f"BOOT_IMAGE=/vmlinuz-{OLD} {arguments}")
     assert told in why(look(host).running)
 
 
-def test_a_host_without_a_firmware_folder_has_no_firmware(host: Debian) -> None:
+def test_missing_firmware_directory_counts_as_empty_tree(host: Debian) -> None:
     shutil.rmtree(host.root / "lib/firmware")
     boot_after_all(host)
     assert set_of(look(host).running).firmware == tree_identity(Tree(files=(), newest_change=0))
 
 
-def test_a_firmware_folder_that_is_a_dangling_link_is_not_known(host: Debian) -> None:
+def test_dangling_firmware_symlink_makes_firmware_unknown(host: Debian) -> None:
     shutil.rmtree(host.root / "lib/firmware")
     (host.root / "lib/firmware").symlink_to("/mnt/not-mounted")
-    assert "/lib/firmware: No such file" in why(snapshot.take(host.host, {}).firmware)
+    assert "/lib/firmware: No such file" in why(snapshot.take_snapshot(host.host, {}).firmware)
 
 
-def test_one_that_lost_it_since_this_boot_is_not_known(host: Debian) -> None:
+def test_firmware_deleted_since_boot_makes_running_boot_set_unknown(host: Debian) -> None:
     boot_after_all(host)
     shutil.rmtree(host.root / "lib/firmware")
     assert why(look(host).running).startswith("the firmware tree has changed since this boot")
@@ -299,7 +299,7 @@ def gone(path: str) -> Callable[[Debian], None]:
         (gone(f"/lib/modules/{OLD}"), f"/lib/modules/{OLD}: No such file"),
     ],
 )
-def test_what_cannot_be_read_is_unknown_and_named_never_empty(
+def test_unreadable_boot_file_makes_outlook_unknown_with_reason(
     host: Debian, spoil: Callable[[Debian], None], told: str
 ) -> None:
     spoil(host)
@@ -311,7 +311,7 @@ def test_what_cannot_be_read_is_unknown_and_named_never_empty(
     assert not (host.root / "var/lib/trialboot/ran.json").exists()
 
 
-def test_an_initrd_that_the_menu_names_and_that_is_not_there_is_missing(upgraded: Debian) -> None:
+def test_missing_initrd_of_next_kernel_is_an_objection(upgraded: Debian) -> None:
     """update-initramfs was interrupted after update-grub, or somebody made room in /boot."""
     gone(f"/boot/initrd.img-{NEW}")(upgraded)
     outlook = look(upgraded)
@@ -320,7 +320,7 @@ def test_an_initrd_that_the_menu_names_and_that_is_not_there_is_missing(upgraded
     assert f"the initrd of {NEW} is missing" in outlook.wanted.objections[0]
 
 
-def test_each_initrd_of_an_entry_has_to_be_whole(host: Debian) -> None:
+def test_one_empty_initrd_among_several_is_an_objection(host: Debian) -> None:
     """Microcode in a file of its own comes first, the files of tuned last."""
     look(host)
     host.install_kernel(NEW)
@@ -338,18 +338,18 @@ def test_each_initrd_of_an_entry_has_to_be_whole(host: Debian) -> None:
     assert f"the initrd of {NEW} is empty" in wanted_by(host).objections[0]
 
 
-def test_what_runs_is_not_known_once_its_initrd_is_gone(host: Debian) -> None:
+def test_running_boot_set_is_unknown_if_its_initrd_is_missing(host: Debian) -> None:
     gone(f"/boot/initrd.img-{OLD}")(host)
     assert why(look(host).running) == f"/initrd.img-{OLD} is neither below /boot nor below /"
 
 
-def test_an_initrd_in_a_folder_that_is_not_there_is_not_known(host: Debian) -> None:
+def test_initrd_in_missing_directory_makes_wanted_boot_set_unknown(host: Debian) -> None:
     menu = menu_of(OLD).replace("initrd\t/initrd", "initrd\t/elsewhere/initrd")
     host.write("/boot/grub/grub.cfg", menu)
     assert "/elsewhere/initrd" in why(look(host).wanted)
 
 
-def test_without_its_menu_the_next_entry_is_not_known_and_without_its_block_it_is(
+def test_next_entry_is_known_without_grubenv_but_not_without_grub_cfg(
     host: Debian,
 ) -> None:
     """To GRUB a missing environment block is one without keys."""
@@ -364,13 +364,13 @@ def test_without_its_menu_the_next_entry_is_not_known_and_without_its_block_it_i
     assert outlook.once_pending is False
 
 
-def test_without_a_running_kernel_there_is_no_outlook(host: Debian) -> None:
+def test_outlook_fails_if_proc_version_is_missing(host: Debian) -> None:
     (host.root / "proc/version").unlink()
     with pytest.raises(HostError, match="running kernel cannot be read: /proc/version: No such"):
         look(host)
 
 
-def test_the_protection_is_told_with_the_outlook(host: Debian) -> None:
+def test_outlook_includes_protection_level(host: Debian) -> None:
     protection = look(host).protection
     assert isinstance(protection, Protection)
     assert protection.level == "panic-only"
@@ -404,14 +404,14 @@ def test_no_change_is_tried_below_the_least_protection(
     assert "; ".join(against).startswith(told)
 
 
-def test_a_loader_that_cannot_be_asked_is_not_known() -> None:
+def test_try_read_turns_loader_error_into_unknown() -> None:
     def ask() -> str:
         raise LoaderError("no menu")
 
     assert read_errors.try_read(ask) == Unknown("no menu")
 
 
-def test_what_had_no_room_is_not_tried_before_there_is_more(
+def test_lack_of_vault_space_is_an_obstacle_until_space_is_freed(
     upgraded: Debian, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     wanted = wanted_by(upgraded)
@@ -442,7 +442,7 @@ def test_a_node_tries_no_change_before_it_has_a_contract(upgraded: Debian) -> No
     assert wanted_by(upgraded).obstacles == ()
 
 
-def test_without_a_change_there_is_nothing_that_could_not_be_tried(host: Debian) -> None:
+def test_unchanged_boot_set_has_no_obstacles(host: Debian) -> None:
     host.write("/proc/self/mountinfo", BTRFS)
     host.write("/etc/cni/net.d/05-cilium.conflist", '{"plugins": [{"type": "cilium-cni"}]}')
     assert wanted_by(host).obstacles == ()
@@ -463,7 +463,7 @@ NO_ENTRY: Final = "the boot menu has no entry for the known-good any more"
         (f" {INSTEAD_WORD}=other", ""),
     ],
 )
-def test_the_known_good_that_was_booted_is_what_was_kept_whatever_grub_says_of_its_one_shot(
+def test_booted_known_good_is_recognized_with_or_without_fallback_argument(
     host: Debian, more: str, told: str
 ) -> None:
     good, trial = boot_kept(host, more)
@@ -479,7 +479,7 @@ def test_the_known_good_that_was_booted_is_what_was_kept_whatever_grub_says_of_i
         (OLD, "#2 SMP", f"another build of {OLD} runs than the kept one"),
     ],
 )
-def test_another_kernel_with_the_words_of_the_known_good_is_not_taken_for_it(
+def test_other_kernel_with_known_good_command_line_is_unknown(
     host: Debian, release: str, build: str, told: str
 ) -> None:
     _, trial = boot_kept(host)
@@ -487,7 +487,7 @@ def test_another_kernel_with_the_words_of_the_known_good_is_not_taken_for_it(
     assert why(look(host, trial).running) == told
 
 
-def test_the_next_boot_is_compared_with_the_known_good_not_with_what_runs(host: Debian) -> None:
+def test_next_boot_is_compared_with_known_good_not_with_running_kernel(host: Debian) -> None:
     good, trial = pinned(host)
     upgrade(host)
     host.boots(NEW, boot=NEXT_BOOT)
@@ -497,7 +497,7 @@ def test_the_next_boot_is_compared_with_the_known_good_not_with_what_runs(host: 
     assert look(host, replace(trial, pinned=False)).sentence == NOTHING
 
 
-def test_a_host_loses_no_argument_because_it_was_armed(host: Debian) -> None:
+def test_kernel_argument_lost_by_regenerating_menu_is_an_objection(host: Debian) -> None:
     """Its menu was edited by hand, and one of ours has taken its place."""
     word = "mitigations=off"
     edited = ARGUMENTS.replace(" ro ", f" ro {word} ")
@@ -506,16 +506,16 @@ def test_a_host_loses_no_argument_because_it_was_armed(host: Debian) -> None:
     good, trial = pinned(host)
     host.menu(OLD)
     lost = (f"/vmlinuz-{OLD}", word)
-    own_menu.keep(host.host, "made", good.fingerprint, lost)
+    own_menu.save_backup(host.host, "made", good.fingerprint, lost)
 
     (why,) = wanted_by(host, trial).objections
     assert f"«{word}»; write it to GRUB_CMDLINE_LINUX" in why
     assert wanted_by(host, replace(trial, pinned=False)).objections == ()
-    own_menu.keep(host.host, "made", Fingerprint("another"), lost)
+    own_menu.save_backup(host.host, "made", Fingerprint("another"), lost)
     assert wanted_by(host, trial).objections == (), "another boot set has proven itself since"
 
 
-def test_packages_may_replace_the_known_goods_files_and_it_is_still_what_runs(
+def test_running_known_good_is_recognized_after_host_files_are_replaced(
     host: Debian,
 ) -> None:
     good, trial = boot_kept(host)
@@ -526,7 +526,7 @@ def test_packages_may_replace_the_known_goods_files_and_it_is_still_what_runs(
     assert [row[0] for row in rows(outlook)] == [Area.FIRMWARE, Area.INITRD]
 
 
-def test_a_kept_boot_set_that_is_gone_is_unknown(host: Debian) -> None:
+def test_running_known_good_is_unknown_if_vault_is_deleted(host: Debian) -> None:
     good, trial = boot_kept(host)
     shutil.rmtree(host.root / "boot/trialboot")
     outlook = look(host, trial)
@@ -535,7 +535,7 @@ def test_a_kept_boot_set_that_is_gone_is_unknown(host: Debian) -> None:
     )
 
 
-def test_a_kept_entry_counts_as_booted_once_it_has(host: Debian) -> None:
+def test_boot_of_known_good_entry_is_remembered_across_reboots(host: Debian) -> None:
     good, trial = pinned(host)
     assert look(host, trial).kept_boots == ()
     boot_known_good(host, good)
@@ -555,7 +555,7 @@ def test_a_kept_kernel_without_its_hmac_is_damage_in_fips_mode(host: Debian) -> 
     assert "would halt in FIPS mode" in " ".join(look(host, trial).damage)
 
 
-def test_a_known_good_whose_initrd_ran_no_hook_of_ours_is_told(host: Debian) -> None:
+def test_known_good_booted_without_trialboot_initrd_hook_is_reported(host: Debian) -> None:
     good, trial = pinned(host)
     words = parts.boot_files(host.host, good.fingerprint).command_line
     host.boots(OLD, boot=NEXT_BOOT, command_line=words)
@@ -567,7 +567,7 @@ def test_a_known_good_whose_initrd_ran_no_hook_of_ours_is_told(host: Debian) -> 
     assert told.startswith("modules of the known-good that runs: some may be the packages'")
 
 
-def test_a_rebuilt_initrd_of_the_same_kernel_is_a_candidate_and_harms_nothing_kept(
+def test_rebuilt_initrd_is_a_new_boot_set_and_leaves_vault_intact(
     host: Debian,
 ) -> None:
     good, trial = boot_kept(host)
@@ -579,7 +579,7 @@ def test_a_rebuilt_initrd_of_the_same_kernel_is_a_candidate_and_harms_nothing_ke
     boot_sets.verify(host.host, good.fingerprint)
 
 
-def test_kept_modules_that_were_written_in_place_are_damage(host: Debian) -> None:
+def test_kept_module_modified_in_place_is_reported_as_damage(host: Debian) -> None:
     _, trial = boot_kept(host, modules=f"/lib/modules/{OLD}")
     assert look(host, trial).damage == (NO_ENTRY,)
     with (host.root / f"lib/modules/{OLD}/kernel/bnx2.ko").open("ab") as file:
@@ -596,7 +596,7 @@ def test_kept_modules_that_were_written_in_place_are_damage(host: Debian) -> Non
     ],
     ids=["short", "room", "short, and nothing to win"],
 )
-def test_the_generation_before_is_in_the_way_where_the_next_kernel_has_no_room(
+def test_previous_boot_set_is_flagged_if_deleting_it_frees_needed_space(
     host: Debian, monkeypatch: pytest.MonkeyPatch, free: int, names: int, told: str
 ) -> None:
     host.write(f"/boot/initrd.img-{OLD}", "initrd 1" * (1 << 18))
@@ -615,7 +615,7 @@ def test_the_generation_before_is_in_the_way_where_the_next_kernel_has_no_room(
     assert look(host, trial).crowded is None
 
 
-def test_the_generation_before_is_nothing_to_go_back_to_once_it_went_for_a_candidates_room(
+def test_previous_boot_set_deleted_from_vault_is_flagged_as_gone(
     host: Debian,
 ) -> None:
     before, _ = pinned(host)
@@ -624,29 +624,29 @@ def test_the_generation_before_is_nothing_to_go_back_to_once_it_went_for_a_candi
     trial = Trial(known_good=good, pinned=True, previous=before)
     keep(host, good)
     assert look(host, trial).crowded is None
-    boot_sets.drop(host.host, before.fingerprint)
+    boot_sets.delete_boot_set(host.host, before.fingerprint)
     found = look(host, trial).crowded
     assert found is not None
     assert (found.fingerprint, found.why) == (
         before.fingerprint,
         "its files are gone from the vault",
     )
-    boot_sets.drop(host.host, good.fingerprint)
+    boot_sets.delete_boot_set(host.host, good.fingerprint)
     assert look(host, trial).crowded is None  # its partition may not be mounted
 
 
-def test_a_kept_initrd_that_dracut_would_write_over_is_damage_before_it_does(
+def test_kept_initrd_hard_linked_to_dracut_output_is_reported_as_damage(
     host: Debian,
 ) -> None:
     good, trial = boot_kept(host)
     host.write("/usr/bin/dracut", "")
     shared = "the kept initrd.img is hard-linked to a file that dracut overwrites"
     assert look(host, trial).damage == (shared, NO_ENTRY)
-    own_files.own_initrds(host.host, good.fingerprint)
+    own_files.unshare_initrds(host.host, good.fingerprint)
     assert look(host, trial).damage == (NO_ENTRY,)
 
 
-def test_an_argument_that_a_tool_has_given_to_every_entry_is_damage(host: Debian) -> None:
+def test_argument_added_to_known_good_entry_is_reported_as_damage(host: Debian) -> None:
     good, trial = pinned(host)
     kept = parts.boot_files(host.host, good.fingerprint)
     files = " ".join(path.removeprefix("/boot") for path in kept.initrds)
@@ -659,7 +659,7 @@ def test_an_argument_that_a_tool_has_given_to_every_entry_is_damage(host: Debian
     script = {
         "KERNEL": kept.kernel,
         "INITRDS": " ".join(kept.initrds),
-        "COMMAND_LINE": as_script(kept.command_line),
+        "COMMAND_LINE": quote_command_line(kept.command_line),
     }
     lines = (f"{name}={shlex.quote(str(value))}\n" for name, value in script.items())
     host.write("/boot/trialboot/known-good.sh", "".join(lines))
@@ -691,30 +691,28 @@ def test_a_replaced_file_is_read_again(host: Debian) -> None:
 
 
 @pytest.mark.parametrize("content", ["", "{", "[]", '"x"', "\x00"])
-def test_a_broken_cache_costs_only_time(host: Debian, content: str) -> None:
+def test_corrupt_hash_cache_is_rebuilt_with_same_result(host: Debian, content: str) -> None:
     first = look(host)
     (host.root / CACHE).write_text(content)
     assert look(host) == first
     assert json.loads((host.root / CACHE).read_text())
 
 
-def test_a_cache_that_cannot_be_written_is_an_error_that_names_it(host: Debian) -> None:
+def test_unwritable_hash_cache_raises_error_with_its_path(host: Debian) -> None:
     (host.root / CACHE).mkdir(parents=True)
     with pytest.raises(StoreError, match=r"content-cache\.json: Is a directory"):
         look(host)
 
 
-def test_a_look_that_is_not_to_be_remembered_leaves_nothing_behind(host: Debian) -> None:
-    taken = snapshot.take(host.host, {})
+def test_outlook_with_remember_false_writes_no_state(host: Debian) -> None:
+    taken = snapshot.take_snapshot(host.host, {})
     first = read_outlook(host.host, Trial(), taken, {}, remember=False)
     assert not (host.root / "var/lib/trialboot").exists()
     assert look(host) == first
 
 
 @pytest.mark.parametrize("line", ["", f"BOOT_IMAGE=/vmlinuz-{OLD} {ARGUMENTS} {BOOT_WORD}=0123"])
-def test_what_kexec_has_started_is_not_taken_for_what_its_command_line_names(
-    host: Debian, line: str
-) -> None:
+def test_running_boot_set_is_unknown_after_foreign_kexec(host: Debian, line: str) -> None:
     host.boots(OLD, command_line=line)
     host.write("/proc/sys/kernel/bootloader_type", "208\n")
     outlook = look(host)
@@ -743,7 +741,7 @@ def built_anew(host: Debian) -> None:
 
 
 @pytest.mark.parametrize("change", [lambda _: None, changed_early, built_anew])
-def test_an_armed_candidate_is_on_trial_whatever_changed_since(
+def test_booted_candidate_is_recognized_even_if_its_files_changed(
     host: Debian, change: Callable[[Debian], None]
 ) -> None:
     trial = armed_and_booted(host)
@@ -752,7 +750,7 @@ def test_an_armed_candidate_is_on_trial_whatever_changed_since(
     assert set_of(look(host, trial).running) == trial.candidate.boot_set
 
 
-def test_a_candidate_that_was_not_next_when_the_machine_went_down_was_not_started(
+def test_candidate_is_unproven_if_another_entry_was_next_at_shutdown(
     host: Debian,
 ) -> None:
     trial = armed_and_booted(host)
@@ -760,12 +758,12 @@ def test_a_candidate_that_was_not_next_when_the_machine_went_down_was_not_starte
     assert trial.candidate is not None
     boot_known_good(host, trial.known_good)
     for entry, told in ((trial.candidate.entry, ""), (EntryId("other"), "next boot was «other»")):
-        foretell(host.host, Foretold(boot=BootId("before"), entry=entry, once=True))
+        save_boot_prediction(host.host, Foretold(boot=BootId("before"), entry=entry, once=True))
         unproven = look(host, trial).unproven
         assert (told in unproven, bool(unproven)) == (True, bool(told))
 
 
-def test_what_was_not_armed_is_not_taken_for_the_candidate(host: Debian) -> None:
+def test_boot_is_not_attributed_to_unarmed_or_mismatching_candidate(host: Debian) -> None:
     trial = armed_and_booted(host)
     assert trial.candidate is not None
     changed_early(host)
@@ -779,7 +777,7 @@ def test_what_was_not_armed_is_not_taken_for_the_candidate(host: Debian) -> None
     host.boots(OLD, boot=NEXT_BOOT, command_line=f"BOOT_IMAGE=/vmlinuz-{NEW} {ARGUMENTS}")
     assert f"but {OLD} runs" in why(look(host, trial).running)
     changed_early(host)
-    boot_sets.drop(host.host, trial.candidate.boot_set.fingerprint, {})
+    boot_sets.delete_boot_set(host.host, trial.candidate.boot_set.fingerprint, {})
     assert told in why(look(host, trial).running)
 
 
@@ -790,7 +788,7 @@ def by_our_kexec(host: Debian, word: str = "00ff") -> None:
     host.write("/proc/sys/kernel/bootloader_type", "208\n")
 
 
-def test_a_trial_that_we_staged_is_known_by_its_token(host: Debian) -> None:
+def test_kexec_trial_is_recognized_by_its_token(host: Debian) -> None:
     trial = armed_and_booted(host)
     assert trial.candidate is not None
     by_our_kexec(host, "another")
@@ -801,7 +799,7 @@ def test_a_trial_that_we_staged_is_known_by_its_token(host: Debian) -> None:
     assert (running.entry, running.boot_set) == (TOP, trial.candidate.boot_set)
 
 
-def test_a_token_that_cannot_be_looked_up_is_not_known(host: Debian) -> None:
+def test_unreadable_kexec_token_file_makes_running_boot_set_unknown(host: Debian) -> None:
     trial = armed_and_booted(host)
     by_our_kexec(host)
     (host.root / "boot/grub/trialboot/trial.env").unlink()
@@ -809,7 +807,7 @@ def test_a_token_that_cannot_be_looked_up_is_not_known(host: Debian) -> None:
     assert "not a file of 1024 bytes" in why(look(host, trial).running)
 
 
-def test_a_word_that_grub_of_ubuntu_adds_names_no_other_entry(host: Debian) -> None:
+def test_ubuntu_vt_handoff_argument_is_ignored_when_matching_entry(host: Debian) -> None:
     host.boots(OLD, command_line=f"BOOT_IMAGE=/vmlinuz-{OLD} {ARGUMENTS} vt.handoff=7")
     assert set_of(look(host).running).release == OLD
 
@@ -817,8 +815,8 @@ def test_a_word_that_grub_of_ubuntu_adds_names_no_other_entry(host: Debian) -> N
 # --- the whole snapshot -------------------------------------------------------------------------
 
 
-def test_a_snapshot_has_all_parts(host: Debian) -> None:
-    taken = snapshot.take(host.host, {})
+def test_snapshot_has_kernel_modules_firmware_and_packages(host: Debian) -> None:
+    taken = snapshot.take_snapshot(host.host, {})
     assert taken.taken_at == "2026-01-02T12:30:15Z"
     assert isinstance(taken.kernel, Kernel)
     assert taken.kernel.release == OLD
@@ -842,7 +840,7 @@ def test_a_part_that_cannot_be_read_is_unknown_and_the_others_are_there(
     host: Debian, path: str, unknown: set[str]
 ) -> None:
     gone(path)(host)
-    taken = snapshot.take(host.host, {})
+    taken = snapshot.take_snapshot(host.host, {})
     parts = ("kernel", "modules", "firmware", "packages")
     told = {name: getattr(taken, name) for name in parts}
     assert {name for name, part in told.items() if isinstance(part, Unknown)} == unknown

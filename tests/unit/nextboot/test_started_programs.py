@@ -39,14 +39,14 @@ def kinds(host: Node) -> list[Kind]:
     return [row.kind for row in changes]
 
 
-def test_a_new_loader_is_a_change_until_it_has_started(host: Node) -> None:
+def test_replaced_boot_loader_is_reported_until_next_boot(host: Node) -> None:
     install(host, "2.04")
     assert kinds(host) == kinds(host) == [Kind.LOADER_REPLACED]
     host.boots(OLD, boot=THIRD_BOOT)
     assert kinds(host) == []
 
 
-def test_a_pair_of_two_builds_that_has_started_is_told_no_more(host: Node) -> None:
+def test_grub_core_and_module_mismatch_is_not_reported_once_booted(host: Node) -> None:
     """Else a reboot daemon that asks `next --exit-code` reboots for ever."""
     install(host, "2.04", boot_sectors=False)
     assert kinds(host) == [Kind.GRUB_MISFIT]
@@ -54,7 +54,7 @@ def test_a_pair_of_two_builds_that_has_started_is_told_no_more(host: Node) -> No
     assert kinds(host) == []
 
 
-def test_a_kernel_that_kexec_started_keeps_the_loader_of_the_boot_before(host: Node) -> None:
+def test_kexec_boot_keeps_boot_loader_record_of_previous_boot(host: Node) -> None:
     install(host, "2.04")
     before = store.load(host.host, RECORD, StartedPrograms)
     host.boots(OLD, boot=THIRD_BOOT)
@@ -64,7 +64,7 @@ def test_a_kernel_that_kexec_started_keeps_the_loader_of_the_boot_before(host: N
     assert store.load(host.host, RECORD, StartedPrograms) == before
 
 
-def test_what_was_replaced_before_the_first_look_is_not_known(host: Node) -> None:
+def test_loader_replaced_before_first_snapshot_is_not_recorded_as_booted(host: Node) -> None:
     host.boots(OLD, boot=THIRD_BOOT, started=1_765_000_000)
     host.look()
     stored = store.load(host.host, RECORD, StartedPrograms)
@@ -72,7 +72,7 @@ def test_what_was_replaced_before_the_first_look_is_not_known(host: Node) -> Non
     assert stored.boot == NEXT_BOOT
 
 
-def test_signatures_are_asked_of_the_image_that_runs(host: Node) -> None:
+def test_unsigned_kernel_after_signed_kernel_is_reported_with_secure_boot(host: Node) -> None:
     """GRUB's first entry has one id, whichever kernel is the newest."""
     host.efi(SecureBoot=b"\1")
     for release, signature in ((OLD, 8), (NEW, 0)):
@@ -88,7 +88,7 @@ def test_signatures_are_asked_of_the_image_that_runs(host: Node) -> None:
     assert Kind.KERNEL_UNSIGNED not in kinds(host)
 
 
-def test_a_kernel_whose_file_has_changed_since_tells_nothing(host: Node) -> None:
+def test_signature_is_not_compared_if_running_kernel_file_has_changed(host: Node) -> None:
     host.efi(SecureBoot=b"\1")
     host.install_next()
     plain = with_efi_stub(kernel_image(NEW, BUILDS[NEW]))

@@ -32,7 +32,7 @@ def show_again(node: Node) -> None:
     node.write("/proc/modules", "".join(lines))
 
 
-def test_a_kernel_that_lacks_only_idle_modules_and_those_of_pods_is_tried(node: Node) -> None:
+def test_kernel_lacking_only_unused_or_pod_loaded_modules_is_tried(node: Node) -> None:
     trial = node.prove()
     node.install_next(without=("coretemp",), other={"nvme_tcp": NVME_TCP})
     assert node.decide(trial).phase is Phase.ARMED
@@ -48,7 +48,7 @@ def test_a_kernel_without_a_module_in_use_is_tried_once_the_module_is_installed(
 
 
 @pytest.mark.parametrize("is_loaded", [True, False])
-def test_a_kernel_that_is_installed_after_a_drain_is_refused_too(
+def test_kernel_lacking_recently_used_module_is_refused_after_drain(
     node: Node, *, is_loaded: bool
 ) -> None:
     trial = node.prove()

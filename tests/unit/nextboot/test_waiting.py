@@ -6,13 +6,13 @@ import pytest
 
 from tests.unit.nextboot.snapshots import ENTRY_OF_OLD, boot_kept, boot_known_good, look, upgrade
 from tests.unit.workers.debian_host import NEW, NEXT_BOOT, debian
-from trialboot.core.gate.armed import candidate_of
+from trialboot.core.gate.armed import to_fleet_candidate
 from trialboot.core.gate.board import Membership, Waiting
 from trialboot.core.loaders.grub import format_environment
 from trialboot.core.loaders.menu import INSTEAD_WORD, KNOWN_GOOD
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import Phase
-from trialboot.nextboot.waiting import asks_others
+from trialboot.nextboot.waiting import needs_fleet_permission
 from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
 
@@ -40,7 +40,7 @@ def learned(trial):
     return replace(trial, boot=NEXT_BOOT, running=running)
 
 
-def test_what_waits_is_pending_and_is_not_what_the_loader_boots(host, trial):
+def test_waiting_candidate_is_reported_as_pending_one_shot(host, trial):
     outlook = look(host, trial)
     assert (outlook.once, outlook.once_pending) == (trial.candidate, True)
     assert outlook.running.entry == KNOWN_GOOD
@@ -49,21 +49,21 @@ def test_what_waits_is_pending_and_is_not_what_the_loader_boots(host, trial):
     assert (gone.once, gone.once_pending) == (None, False)
 
 
-def test_somebodys_one_shot_is_told_once_the_trial_knows_this_boot(host, trial):
+def test_foreign_one_shot_is_reported_once_current_boot_is_recorded(host, trial):
     host.write("/boot/grub/grubenv", format_environment({"next_entry": ENTRY_OF_OLD}))
     assert look(host, trial).once == trial.candidate
     assert look(host, learned(trial)).once.entry == ENTRY_OF_OLD
     assert look(host, learned(trial)).once_pending
 
 
-def test_a_menu_that_cannot_be_read_does_not_end_the_waiting(host, trial):
+def test_waiting_candidate_stays_pending_if_menu_is_unreadable(host, trial):
     (host.root / "boot/grub/grub.cfg").unlink()
     for known in (trial, learned(trial)):
         assert look(host, known).once_pending
     assert "grub.cfg" in look(host, learned(trial)).once.why
 
 
-def test_a_one_shot_that_failed_was_not_that_of_what_waits(host, trial):
+def test_grub_fallback_is_not_attributed_to_waiting_candidate(host, trial):
     boot_known_good(host, trial.known_good, f" {INSTEAD_WORD}=fallback")
     assert look(host, trial).instead == ""
     assert look(host, replace(trial, phase=Phase.STEADY)).instead == "fallback"
@@ -72,18 +72,18 @@ def test_a_one_shot_that_failed_was_not_that_of_what_waits(host, trial):
 # --- what others know it by ---------------------------------------------------------------------
 
 
-def test_a_change_has_a_name_that_is_the_same_on_other_nodes(host, trial):
-    candidate = candidate_of(look(host, trial))
+def test_fleet_like_setting_changes_cohort_but_not_change_parts(host, trial):
+    candidate = to_fleet_candidate(look(host, trial))
     assert candidate.parts == (f"kernel {NEW} #1 SMP",)
     host.write("/etc/trialboot/trialboot.toml", '[fleet]\nlike = "gpu"\n')
-    labelled = candidate_of(look(host, trial))
+    labelled = to_fleet_candidate(look(host, trial))
     assert labelled.parts == candidate.parts
     assert labelled.like != candidate.like
 
 
-def test_a_node_that_has_just_joined_a_cluster_names_no_kind(host, trial):
+def test_node_with_cni_but_no_contract_has_empty_cohort(host, trial):
     host.write("/etc/cni/net.d/05-cilium.conflist", '{"plugins": [{"type": "cilium-cni"}]}')
-    candidate = candidate_of(look(host, trial))
+    candidate = to_fleet_candidate(look(host, trial))
     assert candidate.parts
     assert candidate.like == ""
 
@@ -92,14 +92,14 @@ def test_a_node_that_has_just_joined_a_cluster_names_no_kind(host, trial):
     ("path", "text"),
     [("/etc/trialboot/trialboot.toml", "[fleet\n"), (CONTRACTS, "half a record")],
 )
-def test_a_node_of_unknown_kind_has_no_candidate(host, trial, path, text):
-    assert candidate_of(look(host, trial))
+def test_no_fleet_candidate_if_config_or_contract_is_unreadable(host, trial, path, text):
+    assert to_fleet_candidate(look(host, trial))
     host.write(path, text)
-    assert candidate_of(look(host, trial)) is None
+    assert to_fleet_candidate(look(host, trial)) is None
 
 
 def test_without_a_change_there_is_no_candidate(host):
-    assert candidate_of(look(host)) is None
+    assert to_fleet_candidate(look(host)) is None
 
 
 # --- does a reboot need leave? ------------------------------------------------------------------
@@ -121,4 +121,4 @@ def test_a_reboot_needs_permission_where_there_is_a_board_or_a_lock(
 ):
     store.save(host.host, store.MEMBERSHIP, Membership(seen=seen))
     host.write("/etc/trialboot/trialboot.toml", configuration)
-    assert asks_others(host.host) is asks
+    assert needs_fleet_permission(host.host) is asks

@@ -128,19 +128,19 @@ TROUBLES: Final[Mapping[str, tuple[int, Story]]] = {
 
 
 @pytest.mark.parametrize("alert", TROUBLES)
-def test_an_alert_fires_for_its_trouble_alone(tmp_path: Path, alert: str) -> None:
+def test_each_node_fault_fires_only_its_own_alert(tmp_path: Path, alert: str) -> None:
     after, story = TROUBLES[alert]
     stories = {"worker-7": [(BEFORE, HEALTHY), *story], "worker-8": [(2 * BEFORE, HEALTHY)]}
     play(tmp_path, stories, quiet=BEFORE + after - 1, then=[f"{alert} worker-7"])
 
 
-def test_a_page_that_is_an_hour_old_is_as_good_as_none(tmp_path: Path) -> None:
+def test_hour_old_metrics_fire_daemon_dead_alert(tmp_path: Path) -> None:
     stories = {"worker-7": [(5, HEALTHY), (90, STUCK)]}
     play(tmp_path, stories, quiet=4 + 60 + 10, then=["TrialbootDaemonDead worker-7"])
 
 
 @pytest.mark.parametrize("shown", [ARMED, ON_TRIAL])
-def test_a_node_that_stays_away_from_its_trial_is_told_from_one_that_is_off(
+def test_node_lost_in_trial_fires_not_back_instead_of_gone_alert(
     tmp_path: Path, shown: dict[str, Any]
 ) -> None:
     stories = {"worker-7": [(9, shown), (30, GONE)], "worker-8": [(9, HEALTHY), (30, GONE)]}
@@ -148,14 +148,14 @@ def test_a_node_that_stays_away_from_its_trial_is_told_from_one_that_is_off(
     play(tmp_path, stories, quiet=28, then=fired)
 
 
-def test_two_nodes_that_fail_with_one_release_stop_its_rollout(tmp_path: Path) -> None:
+def test_release_fails_alert_needs_two_failed_nodes(tmp_path: Path) -> None:
     once = {"worker-7": [(9, HEALTHY), (9, STATES["condemned"])], "worker-8": [(18, HEALTHY)]}
     play(tmp_path, once, quiet=15, then=[])
     twice = {**once, "worker-8": [(12, HEALTHY), (6, STATES["condemned"])]}
     play(tmp_path, twice, quiet=11, then=["TrialbootReleaseFails"])
 
 
-def test_faults_that_the_known_good_shares_are_not_counted_against_a_release(
+def test_shared_faults_do_not_fire_release_fails_alert(
     tmp_path: Path,
 ) -> None:
     doubts = compared(Phase.CONDEMNED, Control.DOUBTED)
@@ -167,20 +167,20 @@ def test_faults_that_the_known_good_shares_are_not_counted_against_a_release(
     play(tmp_path, stories, quiet=8, then=fired)
 
 
-def test_a_change_that_failed_elsewhere_is_told_once_for_the_cluster(tmp_path: Path) -> None:
+def test_fleet_stopped_alert_fires_once_per_cluster(tmp_path: Path) -> None:
     story = [(10, HEALTHY), (20, STATES["stopped"])]
     stories = {"worker-7": story, "worker-8": story}
     play(tmp_path, stories, quiet=9, then=["TrialbootFleetStopped"])
 
 
-def test_a_node_that_does_not_say_how_it_went_is_told_after_an_hour(tmp_path: Path) -> None:
+def test_trial_without_result_for_an_hour_fires_fleet_silent_alert(tmp_path: Path) -> None:
     """The others know since when it tries, so that a look at one page is enough."""
     early = waits_for_fleet(Answer.WAIT, trying_since="2026-01-01T11:01:00Z")
     story = [(10, early), (20, STATES["silent"])]
     play(tmp_path, {"worker-7": story, "worker-8": story}, quiet=9, then=["TrialbootFleetSilent"])
 
 
-def test_a_week_of_waiting_is_told_whatever_is_rebooted_meanwhile(tmp_path: Path) -> None:
+def test_fleet_waits_alert_fires_after_a_week_despite_reboots(tmp_path: Path) -> None:
     day = 24 * 60
     waits, away = (waits_for_fleet(answer) for answer in (Answer.WAIT, Answer.AWAY))
     not_asked = node(Phase.ARMED, is_member=True, no_permission="not asked yet")
@@ -190,7 +190,7 @@ def test_a_week_of_waiting_is_told_whatever_is_rebooted_meanwhile(tmp_path: Path
     play(tmp_path, stories, quiet=7 * day - 15, then=["TrialbootFleetWaits worker-7"], every=15)
 
 
-def test_a_fleet_on_one_kernel_is_told_after_a_day(tmp_path: Path) -> None:
+def test_alert_fires_after_all_nodes_run_same_kernel_for_a_day(tmp_path: Path) -> None:
     day = 24 * 60
     stories = {f"worker-{number}": [(day + 6, HEALTHY)] for number in range(3)}
     play(tmp_path, stories, quiet=day - 5, then=["TrialbootOneKernel"], every=5)
@@ -198,7 +198,7 @@ def test_a_fleet_on_one_kernel_is_told_after_a_day(tmp_path: Path) -> None:
     play(tmp_path, mixed, quiet=day, then=[], every=5)
 
 
-def test_a_check_that_is_not_tried_for_a_day_is_told_once_for_the_cluster(tmp_path: Path) -> None:
+def test_check_not_tried_for_a_day_fires_one_alert_per_cluster(tmp_path: Path) -> None:
     day = 24 * 60
     story = [(day + 20, STATES["untried"])]
     play(
@@ -229,13 +229,13 @@ HEALTHY_STORIES: Final[Mapping[str, Story]] = {
 
 
 @pytest.mark.parametrize("name", HEALTHY_STORIES)
-def test_nothing_fires_through_a_healthy(tmp_path: Path, name: str) -> None:
+def test_no_alert_fires_during_healthy_reboot_trial_or_restart(tmp_path: Path, name: str) -> None:
     story = [(BEFORE, HEALTHY), *HEALTHY_STORIES[name]]
     minutes = sum(length for length, _ in story)
     play(tmp_path, {"worker-7": story, "worker-8": story}, quiet=minutes - 2, then=[])
 
 
-def test_every_rule_has_a_story_a_severity_and_an_entry_in_the_runbook() -> None:
+def test_every_rule_has_test_severity_and_runbook_entry() -> None:
     others = {"TrialbootNotBack", "TrialbootReleaseFails"}
     others |= {"TrialbootOneKernel", "TrialbootNotTried"}
     others |= {f"TrialbootFleet{name}" for name in ("Stopped", "Silent", "Waits")}

@@ -11,7 +11,7 @@ from tests.unit.recorded import compare
 BASH = completions.FOLDER / "bash/trialboot"
 
 
-def test_the_completions_are_those_of_the_parser() -> None:
+def test_completion_files_match_argument_parser() -> None:
     for name, make in completions.FILES.items():
         compare(completions.FOLDER / name, make())
 
@@ -28,7 +28,7 @@ def test_the_completions_are_those_of_the_parser() -> None:
         (["config", "--check", str(BASH)[:-3]], str(BASH)),
     ],
 )
-def test_bash_offers_what_fits(typed: list[str], offered: str) -> None:
+def test_bash_completes_commands_options_and_paths(typed: list[str], offered: str) -> None:
     words = " ".join(f"'{word}'" for word in ["trialboot", *typed])
     script = f"source {BASH}; COMP_WORDS=({words}); COMP_CWORD={len(typed)}; _trialboot"
     done = run("/bin/bash", "-c", f'{script}; echo "${{COMPREPLY[@]}}"')
@@ -38,7 +38,7 @@ def test_bash_offers_what_fits(typed: list[str], offered: str) -> None:
 @pytest.mark.parametrize(
     ("shell", "name"), [("zsh", "zsh/_trialboot"), ("fish", "fish/trialboot.fish")]
 )
-def test_the_other_shells_can_read_theirs(shell: str, name: str) -> None:
+def test_zsh_and_fish_completions_have_valid_syntax(shell: str, name: str) -> None:
     if not shutil.which(shell):
         pytest.skip(f"{shell} is not installed")
     assert run(shell, "-n", completions.FOLDER / name) == SILENT

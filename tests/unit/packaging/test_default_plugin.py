@@ -9,7 +9,7 @@ from tests.fakes.module_files import program
 from tests.unit.boot_hosts import BootHost, controlled_fedora
 from tests.unit.loaders.bls_host import NEW, OLD, environment, install
 from tests.unit.packaging.scripts import DASH, ROOT, SILENT, run
-from trialboot.core.loaders.menu import KNOWN_GOOD, Resolved, next_entry, wanted_entry
+from trialboot.core.loaders.menu import KNOWN_GOOD, ResolvedEntry, next_entry, wanted_entry
 from trialboot.loaders.grub_bls import GrubBls
 
 PLUGIN = ROOT / "packaging/kernel-install/21-trialboot-default.install"
@@ -42,7 +42,7 @@ def run_plugin(host: BootHost, verb: str = "add") -> None:
     assert run(DASH, "-uc", text, *words, PATH=path) == SILENT
 
 
-def test_the_known_good_stays_the_default_and_the_new_kernel_is_what_is_wanted(
+def test_kernel_install_keeps_known_good_default_and_marks_new_kernel_wanted(
     host: BootHost,
 ) -> None:
     loader = install(host)
@@ -50,8 +50,8 @@ def test_the_known_good_stays_the_default_and_the_new_kernel_is_what_is_wanted(
     add_kernel(host)
     menu = loader.state()
     first, wanted = next_entry(menu), wanted_entry(menu)
-    assert isinstance(first, Resolved)
-    assert isinstance(wanted, Resolved)
+    assert isinstance(first, ResolvedEntry)
+    assert isinstance(wanted, ResolvedEntry)
     assert (first.entry.id, wanted.entry.id) == (KNOWN_GOOD, NEW)
     left = environment(host)
     loader.make_default(KNOWN_GOOD)
@@ -73,14 +73,14 @@ def test_last_plugin_restores_a_default_that_fedora_sets_late(host: BootHost) ->
     assert (values["saved_entry"], values["trialboot_admin_saved"]) == (KNOWN_GOOD, NEW)
 
 
-def test_a_host_that_has_its_own_default_keeps_it(host: BootHost) -> None:
+def test_plugin_leaves_default_alone_when_known_good_is_not_pinned(host: BootHost) -> None:
     add_kernel(host)
     install(host)
     add_kernel(host)
     assert environment(host) == {"boot_success": "1", "saved_entry": NEW}
 
 
-def test_nothing_happens_without_our_entry_or_without_grub(host: BootHost) -> None:
+def test_plugin_is_noop_on_remove_or_without_known_good_entry_or_grub(host: BootHost) -> None:
     install(host).make_default(KNOWN_GOOD)
     entry = host.root / f"boot/loader/entries/{KNOWN_GOOD}.conf"
     entry.rename(entry.with_suffix(".away"))

@@ -21,7 +21,7 @@ def objects() -> dict[str, Any]:
     return {each["kind"]: each for each in found}
 
 
-def test_the_board_is_where_the_agent_looks_for_it() -> None:
+def test_board_configmap_name_and_namespace_match_the_code() -> None:
     found = objects()
     board = found["ConfigMap"]["metadata"]
     assert (board["namespace"], board["name"]) == (NAMESPACE, NAME)
@@ -48,7 +48,7 @@ def test_all_nodes_may_read_and_change_the_board_and_nothing_else() -> None:
     }
 
 
-def test_the_policy_knows_the_entry_that_the_agent_writes() -> None:
+def test_admission_policy_matches_board_entry_key_and_size_limit() -> None:
     policy = objects()["ValidatingAdmissionPolicy"]["spec"]
     own = next(each["expression"] for each in policy["variables"] if each["name"] == "own")
     assert own.startswith(f"'{entry_key('')}' + ")

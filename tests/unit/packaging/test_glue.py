@@ -8,7 +8,16 @@ from pathlib import Path
 import pytest
 
 from tests.unit.packaging.scripts import DASH, ROOT, SILENT, run, with_places, write_program
-from trialboot.config import Boot, Config, Fleet, MayReboot, Node, Prove, Verify, parse_config
+from trialboot.config import (
+    BootConfig,
+    Config,
+    FleetConfig,
+    MayRebootConfig,
+    NodeConfig,
+    ProveConfig,
+    VerifyConfig,
+    parse_config,
+)
 
 HOOK = "/usr/lib/trialboot/package-hook"
 NOTICE = "/usr/lib/trialboot/package-notice"
@@ -28,7 +37,7 @@ def apt_configuration(folder: Path) -> list[str]:
     return said.splitlines()
 
 
-def test_apt_reads_our_configuration_as_it_is_meant(tmp_path: Path) -> None:
+def test_apt_config_registers_hook_and_notice_in_order(tmp_path: Path) -> None:
     dump = apt_configuration(tmp_path)
     assert f'DPkg::Pre-Install-Pkgs:: "{HOOK} begin 2>/dev/null || true";' in dump
     assert f'DPkg::Tools::Options::{HOOK}::Version "3";' in dump
@@ -38,7 +47,7 @@ def test_apt_reads_our_configuration_as_it_is_meant(tmp_path: Path) -> None:
     ], "the notice comes after the end of what it tells of"
 
 
-def test_every_line_for_apt_begins_with_its_program_and_survives_its_absence(
+def test_apt_hook_lines_start_with_program_and_succeed_if_it_is_missing(
     tmp_path: Path,
 ) -> None:
     dump = apt_configuration(tmp_path)
@@ -51,7 +60,7 @@ def test_every_line_for_apt_begins_with_its_program_and_survives_its_absence(
         assert run("/bin/sh", "-c", absent) == SILENT
 
 
-def test_our_lines_for_apt_come_before_those_of_others() -> None:
+def test_apt_config_file_sorts_before_other_packages_hooks() -> None:
     (name,) = (path.name for path in (ROOT / "packaging/apt").iterdir())
     assert all(name < other for other in ("05etckeeper", "20packagekit", "99needrestart"))
 
@@ -102,7 +111,7 @@ def furnish(place: Path, known_good: str = WHOLE, **contents: str) -> None:
         ("", {}, THEIRS),
     ],
 )
-def test_grub_does_not_save_by_itself_what_is_picked_while_a_known_good_is_kept(
+def test_grub_defaults_are_overridden_only_with_complete_known_good(
     tmp_path: Path, known_good: str, contents: dict[str, str], settings: list[str]
 ) -> None:
     furnish(tmp_path, known_good, **contents)
@@ -110,7 +119,7 @@ def test_grub_does_not_save_by_itself_what_is_picked_while_a_known_good_is_kept(
 
 
 @pytest.mark.parametrize("name", ["known-good.sh", "09_trialboot", "kernel", "initrd", "second"])
-def test_the_hosts_default_is_its_own_where_our_entry_is_not_written(
+def test_host_grub_default_is_kept_when_known_good_entry_cannot_be_generated(
     tmp_path: Path, name: str
 ) -> None:
     furnish(tmp_path)
@@ -125,7 +134,7 @@ def test_the_hosts_default_is_its_own_where_our_entry_is_not_written(
     ("partitions", "settings", "told"),
     [("A1B2-C3D4\n", THEIRS, ""), ("", OURS, "no known-good entry in the menu")],
 )
-def test_the_menus_of_proxmox_boot_tool_are_the_hosts_own(
+def test_grub_menu_managed_by_proxmox_boot_tool_is_not_changed(
     tmp_path: Path, partitions: str, settings: list[str], told: str
 ) -> None:
     furnish(tmp_path)
@@ -161,18 +170,18 @@ def entry_of(place: Path, known_good: str) -> str:
     return menu
 
 
-def test_the_entry_loads_the_device_tree_that_was_kept(tmp_path: Path) -> None:
+def test_known_good_grub_entry_loads_kept_device_tree(tmp_path: Path) -> None:
     menu = entry_of(tmp_path, f"{WHOLE}DEVICETREE={{0}}/kernel\n")
     assert menu.endswith(f"\n\tdevicetree\t{tmp_path}/kernel\n}}\n")
     assert "devicetree" not in entry_of(tmp_path, WHOLE)
     assert entry_of(tmp_path, f"{WHOLE}DEVICETREE={{0}}/gone\n") == ""
 
 
-def test_a_damaged_file_of_the_known_good_fails_no_update_of_the_menu(tmp_path: Path) -> None:
+def test_corrupt_known_good_file_does_not_fail_grub_mkconfig(tmp_path: Path) -> None:
     assert entry_of(tmp_path, "KERNEL={0}/kernel\nINITRDS='\n") == ""
 
 
-def test_the_release_of_a_kernel_ends_no_title(tmp_path: Path) -> None:
+def test_kernel_release_is_quoted_in_grub_entry(tmp_path: Path) -> None:
     menu = entry_of(tmp_path, f'{WHOLE}RELEASE="6.1-it\'s; reboot"\n')
     release = r"6.1-it'\''s; reboot"
     assert f"menuentry 'trialboot: known-good {release} (kept)' --class" in menu
@@ -188,7 +197,7 @@ def test_the_release_of_a_kernel_ends_no_title(tmp_path: Path) -> None:
     ],
 )
 @pytest.mark.parametrize("name", ["debian/trialboot.postinst", "packaging/rpm/trialboot.spec"])
-def test_an_upgrade_starts_the_daemon_though_another_service_never_comes_up(
+def test_upgrade_starts_daemon_whose_start_job_is_stuck_waiting(
     tmp_path: Path,
     name: str,
     job: str,
@@ -211,7 +220,7 @@ def test_an_upgrade_starts_the_daemon_though_another_service_never_comes_up(
     assert (said.exists() and start in said.read_text().splitlines()) is asked
 
 
-def test_dpkg_calls_the_hook_and_survives_its_absence() -> None:
+def test_dpkg_config_calls_hook_and_ignores_its_failure() -> None:
     lines = (ROOT / "packaging/dpkg/trialboot").read_text().splitlines()
     assert [line for line in lines if not line.startswith("#")] == [
         f"pre-invoke={HOOK} dpkg-begin 2>/dev/null || true",
@@ -233,7 +242,7 @@ KERNEL_HOOKS = {
 
 @pytest.mark.parametrize("told", KERNEL_HOOKS)
 @pytest.mark.parametrize("status", [0, 1, 77])
-def test_a_kernel_hook_leaves_its_tag_and_cannot_fail(
+def test_kernel_hook_passes_its_tag_to_package_hook_and_never_fails(
     tmp_path: Path, told: str, status: int
 ) -> None:
     said = tmp_path / "said"
@@ -250,7 +259,9 @@ def test_a_kernel_hook_is_silent_when_the_package_is_gone(tmp_path: Path, told: 
 
 
 @pytest.mark.parametrize("verb", ["", "inspect", "list"])
-def test_other_verbs_of_kernel_install_are_none_of_ours(tmp_path: Path, verb: str) -> None:
+def test_kernel_install_verbs_other_than_add_and_remove_are_ignored(
+    tmp_path: Path, verb: str
+) -> None:
     write_program(tmp_path / "package-hook", f"touch {tmp_path}/called")
     assert _run_kernel_hook(tmp_path, "kernel-install/x", BY_KERNEL_INSTALL, verb) == SILENT
     assert not (tmp_path / "called").exists()
@@ -278,7 +289,7 @@ def _run_kernel_hook(folder: Path, name: str, source: str, verb: str) -> tuple[i
         ("x" * 5000, "x" * 2000),
     ],
 )
-def test_the_message_of_the_day_says_what_the_daemon_wrote(
+def test_motd_script_prints_daemon_message_sanitized_and_truncated(
     tmp_path: Path, motd: str | None, said: str
 ) -> None:
     place = tmp_path / "motd"
@@ -291,7 +302,7 @@ def test_the_message_of_the_day_says_what_the_daemon_wrote(
         assert done == (0, "" if output else said, "")
 
 
-def test_the_bus_lets_everybody_look_and_only_root_act() -> None:
+def test_dbus_policy_gives_non_root_users_read_only_access() -> None:
     root = ET.parse(ROOT / "packaging/dbus/org.trialboot1.conf").getroot()  # noqa: S314  ours
     ours, others = root.findall("policy")
     assert ours.attrib == {"user": "root"}
@@ -306,7 +317,7 @@ def test_the_bus_lets_everybody_look_and_only_root_act() -> None:
     ]
 
 
-def test_the_shipped_configuration_says_the_defaults() -> None:
+def test_shipped_config_lists_every_key_with_its_default() -> None:
     text = (ROOT / "packaging/trialboot.toml").read_text()
     assert parse_config(text) == Config()
     keys = [line.removeprefix("#") for line in text.splitlines() if _is_key(line)]
@@ -314,7 +325,18 @@ def test_the_shipped_configuration_says_the_defaults() -> None:
     named = {key.partition(" = ")[0] for key in keys if " = " in key}
     assert named == {
         "mode",
-        *(f.name for kind in (Boot, Verify, Prove, Node, Fleet, MayReboot) for f in fields(kind)),
+        *(
+            f.name
+            for kind in (
+                BootConfig,
+                VerifyConfig,
+                ProveConfig,
+                NodeConfig,
+                FleetConfig,
+                MayRebootConfig,
+            )
+            for f in fields(kind)
+        ),
     }
 
 
@@ -323,7 +345,7 @@ def _is_key(line: str) -> bool:
     return bool(line) and not line.startswith("# ") and line != "#"
 
 
-def test_the_versions_agree() -> None:
+def test_changelog_pyproject_and_module_versions_match() -> None:
     first = (ROOT / "debian/changelog").read_text().splitlines()[0]
     version = first[first.index("(") + 1 : first.index(")")]
     assert f'\nversion = "{version}"\n' in (ROOT / "pyproject.toml").read_text()

@@ -42,7 +42,9 @@ def place(tmp_path: Path) -> Place:
 
 
 @pytest.mark.parametrize("event", EVENTS)
-def test_where_dracut_is_a_link_becomes_a_copy(place: Place, event: str) -> None:
+def test_hard_linked_initrd_becomes_copy_when_dracut_is_installed(
+    place: Place, event: str
+) -> None:
     place.dracut.touch()
     # apt has told already, and calls dpkg.
     place.run(event, env={"DPKG_FRONTEND_LOCKED": "true"})
@@ -52,13 +54,13 @@ def test_where_dracut_is_a_link_becomes_a_copy(place: Place, event: str) -> None
     assert place.kept.stat() == before
 
 
-def test_without_dracut_it_stays_a_link(place: Place) -> None:
+def test_initrd_stays_hard_linked_without_dracut(place: Place) -> None:
     place.run("begin")
     assert not place.is_own()
 
 
 @pytest.mark.parametrize(("blocks", "is_own"), [(1, False), (2, True)])
-def test_the_run_keeps_as_much_room_as_the_copy_takes(
+def test_initrd_is_copied_only_if_twice_its_size_is_free(
     place: Place, blocks: int, *, is_own: bool
 ) -> None:
     place.dracut.touch()
@@ -74,7 +76,7 @@ def test_only_the_copy_is_synced_not_all_file_systems(place: Place, tmp_path: Pa
     assert set((tmp_path / "said").read_text().split()) == {"-d"}
 
 
-def test_what_is_not_copied_onto_the_disk_stays_as_it_is(place: Place) -> None:
+def test_failed_copy_sync_or_rename_leaves_hard_link_intact(place: Place) -> None:
     place.dracut.touch()
     for name in ("cp", "sync", "mv"):
         command = write_program(place.bin / name, "exit 1")

@@ -78,7 +78,7 @@ def purged(place: Place) -> Place:
 
 
 @pytest.mark.parametrize("event", ENDS)
-def test_after_a_purge_the_whole_tree_is_put_back_as_links(place: Place, event: str) -> None:
+def test_purged_module_tree_is_restored_as_hard_links(place: Place, event: str) -> None:
     place.kept.chmod(0o755)
     shutil.rmtree(place.tree)
     place.run(event)
@@ -92,9 +92,7 @@ def test_after_a_purge_the_whole_tree_is_put_back_as_links(place: Place, event: 
 
 
 @pytest.mark.parametrize("event", ENDS)
-def test_after_a_removal_modules_dep_stands_alone_and_is_filled_up(
-    place: Place, event: str
-) -> None:
+def test_partly_removed_module_tree_is_completed(place: Place, event: str) -> None:
     shutil.rmtree(place.tree / "kernel")
     (place.tree / "updates").mkdir()
     (place.tree / "updates/dkms.ko").write_text("built here")
@@ -102,7 +100,7 @@ def test_after_a_removal_modules_dep_stands_alone_and_is_filled_up(
     assert place.has() == {**FILES, "updates/dkms.ko": "built here"}
 
 
-def test_what_is_there_is_never_written_over(place: Place) -> None:
+def test_restore_does_not_overwrite_existing_modules(place: Place) -> None:
     (place.tree / "modules.dep").unlink()
     newer = place.tree / "kernel/a.ko.dpkg-new"
     newer.write_text("a newer build")
@@ -113,7 +111,7 @@ def test_what_is_there_is_never_written_over(place: Place) -> None:
 
 
 @pytest.mark.parametrize("event", ENDS)
-def test_where_nothing_is_missing_no_process_is_started_for_it(place: Place, event: str) -> None:
+def test_complete_module_tree_spawns_no_restore_process(place: Place, event: str) -> None:
     assert place.count_processes(event) == 1  # the mv of the note
     assert not (place.root / "kept" / FINGERPRINT / "modules-restored").exists()
 
@@ -127,12 +125,14 @@ def test_where_nothing_is_missing_no_process_is_started_for_it(place: Place, eve
         ("dpkg-end", "kernel:postrm.d/zzz-trialboot:6.1.0-56-amd64"),
     ],
 )
-def test_it_waits_for_the_end_of_the_run(purged: Place, event: str, action: str) -> None:
+def test_modules_are_not_restored_before_package_run_ends(
+    purged: Place, event: str, action: str
+) -> None:
     purged.run(event, env={"DPKG_HOOK_ACTION": action})
     assert not purged.tree.exists()
 
 
-def test_dpkg_below_apt_leaves_it_to_apts_own_end(purged: Place) -> None:
+def test_dpkg_called_by_apt_does_not_restore_modules(purged: Place) -> None:
     purged.run("dpkg-end", env={"DPKG_FRONTEND_LOCKED": "true", "DPKG_HOOK_ACTION": "purge"})
     assert not purged.tree.exists()
 
@@ -154,7 +154,7 @@ def test_dpkg_below_apt_leaves_it_to_apts_own_end(purged: Place) -> None:
         "\x00\xff\n" * 5,
     ],
 )
-def test_what_is_not_understood_is_left_alone(purged: Place, lines: str) -> None:
+def test_invalid_known_good_file_restores_nothing(purged: Place, lines: str) -> None:
     purged.pin(lines.format(purged.root))
     before = sorted(purged.root.rglob("*"))
     purged.run("end")
@@ -162,7 +162,7 @@ def test_what_is_not_understood_is_left_alone(purged: Place, lines: str) -> None
     assert after == before
 
 
-def test_a_host_without_a_known_good_is_left_alone(purged: Place) -> None:
+def test_nothing_is_restored_without_known_good(purged: Place) -> None:
     purged.firmware.rmdir()
     purged.known_good.unlink()
     purged.run("end")
@@ -171,7 +171,7 @@ def test_a_host_without_a_known_good_is_left_alone(purged: Place) -> None:
 
 
 @pytest.mark.parametrize("event", ENDS)
-def test_the_folder_that_kept_firmware_is_bound_on_comes_back(place: Place, event: str) -> None:
+def test_removed_firmware_mount_point_is_recreated(place: Place, event: str) -> None:
     """dpkg removes it with the last package that has a file in it."""
     place.firmware.rmdir()
     place.run(event)
@@ -186,7 +186,7 @@ def test_modules_are_restored_at_boot_before_boot_is_mounted(purged: Place) -> N
     assert list(purged.spool.iterdir()) == []
 
 
-def test_a_mark_that_cannot_be_written_keeps_neither_the_modules_nor_the_note(
+def test_unwritable_marker_does_not_prevent_restore_or_spool_note(
     purged: Place,
 ) -> None:
     """Many hosts have /usr read-only again when the hook runs."""
@@ -196,14 +196,14 @@ def test_a_mark_that_cannot_be_written_keeps_neither_the_modules_nor_the_note(
     assert len(list(purged.spool.glob("*.ev"))) == 1
 
 
-def test_a_boot_set_kept_without_modules_is_left_alone(purged: Place) -> None:
+def test_nothing_is_restored_for_boot_set_kept_without_modules(purged: Place) -> None:
     shutil.rmtree(purged.kept)
     purged.run("end")
     assert not purged.tree.exists()
 
 
 @pytest.mark.parametrize("whole", [True, False])
-def test_drafts_of_those_who_were_killed_are_swept(place: Place, *, whole: bool) -> None:
+def test_temp_trees_of_interrupted_restores_are_removed(place: Place, *, whole: bool) -> None:
     for end in (".package-hook", ".draft"):
         draft = place.trees / f".{RELEASE}{end}/kernel"
         draft.mkdir(parents=True)
@@ -216,7 +216,7 @@ def test_drafts_of_those_who_were_killed_are_swept(place: Place, *, whole: bool)
 
 
 @pytest.mark.parametrize("release", [RELEASE, f"'{RELEASE}'"])
-def test_it_needs_no_spool_and_the_values_may_stand_in_quotes(purged: Place, release: str) -> None:
+def test_restore_works_without_spool_and_with_quoted_values(purged: Place, release: str) -> None:
     purged.spool.rmdir()
     purged.pin(f"RELEASE={release}\nFINGERPRINT='{FINGERPRINT}'\n")
     purged.run("end")
@@ -231,7 +231,7 @@ STOPS = {
 
 
 @pytest.mark.parametrize("fails", STOPS)
-def test_a_restore_that_a_full_disk_cuts_short_leaves_no_draft(purged: Place, fails: str) -> None:
+def test_restore_failing_on_full_disk_leaves_no_temp_tree(purged: Place, fails: str) -> None:
     for name in ("cp", "mv", "rm"):
         stop = STOPS[name] if name == fails else ""
         write_program(purged.bin / name, f'PATH=/usr/bin:/bin\n{stop}\nexec {name} "$@"')
@@ -242,7 +242,7 @@ def test_a_restore_that_a_full_disk_cuts_short_leaves_no_draft(purged: Place, fa
 
 
 @pytest.mark.skipif(not Path("/dev/shm").is_dir(), reason="no second file system at hand")
-def test_it_copies_where_links_are_refused(place: Place) -> None:
+def test_restore_falls_back_to_copying_across_file_systems(place: Place) -> None:
     far = Path(f"/dev/shm/trialboot-hook-{os.getpid()}")
     if far.parent.stat().st_dev == place.kept.stat().st_dev:
         pytest.skip("no second file system at hand")

@@ -59,7 +59,7 @@ def write(boot: Path, name: str, text: str = ENTRY) -> Path:
         (NEW, {"ENTRY_TOKEN": "fedora", "MACHINE_ID": MACHINE}),
     ],
 )
-def test_the_new_entry_has_none_of_our_words(
+def test_trialboot_kernel_parameters_are_stripped_from_new_entry(
     tmp_path: Path, name: str, names: dict[str, str]
 ) -> None:
     entry = write(tmp_path, name)
@@ -70,7 +70,7 @@ def test_the_new_entry_has_none_of_our_words(
     assert [path.name for path in entry.parent.iterdir()] == [name]
 
 
-def test_the_boot_partition_may_be_another_one(tmp_path: Path) -> None:
+def test_entry_is_found_under_kernel_install_boot_root(tmp_path: Path) -> None:
     entry = write(tmp_path / "efi", NEW)
     add(tmp_path / "elsewhere", BOOT_ROOT=f"{tmp_path}/efi")
     assert entry.read_text() == CLEAN
@@ -87,14 +87,16 @@ def test_the_boot_partition_may_be_another_one(tmp_path: Path) -> None:
         ("remove", NEW, ENTRY),
     ],
 )
-def test_other_entries_are_not_written(tmp_path: Path, verb: str, name: str, text: str) -> None:
+def test_unrelated_or_clean_entries_are_not_rewritten(
+    tmp_path: Path, verb: str, name: str, text: str
+) -> None:
     entry = write(tmp_path, name, text)
     before = entry.stat()
     add(tmp_path, verb)
     assert (entry.read_text(), entry.stat().st_ino) == (text, before.st_ino)
 
 
-def test_the_words_for_kept_trees_act_in_the_second_initrd_alone() -> None:
+def test_only_second_initrd_script_reads_firmware_parameter() -> None:
     """It is loaded by the known-good's entry: in another one the words do nothing."""
     files = [path for path in (ROOT / "packaging").rglob("*") if path.is_file()]
     reading = {path for path in files if b"trialboot.firmware=" in path.read_bytes()}
@@ -105,14 +107,14 @@ def test_the_words_for_kept_trees_act_in_the_second_initrd_alone() -> None:
     ]
 
 
-def test_a_line_that_had_only_our_words_goes(tmp_path: Path) -> None:
+def test_options_line_with_only_trialboot_parameters_is_removed(tmp_path: Path) -> None:
     """GRUB stops reading an entry at a key without a value."""
     entry = write(tmp_path, NEW, f"options {WORDS}\nlinux /x\n")
     add(tmp_path)
     assert entry.read_text() == "linux /x\n"
 
 
-def test_a_disk_that_takes_no_write_fails_nobody(tmp_path: Path) -> None:
+def test_write_failure_leaves_entry_unchanged_and_exits_zero(tmp_path: Path) -> None:
     entry = write(tmp_path, NEW)
     (entry.parent / f".{entry.name}.draft").mkdir()
     (entry.parent / f".{entry.name}.draft/{entry.name}").mkdir()
@@ -122,7 +124,9 @@ def test_a_disk_that_takes_no_write_fails_nobody(tmp_path: Path) -> None:
 
 @pytest.mark.skipif(not SYSTEMDS.exists(), reason="systemd's own plugin is not installed")
 @pytest.mark.parametrize("tries", ["", "3"])
-def test_what_systemds_own_plugin_has_inherited_is_removed(tmp_path: Path, tries: str) -> None:
+def test_parameters_copied_from_proc_cmdline_by_systemd_plugin_are_stripped(
+    tmp_path: Path, tries: str
+) -> None:
     boot = tmp_path / "boot"
     (boot / MACHINE / RELEASE).mkdir(parents=True)
     (tmp_path / "linux").write_text("new")

@@ -8,7 +8,7 @@ from tests.fakes.folder import folder_host, write
 from tests.unit.packaging.scripts import ROOT, SILENT, run
 from trialboot.core.facts import BootId
 from trialboot.core.loaders.menu import KNOWN_GOOD
-from trialboot.core.loaders.systemd_boot import format_text
+from trialboot.core.loaders.systemd_boot import encode_string_variable
 from trialboot.core.trial.marks import Mark
 from trialboot.nextboot.boot_marks import MARKS, read_marks
 
@@ -41,7 +41,7 @@ def leave(root: Path) -> tuple[Mark, ...]:
     return read_marks(folder_host(root), BootId("a later one"))
 
 
-def test_a_boot_names_its_kernel_and_command_line(root: Path) -> None:
+def test_mark_records_kernel_release_and_command_line(root: Path) -> None:
     (mark,) = leave(root)
     assert (mark.boot, mark.release) == (BOOT, "6.12.117-amd64")
     assert mark.command_line == FILES["proc/cmdline"].rstrip("\n")
@@ -53,10 +53,12 @@ def test_a_boot_names_its_kernel_and_command_line(root: Path) -> None:
     ("variable", "selected"),
     [("TrialBoot-known-good.conf", KNOWN_GOOD), ("debian-6.12.conf", "debian-6.12.conf")],
 )
-def test_systemd_boot_says_which_entry_it_took(root: Path, variable: str, selected: str) -> None:
+def test_mark_records_entry_selected_by_systemd_boot(
+    root: Path, variable: str, selected: str
+) -> None:
     place = root / SELECTED
     place.parent.mkdir(parents=True)
-    place.write_bytes(b"\x06\0\0\0" + format_text(variable))
+    place.write_bytes(b"\x06\0\0\0" + encode_string_variable(variable))
     assert leave(root)[0].selected == selected
 
 
@@ -68,7 +70,7 @@ def test_systemd_boot_says_which_entry_it_took(root: Path, variable: str, select
         (".autorelabel", "an SELinux relabelling"),
     ],
 )
-def test_a_boot_for_other_work_says_so(root: Path, place: str, need: str) -> None:
+def test_mark_records_offline_update_or_selinux_relabel(root: Path, place: str, need: str) -> None:
     (root / "etc").mkdir()
     if place == ".autorelabel":
         (root / place).touch()
@@ -79,14 +81,16 @@ def test_a_boot_for_other_work_says_so(root: Path, place: str, need: str) -> Non
     assert leave(root)[0].needed_by == need
 
 
-def test_a_host_that_boots_for_years_keeps_the_first_marks(root: Path) -> None:
+def test_no_mark_is_added_once_sixteen_exist(root: Path) -> None:
     for number in range(16):
         (root / MARKS[1:] / f"{number}.mark").write_text("end\n")
     assert BOOT not in {mark.boot for mark in leave(root)}
 
 
 @pytest.mark.parametrize("spoilt", ["folder", "boot"])
-def test_what_cannot_be_written_or_read_holds_nothing_up(root: Path, spoilt: str) -> None:
+def test_missing_folder_or_invalid_boot_id_exits_silently_without_mark(
+    root: Path, spoilt: str
+) -> None:
     if spoilt == "folder":
         (root / MARKS[1:]).rmdir()
     else:

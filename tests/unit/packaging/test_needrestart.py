@@ -12,7 +12,7 @@ for my $unit (@ARGV) {
 """
 
 
-def test_all_workers_are_spared_and_the_defaults_stay() -> None:
+def test_needrestart_excludes_workers_and_keeps_its_default_exclusions() -> None:
     units = {path.name for path in (ROOT / "systemd").glob("*.service")} | {"dbus.service"}
     settings = ROOT / "packaging/needrestart/trialboot.conf"
     code, spared, complaint = run("perl", "-e", SPARED, settings, *units)

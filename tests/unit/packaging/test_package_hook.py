@@ -12,11 +12,11 @@ import pytest
 from tests.unit.packaging.scripts import DASH, ROOT, SILENT, Hook, run, write_program
 from tests.unit.recorded import compare
 from trialboot.core.facts import BootId
-from trialboot.core.packages.change import BOOT_PACKAGES, touches_boot
+from trialboot.core.packages.change import BOOT_PACKAGES, has_boot_package
 from trialboot.core.packages.transaction import State
 from trialboot.core.packages.transactions import add_notes, leaders_to_check
 from trialboot.host.door import Host
-from trialboot.readers.spool import FOLDER, read_alive, read_notes
+from trialboot.readers.spool import FOLDER, find_live_pids, read_notes
 
 EVENTS = ("begin", "end", "dpkg-begin", "dpkg-end")
 CONFIGURATION = 'VERSION 3\nAcquire::http::Proxy=http://user:secret@proxy\nDir="/"\n\n'
@@ -47,7 +47,7 @@ def place(tmp_path: Path) -> Place:
     return Place(tmp_path)
 
 
-def test_a_note_says_what_when_and_who(place: Place) -> None:
+def test_spool_note_records_event_time_and_caller(place: Place) -> None:
     place.run("end", env={"SUDO_USER": "ann", "DPKG_HOOK_ACTION": "install"})
     note = place.note()
     values = dict(line.split("=", 1) for line in note[:-1])
@@ -64,25 +64,25 @@ def test_a_note_says_what_when_and_who(place: Place) -> None:
     assert place.names() == [name]
 
 
-def test_the_plan_is_kept_and_the_configuration_is_not(place: Place) -> None:
+def test_note_stores_package_plan_but_not_apt_configuration(place: Place) -> None:
     place.run("begin", CONFIGURATION + ACT + "\n" + ACT)
     assert place.note().count(f"pkg={ACT.strip()}") == 2
     assert "secret" not in "".join(place.note())
     assert "Acquire" not in "".join(place.note())
 
 
-def test_an_older_protocol_without_an_empty_line_stores_nothing_of_it(place: Place) -> None:
+def test_input_in_older_apt_protocol_is_not_stored(place: Place) -> None:
     place.run("begin", "/var/cache/apt/archives/secret.deb\n" * 3)
     assert place.note()[-2].startswith("sudo_user=")
 
 
 @pytest.mark.parametrize("event", ["end", "dpkg-begin", "dpkg-end"])
-def test_only_begin_reads_what_it_is_given(place: Place, event: str) -> None:
+def test_only_begin_event_reads_plan_from_stdin(place: Place, event: str) -> None:
     place.run(event, CONFIGURATION + ACT)
     assert "pkg=" not in "\n".join(place.note())
 
 
-def test_a_long_plan_is_kept_whole_and_quickly(place: Place) -> None:
+def test_plan_of_5000_packages_is_stored_completely_and_quickly(place: Place) -> None:
     plan = CONFIGURATION + "".join(LINE.format(n, n) for n in range(5000))
     started = time.monotonic()
     place.run("begin", plan)
@@ -92,7 +92,7 @@ def test_a_long_plan_is_kept_whole_and_quickly(place: Place) -> None:
     assert place.note()[-1] == "end"
 
 
-def test_an_endless_plan_is_cut_and_says_so(place: Place) -> None:
+def test_oversized_plan_is_truncated_and_marked(place: Place) -> None:
     place.run("begin", CONFIGURATION + "a\n" * 10_050)
     assert place.note()[-2:] == ["cut=10000", "end"]
     assert len(place.note()) < 10_020
@@ -100,13 +100,13 @@ def test_an_endless_plan_is_cut_and_says_so(place: Place) -> None:
 
 @pytest.mark.parametrize("event", EVENTS)
 @pytest.mark.parametrize("spool", ["/proc/sys", "/sys/kernel", "/dev/null", "/nothing/is/here"])
-def test_a_spool_that_takes_no_file_is_no_trouble(place: Place, event: str, spool: str) -> None:
+def test_unwritable_spool_does_not_fail_hook(place: Place, event: str, spool: str) -> None:
     place.move(spool=spool)  # refuses a new file to root as well
     place.run(event, CONFIGURATION + ACT)
     assert not Path("/nothing").exists()
 
 
-def test_a_full_disk_leaves_no_note_that_looks_whole(place: Place) -> None:
+def test_full_disk_leaves_no_partial_note(place: Place) -> None:
     mounted = 'mount -t tmpfs -o size=8k tmpfs "$0" && dash "$1" begin && ls "$0"'
     own = ["/usr/bin/unshare", "--mount", "--map-root-user", "/bin/sh", "-c", mounted]
     done = run(*own, place.spool, place.script, given=CONFIGURATION + ACT * 1000)
@@ -115,7 +115,7 @@ def test_a_full_disk_leaves_no_note_that_looks_whole(place: Place) -> None:
     assert done == SILENT, "nor one that counts against the spool's limit"
 
 
-def test_a_spool_that_nobody_reads_stops_growing(place: Place) -> None:
+def test_spool_is_capped_at_2000_notes(place: Place) -> None:
     for number in range(1999):
         (place.spool / f"{number}.ev").touch()
     place.run("end")
@@ -125,12 +125,12 @@ def test_a_spool_that_nobody_reads_stops_growing(place: Place) -> None:
 
 
 @pytest.mark.parametrize("event", EVENTS)
-def test_an_image_below_another_root_is_not_this_host(place: Place, event: str) -> None:
+def test_run_with_dpkg_root_writes_no_note(place: Place, event: str) -> None:
     place.run(event, CONFIGURATION + ACT, {"DPKG_ROOT": "/target"})
     assert place.names() == []
 
 
-def test_dpkg_below_apt_is_silent_because_apt_tells(place: Place) -> None:
+def test_dpkg_called_by_apt_writes_no_note(place: Place) -> None:
     for event in ("dpkg-begin", "dpkg-end"):
         place.run(event, env={"DPKG_FRONTEND_LOCKED": "true"})
     assert place.names() == []
@@ -139,19 +139,19 @@ def test_dpkg_below_apt_is_silent_because_apt_tells(place: Place) -> None:
 
 
 @pytest.mark.parametrize("event", EVENTS)
-def test_closed_descriptors_do_not_matter(place: Place, event: str) -> None:
+def test_note_is_written_with_standard_descriptors_closed(place: Place, event: str) -> None:
     closed = 'exec dash "$0" "$1" <&- >&- 2>&-'
     assert run("/bin/sh", "-c", closed, place.script, event) == SILENT
     assert place.note()[-1] == "end"
 
 
-def test_a_value_with_a_line_break_makes_no_line_of_its_own(place: Place) -> None:
+def test_newline_in_environment_value_cannot_inject_note_lines(place: Place) -> None:
     place.run("end", env={"DPKG_HOOK_ACTION": "a\npkg=evil", "SUDO_USER": "b\nend"})
     assert place.note()[-3:] == ["action=", "sudo_user=", "end"]
 
 
 @pytest.mark.parametrize("words", [[], ["nonsense"], ["uncover"], ["../../etc/x"], [""]])
-def test_unknown_events_are_nothing(place: Place, words: list[str]) -> None:
+def test_unknown_events_are_ignored(place: Place, words: list[str]) -> None:
     assert run(DASH, place.script, *words) == SILENT
     assert place.names() == []
 
@@ -177,7 +177,7 @@ def status(name: str, parent: object) -> str:
     return f"Name:\t{name}\nUmask:\t0022\nState:\tS (sleeping)\nPPid:\t{parent}\nUid:\t0\n"
 
 
-def test_the_ancestors_are_told_from_the_parent_up(place: Place) -> None:
+def test_note_lists_ancestor_processes_starting_with_parent(place: Place) -> None:
     place.run("end")
     found = chain(place).split()
     own = Path("/proc/self/comm").read_text().strip()
@@ -188,7 +188,7 @@ def test_the_ancestors_are_told_from_the_parent_up(place: Place) -> None:
     assert not any(each.startswith(("0:", "1:")) for each in found)
 
 
-def test_the_chain_ends_below_the_first_process(place: Place, tmp_path: Path) -> None:
+def test_ancestor_chain_excludes_pid_1(place: Place, tmp_path: Path) -> None:
     apt = status("apt-get", 1)
     processes(place, tmp_path, parent=status("sh", 40), p40=apt, p1=status("init", 0))
     place.run("end")
@@ -202,7 +202,9 @@ def test_the_chain_ends_below_the_first_process(place: Place, tmp_path: Path) ->
         *("-n", "%s%n", "\u00e4\u2028", "end", ""),
     ],
 )
-def test_a_hostile_name_makes_no_word_of_its_own(place: Place, tmp_path: Path, name: str) -> None:
+def test_hostile_process_name_is_sanitized_in_ancestor_chain(
+    place: Place, tmp_path: Path, name: str
+) -> None:
     processes(place, tmp_path, parent=status(name, 40), p40=status("sudo", 1))
     place.run("begin", CONFIGURATION + ACT)
     assert re.fullmatch(rf"{os.getpid()}:[A-Za-z0-9._+-]* 40:sudo", chain(place))
@@ -210,27 +212,29 @@ def test_a_hostile_name_makes_no_word_of_its_own(place: Place, tmp_path: Path, n
 
 
 @pytest.mark.parametrize("parent", ["", "x", "-1", "0", "99999999999999999999999", "a b", "40;ls"])
-def test_a_parent_that_is_none_ends_the_chain(place: Place, tmp_path: Path, parent: str) -> None:
+def test_invalid_parent_pid_ends_ancestor_chain(place: Place, tmp_path: Path, parent: str) -> None:
     processes(place, tmp_path, parent=status("sh", parent))
     place.run("end")
     assert chain(place).split()[0] == f"{os.getpid()}:sh"
     assert len(chain(place).split()) <= 3
 
 
-def test_a_ring_of_parents_is_climbed_only_so_far(place: Place, tmp_path: Path) -> None:
+def test_cyclic_ancestor_chain_stops_at_eight_entries(place: Place, tmp_path: Path) -> None:
     processes(place, tmp_path, parent=status("sh", os.getpid()))
     place.run("end")
     assert chain(place).split() == [f"{os.getpid()}:sh"] * 8
 
 
-def test_without_proc_the_note_is_whole_all_the_same(place: Place, tmp_path: Path) -> None:
+def test_note_is_complete_without_proc(place: Place, tmp_path: Path) -> None:
     place.move(processes=tmp_path / "nothing")
     place.run("begin", CONFIGURATION + ACT)
     assert chain(place) == f"{os.getpid()}:"
     assert place.note()[-1] == "end"
 
 
-def test_all_cycles_of_one_run_are_one_transaction(place: Place, tmp_path: Path) -> None:
+def test_repeated_hook_calls_of_one_apt_run_form_one_transaction(
+    place: Place, tmp_path: Path
+) -> None:
     """A shell that calls itself apt-get plays it, as deep as apt calls its hooks."""
     spool = tmp_path / FOLDER.lstrip("/")
     spool.mkdir(parents=True)
@@ -244,7 +248,7 @@ def test_all_cycles_of_one_run_are_one_transaction(place: Place, tmp_path: Path)
     host = Host(root=tmp_path)
     notes = read_notes(host).notes
     boot = BootId(notes[0].boot)
-    alive = read_alive(Host(), leaders_to_check((), notes))
+    alive = find_live_pids(Host(), leaders_to_check((), notes))
     (only,) = add_notes((), notes, boot=boot, uptime=0.0, alive=alive, locked=False)
     assert (only.manager, only.leader.name, only.cycles) == ("apt", "apt-get", 3)
     assert (only.state, only.planned) == (State.CLOSED, ("libfoo1",))
@@ -253,7 +257,7 @@ def test_all_cycles_of_one_run_are_one_transaction(place: Place, tmp_path: Path)
 # --- what it starts, and what it leaves for the notice ------------------------------------------
 
 
-def test_it_starts_one_awk_and_one_mv_and_asks_nobody(place: Place, tmp_path: Path) -> None:
+def test_hook_spawns_only_one_awk_and_one_mv(place: Place, tmp_path: Path) -> None:
     """A shell opens no socket by itself: without another process it reaches no daemon."""
     said = tmp_path / "said"
     place.move(PATH=place.bin)
@@ -274,7 +278,7 @@ def test_without_awk_only_the_plan_is_missing(place: Place) -> None:
     assert "pkg=" not in "\n".join(place.note())
 
 
-def test_the_hook_and_the_daemon_know_the_same_packages() -> None:
+def test_hook_and_daemon_use_same_boot_package_patterns() -> None:
     file = ROOT / "packaging/dpkg/package-hook"
     before, begin, rest = file.read_text(encoding="utf-8").partition("\nboot_packages='^(")
     _, end, after = rest.partition(")$'\n")
@@ -298,25 +302,25 @@ def test_the_hook_and_the_daemon_know_the_same_packages() -> None:
         ),
     ],
 )
-def test_a_plan_that_touches_what_boots_is_marked(place: Place, name: str) -> None:
+def test_boot_flag_is_set_only_for_plan_with_boot_package(place: Place, name: str) -> None:
     plan = f"{CONFIGURATION}{ACT}{name} 1 amd64 same < 2 amd64 same /l.deb\n{ACT}"
     place.run("begin", plan)
-    assert place.mark.exists() is touches_boot([name])
+    assert place.mark.exists() is has_boot_package([name])
     assert len(place.note()) == 9 + 3 + 1
 
 
-def test_only_the_name_counts(place: Place) -> None:
+def test_boot_flag_depends_on_package_name_not_file_name(place: Place) -> None:
     place.run("begin", f"{CONFIGURATION}libc6 1 amd64 same < 2 amd64 same /linux-image-6.1.deb\n")
     assert not place.mark.exists()
 
 
-def test_a_mark_of_a_run_that_was_aborted_is_taken_back_by_the_next(place: Place) -> None:
+def test_stale_boot_flag_is_removed_by_next_run(place: Place) -> None:
     place.mark.touch()
     place.run("begin", CONFIGURATION + ACT)
     assert not place.mark.exists()
 
 
-def test_the_mark_is_made_again_at_the_end(place: Place) -> None:
+def test_end_event_refreshes_mtime_of_existing_boot_flag(place: Place) -> None:
     place.run("end")
     assert not place.mark.exists()
     place.mark.touch()
@@ -329,7 +333,7 @@ def test_the_mark_is_made_again_at_the_end(place: Place) -> None:
 
 
 @pytest.mark.parametrize("event", EVENTS)
-def test_without_a_place_for_the_mark_there_is_none(place: Place, event: str) -> None:
+def test_missing_run_folder_skips_boot_flag_but_writes_note(place: Place, event: str) -> None:
     place.mark.parent.rmdir()
     place.run(event, CONFIGURATION + "linux-image-1 1 a s < 2 a s /l.deb\n")
     assert len(place.names()) == 1

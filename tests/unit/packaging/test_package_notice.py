@@ -73,21 +73,21 @@ def place(tmp_path: Path) -> Place:
     return Place(tmp_path)
 
 
-def test_it_is_silent_where_nothing_of_the_boot_was_touched(place: Place) -> None:
+def test_nothing_is_printed_if_no_boot_package_changed(place: Place) -> None:
     place.answer()
     place.mark.unlink()
     assert place.run() == ""
 
 
 @pytest.mark.parametrize("answer", [SAID, ""])
-def test_an_answer_that_is_there_is_said_at_once(place: Place, answer: str) -> None:
+def test_available_notice_is_printed_without_waiting(place: Place, answer: str) -> None:
     place.answer(answer)
     place.on_sleep("1010.05")
     assert place.run() == answer
     assert place.turns() == 0
 
 
-def test_an_answer_is_waited_for(place: Place) -> None:
+def test_script_polls_until_daemon_writes_notice(place: Place) -> None:
     place.mark.touch()
     place.on_sleep(
         "1010.05", "1010.15", "1010.95", then=f"printf 'It changes.\\n' >{place.notice}"
@@ -97,7 +97,7 @@ def test_an_answer_is_waited_for(place: Place) -> None:
     assert place.slept.read_text() == "0.1\n" * 3
 
 
-def test_an_old_answer_is_none(place: Place) -> None:
+def test_stale_notice_is_replaced_by_fallback_message(place: Place) -> None:
     place.answer(newer=False)
     place.on_sleep("1011.45")
     assert place.run() == WITHOUT_ANSWER
@@ -114,7 +114,7 @@ def test_an_old_answer_is_none(place: Place) -> None:
         ("1-end.ev", ["1010.05", "1010.24", "1010.25", "1010.35"], 3),
     ],
 )
-def test_it_waits_for_a_second_and_a_half_and_less_where_no_daemon_takes_the_note(
+def test_wait_ends_after_1500_ms_or_sooner_if_spool_is_not_consumed(
     place: Place, spooled: str, clocks: list[str], turns: int
 ) -> None:
     place.mark.touch()
@@ -127,7 +127,7 @@ def test_it_waits_for_a_second_and_a_half_and_less_where_no_daemon_takes_the_not
 @pytest.mark.parametrize(
     "clock", ["", "soon\n", "x" * 5000, "\0\1", "9.9.99", "-1.00", f"{'9' * 99}.00"]
 )
-def test_a_clock_that_is_none_ends_the_waiting_all_the_same(place: Place, clock: str) -> None:
+def test_wait_is_bounded_with_unparsable_uptime(place: Place, clock: str) -> None:
     place.mark.touch()
     place.clock.write_text(clock)
     write_program(place.bin / "sleep", f"echo >>{place.slept}")
@@ -135,7 +135,7 @@ def test_a_clock_that_is_none_ends_the_waiting_all_the_same(place: Place, clock:
     assert place.turns() <= 15
 
 
-def test_without_a_sleep_it_ends_too(place: Place) -> None:
+def test_missing_sleep_command_ends_wait_with_fallback_message(place: Place) -> None:
     place.mark.touch()
     write_program(place.bin / "sleep", "exit 127")
     assert place.run() == WITHOUT_ANSWER
@@ -151,12 +151,14 @@ def test_without_a_sleep_it_ends_too(place: Place) -> None:
         (b"-n\n%s\\n$(id)\n", "-n\n%s\\n$(id)\n"),
     ],
 )
-def test_an_answer_is_said_in_five_plain_lines(place: Place, answer: bytes, said: str) -> None:
+def test_notice_is_limited_to_five_lines_without_control_characters(
+    place: Place, answer: bytes, said: str
+) -> None:
     place.answer(answer)
     assert place.run() == said
 
 
-def test_an_answer_that_is_no_file_is_no_trouble(place: Place) -> None:
+def test_directory_in_place_of_notice_prints_nothing(place: Place) -> None:
     place.answer()
     place.notice.unlink()
     place.notice.mkdir()
@@ -167,7 +169,7 @@ def test_an_answer_that_is_no_file_is_no_trouble(place: Place) -> None:
 
 @pytest.mark.parametrize("answered", [True, False])
 @pytest.mark.parametrize("end", ["", ">/dev/full", ">&-", "<&- >&- 2>&-", "| true"])
-def test_where_nobody_listens_it_ends_well(place: Place, end: str, *, answered: bool) -> None:
+def test_closed_or_full_stdout_still_exits_zero(place: Place, end: str, *, answered: bool) -> None:
     place.answer(newer=answered)
     place.on_sleep("1099.00")
     line = f"{{ {DASH} {place.script}; echo $? >{place.folder}/code; }} {end}"
@@ -178,7 +180,7 @@ def test_where_nobody_listens_it_ends_well(place: Place, end: str, *, answered: 
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGHUP, signal.SIGTERM])
-def test_ctrl_c_ends_the_waiting_and_not_the_run(place: Place, number: signal.Signals) -> None:
+def test_signal_ends_wait_with_exit_code_zero(place: Place, number: signal.Signals) -> None:
     place.mark.touch()
     sent = place.slept.with_name("sent")
     # However slow this machine is: the wait goes on until the signal is there.

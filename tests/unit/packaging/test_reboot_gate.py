@@ -25,7 +25,7 @@ def fires(name: str, minute: int, summary: str = "", **labels: str) -> dict[str,
     return {"alertname": name, "eval_time": f"{minute}m", "exp_alerts": [alert] if summary else []}
 
 
-def test_no_reboot_begins_while_a_node_or_an_agent_is_missing(tmp_path: Path) -> None:
+def test_gate_alerts_fire_for_not_ready_node_and_incomplete_daemonset(tmp_path: Path) -> None:
     ready = {"condition": "Ready", "status": "true"}
     agents = {"namespace": "kube-system", "daemonset": "cilium"}
     node, daemon_set = "kube_node_status_condition", "kube_daemonset_status_number_unavailable"
@@ -52,7 +52,7 @@ def test_no_reboot_begins_while_a_node_or_an_agent_is_missing(tmp_path: Path) ->
     promtool("test", "rules", str(tmp_path / "test.yml"))
 
 
-def test_no_alert_keeps_kured_from_the_reboots_that_end_it() -> None:
+def test_kured_filter_ignores_alerts_that_would_block_reboots_forever() -> None:
     """Nodes that wait for their turn get it by the reboots of others."""
     pattern = kured.values()["configuration"]["alertFilterRegexp"]
     ignored = {alert for alert in rules() if re.fullmatch(pattern, alert)}

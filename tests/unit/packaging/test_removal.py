@@ -54,7 +54,7 @@ def before_removal(root: Path, name: str, release: str) -> tuple[int, str, str]:
         (("boot/efi/trialboot/aa/linux",), True),
     ],
 )
-def test_the_boot_loader_is_given_back_where_something_may_be_ours(
+def test_removal_restores_boot_loader_only_if_it_may_have_been_changed(
     tmp_path: Path,
     name: str,
     there: tuple[str, ...],
@@ -72,7 +72,7 @@ def test_the_boot_loader_is_given_back_where_something_may_be_ours(
         (SPEC, ("grub2-editenv - unset saved_entry", "grub2-editenv - unset next_entry")),
     ],
 )
-def test_a_boot_loader_that_was_not_given_back_is_told_with_commands(
+def test_failed_boot_loader_restore_prints_manual_commands(
     tmp_path: Path, name: str, commands: tuple[str, ...]
 ) -> None:
     write(tmp_path, "var/lib/trialboot/decision.json")
@@ -100,7 +100,7 @@ def vault(root: Path, menu: str | None) -> None:
 
 
 @pytest.mark.parametrize("menu", [None, THEIRS, ""])
-def test_a_purge_takes_all_away(tmp_path: Path, menu: str | None) -> None:
+def test_purge_removes_all_trialboot_files(tmp_path: Path, menu: str | None) -> None:
     vault(tmp_path, menu)
     for partition in ("boot", "efi", "boot/efi"):
         write(tmp_path, f"{partition}/loader/entries/trialboot-known-good.conf")
@@ -110,7 +110,7 @@ def test_a_purge_takes_all_away(tmp_path: Path, menu: str | None) -> None:
     assert left == []
 
 
-def test_a_partition_that_cannot_be_written_fails_no_purge(tmp_path: Path) -> None:
+def test_purge_succeeds_despite_unwritable_esp(tmp_path: Path) -> None:
     """As an ESP that is automounted, and whose disk is gone."""
     vault(tmp_path, None)
     (tmp_path / "bin").mkdir()
@@ -123,7 +123,9 @@ def test_a_partition_that_cannot_be_written_fails_no_purge(tmp_path: Path) -> No
 
 
 @pytest.mark.parametrize("menu", [OURS, "directory"])
-def test_a_purge_keeps_what_the_menu_may_still_boot(tmp_path: Path, menu: str) -> None:
+def test_purge_keeps_boot_set_that_grub_menu_may_still_reference(
+    tmp_path: Path, menu: str
+) -> None:
     vault(tmp_path, menu)
     restored = "lib/modules/1-gone/modules.dep"
     write(tmp_path, "usr/lib/trialboot/kept/aa/modules/1-gone/modules.dep")
@@ -141,7 +143,7 @@ def test_a_purge_keeps_what_the_menu_may_still_boot(tmp_path: Path, menu: str) -
 
 
 @pytest.mark.parametrize(("works", "told"), [(True, False), (False, True)])
-def test_the_menu_is_made_anew_before_the_vault_goes(
+def test_grub_menu_is_regenerated_before_vault_is_deleted(
     tmp_path: Path,
     works: bool,
     told: bool,

@@ -13,7 +13,7 @@ import pytest
 from tests.fakes.folder import folder_host
 from tests.fakes.spooled import take_notes
 from tests.unit.packaging.scripts import DASH, ROOT, run, write_program
-from trialboot.core.packages.note import Note
+from trialboot.core.packages.note import HookNote
 
 OURS = "/usr/lib/trialboot"
 QUESTION = '{"op":"get","domain":"trans_packages","args":{"output":["action","full_nevra"]}}\n'
@@ -54,7 +54,7 @@ class Place:
     def flag(self) -> bool:
         return (self.state / "plan-touches-boot").exists()
 
-    def notes(self) -> tuple[Note, ...]:
+    def notes(self) -> tuple[HookNote, ...]:
         return take_notes(folder_host(self.folder))
 
 
@@ -66,7 +66,7 @@ def place(tmp_path: Path) -> Place:
 # --- dnf5 ----------------------------------------------------------------------------------------
 
 
-def test_the_actions_use_no_option_newer_than_the_oldest_plugin() -> None:
+def test_dnf5_actions_use_only_options_of_oldest_actions_plugin() -> None:
     lines = (ROOT / "packaging/dnf/trialboot.actions").read_text().splitlines()
     actions = [line.split(":", 4) for line in lines if not line.startswith("#")]
     assert [[callback, command] for callback, *_, command in actions] == [
@@ -98,7 +98,7 @@ def _reply(*names: str, action: str = "I") -> str:
 
 
 @pytest.mark.parametrize("separators", [None, (",", ":")], ids=["", "without blanks"])
-def test_dnf5_is_asked_one_question_and_its_answer_is_the_plan(
+def test_dnf5_hook_queries_transaction_once_and_records_plan(
     place: Place, separators: tuple[str, str] | None
 ) -> None:
     reply = json.loads(_reply("a", "lib-b++"))
@@ -118,7 +118,7 @@ def test_dnf5_is_asked_one_question_and_its_answer_is_the_plan(
         *(("Z", ("a Z 0:1.0-1.x86_64",)), ("C", ())),
     ],
 )
-def test_letters_are_words_as_the_plugin_of_dnf4_has_them(
+def test_dnf5_action_letters_map_to_dnf4_action_names(
     place: Place, letter: str, steps: tuple[str, ...]
 ) -> None:
     _dnf5(place, "begin", _reply("a", action=letter))
@@ -135,13 +135,13 @@ def test_letters_are_words_as_the_plugin_of_dnf4_has_them(
         _reply("a").replace('"I"', "7"),
     ],
 )
-def test_an_answer_that_is_no_plan_leaves_a_note_all_the_same(place: Place, reply: str) -> None:
+def test_invalid_dnf5_reply_writes_note_with_empty_plan(place: Place, reply: str) -> None:
     assert _dnf5(place, "begin", reply) == (QUESTION, "")
     (note,) = place.notes()
     assert (note.event, note.whole, note.packages) == ("begin", True, ())
 
 
-def test_a_long_answer_is_kept_whole_and_quickly(place: Place) -> None:
+def test_long_dnf5_reply_is_stored_completely_and_quickly(place: Place) -> None:
     started = time.monotonic()
     _dnf5(place, "begin", _reply(*(f"package-{number}" for number in range(3000))))
     assert time.monotonic() - started < 5
@@ -149,7 +149,7 @@ def test_a_long_answer_is_kept_whole_and_quickly(place: Place) -> None:
     assert spooled.read_text().count("\npkg=package-") == 3000
 
 
-def test_dnf5_keeps_the_pipe_open_and_is_not_waited_for(place: Place) -> None:
+def test_dnf5_hook_exits_without_waiting_for_stdin_eof(place: Place) -> None:
     hook = place.copy("packaging/dnf/dnf5-hook", "dnf5-hook")
     with subprocess.Popen(
         [DASH, str(hook), "begin"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
@@ -163,23 +163,23 @@ def test_dnf5_keeps_the_pipe_open_and_is_not_waited_for(place: Place) -> None:
     assert len(place.notes()) == 1
 
 
-def test_the_end_asks_nothing_and_shows_the_notice_apart(place: Place) -> None:
+def test_dnf5_end_hook_sends_no_query_and_prints_notice_to_stderr(place: Place) -> None:
     assert _dnf5(place, "end") == ("", "\nlook\nnoise\n")
     (note,) = place.notes()
     assert (note.event, note.whole, note.packages) == ("end", True, ())
 
 
 @pytest.mark.parametrize("notice", ["exit 0", "echo half; exit 1", "kill -9 $$", "exec false"])
-def test_a_notice_with_nothing_to_say_or_in_trouble_is_not_shown(
-    place: Place, notice: str
-) -> None:
+def test_dnf5_hook_prints_nothing_for_empty_or_failed_notice(place: Place, notice: str) -> None:
     write_program(place.notice, notice)
     assert _dnf5(place, "end") == ("", "")
 
 
 @pytest.mark.parametrize("event", ["begin", "end"])
 @pytest.mark.parametrize("absent", ["hook", "notice", "spool", "state"])
-def test_dnf5_is_not_troubled_by_what_is_missing(place: Place, event: str, absent: str) -> None:
+def test_dnf5_hook_tolerates_missing_scripts_and_folders(
+    place: Place, event: str, absent: str
+) -> None:
     path: Path = getattr(place, absent)
     path.rename(path.with_name("moved"))
     out, _ = _dnf5(place, event, _reply("kernel-core"))
@@ -188,7 +188,7 @@ def test_dnf5_is_not_troubled_by_what_is_missing(place: Place, event: str, absen
 
 
 @pytest.mark.parametrize("event", ["", "x", "--help"])
-def test_another_word_for_the_hook_of_dnf5_does_nothing(place: Place, event: str) -> None:
+def test_dnf5_hook_ignores_unknown_argument(place: Place, event: str) -> None:
     assert _dnf5(place, event) == ("", "")
     assert place.notes() == ()
 
@@ -239,7 +239,7 @@ def _dnf4(place: Place, items: list[_Item], *, root: str = "/", ends: bool = Tru
     return complaint
 
 
-def test_the_plugin_is_written_for_old_pythons_and_needs_nothing_but_dnf() -> None:
+def test_dnf4_plugin_parses_as_python_3_7_and_imports_only_stdlib_and_dnf() -> None:
     text = (ROOT / "packaging/dnf/trialboot.py").read_text()
     tree = ast.parse(text, feature_version=(3, 7))
     named = {
@@ -251,7 +251,7 @@ def test_the_plugin_is_written_for_old_pythons_and_needs_nothing_but_dnf() -> No
     }
 
 
-def test_dnf4_tells_its_plan_and_its_end(place: Place) -> None:
+def test_dnf4_plugin_writes_begin_note_with_plan_and_end_note(place: Place) -> None:
     assert _dnf4(place, PLAN) == "look\nnoise\n"
     begin, end = place.notes()
     assert (begin.event, begin.whole) == ("begin", True)
@@ -263,7 +263,7 @@ def test_dnf4_tells_its_plan_and_its_end(place: Place) -> None:
     assert (end.event, end.whole, end.packages) == ("end", True, ())
 
 
-def test_a_transaction_that_failed_has_an_end_too(place: Place) -> None:
+def test_failed_dnf4_transaction_still_writes_end_note(place: Place) -> None:
     assert _dnf4(place, PLAN, ends=False) == "look\nnoise\n"
     assert [note.event for note in place.notes()] == ["begin", "end"]
 
@@ -273,7 +273,7 @@ def test_a_transaction_that_failed_has_an_end_too(place: Place) -> None:
     [([], "/"), (PLAN[-1:], "/"), (PLAN, "/mnt/image")],
     ids=["nothing planned", "a changed reason alone", "another root than this host's"],
 )
-def test_what_changes_nothing_here_is_not_told(
+def test_dnf4_transaction_that_does_not_change_host_writes_no_note(
     place: Place, items: list[_Item], root: str
 ) -> None:
     assert _dnf4(place, items, root=root) == ""
@@ -281,7 +281,7 @@ def test_what_changes_nothing_here_is_not_told(
 
 
 @pytest.mark.parametrize("absent", ["hook", "notice", "spool", "state"])
-def test_dnf4_is_not_troubled_by_what_is_missing(place: Place, absent: str) -> None:
+def test_dnf4_plugin_tolerates_missing_scripts_and_folders(place: Place, absent: str) -> None:
     path: Path = getattr(place, absent)
     path.rename(path.with_name("moved"))
     _dnf4(place, [("Install", "kernel-core", 0, "1", "1", "x86_64")])
@@ -289,20 +289,22 @@ def test_dnf4_is_not_troubled_by_what_is_missing(place: Place, absent: str) -> N
 
 
 @pytest.mark.parametrize("trouble", ["exit 1", "kill -9 $$", "exec <&-; echo noise; echo x >&2"])
-def test_dnf4_is_not_troubled_by_a_hook_in_trouble(place: Place, trouble: str) -> None:
+def test_dnf4_plugin_tolerates_failing_hook(place: Place, trouble: str) -> None:
     write_program(place.hook, trouble)
     long = [("Install", f"package-{n}", 0, "1", "1", "x86_64") for n in range(5000)]
     assert _dnf4(place, [*PLAN, *long]) == "look\nnoise\n"
 
 
-def test_dnf4_is_not_troubled_by_items_of_another_form(place: Place) -> None:
+def test_dnf4_plugin_tolerates_malformed_transaction_items(place: Place) -> None:
     strange: list[_Item] = [(None, None, None, None, None, None)]  # type: ignore[list-item]
     _dnf4(place, strange)
     assert all(note.whole for note in place.notes())
 
 
 @pytest.mark.parametrize(("name", "boots"), NAMES)
-def test_a_plan_that_touches_the_boot_is_flagged(place: Place, name: str, boots: bool) -> None:
+def test_boot_flag_is_set_only_for_plan_with_boot_package(
+    place: Place, name: str, boots: bool
+) -> None:
     _dnf4(place, [("Install", "kubelet", 0, "1", "1", "x"), ("Install", name, 0, "1", "1", "x")])
     assert place.flag is boots
     (place.state / "plan-touches-boot").unlink(missing_ok=True)
@@ -313,7 +315,7 @@ def test_a_plan_that_touches_the_boot_is_flagged(place: Place, name: str, boots:
 # --- rpm -----------------------------------------------------------------------------------------
 
 
-def test_rpm_triggers_watch_both_spellings_and_cannot_fail() -> None:
+def test_rpm_triggers_watch_lib_and_usr_lib_and_never_fail() -> None:
     spec = (ROOT / "packaging/rpm/trialboot.spec").read_text()
     triggers = re.findall(
         r"^%transfiletrigger(\w+) -- (.+)\n((?:(?!^%).*\n)*)", spec, re.MULTILINE
@@ -329,7 +331,7 @@ def test_rpm_triggers_watch_both_spellings_and_cannot_fail() -> None:
         assert re.search(r"^exit 0$", script, re.MULTILINE)
 
 
-def test_every_scriptlet_of_the_package_ends_well() -> None:
+def test_every_rpm_scriptlet_ends_with_exit_0() -> None:
     spec = (ROOT / "packaging/rpm/trialboot.spec").read_text()
     scriptlets = re.split(r"\n%(?!{)", spec[spec.index("\n%post\n") :])
     bodies = [part.partition("\n")[2] for part in scriptlets if part.strip()]
@@ -340,9 +342,7 @@ def test_every_scriptlet_of_the_package_ends_well() -> None:
 
 
 @pytest.mark.parametrize("state", ["enabled", "disabled"])
-def test_an_upgrade_enables_the_units_that_are_new_as_the_daemon_is(
-    tmp_path: Path, state: str
-) -> None:
+def test_upgrade_enables_new_units_only_if_daemon_is_enabled(tmp_path: Path, state: str) -> None:
     text = (ROOT / "packaging/rpm/trialboot.spec").read_text(encoding="utf-8")
     script = text.partition("\n%triggerpostun -- trialboot < 0.4.0\n")[2].partition("\n\n")[0]
     said = tmp_path / "said"

@@ -21,17 +21,17 @@ def leave(root: Path) -> None:
     assert run(DASH, "-c", script, DPKG_ROOT=str(root)) == SILENT
 
 
-def test_what_doctor_has_set_goes(tmp_path: Path) -> None:
+def test_postrm_removes_drop_ins_written_by_doctor(tmp_path: Path) -> None:
     host = Host(root=tmp_path)
     leave(tmp_path)
     for setting in DoctorSetting:
-        dropins.put(host, setting)
+        dropins.write_drop_in(host, setting)
     leave(tmp_path)
     assert [setting for setting in DoctorSetting if dropins.is_set(host, setting)] == []
 
 
 @pytest.mark.parametrize("text", ["", "[Manager]\n", "\n# Written by trialboot\n"])
-def test_what_somebody_else_wrote_stays(tmp_path: Path, text: str) -> None:
+def test_postrm_keeps_drop_ins_not_written_by_trialboot(tmp_path: Path, text: str) -> None:
     for drop_in in DROP_INS.values():
         write(tmp_path, drop_in.path, text)
     leave(tmp_path)
@@ -39,7 +39,7 @@ def test_what_somebody_else_wrote_stays(tmp_path: Path, text: str) -> None:
 
 
 @pytest.mark.parametrize("name", ["debian/trialboot.postrm", "packaging/rpm/trialboot.spec"])
-def test_every_setting_is_known_to_the_packages(name: str) -> None:
+def test_deb_and_rpm_removal_scripts_list_every_doctor_drop_in(name: str) -> None:
     text = (ROOT / name).read_text()
     assert f'"{dropins.MARK}"*' in text
     for drop_in in DROP_INS.values():

@@ -90,13 +90,13 @@ def _analyze(*words: str) -> subprocess.CompletedProcess[str]:
 GUARDED = re.compile(r"^/bin/sh -c '(?:test|grep|! grep) [^|]+ \|\| exec (.*)'$")
 
 
-def test_every_unit_has_a_budget() -> None:
+def test_every_service_has_security_exposure_limit() -> None:
     assert list(EXPOSURE.keys() - set(SERVICES)) == []
     assert list(set(SERVICES) - EXPOSURE.keys()) == []
 
 
 @needs_systemd
-def test_the_units_load() -> None:
+def test_units_pass_systemd_analyze_verify() -> None:
     done = _analyze("verify", "--man=no", *map(str, UNITS))
     assert (done.returncode, done.stderr) == (0, "")
 
@@ -142,14 +142,14 @@ def test_manual_lists_the_privileges_of_each_service(name: str) -> None:
 
 @needs_systemd
 @pytest.mark.parametrize("name", SERVICES)
-def test_a_unit_is_not_more_exposed_than_it_must_be(name: str) -> None:
+def test_service_stays_within_security_exposure_limit(name: str) -> None:
     limit = f"--threshold={EXPOSURE[name]}"
     done = _analyze("security", "--offline=yes", "--no-pager", limit, str(SYSTEMD / name))
     assert done.returncode == 0, done.stdout
 
 
 @pytest.mark.parametrize("name", SCRIPTS)
-def test_units_of_the_early_boot_run_scripts(name: str) -> None:
+def test_early_boot_units_run_shell_scripts_not_python(name: str) -> None:
     """The start of the system waits for them: Python alone would take a hundred times as long."""
     assert _options(name)["ExecStart"] == [f"/bin/sh /usr/lib/trialboot/{SCRIPTS[name]}"]
 
@@ -162,7 +162,7 @@ def test_kept_trees_are_unmounted_for_the_whole_host_before_any_service() -> Non
 
 
 @pytest.mark.parametrize("name", [name for name in SERVICES if name not in SCRIPTS])
-def test_a_unit_starts_a_module_that_exists_isolated(name: str) -> None:
+def test_unit_runs_existing_python_module_in_isolated_mode(name: str) -> None:
     options = _options(name)
     # What acts at a stop has to have been started.
     (command,) = options.get("ExecStop") or options["ExecStart"]
@@ -200,11 +200,13 @@ def test_a_shutdown_starts_python_only_where_a_trial_needs_it(
         pytest.param(None, True, id="no daemon"),
     ],
 )
-def test_a_shutdown_keeps_programs_unless_the_next_boot_is_known_to_change_nothing(
+def test_before_reboot_worker_runs_unless_next_boot_is_known_unchanged(
     tmp_path: Path, view: dict[str, Any] | None, *, starts: bool
 ) -> None:
     if view:
-        state = report.state_of(report.View(at=AT, mode="observe", trial=Trial(), **view))
+        state = report.build_state_json(
+            report.StateSources(at=AT, mode="observe", trial=Trial(), **view)
+        )
         write_state(folder_host(tmp_path), state)
     assert _starts_python(tmp_path, "before-reboot") is starts
 
@@ -218,14 +220,14 @@ def _starts_python(root: Path, name: str) -> bool:
 
 
 @pytest.mark.parametrize("name", SERVICES)
-def test_a_unit_needs_no_user_namespace_and_logs_by_its_own_name(name: str) -> None:
+def test_unit_disables_private_users_and_logs_under_unit_name(name: str) -> None:
     """Many hosts allow none: user.max_user_namespaces is 0."""
     options = _options(name)
     assert (options.get("PrivateUsers"), options["SyslogIdentifier"]) == (None, ["%N"])
 
 
 @pytest.mark.parametrize("name", SERVICES)
-def test_the_run_folder_outlives_every_unit(name: str) -> None:
+def test_runtime_directory_is_preserved_when_unit_stops(name: str) -> None:
     options = _options(name)
     if "RuntimeDirectory" in options:
         assert options["RuntimeDirectoryPreserve"] == ["yes"]
@@ -234,7 +236,7 @@ def test_the_run_folder_outlives_every_unit(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", SERVICES)
-def test_only_what_boots_by_itself_is_installed(name: str) -> None:
+def test_only_units_started_at_boot_have_install_section(name: str) -> None:
     workers = (
         *("ask", "before-reboot", "boot-check", "drill", "kexec", "load-test", "mark"),
         *("standstill", "take", "uncover"),
@@ -244,18 +246,18 @@ def test_only_what_boots_by_itself_is_installed(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", ["trialboot-snapshot.service", "trialboot-pin.service"])
-def test_the_module_tree_can_be_read(name: str) -> None:
+def test_snapshot_and_pin_units_do_not_hide_kernel_modules(name: str) -> None:
     assert "ProtectKernelModules" not in _options(name)
 
 
-def test_the_pin_unit_splits_no_mount_between_packages_and_vault() -> None:
+def test_pin_unit_sandbox_keeps_vault_and_package_files_on_same_mount() -> None:
     options = _options("trialboot-pin.service")
     assert "ProtectSystem" not in options
     assert options["ReadWritePaths"] == ["-/sys/firmware/efi/efivars -/etc/apt/apt.conf.d"]
 
 
 @pytest.mark.parametrize("name", sorted({*SERVICES} - {"trialboot-metrics.service"}))
-def test_a_unit_starts_on_a_full_disk(name: str) -> None:
+def test_unit_avoids_options_that_fail_on_full_disk(name: str) -> None:
     """systemd makes folders below /tmp and /var/tmp for these, and fails (226/NAMESPACE).
 
     The metrics alone may be missing there: DynamicUser implies PrivateTmp.
@@ -266,18 +268,18 @@ def test_a_unit_starts_on_a_full_disk(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", SERVICES)
-def test_a_unit_sees_all_processes_whatever_the_host_hides(name: str) -> None:
+def test_unit_does_not_override_protect_proc_invisible(name: str) -> None:
     """With «default» it gets the host's /proc: mounted with hidepid= and gid= that hides dpkg."""
     assert _options(name).get("ProtectProc", ["invisible"]) == ["invisible"]
 
 
-def test_emergency_mode_does_not_end_by_itself_before_a_trial_is_left() -> None:
+def test_standstill_unit_is_type_oneshot_so_emergency_mode_waits() -> None:
     """Where root has no password its shell starts the default target at once, if systemd can."""
     assert _options("trialboot-standstill.service")["Type"] == ["oneshot"]
 
 
 @pytest.mark.parametrize("name", ["trialboot-late-start.service", "trialboot-standstill.service"])
-def test_where_the_base_system_is_not_up_nothing_is_made_or_waited_for(name: str) -> None:
+def test_late_start_and_standstill_units_do_not_depend_on_base_system(name: str) -> None:
     unit = configparser.ConfigParser(strict=False, interpolation=None)
     unit.read(SYSTEMD / name)
     assert unit["Unit"]["DefaultDependencies"] == "no"
@@ -287,27 +289,27 @@ def test_where_the_base_system_is_not_up_nothing_is_made_or_waited_for(name: str
 
 
 @pytest.mark.parametrize("name", ["trialboot-snapshot.service", "trialboot-pin.service"])
-def test_a_trial_that_cannot_mount_boot_is_known_and_left(name: str) -> None:
+def test_snapshot_and_pin_units_start_after_but_do_not_require_boot_mount(name: str) -> None:
     unit = configparser.ConfigParser(strict=False, interpolation=None)
     unit.read(SYSTEMD / name)
     assert "boot.mount" in unit["Unit"]["After"].split()
     assert not {"Requires", "RequiresMountsFor"} & set(unit["Unit"])
 
 
-def test_the_late_start_looks_once_more_after_a_start_has_become_too_long() -> None:
+def test_late_start_timer_fires_before_and_after_startup_time_limit() -> None:
     timer = (SYSTEMD / "trialboot-late-start.timer").read_text()
     minutes = re.findall(r"^OnBootSec=(\d+)min$", timer, re.MULTILINE)
     assert [int(minute) * 60 > LONGEST_START for minute in minutes] == [False, True]
 
 
-def test_what_a_check_leaves_behind_ends_with_its_service() -> None:
+def test_operator_checks_unit_kills_leftover_processes() -> None:
     options = _options("trialboot-operator-checks.service")
     assert options["KillMode"] == ["control-group"]
     assert options["KillSignal"] == ["SIGKILL"]
     assert "StateDirectory" not in options
 
 
-def test_the_resident_processes_hold_no_power() -> None:
+def test_daemon_and_metrics_units_have_no_capabilities_or_network() -> None:
     for name in ("trialbootd.service", "trialboot-metrics.service"):
         options = _options(name)
         assert options["CapabilityBoundingSet"] == [""]

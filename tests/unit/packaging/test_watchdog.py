@@ -51,7 +51,7 @@ def settings(host: Path) -> tuple[int, str, str]:
         ({"etc/systemd/system.conf.d/90-default.conf": "default"}, True),
     ],
 )
-def test_drop_ins_count_by_their_names(
+def test_system_conf_drop_ins_follow_systemd_precedence(
     host: Path, files: dict[str, str], is_taken: object
 ) -> None:
     """Whatever folder they are in, as systemd reads them; of one name that in /etc counts."""
@@ -105,7 +105,7 @@ WITH_MODULE = TOLD.format("no_such_driver", 600)
         ("", {SWITCH: "SECONDS=10\n"}, "", "SECONDS=10"),
     ],
 )
-def test_the_driver_is_taken_along_where_systemd_takes_the_watchdog_over(
+def test_driver_is_added_to_initrd_only_if_systemd_can_take_over_watchdog(
     host: Path, renamed: str, files: dict[str, str], taken: str, why: str
 ) -> None:
     if renamed:
@@ -181,7 +181,7 @@ def initrd(tmp_path: Path) -> Iterator[Initrd]:
     made.close()
 
 
-def test_it_is_armed_kept_alive_and_handed_over_to_systemd(initrd: Initrd) -> None:
+def test_watchdog_is_armed_kept_alive_and_handed_over_to_systemd(initrd: Initrd) -> None:
     initrd.do("begin")
     assert initrd.heard() == b"\n"
     assert initrd.keeper_runs()
@@ -193,7 +193,9 @@ def test_it_is_armed_kept_alive_and_handed_over_to_systemd(initrd: Initrd) -> No
 
 
 @pytest.mark.parametrize("gone", [SWITCH, CONFIGURATION])
-def test_it_is_disarmed_where_nobody_would_take_it_over(initrd: Initrd, gone: str) -> None:
+def test_watchdog_is_disarmed_if_root_system_would_not_take_over(
+    initrd: Initrd, gone: str
+) -> None:
     """Also in the initrd of a known-good that was kept long ago."""
     initrd.do("begin")
     assert initrd.heard() == b"\n"
@@ -204,7 +206,7 @@ def test_it_is_disarmed_where_nobody_would_take_it_over(initrd: Initrd, gone: st
     assert "is stopped" in initrd.said()
 
 
-def test_an_initrd_that_never_ends_is_not_kept_alive_for_ever(initrd: Initrd) -> None:
+def test_keepalive_stops_when_initrd_exceeds_time_limit(initrd: Initrd) -> None:
     write(initrd.root, "etc/trialboot-watchdog", "MODULE='' OPTION='' LIMIT=1\n")
     initrd.do("begin")
     time.sleep(5.5)
@@ -214,7 +216,9 @@ def test_an_initrd_that_never_ends_is_not_kept_alive_for_ever(initrd: Initrd) ->
 
 
 @pytest.mark.parametrize("program", ["e2fsck", "cryptsetup", "askpass"])
-def test_what_may_take_its_time_does_not_count(initrd: Initrd, program: str) -> None:
+def test_fsck_and_passphrase_prompt_do_not_count_toward_time_limit(
+    initrd: Initrd, program: str
+) -> None:
     write(initrd.root, "etc/trialboot-watchdog", "MODULE='' OPTION='' LIMIT=1\n")
     write(initrd.root, "proc/77/comm", f"{program}\n")
     initrd.do("begin")
@@ -223,7 +227,9 @@ def test_what_may_take_its_time_does_not_count(initrd: Initrd, program: str) -> 
 
 
 @pytest.mark.parametrize("line", ["ro init=/bin/sh", "ro break=mount", "ro rd.break"])
-def test_who_asks_for_a_shell_is_not_reset(initrd: Initrd, line: str) -> None:
+def test_watchdog_is_not_armed_when_cmdline_requests_debug_shell(
+    initrd: Initrd, line: str
+) -> None:
     write(initrd.root, "proc/cmdline", f"{line}\n")
     initrd.do("begin")
     assert not (initrd.root / "run/trialboot-watchdog").exists()
@@ -231,20 +237,20 @@ def test_who_asks_for_a_shell_is_not_reset(initrd: Initrd, line: str) -> None:
     assert initrd.heard() == b""
 
 
-def test_a_crash_kernel_is_not_reset(initrd: Initrd) -> None:
+def test_watchdog_is_not_armed_in_crash_kernel(initrd: Initrd) -> None:
     write(initrd.root, "proc/vmcore")
     initrd.do("begin")
     assert initrd.heard() == b""
 
 
-def test_without_a_watchdog_the_boot_goes_on(initrd: Initrd) -> None:
+def test_missing_watchdog_device_is_silently_ignored(initrd: Initrd) -> None:
     (initrd.root / "dev/watchdog0").unlink()
     initrd.do("begin")
     initrd.do("end", str(initrd.real))
     assert initrd.said() == ""
 
 
-def test_where_nobody_has_asked_for_it_the_hook_does_nothing() -> None:
+def test_initramfs_hook_does_nothing_unless_enabled() -> None:
     if Path("/", SWITCH).exists():
         pytest.skip("this machine has asked for it")
     hook = ROOT / "packaging/watchdog/hooks/trialboot-watchdog"

@@ -82,12 +82,12 @@ def by_wheel(tmp_path: Path) -> set[tuple[str, str]]:
     host = folder_host(tmp_path, run=lambda *_, **__: "5.3.0")
     return {
         (str(path.relative_to(ROOT)), target[1:])
-        for place in local_files._places(host)
-        for path, target in local_files._targets(host, ROOT, place)
+        for place in local_files._applicable_placements(host)
+        for path, target in local_files._source_target_pairs(host, ROOT, place)
     }
 
 
-def test_each_file_of_the_deb_is_put_where_it_belongs(by_wheel: set[tuple[str, str]]) -> None:
+def test_wheel_installs_every_deb_file_at_matching_path(by_wheel: set[tuple[str, str]]) -> None:
     missing = {(source, path) for source, path in by_debian() if source not in NOT_IN_THE_WHEEL}
     assert missing
     assert sorted(missing - by_wheel) == []
@@ -99,13 +99,15 @@ def test_each_file_of_the_rpm_is_in_the_wheel(by_wheel: set[tuple[str, str]]) ->
     assert sorted(wanted - {source for source, _ in by_wheel}) == []
 
 
-def test_nothing_else_is_written(by_wheel: set[tuple[str, str]]) -> None:
+def test_wheel_installs_only_packaged_files_and_removal_script(
+    by_wheel: set[tuple[str, str]],
+) -> None:
     packaged = {source for source, _ in by_debian()} | by_rpm()
     ours = {"packaging/local/remove-local-files"}
     assert {source for source, _ in by_wheel} - packaged == ours
 
 
-def test_the_wheel_is_built_with_each_of_them(by_wheel: set[tuple[str, str]]) -> None:
+def test_wheel_force_include_matches_installed_files(by_wheel: set[tuple[str, str]]) -> None:
     with (ROOT / "pyproject.toml").open("rb") as file:
         wheel = tomllib.load(file)["tool"]["hatch"]["build"]["targets"]["wheel"]
     included = wheel["force-include"]
@@ -116,17 +118,17 @@ def test_the_wheel_is_built_with_each_of_them(by_wheel: set[tuple[str, str]]) ->
     assert sorted(path for path in built - sources if "__pycache__" not in path) == []
 
 
-def test_the_deb_does_without_its_second_copy() -> None:
+def test_deb_omits_duplicate_system_files_directory() -> None:
     lines = (ROOT / "debian/trialboot.pyremove").read_text().splitlines()
     assert [line for line in lines if not line.startswith("#")] == ["trialboot/system_files"]
 
 
-def test_what_is_run_can_be_run(by_wheel: set[tuple[str, str]]) -> None:
+def test_file_is_executable_exactly_when_it_has_shebang(by_wheel: set[tuple[str, str]]) -> None:
     for source, _ in by_wheel:
         is_run = (ROOT / source).read_bytes().startswith(b"#!")
         assert bool((ROOT / source).stat().st_mode & 0o100) == is_run, source
 
 
-def test_the_operators_own_checks_have_their_folders() -> None:
+def test_deb_creates_operator_check_folders() -> None:
     dirs = (ROOT / "debian/trialboot.dirs").read_text().split()
     assert sorted(f"/{folder}" for folder in dirs) == sorted(CHECK_FOLDERS)

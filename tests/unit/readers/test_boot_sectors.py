@@ -6,10 +6,10 @@ from pathlib import Path
 from tests.fakes.boot_programs import SECTOR, boot_sector, core_image, first_sector, installed
 from tests.fakes.folder import write
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.grub_image import build_of
+from trialboot.core.loaders.grub_image import bios_image_build_hash
 from trialboot.core.nextboot.boot_programs import BootPrograms
 from trialboot.host.door import Host
-from trialboot.readers.boot_programs import read_boot_sectors
+from trialboot.readers.boot_programs import read_bios_grub_programs
 
 IMAGE = core_image("2.06-13")
 
@@ -32,68 +32,71 @@ def bios_host(root: Path, **disks: bytes) -> Host:
 
 
 def read(host: Host, cache: MutableMapping[str, str] | None = None) -> BootPrograms:
-    found = read_boot_sectors(host, {} if cache is None else cache)
+    found = read_bios_grub_programs(host, {} if cache is None else cache)
     assert isinstance(found, BootPrograms)
     return found
 
 
-def test_each_disk_of_a_raid_has_its_grub_in_the_gap_or_in_a_partition(tmp_path: Path) -> None:
+def test_grub_is_found_on_each_raid_disk_in_mbr_gap_or_partition(tmp_path: Path) -> None:
     host = bios_host(tmp_path, sda=installed(IMAGE), sdb=installed(IMAGE, sector=2048))
     found = read(host)
     assert [program.place for program in found.programs] == ["/dev/sda", "/dev/sdb"]
-    assert {program.build for program in found.programs} == {found.modules.build, build_of(IMAGE)}
+    assert {program.build for program in found.programs} == {
+        found.modules.build,
+        bios_image_build_hash(IMAGE),
+    }
     assert not found.is_verified
 
 
-def test_an_image_in_two_pieces_is_put_together(tmp_path: Path) -> None:
+def test_fragmented_core_image_is_reassembled(tmp_path: Path) -> None:
     """GRUB leaves out the sector of another program, such as a licence manager."""
     rest = IMAGE[SECTOR:]
     disk = boot_sector() + first_sector((2, 10), (13, -(-len(rest) // SECTOR) - 10))
     disk += rest[: 10 * SECTOR] + b"licence".ljust(SECTOR, b"\0") + rest[10 * SECTOR :]
     (program,) = read(bios_host(tmp_path, sda=disk)).programs
-    assert program.build == build_of(IMAGE)
+    assert program.build == bios_image_build_hash(IMAGE)
 
 
-def test_a_disk_that_starts_with_something_else_has_none(tmp_path: Path) -> None:
+def test_disk_with_non_grub_boot_sector_is_skipped(tmp_path: Path) -> None:
     host = bios_host(tmp_path, sda=installed(IMAGE), sdb=b"\x33\xc0".ljust(4 * SECTOR, b"\0"))
     assert [program.place for program in read(host).programs] == ["/dev/sda"]
 
 
-def test_a_disk_that_was_taken_out_has_none(tmp_path: Path) -> None:
+def test_removed_disk_is_skipped(tmp_path: Path) -> None:
     host = bios_host(tmp_path, sda=installed(IMAGE), sdb=b"")
     (tmp_path / "dev/sdb").unlink()
     assert [program.place for program in read(host).programs] == ["/dev/sda"]
 
 
-def test_a_disk_that_nobody_may_read_is_not_known(tmp_path: Path) -> None:
+def test_unreadable_disk_makes_result_unknown(tmp_path: Path) -> None:
     host = bios_host(tmp_path, sda=b"")
     (tmp_path / "dev/sda").unlink()
     (tmp_path / "dev/sda").mkdir()
-    assert isinstance(read_boot_sectors(host, {}), Unknown)
+    assert isinstance(read_bios_grub_programs(host, {}), Unknown)
 
 
-def test_without_modules_no_disk_is_read(tmp_path: Path) -> None:
+def test_host_without_grub_modules_yields_no_boot_programs(tmp_path: Path) -> None:
     """systemd-boot, extlinux, or a kernel that comes from the hypervisor."""
     host = bios_host(tmp_path, sda=installed(IMAGE))
     (tmp_path / "boot/grub/i386-pc/normal.mod").unlink()
     assert read(host) == BootPrograms()
 
 
-def test_without_the_image_the_build_of_the_modules_is_not_told(tmp_path: Path) -> None:
+def test_grub_modules_build_is_empty_without_core_img(tmp_path: Path) -> None:
     host = bios_host(tmp_path, sda=installed(IMAGE))
     (tmp_path / "boot/grub/i386-pc/core.img").unlink()
     modules = read(host).modules
     assert (modules.folder, modules.build) == ("/boot/grub/i386-pc", "")
 
 
-def test_an_image_is_unpacked_once(tmp_path: Path) -> None:
+def test_core_image_build_is_cached(tmp_path: Path) -> None:
     host = bios_host(tmp_path, sda=installed(IMAGE))
     cache: dict[str, str] = {}
     first = read(host, cache)
     cache.update({key: "from the cache" for key in cache if key.startswith("grub:")})
-    assert {program.build for program in first.programs} == {build_of(IMAGE)}
+    assert {program.build for program in first.programs} == {bios_image_build_hash(IMAGE)}
     assert {program.build for program in read(host, cache).programs} == {"from the cache"}
 
 
-def test_a_host_without_mounts_is_not_known(tmp_path: Path) -> None:
-    assert isinstance(read_boot_sectors(Host(root=tmp_path), {}), Unknown)
+def test_missing_mountinfo_makes_result_unknown(tmp_path: Path) -> None:
+    assert isinstance(read_bios_grub_programs(Host(root=tmp_path), {}), Unknown)

@@ -11,7 +11,7 @@ from trialboot.core.verify.peers import Peer
 from trialboot.readers.cilium_nodes import PATH, parse_nodes, read_cilium_nodes
 
 
-def test_a_node_has_its_router_and_health_addresses_but_not_its_own(tmp_path: Path) -> None:
+def test_peer_has_router_and_health_ips_but_not_node_ip(tmp_path: Path) -> None:
     addresses = [
         {"Type": "InternalIP", "IP": "10.0.2.13"},
         {"Type": "CiliumInternalIP", "IP": "10.244.1.80"},
@@ -34,7 +34,7 @@ def test_a_node_has_its_router_and_health_addresses_but_not_its_own(tmp_path: Pa
     )
 
 
-def test_a_host_without_the_file_has_no_nodes(tmp_path: Path) -> None:
+def test_missing_node_list_yields_no_peers(tmp_path: Path) -> None:
     assert read_cilium_nodes(folder_host(tmp_path)) == ()
 
 
@@ -46,5 +46,5 @@ def test_a_file_that_cannot_be_read_is_unknown(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     "raw", [b"", b"\xff", b"7", b"[7]", b"[{}]", b'[{"Name": "n", "IPAddresses": [7]}]']
 )
-def test_other_content_is_unknown(raw: bytes) -> None:
+def test_malformed_node_list_is_unknown(raw: bytes) -> None:
     assert parse_nodes(raw) == Unknown(f"{PATH}: not a list of nodes")

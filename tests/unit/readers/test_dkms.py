@@ -14,11 +14,11 @@ def built(root: Path, name: str, version: str, release: str, what: str = "module
     return folder
 
 
-def test_a_host_without_dkms_has_built_nothing(tmp_path: Path) -> None:
+def test_host_without_dkms_yields_no_builds(tmp_path: Path) -> None:
     assert read_dkms(Host(root=tmp_path)) == ()
 
 
-def test_builds_are_sorted_and_have_their_kernel(tmp_path: Path) -> None:
+def test_builds_are_listed_sorted_with_kernel_release(tmp_path: Path) -> None:
     built(tmp_path, "zfs", "2.2.2", "6.12")
     built(tmp_path, "nvidia", "550.1", "6.1")
     built(tmp_path, "zfs", "2.2.2", "6.1")
@@ -30,7 +30,7 @@ def test_builds_are_sorted_and_have_their_kernel(tmp_path: Path) -> None:
     )
 
 
-def test_what_is_only_added_or_failed_to_build_is_not_built(tmp_path: Path) -> None:
+def test_added_only_or_failed_builds_are_not_listed(tmp_path: Path) -> None:
     built(tmp_path, "zfs", "2.2.2", "6.12", "log")
     (tmp_path / "var/lib/dkms/zfs/2.2.2/build/make").mkdir(parents=True)
     (tmp_path / "var/lib/dkms/mok.key").write_text("a file beside them")
@@ -46,7 +46,7 @@ def test_links_to_sources_and_installed_kernels_are_not_followed(tmp_path: Path)
     assert read_dkms(Host(root=tmp_path)) == (Dkms(name="zfs", version="2.2.2", release="6.12"),)
 
 
-def test_what_cannot_be_listed_is_unknown(tmp_path: Path) -> None:
+def test_unlistable_dkms_folder_is_unknown(tmp_path: Path) -> None:
     (tmp_path / "var/lib").mkdir(parents=True)
     (tmp_path / "var/lib/dkms").write_text("no folder")
     assert read_dkms(Host(root=tmp_path)) == Unknown(f"{tmp_path}/var/lib/dkms: Not a directory")

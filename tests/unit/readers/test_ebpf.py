@@ -37,19 +37,19 @@ MOUNTINFO = """\
 """
 
 
-def test_only_a_filter_with_an_ebpf_program_has_one() -> None:
+def test_only_ebpf_tc_filters_yield_a_program() -> None:
     assert ebpf.parse_filter(bpf_filter(42, "name")) == (42, "name")
     assert ebpf.parse_filter(tc(2, "bpf")) is None
     assert ebpf.parse_filter(tc(2, "bpf", options=attribute(7, b"classic\0"))) is None
     assert ebpf.parse_filter(tc(2, "u32", options=attribute(11, number(42)))) is None
 
 
-def test_the_root_of_cgroup2_is_found_even_beside_version_1() -> None:
+def test_cgroup2_root_is_found_in_hybrid_hierarchy() -> None:
     assert ebpf.parse_cgroup_root(MOUNTINFO) == "/sys/fs/cgroup/unified"
     assert ebpf.parse_cgroup_root("31 23 0:28 / /sys rw - sysfs sysfs rw\n") is None
 
 
-def test_a_part_of_cgroup2_is_not_taken_for_nothing() -> None:
+def test_cgroup2_mount_without_visible_root_raises_error() -> None:
     part = "39 31 0:38 /../.. /sys/fs/cgroup rw,relatime - cgroup2 cgroup2 rw\n"
     with pytest.raises(HostError, match="the root of the cgroup tree is not seen here"):
         ebpf.parse_cgroup_root(part)
@@ -79,7 +79,7 @@ def on(place: str, hook: str, direction: str, program: str, via: str) -> Attachm
     return Attachment(place=place, hook=hook, direction=direction, program=program, via=via)
 
 
-def test_every_place_is_read(read: Read) -> None:
+def test_cgroup_tc_tcx_netkit_xdp_and_netns_attachments_are_read(read: Read) -> None:
     kernel = FakeKernel(
         programs={1: "xdp", 2: "in", 3: "out", 4: "filter", 5: "primary", 6: "connect", 7: "flow"},
         links=[device(2, "nk0", "netkit", attribute(6, number(1)))],
@@ -99,7 +99,7 @@ def test_every_place_is_read(read: Read) -> None:
     )
 
 
-def test_nothing_attached_is_nothing_and_not_unknown(read: Read) -> None:
+def test_no_attachments_yield_empty_result_not_unknown(read: Read) -> None:
     assert read(FakeKernel()) == ()
 
 
@@ -112,7 +112,7 @@ def test_nothing_attached_is_nothing_and_not_unknown(read: Read) -> None:
         ("", "cilium-eth0", "cilium-eth0"),
     ],
 )
-def test_a_section_in_the_filters_name_tells_more_than_the_program(
+def test_filter_name_with_elf_section_is_preferred_to_program_name(
     read: Read, kernel_name: str, filter_name: str, expected: str
 ) -> None:
     kernel = FakeKernel(
@@ -124,14 +124,14 @@ def test_a_section_in_the_filters_name_tells_more_than_the_program(
     assert read(kernel) == (on("dev:eth0", "skb", "ingress", expected, "tc"),)
 
 
-def test_the_old_ingress_qdisc_is_asked_for_ingress_only(read: Read) -> None:
+def test_legacy_ingress_qdisc_is_queried_for_ingress_only(read: Read) -> None:
     one = [bpf_filter(4, "both")]
     kernel = FakeKernel({4: "one"}, qdiscs=[tc(2, "ingress")], filters={INGRESS: one, EGRESS: one})
 
     assert read(kernel) == (on("dev:eth0", "skb", "ingress", "one", "tc"),)
 
 
-def test_only_netkit_devices_are_asked_for_netkit(read: Read) -> None:
+def test_netkit_hooks_are_queried_only_on_netkit_devices(read: Read) -> None:
     kernel = FakeKernel(links=[device(1, "lo"), device(7, "nk0", "netkit")])
 
     read(kernel)
@@ -140,7 +140,7 @@ def test_only_netkit_devices_are_asked_for_netkit(read: Read) -> None:
     assert asked == {(7, NETKIT_PRIMARY), (7, NETKIT_PEER)}
 
 
-def test_lsm_programs_are_asked_for_as_the_kernel_wants_it(read: Read) -> None:
+def test_only_lsm_cgroup_query_sets_query_flags(read: Read) -> None:
     kernel = FakeKernel({3: "lsm"}, attached={LSM_CGROUP: [3]})
 
     assert read(kernel) == (on("cgroup:root", "cgroup", "lsm_cgroup", "lsm", "cgroup"),)
@@ -151,7 +151,7 @@ def test_lsm_programs_are_asked_for_as_the_kernel_wants_it(read: Read) -> None:
 
 
 @pytest.mark.parametrize("unknown", [TCX_INGRESS, LSM_CGROUP, FLOW_DISSECTOR])
-def test_a_mechanism_newer_than_the_kernel_is_passed_over(read: Read, unknown: int) -> None:
+def test_attach_type_unsupported_by_kernel_is_skipped(read: Read, unknown: int) -> None:
     kernel = FakeKernel(
         {2: "connect"}, attached={INET4_CONNECT: [2]}, refused={unknown: errno.EINVAL}
     )
@@ -160,7 +160,7 @@ def test_a_mechanism_newer_than_the_kernel_is_passed_over(read: Read, unknown: i
 
 
 @pytest.mark.parametrize("gone", [errno.ENOENT, errno.ENODEV, errno.ENXIO])
-def test_a_place_that_went_away_has_nothing(read: Read, gone: int) -> None:
+def test_attach_point_removed_during_read_is_skipped(read: Read, gone: int) -> None:
     kernel = FakeKernel({2: "out"}, attached={TCX_EGRESS: [2]}, refused={TCX_INGRESS: gone})
 
     assert read(kernel) == tuple(
@@ -170,24 +170,26 @@ def test_a_place_that_went_away_has_nothing(read: Read, gone: int) -> None:
 
 @pytest.mark.parametrize("command", [bpf.PROG_QUERY, bpf.PROG_GET_FD_BY_ID, 15])
 @pytest.mark.parametrize("number_", [errno.EPERM, errno.EACCES])
-def test_not_being_allowed_is_unknown(read: Read, command: int, number_: int) -> None:
+def test_permission_error_is_unknown_and_names_needed_capabilities(
+    read: Read, command: int, number_: int
+) -> None:
     kernel = FakeKernel({2: "in"}, attached={TCX_INGRESS: [2]}, refused={-command: number_})
 
     assert read(kernel).why.endswith("; needs CAP_NET_ADMIN and CAP_SYS_ADMIN")
 
 
 @pytest.mark.parametrize("problem", [errno.ENOSYS, errno.ENOMEM, errno.EFAULT, errno.E2BIG])
-def test_any_other_refusal_is_unknown(read: Read, problem: int) -> None:
+def test_unexpected_query_errno_makes_result_unknown(read: Read, problem: int) -> None:
     assert read(FakeKernel(refused={-bpf.PROG_QUERY: problem})) == Unknown(os.strerror(problem))
 
 
-def test_a_program_that_went_away_is_passed_over(read: Read) -> None:
+def test_program_unloaded_during_read_is_skipped(read: Read) -> None:
     kernel = FakeKernel({2: "in"}, attached={INET4_CONNECT: [1, 2]})
 
     assert read(kernel) == (on("cgroup:root", "cgroup", "inet4_connect", "in", "cgroup"),)
 
 
-def test_each_program_is_asked_for_once_and_closed(read: Read) -> None:
+def test_each_program_is_opened_once_and_closed(read: Read) -> None:
     kernel = FakeKernel({2: "in"}, attached={TCX_INGRESS: [2], TCX_EGRESS: [2]})
 
     assert len(read(kernel)) == 4  # type: ignore[arg-type]
@@ -197,7 +199,7 @@ def test_each_program_is_asked_for_once_and_closed(read: Read) -> None:
 
 
 @pytest.mark.parametrize("gone", [errno.ENODEV, errno.EINVAL, errno.ENOENT])
-def test_filters_of_a_device_that_went_away_are_none(read: Read, gone: int) -> None:
+def test_device_removed_during_read_yields_no_filters(read: Read, gone: int) -> None:
     kernel = FakeKernel(qdiscs=[tc(2, "clsact")], refused={-FILTER: gone})
 
     assert read(kernel) == ()
@@ -217,9 +219,7 @@ def test_an_unreadable_mount_table_is_unknown(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("unknown", [TCX_INGRESS, NETKIT_PEER])
-def test_a_mechanism_that_the_kernel_does_not_know_is_asked_for_once(
-    read: Read, unknown: int
-) -> None:
+def test_unsupported_attach_type_is_queried_only_once(read: Read, unknown: int) -> None:
     links = [device(number_, f"nk{number_}", "netkit") for number_ in (1, 2, 3)]
     kernel = FakeKernel(links=links, refused={unknown: errno.EINVAL})
 
@@ -229,7 +229,7 @@ def test_a_mechanism_that_the_kernel_does_not_know_is_asked_for_once(
 
 
 @pytest.mark.parametrize("refusal", [errno.EACCES, errno.EOPNOTSUPP])
-def test_a_netkit_device_that_is_no_primary_is_passed_over(read: Read, refusal: int) -> None:
+def test_netkit_hooks_of_non_primary_device_are_skipped(read: Read, refusal: int) -> None:
     kernel = FakeKernel(
         {2: "in"},
         links=[device(2, "nk0", "netkit")],
@@ -243,7 +243,7 @@ def test_a_netkit_device_that_is_no_primary_is_passed_over(read: Read, refusal: 
 SK_MSG_VERDICT, SK_SKB_STREAM_VERDICT, SK_SKB_VERDICT = 7, 5, 38
 
 
-def test_programs_of_sockmaps_are_read_and_other_maps_not_asked(read: Read) -> None:
+def test_sockmap_programs_are_read_and_other_maps_not_queried(read: Read) -> None:
     kernel = FakeKernel(
         {2: "redirect", 3: "verdict"},
         maps={1: (1, "a_hash"), 5: (15, "cilium_sock_ops"), 6: (18, "sock_hash_0012")},
@@ -260,7 +260,7 @@ def test_programs_of_sockmaps_are_read_and_other_maps_not_asked(read: Read) -> N
 
 
 @pytest.mark.parametrize("refusal", [errno.EBUSY, errno.EOPNOTSUPP, errno.EINVAL])
-def test_a_verdict_that_a_sockmap_cannot_have_is_passed_over(read: Read, refusal: int) -> None:
+def test_attach_type_rejected_by_sockmap_is_skipped(read: Read, refusal: int) -> None:
     kernel = FakeKernel(
         {2: "redirect"},
         maps={5: (15, "socks")},
@@ -271,7 +271,7 @@ def test_a_verdict_that_a_sockmap_cannot_have_is_passed_over(read: Read, refusal
     assert read(kernel) == (on("map:socks", "sockmap", "msg_verdict", "redirect", "sockmap"),)
 
 
-def test_a_map_that_went_away_is_passed_over(read: Read) -> None:
+def test_map_removed_during_read_is_skipped(read: Read) -> None:
     kernel = FakeKernel({2: "x"}, maps={5: (15, "s")}, gone={5}, attached={SK_MSG_VERDICT: [2]})
 
     assert read(kernel) == ()

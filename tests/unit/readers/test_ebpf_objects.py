@@ -14,7 +14,7 @@ from trialboot.core.facts import ProgramSize, Unknown
 from trialboot.core.verify.facts import BpfObjects
 from trialboot.host import bpf
 from trialboot.host.door import Host
-from trialboot.readers.ebpf_objects import MAX_PINS, pin_class, read_objects
+from trialboot.readers.ebpf_objects import MAX_PINS, normalize_pin_path, read_bpf_objects
 
 Read = Callable[[FakeKernel], BpfObjects]
 
@@ -22,7 +22,7 @@ Read = Callable[[FakeKernel], BpfObjects]
 @pytest.fixture
 def read(tmp_path: Path) -> Read:
     def reading(kernel: FakeKernel) -> BpfObjects:
-        found = read_objects(Host(root=tmp_path), syscall=kernel.syscall)
+        found = read_bpf_objects(Host(root=tmp_path), syscall=kernel.syscall)
         assert isinstance(found, BpfObjects), found
         return found
 
@@ -34,7 +34,7 @@ def pinned(root: Path, *paths: str) -> None:
         write(root, f"sys/fs/bpf/{path}")
 
 
-def test_everything_is_read_by_name(read: Read, tmp_path: Path) -> None:
+def test_programs_maps_links_and_pins_are_summarized_by_name(read: Read, tmp_path: Path) -> None:
     kernel = FakeKernel(
         {1: "cil_from_netdev", 2: "tail_ipv4"},
         costs={1: 99_814, 2: 7},
@@ -59,11 +59,11 @@ def link(kind: int) -> bytes:
     return struct.pack("=I60x", kind)
 
 
-def test_nothing_is_nothing_and_not_unknown(read: Read) -> None:
+def test_no_objects_yield_empty_result_not_unknown(read: Read) -> None:
     assert read(FakeKernel()) == BpfObjects(programs=0, largest=(), maps=(), links=(), pins=())
 
 
-def test_the_ten_largest_names_are_returned_each_with_its_largest_program(read: Read) -> None:
+def test_ten_largest_programs_with_distinct_names_are_returned(read: Read) -> None:
     programs = {id_: f"p{id_ % 20:02}" for id_ in range(1, 101)}
 
     found = read(FakeKernel(programs, costs={id_: id_ for id_ in programs}))
@@ -72,13 +72,13 @@ def test_the_ten_largest_names_are_returned_each_with_its_largest_program(read: 
     assert [one.verified_instructions for one in found.largest] == list(range(100, 90, -1))
 
 
-def test_an_old_kernel_tells_no_cost(read: Read) -> None:
+def test_verified_instructions_are_zero_on_old_kernel(read: Read) -> None:
     assert read(FakeKernel({1: "one"})).largest == (
         ProgramSize(program="one", verified_instructions=0),
     )
 
 
-def test_what_went_away_is_passed_over(read: Read) -> None:
+def test_objects_removed_during_read_are_skipped(read: Read) -> None:
     kernel = FakeKernel({1: "one", 2: "two"}, maps={1: (1, "m")}, bpf_links={1: link(3)}, gone={1})
 
     found = read(kernel)
@@ -89,15 +89,15 @@ def test_what_went_away_is_passed_over(read: Read) -> None:
 @pytest.mark.parametrize(
     "command", [bpf.PROG_GET_NEXT_ID, bpf.MAP_GET_FD_BY_ID, bpf.OBJ_GET_INFO_BY_FD]
 )
-def test_not_being_allowed_is_unknown(tmp_path: Path, command: int) -> None:
+def test_permission_error_makes_result_unknown(tmp_path: Path, command: int) -> None:
     kernel = FakeKernel({1: "one"}, maps={1: (1, "m")}, refused={-command: errno.EPERM})
 
-    found = read_objects(Host(root=tmp_path), syscall=kernel.syscall)
+    found = read_bpf_objects(Host(root=tmp_path), syscall=kernel.syscall)
 
     assert found.why.endswith("Operation not permitted")
 
 
-def test_a_loop_is_not_followed(read: Read, tmp_path: Path) -> None:
+def test_symlink_loop_in_bpffs_is_not_followed(read: Read, tmp_path: Path) -> None:
     pinned(tmp_path, "file")
     (tmp_path / "sys/fs/bpf/loop").symlink_to(tmp_path / "sys/fs/bpf")
 
@@ -107,12 +107,12 @@ def test_a_loop_is_not_followed(read: Read, tmp_path: Path) -> None:
 def test_pins_that_cannot_be_read_are_unknown(tmp_path: Path) -> None:
     (tmp_path / "sys").touch()  # root may read any folder, but not what is none
 
-    found = read_objects(Host(root=tmp_path), syscall=FakeKernel().syscall)
+    found = read_bpf_objects(Host(root=tmp_path), syscall=FakeKernel().syscall)
 
     assert found == Unknown(f"{tmp_path}/sys/fs/bpf: Not a directory")
 
 
-def test_pins_have_names_of_any_bytes(read: Read, tmp_path: Path) -> None:
+def test_non_utf8_pin_name_is_decoded_with_replacement(read: Read, tmp_path: Path) -> None:
     folder = os.fsencode(tmp_path) + b"/sys/fs/bpf"
     Path(os.fsdecode(folder)).mkdir(parents=True)
     Path(os.fsdecode(folder + b"/\xff\x01")).touch()
@@ -120,7 +120,7 @@ def test_pins_have_names_of_any_bytes(read: Read, tmp_path: Path) -> None:
     assert read(FakeKernel()).pins == ("/sys/fs/bpf/\ufffd\x01",)
 
 
-def test_a_bpffs_beyond_all_measure_is_read_in_part(read: Read, tmp_path: Path) -> None:
+def test_pin_list_is_truncated_at_entry_limit(read: Read, tmp_path: Path) -> None:
     pinned(tmp_path, "first")
     folder = os.open(tmp_path / "sys/fs/bpf", os.O_RDONLY)
     for n in range(MAX_PINS):
@@ -133,7 +133,7 @@ def test_a_bpffs_beyond_all_measure_is_read_in_part(read: Read, tmp_path: Path) 
     assert pins[-1] == "/sys/fs/bpf/pin_*_x"
 
 
-def test_a_deep_bpffs_is_read(read: Read, tmp_path: Path) -> None:
+def test_deeply_nested_bpffs_is_read(read: Read, tmp_path: Path) -> None:
     pinned(tmp_path, "first")
     folder = tmp_path / "sys/fs/bpf"
     for _ in range(1200):
@@ -159,5 +159,5 @@ def test_a_deep_bpffs_is_read(read: Read, tmp_path: Path) -> None:
         ("tc/globals/cali_v4_ct3", "tc/globals/cali_v*_ct*"),
     ],
 )  # fmt: skip
-def test_a_pin_has_a_star_for_what_a_reboot_renumbers(path: str, expected: str) -> None:
-    assert pin_class(path) == expected
+def test_per_boot_ids_in_pin_path_become_wildcards(path: str, expected: str) -> None:
+    assert normalize_pin_path(path) == expected

@@ -25,25 +25,25 @@ def number(value: int) -> bytes:
     return value.to_bytes(2, "little")
 
 
-def test_a_host_without_efi_has_none(tmp_path: Path) -> None:
+def test_boot_next_is_empty_without_efi(tmp_path: Path) -> None:
     assert read_boot_next(Host(root=tmp_path)) == ""
 
 
-def test_a_firmware_without_boot_next_has_none(tmp_path: Path) -> None:
+def test_unset_boot_next_is_empty(tmp_path: Path) -> None:
     assert read_boot_next(firmware(tmp_path, BootCurrent=number(1))) == ""
 
 
-def test_another_loader_is_named_with_its_description(tmp_path: Path) -> None:
+def test_boot_next_for_other_loader_includes_description(tmp_path: Path) -> None:
     host = firmware(tmp_path, BootNext=number(0x1A), BootCurrent=number(1), Boot001A=WINDOWS)
     assert read_boot_next(host) == "Boot001A «Windows Boot Manager»"
 
 
-def test_the_loader_that_runs_is_no_other_one(tmp_path: Path) -> None:
+def test_boot_next_equal_to_boot_current_is_ignored(tmp_path: Path) -> None:
     host = firmware(tmp_path, BootNext=number(3), BootCurrent=number(3), Boot0003=WINDOWS)
     assert read_boot_next(host) == ""
 
 
-def test_a_firmware_that_does_not_say_what_it_started_is_not_believed_to_start_it_again(
+def test_boot_next_is_reported_when_boot_current_is_missing(
     tmp_path: Path,
 ) -> None:
     host = firmware(tmp_path, BootNext=number(3), Boot0003=WINDOWS)
@@ -75,7 +75,7 @@ def test_an_option_without_a_description_is_named_by_its_number(tmp_path: Path) 
         ),
     ],
 )
-def test_what_cannot_be_understood_is_unknown(
+def test_malformed_boot_next_or_boot_option_is_unknown(
     tmp_path: Path, variables: dict[str, bytes], why: str
 ) -> None:
     assert read_boot_next(firmware(tmp_path, **variables)) == Unknown(why)

@@ -9,8 +9,8 @@ import pytest
 from tests.fakes.boot_programs import sbat, sbat_level, uefi_program
 from tests.unit.loaders.efi_host import DEBIAN, Firmware, uefi_node
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.efi import format_option
-from trialboot.core.loaders.grub_image import build_of_program
+from trialboot.core.loaders.efi import format_load_option
+from trialboot.core.loaders.grub_image import efi_image_build_hash
 from trialboot.core.nextboot.boot_programs import BootPrograms
 from trialboot.host.door import Host
 from trialboot.readers.boot_programs import read_esp_programs, read_is_signed
@@ -48,7 +48,7 @@ def set_of_shim(root: Path, name: str, value: bytes) -> None:
     place.write_bytes(struct.pack("<I", 6) + value)
 
 
-def test_shim_and_grub_are_told_with_versions_and_generations(tmp_path: Path) -> None:
+def test_shim_and_grub_versions_and_sbat_generations_are_read(tmp_path: Path) -> None:
     host, _ = esp_host(tmp_path)
     assert [
         (each.place, each.version, each.generations, each.revokes, each.build, each.damage)
@@ -66,30 +66,30 @@ def test_shim_and_grub_are_told_with_versions_and_generations(tmp_path: Path) ->
     ]
 
 
-def test_a_grub_that_nobody_signed_loads_the_modules_in_boot(tmp_path: Path) -> None:
+def test_unsigned_grub_has_same_build_as_modules_in_boot(tmp_path: Path) -> None:
     host, _ = esp_host(tmp_path, grub=PLAIN)
     (tmp_path / "boot/grub/x86_64-efi").mkdir(parents=True)
     (tmp_path / "boot/grub/x86_64-efi/normal.mod").write_bytes(b"normal")
     (tmp_path / "boot/grub/x86_64-efi/core.efi").write_bytes(PLAIN)
     found = read(host)
-    assert found.programs[1].build == found.modules.build == build_of_program(PLAIN)
+    assert found.programs[1].build == found.modules.build == efi_image_build_hash(PLAIN)
 
 
-def test_one_that_brings_all_its_modules_needs_none(tmp_path: Path) -> None:
+def test_monolithic_grub_has_no_module_build_to_match(tmp_path: Path) -> None:
     host, _ = esp_host(tmp_path, grub=uefi_program(__text=b"grub", mods=bytes(1 << 20)))
     assert read(host).programs[1].build == ""
 
 
-def test_a_signature_that_was_cut_matters_to_who_verifies_it(tmp_path: Path) -> None:
+def test_truncated_signature_counts_as_damage_only_with_secure_boot(tmp_path: Path) -> None:
     host, firmware = esp_host(tmp_path, grub=SIGNED[:-10])
     assert read(host).programs[1].damage == ""
     firmware.put("SecureBoot", b"\1")
     assert read(host).programs[1].damage == "cut short"
 
 
-def test_a_grub_that_the_firmware_starts_itself_is_alone(tmp_path: Path) -> None:
+def test_shim_is_omitted_when_firmware_starts_grub_directly(tmp_path: Path) -> None:
     host, firmware = esp_host(tmp_path)
-    firmware.put("Boot0000", format_option(replace(DEBIAN, file="/efi/Debian/GRUBX64.efi")))
+    firmware.put("Boot0000", format_load_option(replace(DEBIAN, file="/efi/Debian/GRUBX64.efi")))
     assert [program.place for program in read(host).programs] == [f"{FOLDER}/grubx64.efi"]
 
 
@@ -97,7 +97,7 @@ def test_a_grub_that_the_firmware_starts_itself_is_alone(tmp_path: Path) -> None
     ("content", "damage"),
     [(b"", "empty"), (SIGNED[:1500], "cut short"), (bytes(4096), "no program")],
 )
-def test_a_file_that_was_not_written_whole_is_told(
+def test_empty_truncated_or_zeroed_grub_is_reported_as_damaged(
     tmp_path: Path, content: bytes, damage: str
 ) -> None:
     host, _ = esp_host(tmp_path, grub=content)
@@ -113,7 +113,7 @@ VERIFIED = {
 
 
 @pytest.mark.parametrize(("secure", "insecure", "is_verified"), VERIFIED.values(), ids=VERIFIED)
-def test_secure_boot_verifies_unless_shim_was_told_otherwise(
+def test_secure_boot_counts_as_on_unless_shim_validation_is_disabled(
     tmp_path: Path,
     secure: bytes,
     insecure: bytes,
@@ -128,19 +128,19 @@ def test_secure_boot_verifies_unless_shim_was_told_otherwise(
     assert (found.is_verified, found.revoked) == (is_verified, LEVEL)
 
 
-def test_a_level_that_the_owner_has_ordered_is_not_guessed(tmp_path: Path) -> None:
+def test_shim_revocation_level_is_omitted_when_sbat_policy_is_set(tmp_path: Path) -> None:
     host, _ = esp_host(tmp_path)
     set_of_shim(tmp_path, "SbatPolicy", b"\1")
     assert read(host).programs[0].revokes == ""
 
 
-def test_without_a_mounted_esp_there_is_nothing_that_changes(tmp_path: Path) -> None:
+def test_unmounted_esp_yields_no_programs(tmp_path: Path) -> None:
     host, _ = esp_host(tmp_path)
     (tmp_path / "proc/self/mountinfo").write_text("22 1 8:2 / / rw - ext4 /dev/sda2 rw\n")
     assert read(host).programs == ()
 
 
-def test_what_is_not_known_to_be_grub_is_not_read(tmp_path: Path) -> None:
+def test_unidentifiable_boot_loader_yields_no_programs(tmp_path: Path) -> None:
     host, firmware = esp_host(tmp_path)
     for name in ("shimx64", "grubx64"):
         (tmp_path / f"boot/efi/EFI/debian/{name}.efi").unlink()
@@ -151,13 +151,13 @@ def test_what_is_not_known_to_be_grub_is_not_read(tmp_path: Path) -> None:
     assert read(host).programs == ()
 
 
-def test_what_cannot_be_read_is_not_known(tmp_path: Path) -> None:
+def test_unreadable_secure_boot_variable_makes_result_unknown(tmp_path: Path) -> None:
     host, firmware = esp_host(tmp_path)
     firmware.file("SecureBoot").mkdir()
     assert isinstance(read_esp_programs(host, {}), Unknown)
 
 
-def test_a_kernel_is_signed_or_not(tmp_path: Path) -> None:
+def test_kernel_image_is_classified_as_signed_unsigned_or_unknown(tmp_path: Path) -> None:
     for name, content in (("signed", SIGNED), ("plain", PLAIN), ("other", b"\x7fELF")):
         (tmp_path / name).write_bytes(content)
     host = Host(root=tmp_path)

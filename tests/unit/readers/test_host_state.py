@@ -71,7 +71,7 @@ def array_files(disk: str = DISK) -> dict[str, str]:
     }
 
 
-def test_devices_of_pci_and_hypervisors_are_read(tmp_path: Path) -> None:
+def test_pci_and_virtio_devices_are_read_but_not_usb(tmp_path: Path) -> None:
     files = {
         "sys/bus/pci/devices/0000:af:00.4/uevent": f"PCI_CLASS=30200\nMODALIAS={ALIAS}",
         "sys/bus/pci/devices/0000:af:00.4/physfn": "-> sys/bus/pci/devices/0000:af:00.0",
@@ -96,7 +96,7 @@ def test_devices_of_pci_and_hypervisors_are_read(tmp_path: Path) -> None:
         ("OE", "updates/dkms/zfs.ko:", True),
     ],
 )
-def test_driver_is_from_a_pod_if_the_host_has_no_file_of_it(
+def test_driver_without_module_file_on_host_is_attributed_to_pod(
     tmp_path: Path, taint: str, index: str, is_from_pod: bool
 ) -> None:
     state = state_of(tmp_path, {**gpu_files(taint), "lib/modules/6.1.0/modules.dep": index})
@@ -104,7 +104,7 @@ def test_driver_is_from_a_pod_if_the_host_has_no_file_of_it(
     assert [device.is_driver_from_pod for device in state.devices] == [is_from_pod]
 
 
-def test_mounts_are_those_of_the_first_process(tmp_path: Path) -> None:
+def test_mounts_are_read_from_pid_1(tmp_path: Path) -> None:
     files = {
         "proc/self/mountinfo": "1 0 8:1 / /home ro - tmpfs tmpfs ro",
         "proc/1/mountinfo": "1 0 8:1 / / ro,relatime shared:1 - ext4 /dev/sda1 rw\n"
@@ -149,7 +149,7 @@ def test_boot_mounts_are_the_units_that_a_target_pulls_in(tmp_path: Path) -> Non
         ("virtual/block/loop0", False),
     ],
 )
-def test_array_is_read_with_its_members(tmp_path: Path, disk: str, is_local: bool) -> None:
+def test_raid_array_is_read_with_its_members(tmp_path: Path, disk: str, is_local: bool) -> None:
     assert state_of(tmp_path, array_files(disk)).raids == (
         RaidArray(
             uuid=UUID,
@@ -171,7 +171,7 @@ def test_array_is_read_with_its_members(tmp_path: Path, disk: str, is_local: boo
         ({"run/udev/data/b9:127": f"E:MD_UUID={UUID[::-1]}"}, [UUID[::-1]]),
     ],
 )
-def test_array_needs_to_run_and_to_have_a_uuid(
+def test_only_active_raid_arrays_with_uuid_are_listed(
     tmp_path: Path, files: dict[str, str], uuids: list[str]
 ) -> None:
     arrays = state_of(tmp_path, {**array_files(), **files}).raids
@@ -189,12 +189,12 @@ def test_arrays_of_mdadm_conf_are_read(tmp_path: Path, file: str) -> None:
     assert state_of(tmp_path, {f"etc/{file}": text}).boot_raids == (UUID,)
 
 
-def test_taint_and_existing_counters_are_read(tmp_path: Path) -> None:
+def test_kernel_taint_and_oops_count_are_read(tmp_path: Path) -> None:
     files = {"proc/sys/kernel/tainted": "128", "sys/kernel/oops_count": "1"}
     assert state_of(tmp_path, files).kernel == (("tainted", 128), ("oops_count", 1))
 
 
-def test_unreadable_part_is_unknown_and_leaves_the_others(tmp_path: Path) -> None:
+def test_unreadable_part_is_unknown_and_others_are_still_read(tmp_path: Path) -> None:
     files = {"sys/bus/pci/devices/0/uevent/folder": "", "proc/sys/kernel/tainted": "no"}
     state = state_of(tmp_path, files)
     assert state.devices == Unknown(f"{tmp_path}/sys/bus/pci/devices/0/uevent: Is a directory")
@@ -203,7 +203,7 @@ def test_unreadable_part_is_unknown_and_leaves_the_others(tmp_path: Path) -> Non
     assert (state.raids, state.boot_raids, state.boot_mounts) == ((), (), ())
 
 
-def test_container_has_only_its_mounts(tmp_path: Path) -> None:
+def test_only_mounts_are_read_inside_container(tmp_path: Path) -> None:
     files = {
         **gpu_files(""),
         **array_files(),

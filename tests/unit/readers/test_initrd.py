@@ -12,8 +12,12 @@ from hypothesis import HealthCheck, given, settings
 from tests.fakes.damage import damaged
 from tests.unit.boot_hosts import BootHost
 from trialboot.core.facts import Unknown
-from trialboot.core.formats.newc import archive
-from trialboot.readers.initrd import read_damage, read_microcode, read_stale
+from trialboot.core.formats.newc import build_archive
+from trialboot.readers.initrd import (
+    find_sources_newer_than_initrd,
+    read_initrd_damage,
+    read_microcode,
+)
 
 INTEL, AMD = "kernel/x86/microcode/GenuineIntel.bin", "kernel/x86/microcode/AuthenticAMD.bin"
 ZSTD = b"\x28\xb5\x2f\xfd"
@@ -23,7 +27,7 @@ RELEASE = "6.12.117-amd64"
 
 def early(**files: bytes) -> bytes:
     names = {"intel": INTEL, "amd": AMD, "other": "kernel/firmware/acpi/dsdt.aml"}
-    return archive({names[name]: (0o644, content) for name, content in files.items()})
+    return build_archive({names[name]: (0o644, content) for name, content in files.items()})
 
 
 def microcode(root: Path, initrd: bytes) -> tuple[tuple[str, str], ...] | Unknown:
@@ -37,7 +41,7 @@ def sha256(content: bytes) -> str:
 
 
 LARGE = bytes(range(256)) * 1000
-MAIN = archive({"init": (0o755, LARGE), "usr": (0o644, b"x")})
+MAIN = build_archive({"init": (0o755, LARGE), "usr": (0o644, b"x")})
 
 
 @pytest.mark.parametrize(
@@ -57,7 +61,7 @@ MAIN = archive({"init": (0o755, LARGE), "usr": (0o644, b"x")})
         (early(intel=b"i") + b"\0" * 5 + early(amd=b"not aligned"), [("GenuineIntel.bin", b"i")]),
     ],
 )
-def test_microcode_is_found_in_the_archives_at_the_start(
+def test_microcode_is_found_in_early_cpio_archives(
     tmp_path: Path, initrd: bytes, found: list[tuple[str, bytes]]
 ) -> None:
     wanted = tuple((name, sha256(content)) for name, content in found)
@@ -96,19 +100,19 @@ def test_a_damaged_archive_is_unknown(tmp_path: Path, initrd: bytes, why: str) -
         (b"something else", ""),
     ],
 )
-def test_an_initrd_that_a_full_boot_left_is_told(
+def test_empty_or_truncated_initrd_is_detected_and_result_cached(
     tmp_path: Path, initrd: bytes, damage: str
 ) -> None:
     host = BootHost(tmp_path)
     host.write(PATH, initrd)
     cache: dict[str, str] = {}
-    assert read_damage(host.host, PATH, cache) == damage
+    assert read_initrd_damage(host.host, PATH, cache) == damage
     cache = dict.fromkeys(cache, "remembered")
-    assert read_damage(host.host, PATH, cache) == "remembered"
-    assert isinstance(read_damage(host.host, "/gone", cache), Unknown)
+    assert read_initrd_damage(host.host, PATH, cache) == "remembered"
+    assert isinstance(read_initrd_damage(host.host, "/gone", cache), Unknown)
 
 
-def test_no_more_than_its_limit_is_read(tmp_path: Path) -> None:
+def test_microcode_over_read_limit_is_unknown(tmp_path: Path) -> None:
     host = BootHost(tmp_path)
     place = host.write(PATH, early(intel=b""))
     size = 65 * 1024 * 1024
@@ -123,10 +127,10 @@ def test_no_more_than_its_limit_is_read(tmp_path: Path) -> None:
     )
 
 
-def test_a_large_member_that_is_not_asked_for_is_not_read(tmp_path: Path) -> None:
+def test_large_unrelated_archive_member_is_skipped(tmp_path: Path) -> None:
     host = BootHost(tmp_path)
     size = 256 * 1024 * 1024
-    raw = bytearray(archive({"big": (0o644, b"b")}))
+    raw = bytearray(build_archive({"big": (0o644, b"b")}))
     raw[54:62] = b"%08X" % size
     at = 110 + len(b"big\0")
     place = host.write(PATH, bytes(raw[: at + -at % 4]))
@@ -136,8 +140,8 @@ def test_a_large_member_that_is_not_asked_for_is_not_read(tmp_path: Path) -> Non
     assert read_microcode(host.host, PATH) == (("GenuineIntel.bin", sha256(b"i")),)
 
 
-def test_more_members_than_any_initrd_has_are_unknown(tmp_path: Path) -> None:
-    one = archive({"a": (0o644, b"")}).partition(b"TRAILER!!!")[0][: 110 + 2]
+def test_archive_with_too_many_members_is_unknown(tmp_path: Path) -> None:
+    one = build_archive({"a": (0o644, b"")}).partition(b"TRAILER!!!")[0][: 110 + 2]
     assert "more than 100000 members" in microcode(tmp_path, one * 100_001).why
 
 
@@ -148,7 +152,7 @@ def test_a_missing_initrd_is_unknown(tmp_path: Path) -> None:
 
 @settings(suppress_health_check=[HealthCheck.function_scoped_fixture], deadline=None)
 @given(damaged(early(intel=b"i" * 9, other=b"x") + b"\0" * 8 + early(amd=b"a")))
-def test_no_bytes_break_the_reading(tmp_path: Path, raw: bytes) -> None:
+def test_reading_corrupted_initrd_never_raises(tmp_path: Path, raw: bytes) -> None:
     assert isinstance(microcode(tmp_path, raw), Unknown | tuple)
 
 
@@ -169,11 +173,11 @@ def aged(root: Path, *, made: int, packages: tuple[str, ...] = ()) -> BootHost:
     return host
 
 
-def test_an_initrd_that_is_newer_than_all_is_not_stale(tmp_path: Path) -> None:
+def test_initrd_newer_than_its_inputs_is_not_stale(tmp_path: Path) -> None:
     host = aged(tmp_path, made=NOW)
     host.write("/etc/modprobe.d/old.conf")
-    assert read_stale(host.host, PATH, RELEASE) == ()
-    assert read_stale(host.host, PATH, "no-such-kernel") == ()
+    assert find_sources_newer_than_initrd(host.host, PATH, RELEASE) == ()
+    assert find_sources_newer_than_initrd(host.host, PATH, "no-such-kernel") == ()
 
 
 @pytest.mark.parametrize(
@@ -188,15 +192,19 @@ def test_an_initrd_that_is_newer_than_all_is_not_stale(tmp_path: Path) -> None:
         "dracut-core",
     ],
 )
-def test_a_package_that_came_after_it_is_named(tmp_path: Path, package: str) -> None:
+def test_newer_firmware_or_initramfs_package_makes_initrd_stale(
+    tmp_path: Path, package: str
+) -> None:
     host = aged(tmp_path, made=NOW, packages=(package,))
-    assert read_stale(host.host, PATH, RELEASE) == (f"the package {package}",)
+    assert find_sources_newer_than_initrd(host.host, PATH, RELEASE) == (f"the package {package}",)
 
 
-def test_modules_that_came_after_it_are_named(tmp_path: Path) -> None:
+def test_newer_modules_make_initrd_stale(tmp_path: Path) -> None:
     host = aged(tmp_path, made=NOW)
     os.utime(tmp_path / f"lib/modules/{RELEASE}/modules.dep", (NOW + 1, NOW + 1))
-    assert read_stale(host.host, PATH, RELEASE) == (f"the modules of {RELEASE}",)
+    assert find_sources_newer_than_initrd(host.host, PATH, RELEASE) == (
+        f"the modules of {RELEASE}",
+    )
 
 
 @pytest.mark.parametrize(
@@ -207,15 +215,17 @@ def test_modules_that_came_after_it_are_named(tmp_path: Path) -> None:
         "/etc/dracut.conf.d/b.conf",
     ],
 )
-def test_configuration_that_was_changed_after_it_is_named(tmp_path: Path, path: str) -> None:
+def test_newer_configuration_file_makes_initrd_stale(tmp_path: Path, path: str) -> None:
     host = aged(tmp_path, made=LONG_AGO)
     os.utime(host.write(path), (LONG_AGO, LONG_AGO))  # ctime stays at now
-    assert read_stale(host.host, PATH, RELEASE) == (path,)
+    assert find_sources_newer_than_initrd(host.host, PATH, RELEASE) == (path,)
 
 
-def test_three_reasons_are_named_and_the_others_counted(tmp_path: Path) -> None:
+def test_three_staleness_reasons_are_listed_and_rest_counted(tmp_path: Path) -> None:
     names = tuple(f"firmware-{letter}" for letter in "abcde")
-    said = read_stale(aged(tmp_path, made=NOW, packages=names).host, PATH, RELEASE)
+    said = find_sources_newer_than_initrd(
+        aged(tmp_path, made=NOW, packages=names).host, PATH, RELEASE
+    )
     assert [line.split()[-1] for line in said] == [
         "firmware-a",
         "firmware-b",
@@ -225,5 +235,7 @@ def test_three_reasons_are_named_and_the_others_counted(tmp_path: Path) -> None:
     assert said[-1] == "2 more"
 
 
-def test_the_age_of_a_missing_initrd_is_unknown(tmp_path: Path) -> None:
-    assert isinstance(read_stale(BootHost(tmp_path).host, PATH, RELEASE), Unknown)
+def test_staleness_of_missing_initrd_is_unknown(tmp_path: Path) -> None:
+    assert isinstance(
+        find_sources_newer_than_initrd(BootHost(tmp_path).host, PATH, RELEASE), Unknown
+    )

@@ -44,19 +44,19 @@ def test_the_running_kernel_is_read() -> None:
         ("stat", f"btime {'1' * 5000}\n", "/proc/stat has no line btime"),
     ],
 )
-def test_what_cannot_be_parsed_is_unknown(part: str, text: str, why: str) -> None:
+def test_malformed_proc_version_or_stat_is_unknown(part: str, text: str, why: str) -> None:
     assert parsed(**{part: text}) == Unknown(why)
 
 
 @pytest.mark.parametrize("file", ["version", "cmdline", "stat", "sys/kernel/random/boot_id"])
-def test_a_missing_file_is_unknown_and_named(tmp_path: Path, file: str) -> None:
+def test_missing_proc_file_is_unknown_with_path_in_reason(tmp_path: Path, file: str) -> None:
     host = debian(tmp_path).host
     assert isinstance(read_kernel(host), Kernel)
     (tmp_path / "proc" / file).unlink()
     assert read_kernel(host).why == f"/proc/{file}: No such file or directory"
 
 
-def test_boot_id_and_uptime_are_read_alone(tmp_path: Path) -> None:
+def test_boot_id_and_uptime_can_be_read_individually(tmp_path: Path) -> None:
     host = debian(tmp_path).host
     assert (host.boot_id(), host.uptime()) == (BOOT, 100.25)
     with pytest.raises(HostError, match="/proc/uptime: No such file"):
@@ -64,7 +64,7 @@ def test_boot_id_and_uptime_are_read_alone(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("text", ["", "\0" * 40, "soon", "-1.0 2.0", "1e9 1"])
-def test_an_uptime_that_is_none_is_an_error_that_names_it(tmp_path: Path, text: str) -> None:
+def test_malformed_proc_uptime_raises_error_with_path(tmp_path: Path, text: str) -> None:
     (tmp_path / "proc").mkdir()
     (tmp_path / "proc/uptime").write_text(text)
     with pytest.raises(HostError, match="/proc/uptime does not begin with a number"):
@@ -72,12 +72,12 @@ def test_an_uptime_that_is_none_is_an_error_that_names_it(tmp_path: Path, text: 
 
 
 @pytest.mark.parametrize("release", ["6" * 65, "../6.1", "6.1/x"])
-def test_what_can_be_no_folder_is_no_release(release: str) -> None:
+def test_release_that_is_overlong_or_contains_slash_is_unknown(release: str) -> None:
     assert isinstance(parsed(version=f"Linux version {release} (x) #1 SMP"), Unknown)
 
 
 @pytest.mark.parametrize("part", ["version", "command_line", "boot"])
-def test_more_than_any_kernel_tells_is_unknown(part: str) -> None:
+def test_oversized_proc_content_is_unknown(part: str) -> None:
     found = parsed(**{part: "Linux version 6.1 " + "x" * 20_000})
     assert found == Unknown("the kernel information in /proc is too long")
 
@@ -85,7 +85,7 @@ def test_more_than_any_kernel_tells_is_unknown(part: str) -> None:
 BUILD = "#1 SMP PREEMPT_DYNAMIC Debian 6.1.187-1 (2026-01-02)"
 
 
-def test_the_kernel_shows_its_build_id_and_whether_another_is_staged(tmp_path: Path) -> None:
+def test_build_id_and_kexec_loaded_flag_are_read(tmp_path: Path) -> None:
     host = debian(tmp_path)
     for notes, staged, shown in (
         (b"", "0\n", ("", False)),
@@ -110,7 +110,7 @@ def test_the_kernel_shows_its_build_id_and_whether_another_is_staged(tmp_path: P
         ("", False),  # no file: not x86
     ],
 )
-def test_a_kernel_that_another_kernel_started_says_so(
+def test_kexec_boot_is_detected_from_bootloader_type(
     tmp_path: Path, loader: str, *, by_kexec: bool
 ) -> None:
     host = debian(tmp_path)
@@ -122,7 +122,7 @@ def test_a_kernel_that_another_kernel_started_says_so(
 TREE_OF_KEXEC = b"\xd0\r\xfe\xed\0bootargs\0linux,booted-from-kexec\0"
 
 
-def test_elsewhere_the_device_tree_tells_of_kexec(tmp_path: Path) -> None:
+def test_kexec_boot_is_detected_from_device_tree_on_arm64(tmp_path: Path) -> None:
     host = debian(tmp_path, machine="aarch64")
     for content, by_kexec in ((b"\xd0\r\xfe\xed\0bootargs", False), (TREE_OF_KEXEC, True)):
         host.write("/sys/firmware/fdt", content)
@@ -145,5 +145,5 @@ def test_elsewhere_the_device_tree_tells_of_kexec(tmp_path: Path) -> None:
         ("", ""),
     ],
 )
-def test_the_build_is_the_same_from_proc_and_from_an_image(version: str, build: str) -> None:
+def test_build_string_is_parsed_alike_from_proc_and_image_banner(version: str, build: str) -> None:
     assert parse_build(version) == build

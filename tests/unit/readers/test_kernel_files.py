@@ -13,7 +13,7 @@ from tests.unit.boot_hosts import image_parts
 from trialboot.core.facts import Unknown
 from trialboot.host.door import Host
 from trialboot.host.hashes import Cache
-from trialboot.readers.kernel_files import read_banner, read_options
+from trialboot.readers.kernel_files import read_banner, read_kernel_config_options
 
 RELEASE = "6.12.117+deb13-arm64"
 PLAIN = plain_image(RELEASE)
@@ -51,14 +51,14 @@ def banner(tmp_path: Path, image: bytes, offset: int = 0, cache: Cache | None = 
         "stub-zboot",
     ],
 )
-def test_each_form_tells_release_and_build(tmp_path: Path, image: bytes) -> None:
+def test_release_and_build_are_read_from_every_image_format(tmp_path: Path, image: bytes) -> None:
     for offset in (0, 512):  # a unified image has its kernel in a section
         found = banner(tmp_path, bytes(offset) + image, offset)
         assert found.startswith(f"{RELEASE} (debian-kernel@lists.debian.org) ")
         assert found.endswith("#1 SMP")
 
 
-def test_what_was_searched_for_once_is_known_by_its_hash(tmp_path: Path) -> None:
+def test_banner_of_compressed_image_is_cached_by_hash(tmp_path: Path) -> None:
     cache: Cache = {}
     first = banner(tmp_path, gzip_image(RELEASE), cache=cache)
     assert banner(tmp_path, gzip_image("another"), cache=cache) == first
@@ -75,7 +75,7 @@ def test_what_was_searched_for_once_is_known_by_its_hash(tmp_path: Path) -> None
         (b"", "not a kernel image in a known format"),
     ],
 )
-def test_what_cannot_be_read_says_why_and_is_tried_again(
+def test_unreadable_image_yields_reason_and_is_not_cached(
     tmp_path: Path, image: bytes, why: str
 ) -> None:
     cache: Cache = {}
@@ -83,7 +83,7 @@ def test_what_cannot_be_read_says_why_and_is_tried_again(
     assert cache == {}
 
 
-def test_a_file_that_is_not_there_is_named(tmp_path: Path) -> None:
+def test_missing_image_is_unknown_with_path_in_reason(tmp_path: Path) -> None:
     found = read_banner(tmp_path / "gone", 0, "", {})
     assert found.why.endswith("gone: No such file or directory")
 
@@ -104,31 +104,31 @@ def with_file(root: Path, path: str, content: bytes) -> Host:
         f"lib/modules/{RELEASE}/config",
     ],
 )
-def test_a_configuration_is_found_where_distributions_put_it(tmp_path: Path, path: str) -> None:
+def test_kernel_config_is_found_in_boot_or_module_tree(tmp_path: Path, path: str) -> None:
     host = with_file(tmp_path, path, b"CONFIG_VXLAN=m\nCONFIG_BPF=y\n")
-    assert read_options(host, RELEASE) == (("BPF", "y"), ("VXLAN", "m"))
+    assert read_kernel_config_options(host, RELEASE) == (("BPF", "y"), ("VXLAN", "m"))
 
 
-def test_the_one_in_boot_comes_first(tmp_path: Path) -> None:
+def test_kernel_config_in_boot_takes_precedence(tmp_path: Path) -> None:
     with_file(tmp_path, f"lib/modules/{RELEASE}/config", b"CONFIG_BPF=m\n")
     host = with_file(tmp_path, f"boot/config-{RELEASE}", b"CONFIG_BPF=y\n")
-    assert read_options(host, RELEASE) == (("BPF", "y"),)
+    assert read_kernel_config_options(host, RELEASE) == (("BPF", "y"),)
 
 
-def test_a_kernel_without_one_is_unknown(tmp_path: Path) -> None:
-    assert read_options(Host(root=tmp_path), RELEASE) == Unknown(
+def test_missing_kernel_config_is_unknown(tmp_path: Path) -> None:
+    assert read_kernel_config_options(Host(root=tmp_path), RELEASE) == Unknown(
         f"/boot/config-{RELEASE}: no configuration of this kernel is there"
     )
 
 
-def test_a_configuration_of_absurd_size_is_unknown(tmp_path: Path) -> None:
+def test_oversized_kernel_config_is_unknown(tmp_path: Path) -> None:
     host = with_file(tmp_path, f"boot/config-{RELEASE}", b"")
     with (tmp_path / f"boot/config-{RELEASE}").open("wb") as file:
         file.truncate(1 << 40)
     why = f"configuration of kernel {RELEASE}: File too large"
-    assert read_options(host, RELEASE) == Unknown(why)
+    assert read_kernel_config_options(host, RELEASE) == Unknown(why)
 
 
 @pytest.mark.parametrize("release", ["", "../../etc/shadow", "a\0b", "x" * 5000])
-def test_a_release_that_is_none_is_unknown(tmp_path: Path, release: str) -> None:
-    assert isinstance(read_options(Host(root=tmp_path), release), Unknown)
+def test_kernel_config_of_invalid_release_is_unknown(tmp_path: Path, release: str) -> None:
+    assert isinstance(read_kernel_config_options(Host(root=tmp_path), release), Unknown)

@@ -24,7 +24,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.facts import Driver, Module, ModuleFile, ModuleTree
 from trialboot.host.door import Host
-from trialboot.host.hashes import is_module
+from trialboot.host.hashes import is_kernel_module_path
 from trialboot.host.kmod import MAX_MODULE_BYTES
 from trialboot.readers import modules
 
@@ -87,20 +87,20 @@ def tree_of(
 # --- loaded modules ---------------------------------------------------------------------------
 
 
-def test_references_are_counted_where_the_kernel_counts_them() -> None:
+def test_proc_modules_refcounts_are_parsed_and_default_to_zero() -> None:
     used = {"nf_tables": (29, ("nft_ct", "nft_log")), "bnx2": (0, ()), "ext4": (0, ())}
-    assert modules.parse_loaded(LOADED) == used
+    assert modules.parse_proc_modules(LOADED) == used
     odd = "a\nb 1\nc 1 x\nd 1 99999999999\ne 1 ²"
-    assert modules.parse_loaded(odd) == dict.fromkeys("abcde", (0, ()))
+    assert modules.parse_proc_modules(odd) == dict.fromkeys("abcde", (0, ()))
 
 
 @pytest.mark.parametrize("text", ["../../etc 1 0", "a 1 0\n.. 1 0", "/a 1 0", ". 1 0"])
-def test_a_name_that_leads_out_of_sysfs_is_refused(text: str) -> None:
+def test_module_name_with_path_traversal_is_rejected(text: str) -> None:
     with pytest.raises(HostError, match=r"^/proc/modules: .* is not a module name$"):
-        modules.parse_loaded(text)
+        modules.parse_proc_modules(text)
 
 
-def test_loaded_modules_come_with_what_the_kernel_shows_and_their_firmware(tmp_path: Path) -> None:
+def test_loaded_modules_include_sysfs_details_and_firmware(tmp_path: Path) -> None:
     install(tmp_path, OLD, {"kernel/ice.ko": ICE, "kernel/nf-tables.ko": module("license=GPL")})
     load(tmp_path, "nf_tables", 29, build_id=note(b"\x02"))
     load(
@@ -139,7 +139,7 @@ def test_a_loaded_module_whose_file_is_damaged_has_unknown_firmware(tmp_path: Pa
         ("kernel/drivers/nvidia-wmi.ko", b"\x01\xab", False),
     ],
 )
-def test_a_file_with_a_longer_name_is_identified_by_its_build_id(
+def test_module_file_with_name_suffix_is_matched_by_build_id(
     tmp_path: Path, path: str, build_id: bytes, *, is_its_file: bool
 ) -> None:
     install(tmp_path, OLD, {path: ICE})
@@ -156,7 +156,7 @@ def test_a_live_patch_is_recognised_by_its_taint(tmp_path: Path) -> None:
     assert found == (Module(name="fix", is_live_patch=True), Module(name="zfs"))
 
 
-def test_a_kernel_that_has_no_list_of_modules_is_unknown(tmp_path: Path) -> None:
+def test_loaded_modules_are_unknown_without_proc_modules(tmp_path: Path) -> None:
     install(tmp_path, OLD, {})
     found = modules.read_loaded_modules(Host(root=tmp_path), OLD)
     assert found == Unknown("/proc/modules: No such file or directory")
@@ -165,8 +165,8 @@ def test_a_kernel_that_has_no_list_of_modules_is_unknown(tmp_path: Path) -> None
 # --- what a tree has --------------------------------------------------------------------------
 
 
-def test_dependencies_give_the_file_of_each_module_by_its_name() -> None:
-    assert modules.parse_dependencies(DEPENDENCIES) == {
+def test_modules_dep_maps_module_names_to_files() -> None:
+    assert modules.parse_modules_dep(DEPENDENCIES) == {
         "bnx2": "kernel/drivers/net/bnx2.ko.xz",
         "nf_tables": "kernel/net/nf-tables.ko.xz",
         "nv": "updates/dkms/nv.ko.zst",
@@ -178,12 +178,12 @@ def test_dependencies_give_the_file_of_each_module_by_its_name() -> None:
     ("text", "line"),
     [("kernel/a.ko", 1), ("kernel/a.ko:\nkernel/b.k", 2), (":\n", 1), ("\n\x7fELF:\n", 2)],
 )
-def test_dependencies_that_are_damaged_are_refused(text: str, line: int) -> None:
+def test_corrupt_modules_dep_is_rejected(text: str, line: int) -> None:
     with pytest.raises(HostError, match=f"^line {line} names no module: run depmod$"):
-        modules.parse_dependencies(text)
+        modules.parse_modules_dep(text)
 
 
-def test_modules_that_are_built_in_are_named_in_order() -> None:
+def test_modules_builtin_is_parsed_into_sorted_names() -> None:
     assert modules.parse_builtin("kernel/net/x-y.ko\n\nkernel/fs/ext4/ext4.ko\n") == (
         "ext4",
         "x_y",
@@ -192,12 +192,14 @@ def test_modules_that_are_built_in_are_named_in_order() -> None:
         modules.parse_builtin("kernel/fs/ext4/ext4.ko\nkernel/ne")
 
 
-def test_files_of_depmod_are_no_module_files() -> None:
-    assert all(map(is_module, ("kernel/a.ko", "a.ko.xz", "a.ko.zst", "a.ko.gz")))
-    assert not any(map(is_module, ("modules.dep", "modules.builtin.bin", "kernel/a.ko.sig")))
+def test_is_module_accepts_ko_files_but_not_depmod_output() -> None:
+    assert all(map(is_kernel_module_path, ("kernel/a.ko", "a.ko.xz", "a.ko.zst", "a.ko.gz")))
+    assert not any(
+        map(is_kernel_module_path, ("modules.dep", "modules.builtin.bin", "kernel/a.ko.sig"))
+    )
 
 
-def test_a_tree_has_names_and_details_only_of_what_is_in_use(tmp_path: Path) -> None:
+def test_module_tree_lists_all_names_but_details_only_for_used_modules(tmp_path: Path) -> None:
     files = {"kernel/ice.ko": ICE, "updates/b-b.ko": module("license=GPL"), "kernel/a.ko": b"?"}
     install(tmp_path, OLD, files, "kernel/fs/ext4.ko\n")
     assert tree_of(tmp_path, "ice", "b_b", "ext4", "gone") == ModuleTree(
@@ -209,7 +211,7 @@ def test_a_tree_has_names_and_details_only_of_what_is_in_use(tmp_path: Path) -> 
     )
 
 
-def test_a_tree_that_is_kept_elsewhere_is_read_there(tmp_path: Path) -> None:
+def test_module_tree_is_read_from_given_folder(tmp_path: Path) -> None:
     install(tmp_path, OLD, {"kernel/ice.ko": ICE})
     (tmp_path / "kept").mkdir()
     (tmp_path / "lib/modules" / OLD).rename(tmp_path / "kept/modules")
@@ -217,7 +219,7 @@ def test_a_tree_that_is_kept_elsewhere_is_read_there(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("ending", [*PACK])
-def test_a_module_says_the_same_however_it_is_packed(tmp_path: Path, ending: str) -> None:
+def test_module_details_are_identical_for_every_compression(tmp_path: Path, ending: str) -> None:
     if why := missing(ending):
         pytest.skip(why)
     path = f"kernel/ice{ending}"
@@ -247,7 +249,7 @@ def test_a_module_says_the_same_however_it_is_packed(tmp_path: Path, ending: str
         ("kernel/ice.ko.zst", b"?", "it cannot be unpacked: it is not a complete zstd frame"),
     ],
 )
-def test_a_file_that_is_not_understood_has_a_sentence(
+def test_unparsable_module_file_is_reported_with_reason(
     tmp_path: Path, path: str, content: bytes, why: str
 ) -> None:
     install(tmp_path, OLD, {path: content, "kernel/good.ko": module("license=GPL")})
@@ -256,7 +258,7 @@ def test_a_file_that_is_not_understood_has_a_sentence(
     assert found.unread == (f"{path} of {OLD} is not understood: {why}",)
 
 
-def test_files_that_are_pipes_or_huge_are_named_and_not_read(tmp_path: Path) -> None:
+def test_fifo_or_oversized_module_file_is_reported_and_not_read(tmp_path: Path) -> None:
     tree = install(tmp_path, OLD, {f"kernel/{name}.ko": b"" for name in ("gone", "huge", "pipe")})
     for name in ("gone", "pipe"):
         (tree / f"kernel/{name}.ko").unlink()
@@ -311,7 +313,7 @@ TREE = f"/lib/modules/{OLD}"
         ),
     ],
 )
-def test_a_tree_that_is_not_whole_is_unknown(
+def test_missing_or_corrupt_module_tree_is_unknown(
     tmp_path: Path, spoil: Callable[[Path], object], why: str
 ) -> None:
     spoil(install(tmp_path, OLD, {"kernel/a.ko": b""}, "kernel/b.ko\n"))
@@ -325,7 +327,7 @@ def test_a_tree_that_is_not_whole_is_unknown(
 # --- what is remembered -----------------------------------------------------------------------
 
 
-def test_a_file_is_read_once_as_long_as_it_stays_the_same(tmp_path: Path) -> None:
+def test_module_details_are_cached_until_file_changes(tmp_path: Path) -> None:
     cache: dict[str, str] = {"8:1:2:3": "a hash of content.Cache"}
     tree = install(tmp_path, OLD, {"kernel/ice.ko.xz": PACK[".ko.xz"](ICE)})
     first = tree_of(tmp_path, "ice", cache=cache)
@@ -337,7 +339,7 @@ def test_a_file_is_read_once_as_long_as_it_stays_the_same(tmp_path: Path) -> Non
     assert tree_of(tmp_path, "ice", cache=kept).used[0].version == first.used[0].version
 
 
-def test_two_names_of_one_file_are_two_modules(tmp_path: Path) -> None:
+def test_hard_linked_files_are_two_modules_with_one_cache_entry(tmp_path: Path) -> None:
     tree = install(tmp_path, OLD, {"kernel/ice.ko": ICE})
     os.link(tree / "kernel/ice.ko", tree / "kernel/twin.ko")
     (tree / "modules.dep").write_text("kernel/ice.ko:\nkernel/twin.ko:\n")
@@ -350,7 +352,7 @@ def test_two_names_of_one_file_are_two_modules(tmp_path: Path) -> None:
     assert len(cache) == 1
 
 
-def test_what_was_not_understood_is_not_remembered(tmp_path: Path) -> None:
+def test_unparsable_module_file_is_not_cached(tmp_path: Path) -> None:
     cache: dict[str, str] = {}
     install(tmp_path, OLD, {"kernel/ice.ko": b"?"})
     assert tree_of(tmp_path, "ice", cache=cache).unread
@@ -374,7 +376,7 @@ def test_what_was_not_understood_is_not_remembered(tmp_path: Path) -> None:
         "[" * 100_000,
     ],
 )
-def test_what_nobody_noted_is_read_anew(tmp_path: Path, noted: str) -> None:
+def test_corrupt_cache_entry_is_replaced_by_rereading_module(tmp_path: Path, noted: str) -> None:
     cache: dict[str, str] = {}
     install(tmp_path, OLD, {"kernel/ice.ko": ICE})
     tree_of(tmp_path, "ice", cache=cache)
@@ -388,7 +390,7 @@ def test_what_nobody_noted_is_read_anew(tmp_path: Path, noted: str) -> None:
 
 
 @pytest.mark.skipif(not program("depmod"), reason="depmod is not installed")
-def test_drivers_are_found_for_each_device_once(tmp_path: Path) -> None:
+def test_drivers_are_looked_up_once_per_distinct_modalias(tmp_path: Path) -> None:
     files = {"kernel/ice.ko": module("alias=pci:v00008086d*"), "kernel/a.ko": module("alias=x")}
     install(tmp_path, OLD, files)
     depmod(tmp_path, OLD)
@@ -399,7 +401,7 @@ def test_drivers_are_found_for_each_device_once(tmp_path: Path) -> None:
     )
 
 
-def test_without_an_index_the_drivers_are_unknown_and_the_rest_is_not(tmp_path: Path) -> None:
+def test_missing_binary_index_makes_only_drivers_unknown(tmp_path: Path) -> None:
     install(tmp_path, OLD, {"kernel/ice.ko": ICE})
     found = modules.read_module_tree(Host(root=tmp_path), OLD, (), ("x",))
     assert found.names == ("ice",)
@@ -414,7 +416,7 @@ def device(root: Path, path: str, alias: str) -> None:
     place.write_text(alias)
 
 
-def test_every_device_tells_its_modalias_once(tmp_path: Path) -> None:
+def test_device_modaliases_are_collected_without_duplicates(tmp_path: Path) -> None:
     device(tmp_path, "pci0000:00/0000:00:02.0", "pci:v1\n")
     device(tmp_path, "pci0000:00/0000:00:02.0/virtio0", "virtio:d1\n")
     device(tmp_path, "pci0000:00/0000:00:03.0", "pci:v1\n")
@@ -427,7 +429,7 @@ def test_every_device_tells_its_modalias_once(tmp_path: Path) -> None:
     assert found == ("cpu:type:x86", "pci:v1", "scsi:t-0x00", "virtio:d1")
 
 
-def test_links_among_the_devices_are_not_followed(tmp_path: Path) -> None:
+def test_symlinks_in_sys_devices_are_not_followed(tmp_path: Path) -> None:
     device(tmp_path, "a", "a\n")
     (tmp_path / "sys/devices/a/subsystem").symlink_to(tmp_path / "sys/devices")
     (tmp_path / "elsewhere").mkdir()
@@ -436,7 +438,7 @@ def test_links_among_the_devices_are_not_followed(tmp_path: Path) -> None:
     assert modules.read_modaliases(Host(root=tmp_path)) == ("a",)
 
 
-def test_a_device_that_goes_away_meanwhile_has_no_modalias(tmp_path: Path) -> None:
+def test_device_removed_during_scan_is_skipped(tmp_path: Path) -> None:
     device(tmp_path, "a", "a\n")
     (tmp_path / "sys/devices/b").mkdir()
     (tmp_path / "sys/devices/b/modalias").symlink_to("gone")
@@ -457,7 +459,7 @@ def test_devices_that_cannot_be_listed_are_unknown(tmp_path: Path) -> None:
     assert found == Unknown(f"{tmp_path}/sys/devices: No such file or directory")
 
 
-def test_devices_deeper_than_any_machine_has_them_are_unknown(tmp_path: Path) -> None:
+def test_too_deeply_nested_device_tree_is_unknown(tmp_path: Path) -> None:
     device(tmp_path, "a/" * 40, "x\n")
     found = modules.read_modaliases(Host(root=tmp_path))
     assert found.why.endswith("devices are nested too deeply")

@@ -111,7 +111,7 @@ def read_link(body: bytes) -> facts.Link:
 # ---- links and addresses -------------------------------------------------------------------
 
 
-def test_all_facts_of_a_link_are_read() -> None:
+def test_all_link_attributes_are_parsed() -> None:
     found: Found = {
         1: b"\x02\0\0\0\0\x01",
         4: 1400,
@@ -166,7 +166,7 @@ def test_undecodable_message_makes_its_part_unknown(
     assert getattr(read_with(subject, body), part) == why
 
 
-def test_a_name_may_be_of_any_bytes() -> None:
+def test_non_utf8_link_name_is_decoded_with_replacement() -> None:
     assert read_link(link(2, b"v\xff\x01")).name == "v\ufffd\x01"
 
 
@@ -180,7 +180,7 @@ def test_carrier_follows_the_operational_state(state: int, carrier: bool) -> Non
 
 
 @pytest.mark.parametrize(("flags", "up"), [(0x1003, True), (0x1002, False)])
-def test_up_is_the_administrators_flag(flags: int, up: bool) -> None:
+def test_link_up_reflects_iff_up_flag(flags: int, up: bool) -> None:
     assert read_link(link(2, b"eth0", flags=flags)).up is up
 
 
@@ -195,7 +195,9 @@ def test_up_is_the_administrators_flag(flags: int, up: bool) -> None:
     ids=["the own end of a point-to-point address counts", "an IPv6 address has only the one",
          "its link went away", "a family that nobody asked for"],
 )  # fmt: skip
-def test_a_message_has_at_most_one_address(body: bytes, expected: list[str]) -> None:
+def test_address_message_yields_local_address_or_is_skipped(
+    body: bytes, expected: list[str]
+) -> None:
     assert [one.address for one in read_with(ADDRESSES, body).addresses] == expected
 
 
@@ -252,9 +254,7 @@ MESSAGES = {
 
 
 @pytest.mark.parametrize(("body", "expected"), MESSAGES.values(), ids=MESSAGES)
-def test_a_message_is_the_route_that_it_promises(
-    body: bytes, expected: facts.Route | None
-) -> None:
+def test_route_message_is_parsed_or_skipped(body: bytes, expected: facts.Route | None) -> None:
     assert parse_route(body, NAMES) == ((expected,) if expected else ())
 
 
@@ -263,7 +263,7 @@ def hop(index: int, found: Found) -> bytes:
     return struct.pack("=HBBi", 8 + len(chain), 0, 0, index) + chain
 
 
-def test_each_hop_is_a_route() -> None:
+def test_multipath_route_yields_one_route_per_hop() -> None:
     hops = (
         hop(2, {5: ip("10.0.0.1")})
         + hop(3, {18: struct.pack("=H", 10) + ip("fe80::1")})
@@ -277,7 +277,7 @@ def test_each_hop_is_a_route() -> None:
     )
 
 
-def test_the_hops_of_a_route_may_have_words_of_their_own() -> None:
+def test_multipath_hops_keep_their_own_attributes() -> None:
     hops = hop(2, {21: struct.pack("=H", 5)}) + hop(3, {5: ip("10.0.0.1")})
     shown = parse_route(route({9: hops, 8: attribute(2, struct.pack("=I", 1400))}), NAMES)
     assert [one.more for one in shown] == [("mtu 1400", "encap seg6"), ("mtu 1400",)]
@@ -299,7 +299,9 @@ def test_the_hops_of_a_route_may_have_words_of_their_own() -> None:
     ids=["type of service", "by source", "MTU", "for speed", "wrapped", "wrapped, with counters",
          "wrapped in something new", "not understood", "what a reboot changes"],
 )  # fmt: skip
-def test_a_route_is_read_whole(body: bytes, more: tuple[str, ...]) -> None:
+def test_extra_route_attributes_are_kept_except_volatile_ones(
+    body: bytes, more: tuple[str, ...]
+) -> None:
     (found,) = parse_route(body, NAMES)
     assert found.more == more
 
@@ -321,7 +323,7 @@ def test_a_route_is_read_whole(body: bytes, more: tuple[str, ...]) -> None:
         route({4: 2})[:10],
     ],
 )
-def test_a_route_that_is_cut_short_is_an_error(body: bytes) -> None:
+def test_truncated_route_message_raises_error(body: bytes) -> None:
     with pytest.raises(OSError, match="cut short"):
         parse_route(body, NAMES)
 
@@ -329,7 +331,7 @@ def test_a_route_that_is_cut_short_is_an_error(body: bytes) -> None:
 # ---- rules and neighbours ------------------------------------------------------------------
 
 
-def test_all_facts_of_a_rule_are_read() -> None:
+def test_all_rule_attributes_are_parsed() -> None:
     found: Found = {
         6: 100,
         2: ip("10.1.0.0"),
@@ -354,13 +356,13 @@ def test_all_facts_of_a_rule_are_read() -> None:
     )
 
 
-def test_the_first_rule_has_no_priority_and_it_is_zero() -> None:
+def test_missing_rule_priority_defaults_to_zero() -> None:
     (found,) = parse_rule(rule({15: 255}), NAMES)
 
     assert (found.priority, found.table, found.mark, found.source) == (0, 255, "", "")
 
 
-def test_a_mask_without_a_mark_asks_for_no_mark() -> None:
+def test_rule_mask_without_fwmark_is_parsed_as_mark_zero() -> None:
     assert parse_rule(rule({16: 0xF}), NAMES)[0].mark == "0x0/0xf"
 
 
@@ -378,12 +380,14 @@ def test_a_mask_without_a_mark_asks_for_no_mark() -> None:
     ids=["what a kernel always shows", "suppressed", "inverted", "its link is gone", "leaving",
          "ports", "not understood"],
 )  # fmt: skip
-def test_a_rule_is_read_whole(body: bytes, more: tuple[str, ...]) -> None:
+def test_extra_rule_attributes_are_kept_except_defaults(
+    body: bytes, more: tuple[str, ...]
+) -> None:
     (found,) = parse_rule(body, NAMES)
     assert found.more == more
 
 
-def test_rules_of_multicast_routing_are_none_of_ours() -> None:
+def test_multicast_routing_rules_are_ignored() -> None:
     assert parse_rule(rule({}, family=128), NAMES) == ()
 
 
@@ -392,7 +396,7 @@ def test_rules_of_multicast_routing_are_none_of_ours() -> None:
     [(1, "lookup"), (2, "goto 300"), (3, "nop"), (6, "blackhole"), (7, "unreachable"),
      (8, "prohibit"), (42, "action 42")],
 )  # fmt: skip
-def test_each_action_has_its_name(number: int, action: str) -> None:
+def test_rule_action_numbers_map_to_names(number: int, action: str) -> None:
     assert parse_rule(rule({4: 300}, action=number), NAMES)[0].action == action
 
 
@@ -453,7 +457,7 @@ def read(netlink: FakeNetlink) -> facts.Network:
     return read_network(HOST, NO_ATTACHMENTS, exchange=netlink)
 
 
-def test_all_parts_are_read_and_sorted_and_links_go_last() -> None:
+def test_read_network_returns_all_parts_and_dumps_links_last() -> None:
     netlink = FakeNetlink()
 
     network = read(netlink)
@@ -469,7 +473,7 @@ def test_all_parts_are_read_and_sorted_and_links_go_last() -> None:
     assert netlink.asked[-1] == LINK
 
 
-def test_facts_are_in_the_order_in_which_they_compare() -> None:
+def test_routes_are_returned_sorted() -> None:
     netlink = FakeNetlink()
     bodies = [
         route({4: index, 15: table}, protocol=protocol)
@@ -495,7 +499,7 @@ def test_facts_are_in_the_order_in_which_they_compare() -> None:
         (FORWARDING, {"tunnels"}),
     ],
 )
-def test_each_part_fails_by_itself(subject: Subject, parts: set[str]) -> None:
+def test_failed_dump_makes_only_dependent_parts_unknown(subject: Subject, parts: set[str]) -> None:
     netlink = FakeNetlink()
     netlink.answers[subject] = [[refusal(errno.EPERM)]]
 
@@ -508,7 +512,7 @@ def test_each_part_fails_by_itself(subject: Subject, parts: set[str]) -> None:
     assert unknown == dict.fromkeys(parts, why)
 
 
-def test_a_default_gateway_that_was_asked_answers_or_is_silent() -> None:
+def test_default_gateway_reachability_comes_from_neighbour_state() -> None:
     netlink = FakeNetlink()
     defaults = (route({4: index, 5: ip(f"10.0.{index}.1")}) for index in (1, 2))
     other_table = route({4: 2, 5: ip("10.0.2.9")}, table=7)
@@ -532,7 +536,9 @@ def test_a_default_gateway_that_was_asked_answers_or_is_silent() -> None:
 @pytest.mark.parametrize(
     "answer", [[refusal(errno.ENOBUFS)], whole(b"cut"), whole(link(2, b"eth0", {4: b""}))],
 )  # fmt: skip
-def test_without_links_nothing_that_names_one_is_known(answer: list[bytes]) -> None:
+def test_failed_link_dump_makes_addresses_routes_and_neighbours_unknown(
+    answer: list[bytes],
+) -> None:
     netlink = FakeNetlink()
     netlink.answers[LINK] = [answer]
 
@@ -543,7 +549,7 @@ def test_without_links_nothing_that_names_one_is_known(answer: list[bytes]) -> N
     assert network.addresses == network.routes == network.neighbours == network.links
 
 
-def test_a_dump_that_the_kernel_changes_each_time_is_unknown() -> None:
+def test_dump_interrupted_on_every_retry_is_unknown() -> None:
     netlink = FakeNetlink()
     netlink.answers[RULES] = [TORN]
     assert read(netlink).rules == Unknown("netlink rules, 5 tries: changed while it was read")
@@ -557,7 +563,7 @@ def test_dump_marked_as_interrupted_at_its_end_is_repeated(subject: object) -> N
     assert netlink.asked.count(subject) == 2
 
 
-def test_an_answer_that_never_comes_is_unknown() -> None:
+def test_netlink_timeout_makes_result_unknown() -> None:
     def silent(_request: bytes) -> Iterator[bytes]:
         raise TimeoutError("timed out")
 
@@ -569,7 +575,9 @@ def test_an_answer_that_never_comes_is_unknown() -> None:
     [("0\n", "permanent"), ("1\n", "random"), ("2\n", "stolen"), ("3\n", "set"), ("4\n", ""),
      ("", ""), (None, "")],
 )  # fmt: skip
-def test_the_origin_of_a_mac_is_one_word(tmp_path: Path, content: str | None, origin: str) -> None:
+def test_addr_assign_type_maps_to_mac_origin_name(
+    tmp_path: Path, content: str | None, origin: str
+) -> None:
     place = tmp_path / "sys/class/net/eth0"
     place.mkdir(parents=True)
     if content is not None:
@@ -620,7 +628,7 @@ OBJECTS = whole(
     ids=["a gateway", "one of the other family", "a group", "a blackhole",
          "a group whose member went away", "it went away"],
 )  # fmt: skip
-def test_a_route_leads_where_its_nexthop_object_does(
+def test_route_is_resolved_through_nexthop_object(
     number: int, expected: list[facts.Route]
 ) -> None:
     netlink = FakeNetlink()
@@ -630,7 +638,7 @@ def test_a_route_leads_where_its_nexthop_object_does(
     assert netlink.asked.count(NEXT_HOPS) == 1
 
 
-def test_nexthop_objects_are_asked_for_only_where_a_route_shows_no_more() -> None:
+def test_nexthop_objects_are_not_dumped_if_route_includes_gateway() -> None:
     netlink = FakeNetlink()
     netlink.answers[NEXT_HOPS] = [OBJECTS]
     netlink.answers[ROUTES] = [whole(route({30: 1, 4: 2, 5: ip("10.0.0.1")}))]
@@ -638,7 +646,7 @@ def test_nexthop_objects_are_asked_for_only_where_a_route_shows_no_more() -> Non
     assert NEXT_HOPS not in netlink.asked
 
 
-def test_routes_are_unknown_where_their_nexthop_objects_are() -> None:
+def test_failed_nexthop_dump_makes_routes_unknown() -> None:
     netlink = FakeNetlink()
     netlink.answers[ROUTES] = [whole(route({30: 1}))]
     netlink.answers[NEXT_HOPS] = [[refusal(errno.EPERM)]]

@@ -18,7 +18,7 @@ def read(root: Path, *links: str) -> dict[str, str]:
     return {setting.name: setting.value for setting in found}
 
 
-def test_settings_of_the_host_and_of_each_link_are_read(tmp_path: Path) -> None:
+def test_global_and_per_interface_sysctls_are_read(tmp_path: Path) -> None:
     write(tmp_path, "proc/sys/net/ipv4/ip_forward", "1\n")
     write(tmp_path, "proc/sys/net/ipv6/conf/all/forwarding", "1\n")
     write(tmp_path, "proc/sys/net/core/bpf_jit_enable", "2\n")
@@ -38,42 +38,42 @@ def test_settings_of_the_host_and_of_each_link_are_read(tmp_path: Path) -> None:
     }
 
 
-def test_without_br_netfilter_its_settings_are_left_out(tmp_path: Path) -> None:
+def test_bridge_sysctls_are_omitted_without_br_netfilter(tmp_path: Path) -> None:
     write(tmp_path, "proc/sys/net/ipv4/ip_forward", "0\n")
     assert read(tmp_path) == {"net.ipv4.ip_forward": "0"}
     write(tmp_path, "proc/sys/net/bridge/bridge-nf-call-iptables", "1\n")
     assert read(tmp_path)["net.bridge.bridge-nf-call-iptables"] == "1"
 
 
-def test_a_dot_in_the_name_of_a_link_is_written_as_sysctl_does(tmp_path: Path) -> None:
+def test_dot_in_interface_name_becomes_slash_in_sysctl_key(tmp_path: Path) -> None:
     write(tmp_path, "proc/sys/net/ipv4/conf/eth0.100/rp_filter", "2\n")
     assert read(tmp_path, "eth0.100") == {"net.ipv4.conf.eth0/100.rp_filter": "2"}
 
 
-def test_a_link_that_went_away_is_left_out(tmp_path: Path) -> None:
+def test_removed_interface_is_skipped(tmp_path: Path) -> None:
     write(tmp_path, "proc/sys/net/ipv4/ip_forward", "1\n")
     assert read(tmp_path, "gone0") == {"net.ipv4.ip_forward": "1"}
 
 
-def test_a_host_without_settings_is_unknown(tmp_path: Path) -> None:
+def test_missing_proc_sys_net_makes_sysctls_unknown(tmp_path: Path) -> None:
     assert read_sysctls(Host(root=tmp_path), ()) == Unknown("/proc/sys/net cannot be read")
 
 
-def test_a_setting_that_cannot_be_read_makes_all_unknown(tmp_path: Path) -> None:
+def test_one_unreadable_sysctl_makes_result_unknown(tmp_path: Path) -> None:
     (tmp_path / "proc/sys/net/ipv4/ip_forward").mkdir(parents=True)
     found = read_sysctls(Host(root=tmp_path), ())
     assert found.why == f"/proc/sys/net/ipv4/ip_forward: {os.strerror(errno.EISDIR)}"
 
 
 @pytest.mark.parametrize("link", ["", ".", "..", "../../../kernel", "a/b", "a\0b"])
-def test_a_name_that_is_no_link_s_leads_nowhere(tmp_path: Path, link: str) -> None:
+def test_invalid_interface_name_cannot_traverse_paths(tmp_path: Path, link: str) -> None:
     write(tmp_path, "proc/sys/net/ipv4/ip_forward", "1\n")
     write(tmp_path, "proc/sys/kernel/rp_filter", "9\n")
     write(tmp_path, "proc/sys/net/ipv4/conf/rp_filter", "9\n")
     assert read(tmp_path, link) == {"net.ipv4.ip_forward": "1"}
 
 
-def test_a_value_is_one_line(tmp_path: Path) -> None:
+def test_whitespace_in_sysctl_value_is_collapsed(tmp_path: Path) -> None:
     write(tmp_path, "proc/sys/net/ipv4/ip_forward", " 1\t2\n3\n" + " " * 9000)
     assert read(tmp_path) == {"net.ipv4.ip_forward": "1 2 3"}
 
@@ -82,12 +82,12 @@ def test_a_value_is_one_line(tmp_path: Path) -> None:
     ("module", "counts"),
     [("vxlan", True), ("xt_mark", True), ("cls_bpf", True), ("i2c_core", False), ("ext4", False)],
 )
-def test_modules_of_networking_are_named(tmp_path: Path, module: str, *, counts: bool) -> None:
+def test_only_network_modules_are_listed(tmp_path: Path, module: str, *, counts: bool) -> None:
     write(tmp_path, "proc/modules", f"a 1 0 - Live 0x0\n{module} 28672 1 b, Live 0x0\n")
     assert read_network_modules(Host(root=tmp_path)) == ((module,) if counts else ())
 
 
-def test_a_kernel_without_modules_has_none_and_a_broken_list_is_unknown(tmp_path: Path) -> None:
+def test_missing_proc_modules_is_empty_but_unreadable_is_unknown(tmp_path: Path) -> None:
     assert read_network_modules(Host(root=tmp_path)) == ()
     (tmp_path / "proc/modules").mkdir(parents=True)
     assert read_network_modules(Host(root=tmp_path)).why.startswith("/proc/modules: ")

@@ -22,7 +22,7 @@ def test_without_folders_there_are_no_programs(tmp_path: Path) -> None:
     assert notifiers(tmp_path) == []
 
 
-def test_the_required_checks_come_first_each_level_by_name(tmp_path: Path) -> None:
+def test_checks_are_sorted_required_first_then_by_name(tmp_path: Path) -> None:
     for name, folder in (("20-b", REQUIRED), ("00-w", WANTED), ("10-a", REQUIRED)):
         operator_program(tmp_path, name, folder)
     operator_program(tmp_path, ".10-a.swp")
@@ -34,7 +34,7 @@ def test_the_required_checks_come_first_each_level_by_name(tmp_path: Path) -> No
     ]
 
 
-def test_executable_files_are_notifiers_and_come_by_name(tmp_path: Path) -> None:
+def test_executable_files_are_listed_as_notifiers_sorted_by_name(tmp_path: Path) -> None:
     for name in ("20-b", "10-a", ".10-a.swp"):
         operator_program(tmp_path, name, NOTIFY)
     operator_program(tmp_path, "10-a.conf", NOTIFY, mode=0o600)
@@ -65,7 +65,7 @@ def _link_to_a_foreign_file(place: Path) -> None:
         (_link_to_a_foreign_file, "users other than root can change /elsewhere"),
     ],
 )
-def test_what_is_no_program_is_not_run(
+def test_check_that_is_not_a_trusted_regular_file_is_rejected(
     tmp_path: Path, make: Callable[[Path], object], refusal: str
 ) -> None:
     place = operator_program(tmp_path, "10-a")
@@ -92,7 +92,7 @@ def test_what_is_no_program_is_not_run(
         ),
     ],
 )
-def test_a_program_that_must_not_be_run_has_the_reason(
+def test_insecure_or_unrunnable_check_is_rejected_with_reason(
     tmp_path: Path, change: Callable[[Path], object], refusal: str
 ) -> None:
     change(operator_program(tmp_path, "10-a"))
@@ -101,7 +101,7 @@ def test_a_program_that_must_not_be_run_has_the_reason(
 
 
 @pytest.mark.parametrize(("folder", "read"), [(WANTED, read_checks), (NOTIFY, read_notifiers)])
-def test_a_folder_that_is_none_is_trouble(
+def test_file_in_place_of_program_folder_raises_error(
     tmp_path: Path, folder: str, read: Callable[[Host], object]
 ) -> None:
     operator_program(tmp_path, folder.rpartition("/")[2], folder.rpartition("/")[0])
@@ -109,7 +109,7 @@ def test_a_folder_that_is_none_is_trouble(
         read(Host(root=tmp_path))
 
 
-def test_any_bytes_may_be_in_a_name(tmp_path: Path) -> None:
+def test_unprintable_bytes_in_check_name_are_sanitized(tmp_path: Path) -> None:
     path = operator_program(tmp_path, os.fsdecode(b"a\xff\x1b\n"))
     (found,) = read_checks(Host(root=tmp_path))
     assert (found.path, found.name) == (path, r"required.d/a\xff??")

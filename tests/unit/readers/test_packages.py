@@ -16,7 +16,7 @@ from trialboot.readers.packages import (
     HISTORY,
     STATUS,
     UPDATES,
-    Database,
+    DpkgDatabase,
     parse_history,
     parse_status,
     read_database,
@@ -62,7 +62,7 @@ HALF_DONE = (
 )
 
 
-def test_what_is_there_and_what_is_half_done_are_given_in_order() -> None:
+def test_dpkg_status_yields_sorted_installed_and_unfinished_packages() -> None:
     assert parse_status(TEXT.encode()) == (PACKAGES, HALF_DONE)
 
 
@@ -71,10 +71,10 @@ def test_an_empty_database_has_no_packages(text: str) -> None:
     assert parse_status(text.encode()) == ((), ())
 
 
-def test_one_reading_gives_both(tmp_path: Path) -> None:
+def test_read_database_returns_packages_and_dpkg_condition(tmp_path: Path) -> None:
     host = dpkg(tmp_path)
     condition = Condition(half_done=HALF_DONE, updates=(), history=None)
-    assert read_database(host) == Database(packages=PACKAGES, condition=condition)
+    assert read_database(host) == DpkgDatabase(packages=PACKAGES, condition=condition)
 
 
 def test_a_missing_database_is_unknown_never_empty(tmp_path: Path) -> None:
@@ -84,7 +84,7 @@ def test_a_missing_database_is_unknown_never_empty(tmp_path: Path) -> None:
     assert read_database(host).condition.half_done == why
 
 
-def test_a_host_without_dpkg_has_nothing_half_done(tmp_path: Path) -> None:
+def test_host_without_dpkg_has_no_unfinished_packages(tmp_path: Path) -> None:
     assert read_database(Host(root=tmp_path)).condition == Condition(
         half_done=(), updates=(), history=None
     )
@@ -98,14 +98,12 @@ def test_a_host_without_dpkg_has_nothing_half_done(tmp_path: Path) -> None:
         (b"\nPackage: a\nStatus: a b installed\n" * 50_001, "too large to be dpkg's"),
     ],
 )
-def test_what_is_too_large_to_be_a_database_is_unknown(
-    tmp_path: Path, status: bytes, why: str
-) -> None:
+def test_oversized_dpkg_status_is_unknown(tmp_path: Path, status: bytes, why: str) -> None:
     host = dpkg(tmp_path, status)
     assert read_database(host).packages == Unknown(f"{STATUS}: {why}")
 
 
-def test_the_largest_database_takes_little_memory(tmp_path: Path) -> None:
+def test_reading_50000_packages_stays_below_64_mib(tmp_path: Path) -> None:
     paragraph = b"Package: package-name-%d\nStatus: install ok installed\nVersion: 1\n%s\n\n"
     host = dpkg(tmp_path, b"".join(paragraph % (n, b"x" * 150) for n in range(50_000)))
     tracemalloc.start()
@@ -117,7 +115,7 @@ def test_the_largest_database_takes_little_memory(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("path", [STATUS, UPDATES, HISTORY])
-def test_what_is_of_another_kind_is_unknown_alone(tmp_path: Path, path: str) -> None:
+def test_wrong_file_type_makes_only_affected_part_unknown(tmp_path: Path, path: str) -> None:
     host = dpkg(tmp_path, status=None)
     place = tmp_path / path.lstrip("/")
     if path == UPDATES:
@@ -141,7 +139,7 @@ def test_what_is_of_another_kind_is_unknown_alone(tmp_path: Path, path: str) -> 
         (["tmp.i", "0002", "0001"], ("0001", "0002")),
     ],
 )
-def test_a_killed_dpkg_leaves_its_journal(
+def test_leftover_dpkg_journal_entries_are_listed(
     tmp_path: Path, entries: list[str], left: tuple[str, ...]
 ) -> None:
     host = dpkg(tmp_path)
@@ -155,7 +153,7 @@ def test_a_killed_dpkg_leaves_its_journal(
 # --- apt's history ------------------------------------------------------------------------------
 
 
-def test_the_last_record_says_who_how_and_whether_it_ended(tmp_path: Path) -> None:
+def test_last_apt_history_record_yields_user_command_error_and_times(tmp_path: Path) -> None:
     earlier = RECORD.replace("13:1", "12:1").replace("ann", "bob")
     assert read_database(
         dpkg(tmp_path, history=earlier + RECORD)
@@ -168,21 +166,21 @@ def test_the_last_record_says_who_how_and_whether_it_ended(tmp_path: Path) -> No
     )
 
 
-def test_a_record_of_a_killed_apt_has_no_end() -> None:
+def test_history_record_of_killed_apt_has_no_end_date() -> None:
     tail = RECORD + "\nStart-Date: 2026-11-25  14:00:00\nCommandline: apt-get install x\n"
     assert parse_history(tail.encode()) == HistoryRecord(
         start="2026-11-25T14:00:00Z", end="", command="apt-get install x"
     )
 
 
-def test_local_time_becomes_utc(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_apt_history_local_time_is_converted_to_utc(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("TZ", "Etc/GMT-5")  # five hours ahead
     time.tzset()
     assert parse_history(RECORD.encode()).start == "2026-11-25T08:11:00Z"
 
 
 @pytest.mark.parametrize("text", ["", "\n", "\n\n"])
-def test_a_history_that_was_rotated_has_no_record(tmp_path: Path, text: str) -> None:
+def test_empty_apt_history_yields_no_record(tmp_path: Path, text: str) -> None:
     assert read_database(dpkg(tmp_path, history=text)).condition.history is None
 
 
@@ -195,12 +193,12 @@ def test_a_history_that_was_rotated_has_no_record(tmp_path: Path, text: str) -> 
         ("Start-Date: 2026-13-25  13:11:00\n", "is no time"),
     ],
 )
-def test_a_history_that_is_none_is_unknown(text: str, why: str) -> None:
+def test_malformed_apt_history_is_unknown(text: str, why: str) -> None:
     assert why in parse_history(text.encode()).why
 
 
 @pytest.mark.parametrize("size", [5_000, 50_000])
-def test_a_long_record_is_read_from_its_start(tmp_path: Path, size: int) -> None:
+def test_long_apt_history_record_is_read_completely(tmp_path: Path, size: int) -> None:
     long = RECORD.replace("(6.1.1, automatic)", "(6.1.1, automatic), p (1)" * (size // 25))
     record = read_database(dpkg(tmp_path, history=RECORD * 100 + long)).condition.history
     assert (record.command, bool(record.end)) == ("apt-get install linux-image-amd64", True)
@@ -215,6 +213,6 @@ def test_only_the_end_of_a_huge_history_is_read(tmp_path: Path) -> None:
     assert peak < 1 << 20
 
 
-def test_an_endless_record_is_unknown(tmp_path: Path) -> None:
+def test_oversized_apt_history_record_is_unknown(tmp_path: Path) -> None:
     found = read_database(dpkg(tmp_path, history="x" * (3 << 20))).condition.history
     assert found == Unknown(f"{HISTORY}: no record is found")

@@ -10,9 +10,9 @@ from trialboot.host.rtnetlink import LinkEntry, parse_link
 from trialboot.readers.pod_networks import (
     parse_address,
     parse_address6,
+    parse_api_service_from_environ,
     parse_gateway,
     parse_host_ends,
-    parse_service,
 )
 
 
@@ -22,7 +22,7 @@ def link(name: str, other_end: int | None = 2, namespace: int | None = 0) -> Lin
     return parse_link(netlink_messages.link(1, name.encode(), {**found}))
 
 
-def test_the_ends_of_pods_are_found_by_name_and_other_namespace() -> None:
+def test_host_side_veths_of_pods_are_found_by_name_and_peer_netns() -> None:
     links = [
         link("lxc1a2b", 2, 0),
         link("lxc_health", 9, 1),
@@ -72,7 +72,7 @@ LOCAL_ROUTER = "fe80" + "1".zfill(28)
         (HEAD, route6("", "00", "0" * 32) + route6("", "00", LOCAL_ROUTER, 0x200), ""),
     ],
 )
-def test_the_gateway_is_that_of_the_default_route(routes: str, routes6: str, gateway: str) -> None:
+def test_pod_gateway_comes_from_default_route(routes: str, routes6: str, gateway: str) -> None:
     assert parse_gateway(routes, routes6) == gateway
 
 
@@ -123,7 +123,7 @@ DOCKER = route("172.17.0.0", "255.255.0.0", dev="docker0")
         (TREE, HEAD + DEFAULT + route("169.254.1.1", "255.255.255.255"), 3, "10.1.0.2"),
     ],
 )
-def test_a_pod_has_the_ipv4_address_of_its_link(
+def test_pod_ipv4_address_comes_from_its_interface(
     tree: str, routes: str, index: int, address: str
 ) -> None:
     assert parse_address(tree, routes, LINKS, index) == address
@@ -142,7 +142,9 @@ def address6(end: str, link: int = 0x1F, scope: str = "00", flags: str = "80") -
         (address6("1", link=1) + address6("4"), "fd00::4"),
     ],
 )
-def test_a_pod_has_the_first_ipv6_address_that_its_link_may_use(shown: str, address: str) -> None:
+def test_pod_ipv6_address_is_first_usable_address_of_its_interface(
+    shown: str, address: str
+) -> None:
     assert parse_address6(shown, 0x1F) == address
 
 
@@ -166,7 +168,7 @@ def service(address: str, port: int) -> Way:
         (b"XKUBERNETES_SERVICE_HOST=10.0.0.1\0", None),
     ],
 )
-def test_the_service_is_read_from_the_environment(
+def test_kubernetes_service_address_is_read_from_pod_environment(
     environment: bytes, expected: Way | None
 ) -> None:
-    assert parse_service(environment) == expected
+    assert parse_api_service_from_environ(environment) == expected

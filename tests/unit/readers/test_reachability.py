@@ -8,29 +8,31 @@ import pytest
 
 from trialboot.core.verify.proof import Means, Way
 from trialboot.host.door import Host
-from trialboot.readers.reachability import Door, checksum, reach
+from trialboot.readers.reachability import Door, checksum, probe_addresses
 
 NOWHERE = Door(index=0, gateway="")
 
 
-def test_a_checksum_is_that_of_rfc_1071() -> None:
+def test_checksum_matches_rfc_1071() -> None:
     assert checksum(bytes.fromhex("0001f203f4f5f6f7")) == ~0xDDF2 & 0xFFFF
     assert checksum(b"") == 0xFFFF
 
 
-def test_connections_are_tried_at_once_accepted_and_refused_ones_are_reached() -> None:
+def test_accepted_and_refused_tcp_connections_count_as_reached() -> None:
     with socket.create_server(("127.0.0.1", 0)) as server, socket.socket() as unused:
         unused.bind(("127.0.0.1", 0))
         ways = [
             Way(means=Means.TCP, address="127.0.0.1", port=made.getsockname()[1])
             for made in (server, unused)
         ]
-        assert reach(Host(), ways, NOWHERE, 5.0) == dict.fromkeys(ways, "")
+        assert probe_addresses(Host(), ways, NOWHERE, 5.0) == dict.fromkeys(ways, "")
 
 
-def test_what_a_pod_does_not_tell_is_not_waited_for() -> None:
+def test_unknown_service_or_gateway_address_fails_without_waiting() -> None:
     began = time.monotonic()
-    results = reach(Host(), [Way(means=Means.SERVICE), Way(means=Means.GATEWAY)], NOWHERE, 30.0)
+    results = probe_addresses(
+        Host(), [Way(means=Means.SERVICE), Way(means=Means.GATEWAY)], NOWHERE, 30.0
+    )
     assert list(results.values()) == [
         "no process of a pod has its address in its environment",
         "the pod has no gateway",
@@ -40,8 +42,8 @@ def test_what_a_pod_does_not_tell_is_not_waited_for() -> None:
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="raw sockets need CAP_NET_RAW")
 @pytest.mark.parametrize("address", ["127.0.0.1", "::1"])
-def test_an_echo_comes_back(address: str) -> None:
+def test_ping_to_loopback_succeeds(address: str) -> None:
     way = Way(means=Means.PING, address=address)
     if address == "::1" and not os.path.exists("/proc/net/if_inet6"):  # noqa: PTH110  of this machine
         pytest.skip("this kernel has no IPv6")
-    assert reach(Host(), [way], NOWHERE, 5.0) == {way: ""}
+    assert probe_addresses(Host(), [way], NOWHERE, 5.0) == {way: ""}

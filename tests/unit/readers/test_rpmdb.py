@@ -11,10 +11,10 @@ from trialboot.core.facts import Package, Unknown
 from trialboot.host.door import Host
 from trialboot.readers.rpmdb import (
     PLACES,
-    parse_newest,
-    parse_rows,
+    describe_unfinished_transaction,
+    parse_package_rows,
     read_rpm_packages,
-    read_unfinished,
+    read_unfinished_transactions,
 )
 
 SCHEMA = "CREATE TABLE Packages (hnum INTEGER PRIMARY KEY AUTOINCREMENT, blob BLOB NOT NULL)"
@@ -41,28 +41,30 @@ def database(root: Path, *headers: object, place: str = PLACES[0]) -> Path:
 
 
 @pytest.mark.parametrize("place", PLACES)
-def test_packages_are_read_from_either_place_in_order(tmp_path: Path, place: str) -> None:
+def test_packages_are_read_sorted_from_either_database_location(
+    tmp_path: Path, place: str
+) -> None:
     database(tmp_path, rpm_headers.header(*rpm_headers.KERNEL), APP, place=place)
     assert read_rpm_packages(Host(root=tmp_path)) == FOUND
 
 
-def test_a_key_is_no_package(tmp_path: Path) -> None:
+def test_gpg_pubkey_entry_is_not_listed_as_package(tmp_path: Path) -> None:
     assert all(tag != rpm_headers.ARCHITECTURE for tag, *_ in rpm_headers.KERNEL[:3])
     database(tmp_path, KEY, APP)
     assert read_rpm_packages(Host(root=tmp_path)) == FOUND[:1]
 
 
-def test_a_database_without_packages_has_none(tmp_path: Path) -> None:
+def test_empty_database_yields_no_packages(tmp_path: Path) -> None:
     database(tmp_path)
     assert read_rpm_packages(Host(root=tmp_path)) == ()
 
 
-def test_no_database_is_unknown(tmp_path: Path) -> None:
+def test_missing_database_is_unknown(tmp_path: Path) -> None:
     assert read_rpm_packages(Host(root=tmp_path)) == Unknown("no rpm database")
 
 
 @pytest.mark.parametrize("name", ["Packages", "Packages.db"])
-def test_an_older_or_foreign_form_is_named(tmp_path: Path, name: str) -> None:
+def test_bdb_or_ndb_database_is_reported_as_unsupported(tmp_path: Path, name: str) -> None:
     folder = tmp_path / "var/lib/rpm"
     folder.mkdir(parents=True)
     (folder / name).touch()
@@ -71,21 +73,21 @@ def test_an_older_or_foreign_form_is_named(tmp_path: Path, name: str) -> None:
     )
 
 
-def test_a_file_that_is_no_database_is_unknown(tmp_path: Path) -> None:
+def test_zero_byte_database_file_is_unknown(tmp_path: Path) -> None:
     database(tmp_path).write_bytes(b"")
     why = "rpm database: no such table: Packages"
     assert read_rpm_packages(Host(root=tmp_path)) == Unknown(why)
 
 
 @pytest.mark.parametrize("damaged", [b"", b"\xff" * 40, "text", 7, bytes(16 * 1024 * 1024 + 1)])
-def test_one_unreadable_package_makes_the_whole_unknown(tmp_path: Path, damaged: object) -> None:
+def test_one_corrupt_header_makes_package_list_unknown(tmp_path: Path, damaged: object) -> None:
     database(tmp_path, APP, damaged)
     assert isinstance(read_rpm_packages(Host(root=tmp_path)), Unknown)
 
 
-def test_packages_without_end_are_unknown() -> None:
+def test_more_than_50000_packages_make_result_unknown() -> None:
     rows = ((APP,) for _ in iter(int, 1))
-    assert parse_rows(rows) == Unknown("it has more than 50000 packages")
+    assert parse_package_rows(rows) == Unknown("it has more than 50000 packages")
 
 
 # --- the histories of dnf4 and dnf5 --------------------------------------------------------------
@@ -121,14 +123,14 @@ def history(root: Path, name: str, *records: Record) -> Path:
     return path
 
 
-def test_without_dnf_nothing_is_unfinished(tmp_path: Path) -> None:
-    assert read_unfinished(Host(root=tmp_path)) == ()
+def test_host_without_dnf_has_no_unfinished_transaction(tmp_path: Path) -> None:
+    assert read_unfinished_transactions(Host(root=tmp_path)) == ()
 
 
 @pytest.mark.parametrize("name", [DNF4, DNF5])
-def test_an_empty_history_has_nothing_unfinished(tmp_path: Path, name: str) -> None:
+def test_empty_dnf_history_has_no_unfinished_transaction(tmp_path: Path, name: str) -> None:
     history(tmp_path, name)
-    assert read_unfinished(Host(root=tmp_path)) == ()
+    assert read_unfinished_transactions(Host(root=tmp_path)) == ()
 
 
 @pytest.mark.parametrize(
@@ -147,17 +149,17 @@ def test_an_empty_history_has_nothing_unfinished(tmp_path: Path, name: str) -> N
         (DNF5, ((1, 2, "x", 77),), ()),
     ],
 )
-def test_only_the_newest_transaction_counts(
+def test_only_newest_dnf_transaction_can_be_reported_unfinished(
     tmp_path: Path, name: str, records: tuple[Record, ...], said: tuple[str, ...]
 ) -> None:
     history(tmp_path, name, *records)
-    assert read_unfinished(Host(root=tmp_path)) == said
+    assert read_unfinished_transactions(Host(root=tmp_path)) == said
 
 
-def test_both_dnfs_are_asked(tmp_path: Path) -> None:
+def test_dnf4_and_dnf5_histories_are_both_read(tmp_path: Path) -> None:
     history(tmp_path, DNF4, OK4, KILLED4)
     history(tmp_path, DNF5, OK5, KILLED5)
-    assert read_unfinished(Host(root=tmp_path)) == (SAID4, SAID5)
+    assert read_unfinished_transactions(Host(root=tmp_path)) == (SAID4, SAID5)
 
 
 @pytest.mark.parametrize(
@@ -169,11 +171,15 @@ def test_both_dnfs_are_asked(tmp_path: Path) -> None:
         ((7, 0, "a\nb\x1b[1m", 1), "7 «a?b?[1m», begun 1970-01-01T00:00:00+00:00"),
     ],
 )
-def test_a_record_is_shown_in_one_plain_line(row: Record, said: str) -> None:
-    assert parse_newest("dnf", row) == f"dnf's transaction {said}, has not ended"
+def test_unfinished_transaction_is_formatted_as_one_sanitized_line(row: Record, said: str) -> None:
+    assert (
+        describe_unfinished_transaction("dnf", row) == f"dnf's transaction {said}, has not ended"
+    )
 
 
 @pytest.mark.parametrize("name", [DNF4, DNF5])
-def test_a_history_that_cannot_be_read_is_unknown_and_named(tmp_path: Path, name: str) -> None:
+def test_unreadable_dnf_history_is_unknown_with_path_in_reason(tmp_path: Path, name: str) -> None:
     history(tmp_path, name).write_bytes(b"")
-    assert read_unfinished(Host(root=tmp_path)) == Unknown(f"/{name}: no such table: trans")
+    assert read_unfinished_transactions(Host(root=tmp_path)) == Unknown(
+        f"/{name}: no such table: trans"
+    )

@@ -11,8 +11,8 @@ from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.facts import Setting
 from trialboot.host.door import Host
 from trialboot.readers.settings import (
-    parse_load_at_boot,
     parse_modprobe,
+    parse_modules_load,
     parse_sysctl,
     read_settings,
 )
@@ -28,7 +28,7 @@ def values(found: tuple[Setting, ...] | Unknown, *kinds: str) -> list[tuple[str,
     return [(row.subject, row.value, row.source) for row in found if row.kind in kinds]
 
 
-def test_a_host_without_such_files_sets_nothing(tmp_path: Path) -> None:
+def test_host_without_config_files_yields_no_settings(tmp_path: Path) -> None:
     assert read_settings(Host(root=tmp_path)) == ()
 
 
@@ -58,7 +58,7 @@ def test_a_line_of_sysctl_is_read_as_systemd_reads_it(
     assert parse_sysctl(text) == rows
 
 
-def test_the_file_with_the_last_name_wins_whatever_its_folder(tmp_path: Path) -> None:
+def test_alphabetically_last_sysctl_file_wins_across_folders(tmp_path: Path) -> None:
     files = {
         "etc/sysctl.d/10-a.conf": "net.ipv4.ip_forward=0\nkernel.panic=10\n",
         "usr/lib/sysctl.d/90-b.conf": "net.ipv4.ip_forward=1\n",
@@ -79,7 +79,7 @@ def test_the_file_with_the_last_name_wins_whatever_its_folder(tmp_path: Path) ->
         (("lib",), "lib"),
     ],
 )
-def test_of_files_with_one_name_the_first_folder_counts(
+def test_same_named_sysctl_files_follow_folder_precedence(
     tmp_path: Path, folders: tuple[str, ...], winner: str
 ) -> None:
     files = {
@@ -89,7 +89,7 @@ def test_of_files_with_one_name_the_first_folder_counts(
     assert (len(found), found[0]) == (2, ("a.b", winner, f"/{winner}/sysctl.d/50-a.conf"))
 
 
-def test_a_link_to_nothing_hides_its_namesake(tmp_path: Path) -> None:
+def test_dev_null_link_dangling_link_or_empty_file_masks_vendor_file(tmp_path: Path) -> None:
     made = host(tmp_path, {f"usr/lib/sysctl.d/{name}.conf": "a.b=1\n" for name in "xyz"})
     (tmp_path / "etc/sysctl.d").mkdir(parents=True)
     (tmp_path / "etc/sysctl.d/x.conf").symlink_to("/dev/null")
@@ -98,7 +98,7 @@ def test_a_link_to_nothing_hides_its_namesake(tmp_path: Path) -> None:
     assert values(read_settings(made), "sysctl") == []
 
 
-def test_only_files_of_the_right_name_are_read(tmp_path: Path) -> None:
+def test_only_non_hidden_conf_files_in_sysctl_d_are_read(tmp_path: Path) -> None:
     files = {
         "etc/sysctl.conf": "a.b=1\n",
         "etc/sysctl.d/a.conf.dpkg-old": "a.b=1\n",
@@ -125,11 +125,13 @@ def test_only_files_of_the_right_name_are_read(tmp_path: Path) -> None:
         ("alias a b\nremove a b\nsoftdep a pre: b\n# blacklist c\nblacklist\n\n", ()),
     ],
 )
-def test_a_line_of_modprobe_is_read(text: str, rules: tuple[tuple[str, str, str], ...]) -> None:
+def test_modprobe_blacklist_install_and_options_lines_are_parsed(
+    text: str, rules: tuple[tuple[str, str, str], ...]
+) -> None:
     assert parse_modprobe(text) == rules
 
 
-def test_rules_of_modprobe_add_up(tmp_path: Path) -> None:
+def test_modprobe_rules_are_merged_across_files(tmp_path: Path) -> None:
     files = {
         "etc/modprobe.d/a.conf": "install dccp /bin/false\noptions kvm nested=1\nblacklist b\n",
         "lib/modprobe.d/z.conf": "blacklist dccp\noptions kvm x=2\n",
@@ -141,8 +143,8 @@ def test_rules_of_modprobe_add_up(tmp_path: Path) -> None:
     ]
 
 
-def test_modules_to_load_are_named(tmp_path: Path) -> None:
-    assert parse_load_at_boot("# a\n; b\nbr-netfilter \n\noverlay\n") == (
+def test_modules_load_d_entries_are_listed(tmp_path: Path) -> None:
+    assert parse_modules_load("# a\n; b\nbr-netfilter \n\noverlay\n") == (
         ("br_netfilter", "load"),
         ("overlay", "load"),
     )
@@ -153,7 +155,7 @@ def test_modules_to_load_are_named(tmp_path: Path) -> None:
     ]
 
 
-def test_files_are_held_by_what_they_contain_and_those_in_folders_too(tmp_path: Path) -> None:
+def test_boot_and_network_config_files_are_hashed_recursively(tmp_path: Path) -> None:
     paths = [
         "/etc/NetworkManager/NetworkManager.conf",
         "/etc/NetworkManager/system-connections/eth0.nmconnection",
@@ -179,7 +181,7 @@ def test_files_are_held_by_what_they_contain_and_those_in_folders_too(tmp_path: 
     ]
 
 
-def test_links_are_held_by_what_they_name_and_other_things_are_passed_by(tmp_path: Path) -> None:
+def test_symlink_is_hashed_by_target_and_fifo_or_dangling_link_is_skipped(tmp_path: Path) -> None:
     made = host(tmp_path, {"etc/other": "x"})
     folder = tmp_path / "etc/netplan"
     folder.mkdir()
@@ -202,7 +204,7 @@ def test_links_are_held_by_what_they_name_and_other_things_are_passed_by(tmp_pat
         "etc/netplan/a.yaml",
     ],
 )
-def test_one_file_that_cannot_be_read_makes_all_unknown_and_is_named(
+def test_one_unreadable_file_makes_settings_unknown_with_its_path(
     tmp_path: Path, path: str
 ) -> None:
     made = host(tmp_path, {"etc/crypttab": ""})
@@ -211,7 +213,7 @@ def test_one_file_that_cannot_be_read_makes_all_unknown_and_is_named(
     assert read_settings(made) == Unknown(f"{tmp_path / path}: Too many levels of symbolic links")
 
 
-def test_a_file_of_absurd_size_is_not_read(tmp_path: Path) -> None:
+def test_oversized_file_makes_settings_unknown(tmp_path: Path) -> None:
     made = host(tmp_path, {"etc/sysctl.d/a.conf": ""})
     with (tmp_path / "etc/sysctl.d/a.conf").open("wb") as file:
         file.truncate(1 << 40)

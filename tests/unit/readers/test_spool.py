@@ -14,7 +14,7 @@ from tests.fakes.folder import write
 from tests.fakes.locks import held
 from tests.fakes.spooled import take_notes
 from tests.unit.readers.package_records import WHOLE
-from trialboot.core.packages.note import Leader, Note
+from trialboot.core.packages.note import HookNote, Leader
 from trialboot.host.door import Host, utc_now
 from trialboot.readers import spool
 
@@ -34,8 +34,8 @@ def names(root: Path) -> list[str]:
     return sorted(path.name for path in (root / spool.FOLDER.lstrip("/")).iterdir())
 
 
-def test_a_note_is_read_with_all_its_parts() -> None:
-    assert spool.parse_note(WHOLE, "2026-11-25T12:00:00Z") == Note(
+def test_all_fields_of_hook_note_are_parsed() -> None:
+    assert spool.parse_note(WHOLE, "2026-11-25T12:00:00Z") == HookNote(
         event="begin",
         boot="abc",
         packages=("linux-image 1 < 2", "firmware - < 1"),
@@ -58,12 +58,12 @@ def test_a_note_is_read_with_all_its_parts() -> None:
     "text",
     ["", "\n", "event=begin\n", "event=begin\nboot=a\npkg=linux-im", "end\nevent=begin\n", "end"],
 )
-def test_a_note_without_its_end_is_torn(text: str) -> None:
+def test_note_without_end_line_is_incomplete(text: str) -> None:
     assert not spool.parse_note(text).whole
 
 
 def test_unknown_keys_are_left_out() -> None:
-    assert spool.parse_note("event=end\nmood=good\nboot=b\nend\n") == Note(
+    assert spool.parse_note("event=end\nmood=good\nboot=b\nend\n") == HookNote(
         event="end", boot="b", packages=(), whole=True
     )
 
@@ -78,18 +78,18 @@ def test_invalid_numbers_count_as_missing(line: str) -> None:
 
 
 @pytest.mark.parametrize("chain", ["", "apt", ":", "x:apt -4:sh 0:init", "=:= 99999999999:y"])
-def test_a_chain_that_is_none_names_nobody(chain: str) -> None:
+def test_malformed_process_chain_is_parsed_as_empty(chain: str) -> None:
     assert spool.parse_note(f"chain={chain}\nend\n").chain == ()
 
 
-def test_notes_are_taken_in_their_order_and_only_once(tmp_path: Path) -> None:
+def test_notes_are_consumed_in_order_and_only_once(tmp_path: Path) -> None:
     host = left(tmp_path, b="event=end\nend\n", a="event=begin\nend\n", c="event=dpkg-end\n")
     assert [note.event for note in take_notes(host)] == ["begin", "end", "dpkg-end"]
     assert take_notes(host) == ()
     assert names(tmp_path) == []
 
 
-def test_notes_stay_until_they_are_remembered(tmp_path: Path) -> None:
+def test_notes_stay_in_spool_until_explicitly_removed(tmp_path: Path) -> None:
     host = left(tmp_path, a=WHOLE, b=WHOLE)
     spooled = spool.read_notes(host)
     assert spooled == spool.read_notes(host)
@@ -100,9 +100,9 @@ def test_notes_stay_until_they_are_remembered(tmp_path: Path) -> None:
     assert names(tmp_path) == ["c.ev"]
 
 
-def test_the_order_is_that_of_boots_then_of_their_clocks() -> None:
-    def of(boot: str, at: float, time: str, pid: int = 1) -> Note:
-        return Note(event="end", boot=boot, whole=True, at=at, time=time, pid=pid)
+def test_notes_are_sorted_by_boot_then_uptime() -> None:
+    def of(boot: str, at: float, time: str, pid: int = 1) -> HookNote:
+        return HookNote(event="end", boot=boot, whole=True, at=at, time=time, pid=pid)
 
     right = (
         of("b", 90000, "2026-01-01"),
@@ -111,12 +111,20 @@ def test_the_order_is_that_of_boots_then_of_their_clocks() -> None:
         of("a", 3, "2026-01-03", 10),
         of("a", 4, "2026-01-02"),
     )
-    assert spool.in_order(reversed(right)) == spool.in_order(right)
-    assert [note.boot for note in spool.in_order(reversed(right))] == ["b", "b", "a", "a", "a"]
-    assert [note.pid for note in spool.in_order(right)] == [1, 1, 9, 10, 1]
+    assert spool.sort_notes_chronologically(reversed(right)) == spool.sort_notes_chronologically(
+        right
+    )
+    assert [note.boot for note in spool.sort_notes_chronologically(reversed(right))] == [
+        "b",
+        "b",
+        "a",
+        "a",
+        "a",
+    ]
+    assert [note.pid for note in spool.sort_notes_chronologically(right)] == [1, 1, 9, 10, 1]
 
 
-def test_drafts_and_other_files_are_left_alone(tmp_path: Path) -> None:
+def test_non_note_files_are_neither_read_nor_removed(tmp_path: Path) -> None:
     host = left(tmp_path)
     (tmp_path / spool.FOLDER.lstrip("/") / ".draft").write_text("event=begin")
     (tmp_path / spool.FOLDER.lstrip("/") / "README").write_text("not a note")
@@ -124,7 +132,7 @@ def test_drafts_and_other_files_are_left_alone(tmp_path: Path) -> None:
     assert names(tmp_path) == [".draft", "README"]
 
 
-def test_what_is_no_file_stops_nothing(tmp_path: Path) -> None:
+def test_non_regular_files_in_spool_are_skipped(tmp_path: Path) -> None:
     host = left(tmp_path, b="event=end\nend\n")
     (tmp_path / spool.FOLDER.lstrip("/") / "a.ev").mkdir()
     os.mkfifo(tmp_path / spool.FOLDER.lstrip("/") / "c.ev")
@@ -134,7 +142,7 @@ def test_what_is_no_file_stops_nothing(tmp_path: Path) -> None:
     assert names(tmp_path) == ["a.ev", "c.ev", "d.ev", "e.ev"]
 
 
-def test_bytes_that_are_no_text_are_still_a_note(tmp_path: Path) -> None:
+def test_note_with_invalid_utf8_is_still_read(tmp_path: Path) -> None:
     host = left(tmp_path)
     place = tmp_path / spool.FOLDER.lstrip("/") / "a.ev"
     place.write_bytes(b"event=end\npkg=" + os.urandom(3).replace(b"\n", b"x") + b"\xff\nend\n")
@@ -142,7 +150,7 @@ def test_bytes_that_are_no_text_are_still_a_note(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("ending", "whole"), [("end\n", True), ("", False), ("xend\n", False)])
-def test_a_huge_note_is_read_in_part_and_its_last_line_counts(
+def test_huge_note_is_truncated_but_its_end_line_is_checked(
     tmp_path: Path, ending: str, *, whole: bool
 ) -> None:
     steps = "".join(f"pkg=package{n} 1.0 amd64 same < 1.1 amd64 same\n" for n in range(200_000))
@@ -157,7 +165,7 @@ def test_a_huge_note_is_read_in_part_and_its_last_line_counts(
     assert peak < 4 << 20
 
 
-def test_drafts_of_killed_hooks_are_swept_and_those_of_living_ones_left(tmp_path: Path) -> None:
+def test_old_temp_files_are_removed_and_recent_ones_kept(tmp_path: Path) -> None:
     folder = tmp_path / spool.FOLDER.lstrip("/")
     folder.mkdir(parents=True)
     for name, age in (("old.tmp", 120), ("new.tmp", 0)):
@@ -194,30 +202,30 @@ def stat(state: str, started: int, name: str = "apt-get") -> str:
         (None, False),
     ],
 )
-def test_a_leader_lives_while_its_process_does(
+def test_package_manager_liveness_follows_proc_state_and_start_time(
     tmp_path: Path, text: str | None, *, alive: bool
 ) -> None:
     if text is not None:
         (tmp_path / "proc/100").mkdir(parents=True)
         (tmp_path / "proc/100/stat").write_text(text)
-    found = spool.read_alive(Host(root=tmp_path), [(100, 50.0), (101, 50.0)])
+    found = spool.find_live_pids(Host(root=tmp_path), [(100, 50.0), (101, 50.0)])
     assert found == (frozenset({100}) if alive else frozenset())
 
 
-def test_nobody_is_called_dead_without_evidence(tmp_path: Path) -> None:
+def test_process_with_unreadable_stat_counts_as_alive(tmp_path: Path) -> None:
     (tmp_path / "proc/100/stat").mkdir(parents=True)
-    assert spool.read_alive(Host(root=tmp_path), [(100, 50.0)]) == {100}
+    assert spool.find_live_pids(Host(root=tmp_path), [(100, 50.0)]) == {100}
 
 
-def test_this_process_lives_and_one_that_ended_does_not() -> None:
+def test_real_running_process_is_alive_and_exited_child_is_not() -> None:
     host = Host()
     now = float(host.read_text("/proc/uptime").split()[0])
     child = subprocess.Popen(["/bin/cat"], stdin=subprocess.PIPE)
     us = [(os.getpid(), now), (child.pid, now)]
-    assert spool.read_alive(host, us) == {os.getpid(), child.pid}
+    assert spool.find_live_pids(host, us) == {os.getpid(), child.pid}
     child.communicate()
-    assert spool.read_alive(host, us) == {os.getpid()}
-    assert spool.read_alive(host, [(os.getpid(), 0.0)]) == frozenset(), "it was started later"
+    assert spool.find_live_pids(host, us) == {os.getpid()}
+    assert spool.find_live_pids(host, [(os.getpid(), 0.0)]) == frozenset(), "it was started later"
 
 
 # --- locks --------------------------------------------------------------------------------------
@@ -232,28 +240,28 @@ LOCKS = (
 
 @pytest.mark.parametrize("mode", ["LOCK_EX", "LOCK_SH"])
 @pytest.mark.parametrize("name", LOCKS)
-def test_a_package_database_is_held_as_long_as_its_holder_lives(
+def test_package_database_is_locked_until_lock_holder_exits(
     tmp_path: Path, name: str, mode: str
 ) -> None:
     for each in LOCKS:
         write(tmp_path, each).chmod(0o640)
     with held(tmp_path / name, mode):
-        assert spool.is_locked(Host(root=tmp_path))
-        assert spool.is_locked(Host(root=tmp_path)), "to ask did not let it go"
-    assert not spool.is_locked(Host(root=tmp_path))
+        assert spool.is_package_database_locked(Host(root=tmp_path))
+        assert spool.is_package_database_locked(Host(root=tmp_path)), "to ask did not let it go"
+    assert not spool.is_package_database_locked(Host(root=tmp_path))
 
 
-def test_to_ask_takes_no_lock(tmp_path: Path) -> None:
+def test_is_locked_does_not_acquire_the_lock(tmp_path: Path) -> None:
     path = write(tmp_path, LOCKS[0])
-    assert not spool.is_locked(Host(root=tmp_path))
+    assert not spool.is_package_database_locked(Host(root=tmp_path))
     with path.open("r+") as file:
         fcntl.lockf(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
 
 
-def test_where_there_is_no_database_nobody_holds_one(tmp_path: Path) -> None:
-    assert not spool.is_locked(Host(root=tmp_path))
+def test_missing_package_database_is_not_locked(tmp_path: Path) -> None:
+    assert not spool.is_package_database_locked(Host(root=tmp_path))
     (tmp_path / "var").write_text("no folder")
-    assert not spool.is_locked(Host(root=tmp_path))
+    assert not spool.is_package_database_locked(Host(root=tmp_path))
 
 
 def test_a_lock_that_cannot_be_opened_counts_as_held(tmp_path: Path) -> None:
@@ -262,11 +270,11 @@ def test_a_lock_that_cannot_be_opened_counts_as_held(tmp_path: Path) -> None:
     path.symlink_to(path.name)
     with pytest.raises(OSError, match=os.strerror(errno.ELOOP)):
         path.open()
-    assert spool.is_locked(Host(root=tmp_path))
+    assert spool.is_package_database_locked(Host(root=tmp_path))
 
 
-def test_what_is_no_file_does_not_stop_who_asks(tmp_path: Path) -> None:
+def test_fifo_in_place_of_lock_file_does_not_block(tmp_path: Path) -> None:
     path = write(tmp_path, LOCKS[0])
     path.unlink()
     os.mkfifo(path)
-    assert not spool.is_locked(Host(root=tmp_path))
+    assert not spool.is_package_database_locked(Host(root=tmp_path))

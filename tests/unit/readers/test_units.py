@@ -13,7 +13,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.verify.cni import REFUSAL
 from trialboot.core.verify.facts import Unit, UnitState
 from trialboot.host.door import Host
-from trialboot.readers.units import read_processes, read_refusals, read_units
+from trialboot.readers.units import read_processes, read_refusals_from_journal, read_units
 
 
 @dataclass
@@ -42,7 +42,7 @@ def unit(name: str, state: UnitState, restarts: int = 0) -> Unit:
     return Unit(name=name, state=state, restarts=restarts)
 
 
-def test_services_are_asked_for_one_by_one_in_the_operators_order() -> None:
+def test_unit_states_and_restarts_are_returned_in_configured_order() -> None:
     systemd = Systemd({"b.service": "active", "a.service": "failed"}, {"a.service": 7})
     assert read_units(Host(call=systemd), ("b.service", "a.service", "c.service")) == (
         unit("b.service", UnitState.ACTIVE),
@@ -51,18 +51,18 @@ def test_services_are_asked_for_one_by_one_in_the_operators_order() -> None:
     )
 
 
-def test_what_is_no_service_is_not_asked_for_restarts() -> None:
+def test_restart_count_is_not_queried_for_non_service_unit() -> None:
     systemd = Systemd({"a.mount": "active"})
     assert read_units(Host(call=systemd), ("a.mount",)) == (unit("a.mount", UnitState.ACTIVE),)
 
 
-def test_without_names_nobody_is_asked() -> None:
+def test_empty_unit_list_makes_no_dbus_call() -> None:
     systemd = Systemd({})
     assert read_units(Host(call=systemd), ()) == ()
     assert systemd.calls == []
 
 
-def test_a_bus_that_refuses_makes_all_units_unknown() -> None:
+def test_dbus_error_makes_all_units_unknown() -> None:
     def away(*_: Any) -> Any:
         raise HostError("org.freedesktop.systemd1 LoadUnit: connection refused")
 
@@ -72,11 +72,11 @@ def test_a_bus_that_refuses_makes_all_units_unknown() -> None:
 
 
 @pytest.mark.parametrize("state", UnitState)
-def test_every_state_is_understood(state: UnitState) -> None:
+def test_every_active_state_is_parsed(state: UnitState) -> None:
     assert read_units(Host(call=Systemd({"a": str(state)})), ("a",)) == (unit("a", state),)
 
 
-def test_a_state_of_a_newer_systemd_is_not_taken_for_active() -> None:
+def test_unrecognized_active_state_maps_to_maintenance() -> None:
     host = Host(call=Systemd({"a": "dreaming"}))
     assert read_units(host, ("a",)) == (unit("a", UnitState.MAINTENANCE),)
 
@@ -95,37 +95,37 @@ class Journal:
 
 
 def refusals(names: Sequence[str], **logs: str) -> tuple[str, ...]:
-    return read_refusals(Host(run=Journal(logs)), names, REFUSAL)
+    return read_refusals_from_journal(Host(run=Journal(logs)), names, REFUSAL)
 
 
-def test_only_lines_with_a_sign_count_newest_first() -> None:
+def test_only_matching_journal_lines_are_returned_newest_first() -> None:
     log = "failed to probe 1\nall well\n  failed to probe 2  \n"
     assert refusals(["a"], a=log) == ("failed to probe 2", "failed to probe 1")
 
 
-def test_a_decisive_refusal_is_quoted_first_wherever_it_stands_in_its_line() -> None:
+def test_conclusive_refusal_is_listed_first_even_from_long_line() -> None:
     later = "".join(f"failed to probe {number}\n" for number in range(5))
     log = f"{'field=value ' * 50}BPF program is too large\n{later}"
     assert refusals(["a"], a=log)[0] == "BPF program is too large"
 
 
-def test_repeated_lines_count_once_and_three_are_enough() -> None:
+def test_refusals_are_deduplicated_and_limited_to_three() -> None:
     log = "".join(f"failed to probe {number}\nfailed to probe 9\n" for number in range(5))
     assert refusals(["a"], a=log) == tuple(f"failed to probe {number}" for number in (9, 4, 3))
 
 
-def test_a_journal_that_cannot_be_read_is_no_evidence_and_hides_no_other() -> None:
+def test_unreadable_unit_journal_is_skipped_and_others_are_read() -> None:
     assert refusals(["gone", "a"], a="failed to probe\n") == ("failed to probe",)
     assert refusals(["gone"]) == ()
 
 
-def test_only_this_boot_is_asked_for() -> None:
+def test_journal_query_is_limited_to_current_boot() -> None:
     journal = Journal({"a": ""})
-    read_refusals(Host(run=journal), ["a"], REFUSAL)
+    read_refusals_from_journal(Host(run=journal), ["a"], REFUSAL)
     assert journal.asked[0][:3] == ["journalctl", "--boot", "--unit=a"]
 
 
-def test_processes_are_counted_by_what_the_kernel_keeps_of_their_names(tmp_path: Path) -> None:
+def test_processes_are_counted_by_truncated_comm_name(tmp_path: Path) -> None:
     node = Node(tmp_path)
     for pid, name in enumerate(("bird", "kube-controller", "bird", "other"), 20):
         node.process(pid, name, "")

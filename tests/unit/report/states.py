@@ -20,7 +20,7 @@ from trialboot.core.words import (
     Outcome,
     Phase,
     Risk,
-    shown,
+    short_fingerprint,
 )
 from trialboot.report import state as report
 
@@ -28,7 +28,7 @@ AT: Final = "2026-01-01T00:00:00Z"
 GOOD, NEW = (
     Choice(entry=EntryId(f"entry-{name}"), boot_set=boot_set(name)) for name in ("good", "new")
 )
-GOOD_SHOWN: Final = f"{GOOD.boot_set.release} ({shown(GOOD.boot_set.fingerprint)})"
+GOOD_SHOWN: Final = f"{GOOD.boot_set.release} ({short_fingerprint(GOOD.boot_set.fingerprint)})"
 SENTENCE: Final = "The next boot switches the kernel 6.1-good → 6.1-new."
 PROVEN: Final = Verdict(
     outcome=Outcome.SOUND,
@@ -97,7 +97,7 @@ def condemned(*reasons: str) -> tuple[Condemned, ...]:
     return (Condemned(fingerprint=print_of, release="6.1-new", why=why, at=AT, reasons=reasons),)
 
 
-def view(made: Trial, **other: Any) -> report.View:
+def view(made: Trial, **other: Any) -> report.StateSources:
     parts: dict[str, Any] = {
         "at": AT,
         "mode": "armed",
@@ -109,12 +109,12 @@ def view(made: Trial, **other: Any) -> report.View:
         "trouble": (),
         "counters": {"blessed": 1},
     }
-    return report.View(**{**parts, **other})
+    return report.StateSources(**{**parts, **other})
 
 
 def state(made: Trial, **other: Any) -> dict[str, Any]:
     """Give the state as a reader of the file has it."""
-    found: dict[str, Any] = json.loads(json.dumps(report.state_of(view(made, **other))))
+    found: dict[str, Any] = json.loads(json.dumps(report.build_state_json(view(made, **other))))
     return found
 
 

@@ -5,11 +5,11 @@ from dataclasses import replace
 from tests.unit.features.fleet.rules.samples import at, says
 from tests.unit.report.fleet_states import ASKED, FAILED
 from trialboot.core.words import Said
-from trialboot.report.fleet_state import MAX_ENTRIES, fleet_of
+from trialboot.report.fleet_state import MAX_ENTRIES, fleet_answer_to_json
 
 
-def test_the_answer_comes_with_what_the_others_say() -> None:
-    state = fleet_of(ASKED)
+def test_fleet_state_has_answer_and_node_entries_worst_first() -> None:
+    state = fleet_answer_to_json(ASKED)
     assert state is not None
     said = [(entry["node"], entry["says"]) for entry in state.pop("entries")]
     assert said == [("worker-9", "worse"), ("worker-2", "trying"), ("worker-1", "sound")]
@@ -29,36 +29,36 @@ def test_the_answer_comes_with_what_the_others_say() -> None:
     }
 
 
-def test_a_large_fleet_is_counted_and_not_listed() -> None:
+def test_large_fleet_has_full_counts_but_capped_entry_list() -> None:
     proofs = tuple(says(f"worker-{number}", Said.SOUND) for number in range(1000, 6000))
-    state = fleet_of(replace(ASKED, entries=(*proofs, FAILED)))
+    state = fleet_answer_to_json(replace(ASKED, entries=(*proofs, FAILED)))
     assert state is not None
     assert (len(state["entries"]), state["counts"]["sound"]) == (MAX_ENTRIES, 5000)
     assert state["entries"][0]["node"] == "worker-9"
 
 
-def test_who_tries_the_longest_is_known_also_in_a_large_fleet() -> None:
+def test_trying_since_is_oldest_trial_even_in_large_fleet() -> None:
     failed = tuple(says(f"worker-{number}", Said.WORSE) for number in range(100, 130))
     trying = (says("worker-1", Said.TRYING, 5), says("worker-2", Said.TRYING, 2))
-    state = fleet_of(replace(ASKED, entries=(*failed, *trying)))
+    state = fleet_answer_to_json(replace(ASKED, entries=(*failed, *trying)))
     assert state is not None
     assert state["trying_since"] == at(2)
     # On trial itself, the node waits for nobody.
-    own = fleet_of(replace(ASKED, fingerprint=None, entries=trying))
+    own = fleet_answer_to_json(replace(ASKED, fingerprint=None, entries=trying))
     assert own is not None
     assert own["trying_since"] is None
 
 
-def test_a_member_that_was_not_told_anything_has_no_answer() -> None:
-    state = fleet_of(None, is_member=True)
+def test_fleet_member_before_first_poll_has_null_answer() -> None:
+    state = fleet_answer_to_json(None, is_member=True)
     assert state is not None
     assert (state["at"], state["answer"], state["entries"]) == (None, None, [])
 
 
-def test_silence_counts_from_the_end_of_an_unconfirmed_soak() -> None:
+def test_soaking_node_counts_as_silent_from_end_of_soak_time() -> None:
     soaking = (replace(says("worker-1", Said.SOUND), soaking=True),)
     states = (
-        fleet_of(replace(ASKED, at=at(minute), soak=soak, entries=soaking))
+        fleet_answer_to_json(replace(ASKED, at=at(minute), soak=soak, entries=soaking))
         for minute, soak in ((29, 1800.0), (40, 1800.0), (40, 1e12))
     )
     found = [(each["trying_since"], each["entries"][0]["silent"]) for each in states if each]

@@ -31,7 +31,7 @@ SCREEN: list[Block] = [
 ]
 
 
-def test_pipe_gets_whole_aligned_lines_without_color() -> None:
+def test_pipe_gets_unwrapped_aligned_lines_without_color() -> None:
     assert render(SCREEN, Style()) == [
         "FAILING: trial of 7.2.13",
         "",
@@ -68,7 +68,7 @@ def test_header_is_aligned_with_its_columns() -> None:
     assert render([table], Style()) == ["NODE      KERNEL", "worker-1  6.1", "w2        7.2"]
 
 
-def test_long_cell_is_cut_after_most_lines() -> None:
+def test_long_cell_is_truncated_at_line_limit() -> None:
     table = Table([("why", "word " * 30)], most=1)
     assert render([table], Style(40)) == ["  why  word word word word word word …"]
 
@@ -90,7 +90,7 @@ def test_untrusted_text_is_escaped_in_every_block() -> None:
     assert all(line.isprintable() and "a\\x1b[2J b" in line for line in lines)
 
 
-def test_edit_sees_commands_in_quotes_before_they_are_wrapped() -> None:
+def test_edit_hook_is_applied_to_quoted_commands_before_wrapping() -> None:
     style = Style(24, edit=lambda text: text.replace("«", "«sudo "))
     assert render(["then type «trialboot arm»", Command("trialboot arm")], style) == [
         "then type",

@@ -73,12 +73,12 @@ FULL: Final = state(
 
 
 @pytest.mark.parametrize("phase", Phase)
-def test_every_phase_is_there_and_one_is_set(phase: Phase) -> None:
+def test_phase_metric_lists_all_phases_with_exactly_one_set(phase: Phase) -> None:
     found = of(samples(state(Trial(phase=phase))), "trialboot_phase")
     assert (len(found), sum(found.values()), found[phase]) == (len(Phase), 1, 1)
 
 
-def test_the_rest_of_the_page() -> None:
+def test_metrics_have_expected_values_for_fully_populated_state() -> None:
     found = samples(FULL)
     assert of(found, "trialboot_info") == {f"6.1-good/armed/6.1-good/{__version__}": 1}
     assert of(found, "trialboot_verdict") == {"sound": 0, "worse": 1, "unsure": 0}
@@ -102,7 +102,7 @@ def test_the_rest_of_the_page() -> None:
 
 
 @pytest.mark.parametrize("what", ["boot_duration", "out_of_service"])
-def test_a_duration_is_absent_while_it_is_not_known_and_in_an_older_state(what: str) -> None:
+def test_duration_metric_is_omitted_if_unknown_or_missing_from_state(what: str) -> None:
     key, name = f"{what}_seconds", f"trialboot_{what}_seconds"
     assert of(samples({**state(), key: 512.5}), name) == {"": 512.5}
     older = state()
@@ -117,7 +117,7 @@ def condemned(*releases: str) -> tuple[Condemned, ...]:
     )
 
 
-def test_it_can_be_counted_how_many_nodes_condemned_or_refused_a_release() -> None:
+def test_boot_set_info_lists_candidate_failed_and_refused_releases() -> None:
     candidate = Choice(entry=EntryId("c"), boot_set=boot_set("new"))
     refused = Refused(
         fingerprint=candidate.boot_set.fingerprint, release="6.3", objections=(), at=AT
@@ -132,21 +132,21 @@ def test_it_can_be_counted_how_many_nodes_condemned_or_refused_a_release() -> No
     assert of(samples(state()), "trialboot_boot_set_info") == {}
 
 
-def test_a_node_that_condemned_a_lot_names_the_newest_releases_only() -> None:
+def test_boot_set_info_lists_only_newest_failed_releases() -> None:
     trial = Trial(condemned=condemned(*(f"6.{minor}" for minor in range(30))))
     found = of(samples(state(trial)), "trialboot_boot_set_info")
     newest = range(30 - MAX_CONDEMNED, 30)
     assert set(found) == {f"6.{minor}/condemned" for minor in newest}
 
 
-def test_a_host_that_is_held_as_its_next_boot_is_not_known_can_be_alerted_on() -> None:
+def test_next_boot_unknown_metric_is_set_only_on_pinned_host() -> None:
     seen = replace(OUTLOOK, wanted=Unknown("no menu"), changes=Unknown("no menu"))
     for pinned in (False, True):
         found = samples(state(Trial(known_good=GOOD.boot_set, pinned=pinned), outlook=seen))
         assert of(found, "trialboot_next_boot_unknown") == {"": pinned}
 
 
-def test_damage_a_refusal_and_a_safe_reboot_can_be_alerted_on() -> None:
+def test_metrics_expose_damage_refused_candidate_and_may_reboot() -> None:
     refused = Refused(
         fingerprint=GOOD.boot_set.fingerprint, release="6.1", objections=("ice",), at=AT
     )
@@ -157,11 +157,11 @@ def test_damage_a_refusal_and_a_safe_reboot_can_be_alerted_on() -> None:
     assert of(found, "trialboot_may_reboot") == {"": 1}
 
 
-def test_a_check_that_could_not_be_told_is_absent_not_failed() -> None:
+def test_check_without_verdict_is_omitted_from_success_metric() -> None:
     assert of(samples(FULL), "trialboot_check_success") == {"roles": 0, "pods": 1}
 
 
-def test_a_check_that_had_something_to_try_and_did_not_is_counted() -> None:
+def test_undecided_check_sets_undecided_metric() -> None:
     undecided = {"roles": 0, "pods": 0, "load": 1}
     assert of(samples(FULL), "trialboot_check_undecided") == undecided
     older = {**FULL, "verdict": {**FULL["verdict"]}}
@@ -169,7 +169,7 @@ def test_a_check_that_had_something_to_try_and_did_not_is_counted() -> None:
     assert of(samples(older), "trialboot_check_undecided") == {}
 
 
-def test_counters_have_their_zero_from_the_start() -> None:
+def test_counters_are_exported_as_zero_initially() -> None:
     found = samples(state())
     assert of(found, "trialboot_trials_total") == {
         "blessed": 0,
@@ -197,7 +197,7 @@ def test_crashes_are_counted_by_kernel_and_absent_from_an_older_state() -> None:
     assert of(samples(older), "trialboot_crashes_total") == {}
 
 
-def test_a_host_that_knows_nothing_yet_has_a_whole_page() -> None:
+def test_empty_state_exports_all_but_data_dependent_metrics() -> None:
     found = samples(state())
     assert {name for name, _ in found} == {name for name, _ in samples(FULL)} - {
         "trialboot_check_success",
@@ -216,7 +216,7 @@ def test_a_host_that_knows_nothing_yet_has_a_whole_page() -> None:
     max_examples=40, suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large]
 )
 @given(st.from_type(Trial), st.from_type(Outlook))
-def test_whatever_the_state_the_page_parses(trial: Trial, seen: Outlook) -> None:
+def test_metrics_page_parses_for_any_state(trial: Trial, seen: Outlook) -> None:
     assert sum(of(samples(state(trial, outlook=seen)), "trialboot_phase").values()) == 1
 
 
@@ -237,20 +237,20 @@ def asked(answer: board.Answer, *, trying_since: str = "") -> dict[str, Any]:
     return state(asked=last, is_member=True)
 
 
-def test_the_answer_of_the_fleet_is_one_of_five() -> None:
+def test_fleet_metric_sets_exactly_one_of_five_answers() -> None:
     found = of(samples(asked(board.Answer.WAIT)), "trialboot_fleet")
     assert found == {"go": 0, "wait": 1, "failed": 0, "away": 0, "off": 0}
     assert of(samples(state()), "trialboot_fleet")["off"] == 1
 
 
-def test_who_was_not_asked_yet_has_no_answer() -> None:
+def test_fleet_metric_is_all_zero_before_first_poll() -> None:
     assert set(of(samples(state(is_member=True)), "trialboot_fleet").values()) == {0}
     older = state()
     del older["fleet"]
     assert set(of(samples(older), "trialboot_fleet").values()) == {0}
 
 
-def test_the_silence_of_another_node_is_that_of_the_last_answer() -> None:
+def test_fleet_silent_seconds_is_measured_at_time_of_last_poll() -> None:
     name = "trialboot_fleet_silent_seconds"
     silent = asked(board.Answer.WAIT, trying_since="2026-01-01T00:30:00Z")
     assert of(samples(silent), name) == {"": 5400}

@@ -10,7 +10,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from trialboot.report.metrics_server import MAX_CLIENTS, MAX_REQUEST, PATIENCE, answer, serve
+from trialboot.report.metrics_server import (
+    MAX_CLIENTS,
+    MAX_REQUEST,
+    PATIENCE,
+    handle_http_request,
+    serve,
+)
 
 PAGE = b"# HELP a b\na 1\n"
 
@@ -30,7 +36,9 @@ def parts(response: bytes) -> tuple[str, dict[str, str], bytes]:
 
 
 def test_a_scrape_gets_the_page() -> None:
-    status, head, body = parts(answer(b"GET /metrics HTTP/1.1\r\nHost: a\r\n\r\n", page))
+    status, head, body = parts(
+        handle_http_request(b"GET /metrics HTTP/1.1\r\nHost: a\r\n\r\n", page)
+    )
     assert (status, body) == ("HTTP/1.0 200 OK", PAGE)
     assert head == {
         "Content-Type": "text/plain; version=0.0.4; charset=utf-8",
@@ -39,12 +47,12 @@ def test_a_scrape_gets_the_page() -> None:
     }
 
 
-def test_a_query_is_left_out() -> None:
-    assert parts(answer(b"GET /metrics?a=b HTTP/1.0\r\n\r\n", page))[2] == PAGE
+def test_query_string_is_ignored() -> None:
+    assert parts(handle_http_request(b"GET /metrics?a=b HTTP/1.0\r\n\r\n", page))[2] == PAGE
 
 
-def test_head_gets_the_length_and_no_page() -> None:
-    status, head, body = parts(answer(b"HEAD /metrics HTTP/1.0\r\n\r\n", page))
+def test_head_request_gets_content_length_and_no_body() -> None:
+    status, head, body = parts(handle_http_request(b"HEAD /metrics HTTP/1.0\r\n\r\n", page))
     assert (status, head["Content-Length"], body) == ("HTTP/1.0 200 OK", str(len(PAGE)), b"")
 
 
@@ -62,18 +70,18 @@ def test_head_gets_the_length_and_no_page() -> None:
         (b"DELETE / HTTP/1.1", "405 Method Not Allowed"),
     ],
 )
-def test_anything_else_is_refused(request_line: bytes, status: str) -> None:
-    assert parts(answer(request_line + b"\r\n\r\n", page))[0] == f"HTTP/1.0 {status}"
+def test_bad_request_path_or_method_gets_4xx(request_line: bytes, status: str) -> None:
+    assert parts(handle_http_request(request_line + b"\r\n\r\n", page))[0] == f"HTTP/1.0 {status}"
 
 
-def test_before_the_first_page_the_service_is_unavailable() -> None:
-    status, _, body = parts(answer(b"GET /metrics HTTP/1.1\r\n\r\n", no_page))
+def test_scrape_before_metrics_are_written_gets_503() -> None:
+    status, _, body = parts(handle_http_request(b"GET /metrics HTTP/1.1\r\n\r\n", no_page))
     assert (status, body) == ("HTTP/1.0 503 Service Unavailable", b"no metrics were written yet\n")
 
 
 @given(st.binary(max_size=64))
-def test_any_request_gets_one_whole_response(request: bytes) -> None:
-    status, head, body = parts(answer(request, page))
+def test_arbitrary_request_gets_well_formed_response(request: bytes) -> None:
+    status, head, body = parts(handle_http_request(request, page))
     assert status.startswith("HTTP/1.0 ")
     assert int(head["Content-Length"]) in {len(body), len(PAGE)}
 
@@ -121,7 +129,7 @@ def test_one_scrape_after_another_is_answered(port: Port) -> None:
         assert ask(port, b"GET /metrics HTTP/1.1\r\n", b"Host: a\r\n\r\n").endswith(PAGE)
 
 
-def test_a_client_that_goes_away_stops_nobody(port: Port) -> None:
+def test_disconnecting_clients_do_not_affect_next_scrape(port: Port) -> None:
     for _ in range(3):
         socket.create_connection(port).close()
     assert ask(port, b"GET /metrics HTTP/1.1\r\n\r\n").endswith(PAGE)
@@ -137,7 +145,7 @@ def test_no_scrape_waits_for_slow_clients(port: Port) -> None:
         assert time.monotonic() - began < PATIENCE / 2
 
 
-def test_a_client_has_five_seconds_however_much_it_says(port: Port) -> None:
+def test_trickling_client_is_disconnected_after_five_seconds(port: Port) -> None:
     began = time.monotonic()
     with socket.create_connection(port, timeout=0.2) as slow, suppress(ConnectionError):
         while time.monotonic() < began + 2 * PATIENCE:
@@ -148,7 +156,7 @@ def test_a_client_has_five_seconds_however_much_it_says(port: Port) -> None:
     assert PATIENCE - 1 < time.monotonic() - began < 2 * PATIENCE
 
 
-def test_a_page_larger_than_what_a_socket_holds_arrives_whole() -> None:
+def test_page_larger_than_socket_buffer_is_sent_completely() -> None:
     large = b"x" * (1 << 20)
     with served(lambda: large) as port, socket.create_connection(port, timeout=5) as slow:
         slow.sendall(b"GET /metrics HTTP/1.1\r\n\r\n")
@@ -156,7 +164,7 @@ def test_a_page_larger_than_what_a_socket_holds_arrives_whole() -> None:
         assert read_all(slow).endswith(large)
 
 
-def test_a_client_that_never_ends_its_head_is_cut(port: Port) -> None:
+def test_client_sending_endless_headers_is_cut_off(port: Port) -> None:
     said = b""
     with suppress(ConnectionError):  # what it sent too much of may reset the connection
         said = ask(port, b"GET /metrics HTTP/1.1\r\n" + b"X: y\r\n" * MAX_REQUEST)

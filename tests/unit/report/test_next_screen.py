@@ -41,7 +41,7 @@ def test_next_boot_is_unknown_before_the_first_snapshot() -> None:
     ]
 
 
-def test_failed_pre_check_holds_nothing_back_without_a_pin() -> None:
+def test_failed_pre_check_on_unpinned_host_shows_boot_without_trial() -> None:
     lines = following(state(trial(Phase.STEADY, refused=REFUSED, pinned=False)))
     assert lines[:2] == [
         "NO TRIAL: the next boot is 6.1-new, without a trial",
@@ -57,7 +57,7 @@ def test_retried_change_is_marked_in_next_and_status() -> None:
     assert row in status(found)
 
 
-def test_trial_that_is_no_longer_wanted_goes_back() -> None:
+def test_trial_of_no_longer_wanted_candidate_shows_known_good_as_next() -> None:
     calm = outlook(changes=(), sentence="The next boot changes nothing.", wanted=GOOD)
     found = state(trial(Phase.TRIAL, running=NEW, candidate=NEW), outlook=calm)
     assert following(found) == [f"GOES BACK: {KNOWN_GOOD}"]
@@ -144,7 +144,7 @@ def test_long_list_is_cut_unless_verbose() -> None:
     assert len(diff(*rows, verbose=True)) == 13
 
 
-def test_unknown_parts_and_reports_of_others_are_listed() -> None:
+def test_unknown_parts_and_reboot_required_flag_are_listed() -> None:
     seen = outlook(
         changes=Unknown("no menu"),
         sentence="It is not known.",
@@ -176,13 +176,13 @@ def test_allow_is_not_offered_against_an_obstacle() -> None:
 
 
 @pytest.mark.parametrize("made", [trial(Phase.STEADY), trial(Phase.ARMED, candidate=NEW)])
-def test_damaged_known_good_is_a_danger(made: Trial) -> None:
+def test_damaged_known_good_shows_danger_headline(made: Trial) -> None:
     lines = following(state(made, outlook=outlook(damage=("/lib/modules/6.1-good is gone",))))
     assert lines[0].startswith("DANGER: ")
     assert lines[1] == "damage the known-good: /lib/modules/6.1-good is gone"
 
 
-def test_risk_of_a_trial_ignores_the_running_command_line() -> None:
+def test_trial_risk_omits_missing_panic_on_running_command_line() -> None:
     reasons = ("panic= is not on the running command line: a panic waits for somebody",)
     seen = outlook(protection=Protection(level=Level.USERSPACE_ONLY, reasons=reasons))
     armed = trial(Phase.ARMED, candidate=NEW)
@@ -200,7 +200,7 @@ def test_waiting_change_of_the_same_kernel_is_distinguished_from_the_known_good(
     assert following(waiting)[1] == "reason the changed 6.1-good waits: worker-1 tries it first"
 
 
-def test_change_that_waits_for_a_contract_says_until_when() -> None:
+def test_change_waiting_for_contract_shows_earliest_time() -> None:
     lines = following(state(WAITING))
     assert lines[1] == f"reason 6.1-new waits for this node's contract {UNTIL}: w"
     assert not any("cannot try" in line for line in lines)

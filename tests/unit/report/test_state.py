@@ -42,21 +42,21 @@ STAYS: Final = f"The next boot stays on the known-good {GOOD_SHOWN}"
 # --- notices ------------------------------------------------------------------------------------
 
 
-def test_nothing_is_held_back_where_no_known_good_is_pinned() -> None:
+def test_notice_warns_that_unpinned_host_boots_despite_failed_pre_check() -> None:
     found = state(trial(Phase.STEADY, refused=REFUSED, pinned=False))
     assert notice_lines(found)[1] == (
         "trialboot: A pre-check failed, and nothing holds it back here: ice is missing"
     )
 
 
-def test_what_is_tried_once_more_says_everywhere_that_it_has_failed_here_before() -> None:
+def test_notice_mentions_earlier_failure_of_retried_candidate() -> None:
     made = trial(Phase.ARMED, candidate=NEW, forgiven=condemned())
     found = state(made)
     assert any("has failed here before" in line for line in notice_lines(found))
     assert state(replace(made, forgiven=()))["failed_before"] == ""
 
 
-def test_a_known_good_that_is_not_in_the_vault_yet_is_not_said_to_be_pinned() -> None:
+def test_known_good_not_yet_in_vault_is_reported_as_unpinned() -> None:
     assert state(trial(Phase.STEADY), being_kept=True)["pinned"] is False
 
 
@@ -69,24 +69,24 @@ def test_notice_names_the_obstacle() -> None:
 # --- may it be rebooted, and what everybody should know -----------------------------------------
 
 
-def test_nothing_to_tell_is_no_notice() -> None:
+def test_login_notice_is_empty_if_nothing_changes() -> None:
     calm = outlook(changes=())
     assert notice_lines(state(trial(Phase.STEADY), outlook=calm)) == []
     assert notice_lines(state(trial(Phase.STEADY), outlook=None)) == []
 
 
-def test_before_a_trial_it_is_told_what_would_not_be_undone() -> None:
+def test_may_reboot_warns_of_reduced_protection_before_a_trial() -> None:
     armed = state(trial(Phase.ARMED), outlook=outlook(protection=Protection(level=Level.FULL)))
-    assert screens.reboot_lines(armed) == ["yes: nothing speaks against a reboot"]
+    assert screens.format_may_reboot_answer(armed) == ["yes: nothing speaks against a reboot"]
     weak = state(trial(Phase.ARMED))
-    assert screens.reboot_lines(weak)[1:] == ["Protection is panic-only: no watchdog."]
+    assert screens.format_may_reboot_answer(weak)[1:] == ["Protection is panic-only: no watchdog."]
     two = Protection(level=Level.USERSPACE_ONLY, reasons=("no panic=", "no watchdog"))
     weaker = state(trial(Phase.ARMED), outlook=outlook(protection=two))
-    assert screens.reboot_lines(weaker)[1:] == [
+    assert screens.format_may_reboot_answer(weaker)[1:] == [
         "Protection is userspace-only: no panic= (and 1 more: trialboot doctor)."
     ]
-    assert screens.reboot_lines(state(trial(Phase.STEADY)))[1:] == []
-    assert screens.reboot_lines(state(trial(Phase.ARMED), outlook=None))[1:] == []
+    assert screens.format_may_reboot_answer(state(trial(Phase.STEADY)))[1:] == []
+    assert screens.format_may_reboot_answer(state(trial(Phase.ARMED), outlook=None))[1:] == []
     unknown = outlook(changes=Unknown("no menu"), sentence="It is not known.")
     assert notice_lines(state(trial(Phase.STEADY), outlook=unknown))[0] == (
         "trialboot: It is not known."
@@ -107,11 +107,11 @@ def test_a_notice_has_five_lines_at_most_and_the_worst_comes_first() -> None:
 # --- the file -----------------------------------------------------------------------------------
 
 
-def test_the_format_is_one_and_the_version_is_ours() -> None:
+def test_state_has_format_1_and_package_version() -> None:
     assert (full_state()["format"], full_state()["version"]) == (1, __version__)
 
 
-def test_values_are_plain_words() -> None:
+def test_state_values_are_plain_json_types() -> None:
     found = full_state()
     assert found["phase"] == "recovered"
     assert found["verdict"]["checks"] == {"roles": "pass", "pods": "no_verdict"}
@@ -128,12 +128,12 @@ def test_values_are_plain_words() -> None:
     }
 
 
-def test_a_transaction_whose_changes_are_not_known_has_no_number() -> None:
+def test_transaction_with_unknown_changes_has_null_count() -> None:
     run = Transaction(key="k", manager="apt", boot="b", opened_at=1.0, changes=Unknown("x"))
     assert state(Trial(), transactions=(run,))["transactions"][0]["changed"] is None
 
 
-def test_what_is_not_known_is_null_with_its_reason_beside_it() -> None:
+def test_unknown_value_is_null_and_its_reason_is_listed() -> None:
     seen = outlook(
         next_entry=Unknown("no menu"), wanted=Unknown("why"), protection=Unknown("no mounts")
     )
@@ -143,7 +143,7 @@ def test_what_is_not_known_is_null_with_its_reason_beside_it() -> None:
     assert found["protection"] == {"level": "unknown", "reasons": ["no mounts"], "notes": []}
 
 
-def test_a_written_state_is_read_back_by_everybody(tmp_path: Path) -> None:
+def test_state_file_round_trips_and_is_world_readable(tmp_path: Path) -> None:
     host = Host(root=tmp_path)
     state_file.write_state(host, full_state())
     assert state_file.read_state(host) == full_state()
@@ -164,7 +164,7 @@ def test_a_written_state_is_read_back_by_everybody(tmp_path: Path) -> None:
         ),
     ],
 )
-def test_a_state_that_cannot_be_read_says_what_to_do(
+def test_missing_or_invalid_state_file_raises_error_with_hint(
     tmp_path: Path, content: str | None, advice: str
 ) -> None:
     if content is not None:
@@ -178,7 +178,7 @@ def test_a_state_that_cannot_be_read_says_what_to_do(
 # --- what waits for the fleet -------------------------------------------------------------------
 
 
-def test_what_waits_for_the_fleet_is_not_what_boots() -> None:
+def test_candidate_waiting_for_fleet_is_reported_as_held_back() -> None:
     waiting = state(trial(Phase.ARMED, candidate=NEW), no_permission="worker-1 tries it first")
     assert waiting["meaning"] == "a change waits until the fleet lets this node try it"
     assert waiting["next"]["held_back"] == "worker-1 tries it first"
@@ -192,15 +192,15 @@ def test_what_waits_for_the_fleet_is_not_what_boots() -> None:
 HELD = f"{STAYS}: 6.1-new waits for this node's contract {UNTIL}: w."
 
 
-def test_login_says_until_when() -> None:
+def test_login_notice_shows_end_of_wait_for_contract() -> None:
     found = state(WAITING)
     assert UNTIL in " ".join(" ".join(notice_lines(found)).replace("trialboot:", "").split())
     assert "cannot try" not in "\n".join(notice_lines(found))
 
 
-def test_may_reboot_says_until_when_and_that_nothing_is_to_do() -> None:
+def test_may_reboot_shows_end_of_wait_for_contract_and_no_action() -> None:
     held_back = state(WAITING)["next"]["held_back"]
-    assert screens.reboot_lines(state(WAITING, against_reboot=(held_back,))) == [
+    assert screens.format_may_reboot_answer(state(WAITING, against_reboot=(held_back,))) == [
         "no: a reboot is safe, but tries no change",
         f"  {HELD}",
         "to do: nothing («trialboot next»)",

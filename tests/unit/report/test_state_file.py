@@ -9,8 +9,8 @@ import pytest
 from tests.fakes.folder import folder_host, write
 from tests.unit.released import samples
 from trialboot.host.door import Host
-from trialboot.report.daemon_down import why_away
-from trialboot.report.state_file import MESSAGE_OF_THE_DAY, age_lines, write_state
+from trialboot.report.daemon_down import describe_daemon_down
+from trialboot.report.state_file import MESSAGE_OF_THE_DAY, stale_state_warning_lines, write_state
 
 WRITTEN = datetime(2026, 12, 1, 12, 0, tzinfo=timezone.utc)
 STATE = {"at": "2026-12-01T12:00:00Z", "boot": ""}
@@ -32,11 +32,11 @@ def host_after(root: Path, age: timedelta) -> Host:
     ],
 )
 @pytest.mark.parametrize("place", ["system.slice", "unified/system.slice"])
-def test_a_dead_daemon_is_told_first(
+def test_stopped_daemon_is_reported_with_age_of_state(
     tmp_path: Path, place: str, age: timedelta, words: str
 ) -> None:
     (tmp_path / "sys/fs/cgroup" / place).mkdir(parents=True)
-    assert age_lines(host_after(tmp_path, age), STATE) == [
+    assert stale_state_warning_lines(host_after(tmp_path, age), STATE) == [
         f"trialbootd does not run: this is {words} old.",
         "to do: «systemctl start trialbootd»; why: «journalctl -u trialbootd»",
         "",
@@ -44,7 +44,7 @@ def test_a_dead_daemon_is_told_first(
 
 
 @pytest.mark.parametrize(("job", "state"), [("4711", "inactive"), ("", "active")])
-def test_while_the_host_goes_down_nobody_is_told_to_start_the_daemon(
+def test_starting_the_daemon_is_not_suggested_during_shutdown(
     tmp_path: Path, job: str, state: str
 ) -> None:
     def run(argv: Sequence[str], **_: object) -> str:
@@ -54,26 +54,29 @@ def test_while_the_host_goes_down_nobody_is_told_to_start_the_daemon(
     (tmp_path / "sys/fs/cgroup/system.slice").mkdir(parents=True)
     host = folder_host(tmp_path, run=run, now=lambda: WRITTEN)
     ended = "trialbootd has ended, as this host is shutting down"
-    assert age_lines(host, STATE) == [f"{ended}. This is less than a minute old.", ""]
-    assert why_away(host) == ended
+    assert stale_state_warning_lines(host, STATE) == [
+        f"{ended}. This is less than a minute old.",
+        "",
+    ]
+    assert describe_daemon_down(host) == ended
 
 
 def test_a_daemon_that_runs_is_not_mentioned(tmp_path: Path) -> None:
     host = host_after(tmp_path, timedelta(days=9))
-    assert age_lines(host, STATE) == []  # no systemd that we know
+    assert stale_state_warning_lines(host, STATE) == []  # no systemd that we know
     (tmp_path / "sys/fs/cgroup/system.slice/trialbootd.service").mkdir(parents=True)
-    assert age_lines(host, STATE) == []
+    assert stale_state_warning_lines(host, STATE) == []
 
 
-def test_what_a_daemon_knew_in_the_last_boot_is_called_that(tmp_path: Path) -> None:
+def test_state_from_previous_boot_is_labelled_as_such(tmp_path: Path) -> None:
     host = host_after(tmp_path, timedelta())
     write(tmp_path, "/proc/sys/kernel/random/boot_id", "boot-2\n")
-    assert age_lines(host, {**STATE, "boot": "boot-1"}) == [
+    assert stale_state_warning_lines(host, {**STATE, "boot": "boot-1"}) == [
         "trialbootd has not looked at this boot yet: this is the state of the previous one.",
         "",
     ]
-    assert age_lines(host, {**STATE, "boot": "boot-2"}) == []
-    assert age_lines(host, {**STATE, "boot": ""}) == []
+    assert stale_state_warning_lines(host, {**STATE, "boot": "boot-2"}) == []
+    assert stale_state_warning_lines(host, {**STATE, "boot": ""}) == []
 
 
 def test_login_message_is_copied_to_the_file_that_the_rpm_creates(tmp_path: Path) -> None:

@@ -75,19 +75,19 @@ def test_two_boot_sets_of_one_release_are_shown_with_fingerprints() -> None:
     assert lines[2] == f"known-good {GOOD_SHOWN}"
 
 
-def test_worse_node_is_to_be_repaired_before_a_trial() -> None:
+def test_armed_node_with_worse_verdict_advises_repair_before_reboot() -> None:
     judged = Verdict(outcome=Outcome.WORSE, reasons=("testcni.service is inactive",))
     lines = status(state(trial(Phase.ARMED, candidate=NEW, judged=judged)))
     assert lines[0].startswith("NEEDS YOU: ")
     assert "To do: repair it before the reboot, or the change may be blamed" in lines
 
 
-def test_disarmed_host_waits_for_its_loader() -> None:
+def test_disarmed_host_shows_waiting_until_boot_loader_is_restored() -> None:
     found = state(trial(Phase.ARMED, candidate=NEW), mode="observe")
     assert status(found)[0] == "WAITING: the boot loader is being given back to this host"
 
 
-def test_trial_that_is_not_set_yet_advises_no_reboot() -> None:
+def test_status_advises_no_reboot_until_boot_loader_is_set() -> None:
     why = "the boot loader is not set"
     stuck = state(trial(Phase.ARMED, candidate=NEW), unfinished=True, against_reboot=(why,))
     assert status(stuck)[0] == "WAITING: 6.1-new is to be tried"
@@ -101,7 +101,7 @@ def test_trial_that_is_not_set_yet_advises_no_reboot() -> None:
         (trial(Phase.CONDEMNED, candidate=NEW, condemned=condemned("r")), "WAITING"),
     ],
 )
-def test_trouble_is_never_nothing_to_do(made: Any, word: str) -> None:
+def test_daemon_error_always_shows_a_to_do_line(made: Any, word: str) -> None:
     lines = status(state(made, trouble=("vault: the disk is full",)))
     assert lines[0].startswith(f"{word}: ")
     assert lines[-3:] == [
@@ -111,7 +111,7 @@ def test_trouble_is_never_nothing_to_do(made: Any, word: str) -> None:
     ]
 
 
-def test_verdict_that_is_being_renewed_is_marked() -> None:
+def test_verdict_shows_checking_again_during_verification() -> None:
     judged = trial(Phase.STEADY, judged=PROVEN)
     assert "verdict sound: 1 check passed" in status(state(judged))
     assert "verdict sound: 1 check passed; checking again" in status(state(judged, verifying=True))
@@ -149,7 +149,9 @@ def test_answer_of_the_fleet_decides_the_headline(answer: Answer, headline: str)
     ],
     ids=["kernel", "undo", "state of 0.3.0"],
 )
-def test_advice_after_a_rollback(advice: str | None, undo: str, end: list[str]) -> None:
+def test_status_after_rollback_shows_stored_advice_or_fallback(
+    advice: str | None, undo: str, end: list[str]
+) -> None:
     found = state(trial(Phase.RECOVERED, condemned=condemned("r")))
     found["brought"] = {"undo": undo, **({"advice": advice} if advice else {})}
     assert status(found)[-2:] == end
@@ -189,7 +191,7 @@ def test_trial_with_every_check_fits_a_console(failing: int) -> None:
     assert sum("FAIL " in line for line in lines) == failing
 
 
-def test_boot_without_a_trial_only_names_the_awaited_checks() -> None:
+def test_boot_without_trial_lists_only_pending_checks() -> None:
     progress = VerifyProgress(50, 600, {"links": ("pass", ""), "roles": ("fail", "r")})
     assert "verdict none yet; waiting for roles" in status(state(trial(Phase.STEADY)), progress)
 
@@ -202,7 +204,7 @@ def test_boot_without_a_trial_only_names_the_awaited_checks() -> None:
         ((NEW, GOOD), []),
     ],
 )
-def test_kept_entry_is_mentioned_until_it_has_booted(
+def test_status_flags_known_good_entry_that_has_not_been_booted_yet(
     boots: tuple[Choice, ...], rows: list[str]
 ) -> None:
     seen = outlook(kept_boots=tuple(each.boot_set.fingerprint for each in boots))

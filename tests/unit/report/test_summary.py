@@ -9,7 +9,7 @@ from trialboot.core.packages.transaction import Condition, HalfDone
 from trialboot.core.trial.values import Hold, Trial
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
-from trialboot.report.summary import BAD, FINE, LOOK, level_of, short_line
+from trialboot.report.summary import BAD, FINE, LOOK, format_one_line_status, monitoring_exit_code
 
 SOUND = Verdict(outcome=Outcome.SOUND, reasons=("all passed",))
 UNSURE = Verdict(outcome=Outcome.UNSURE, reasons=("not known",))
@@ -55,9 +55,9 @@ HALF = HalfDone(name="libc6", architecture="amd64", state="unpacked")
         (Trial(), {}, "steady: what runs is not known, no verdict yet", FINE),
     ],
 )
-def test_one_line_and_one_number(
+def test_each_state_has_expected_short_line_and_exit_code(
     made: Trial, other: dict[str, Any], line: str, level: int
 ) -> None:
     found = state(made, **other)
-    assert line in short_line(found)
-    assert level_of(found) == level
+    assert line in format_one_line_status(found)
+    assert monitoring_exit_code(found) == level

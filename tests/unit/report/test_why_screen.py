@@ -14,14 +14,14 @@ from trialboot.core.words import Phase
 from trialboot.writers.store import Delivered
 
 
-def test_host_without_a_trial_says_so() -> None:
+def test_why_reports_that_no_trial_has_run_yet() -> None:
     assert "No trial has run on this host yet." in why(state(Trial()))
 
 
 @pytest.mark.parametrize(
     "cause", ["the kernel refused cilium-agent: EINVAL", "load test: a.o: program b is refused by"]
 )
-def test_refusal_of_the_kernel_is_the_cause(cause: str) -> None:
+def test_program_refused_by_kernel_is_shown_as_main_cause(cause: str) -> None:
     failed = condemned("eBPF a is missing", "route b is gone", cause)
     found = state(trial(Phase.RECOVERED, condemned=failed, story=told("failed: worse")))
     assert why(found)[1:4] == [
@@ -48,7 +48,7 @@ def test_undo_command_of_an_old_state_file_is_not_shown() -> None:
     assert "undo 'apt-get remove a'" in why(found, verbose=True)
 
 
-def test_blessing_by_hand_is_not_called_a_passed_trial() -> None:
+def test_manual_bless_is_not_shown_as_passed_trial() -> None:
     story = told("blessed: 6.1-good is the known-good by the operator's decision: fine")
     found = state(trial(Phase.STEADY, judged=PROVEN, story=story))
     assert why(found)[0] == "OK: 6.1-good was blessed by hand at 01-01 00:00 UTC"
@@ -74,7 +74,9 @@ def test_long_timeline_shows_its_end_unless_verbose() -> None:
     max_examples=60, suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large]
 )
 @given(st.from_type(Trial), st.from_type(Outlook), st.sampled_from(["observe", "armed"]))
-def test_every_state_has_screens_with_a_state_word(made: Trial, seen: Outlook, mode: str) -> None:
+def test_every_screen_starts_with_uppercase_status_for_any_state(
+    made: Trial, seen: Outlook, mode: str
+) -> None:
     found = state(made, outlook=seen, mode=mode)
     for screen in (status, following, why):
         for verbose in (False, True):

@@ -18,7 +18,7 @@ from tests.fakes import module_files
 from tests.fakes.kernel_images import kernel_image
 from tests.unit.loaders.host_folder import INITRAMFS
 from tests.unit.workers.debian_host import BOOT, NEW, OLD, Debian
-from trialboot.core.formats.newc import archive
+from trialboot.core.formats.newc import build_archive
 from trialboot.core.trial.events import Seen
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.outlook import Outlook
@@ -26,7 +26,7 @@ from trialboot.core.trial.values import Choice, Decision, Policy, Trial
 from trialboot.workers import snapshot
 from trialboot.writers import store
 from trialboot.writers.vault import boot_sets
-from trialboot.writers.vault.boot_sets import Sources
+from trialboot.writers.vault.boot_sets import BootSetSources
 
 LONG_AGO: Final = 1_760_000_000
 """mtime of what the packages brought, Unix seconds: dpkg keeps that of the package."""
@@ -203,7 +203,7 @@ class Node(Debian):
 
     def make_initrd(self, release: str, microcode: str = "microcode 1", content: str = "") -> None:
         """Write an initrd, younger than all that is there; the early archive holds microcode."""
-        early = archive({MICROCODE: (0o644, microcode.encode())}) if microcode else b""
+        early = build_archive({MICROCODE: (0o644, microcode.encode())}) if microcode else b""
         main = f"\x1f\x8binitrd of {release} {content}".encode("latin-1")
         self.write(self.initrd.format(release), early + main)
         self.date(self.initrd.format(release))
@@ -323,13 +323,13 @@ class Node(Debian):
         self.arm()
         running = self.look().running
         assert isinstance(running, Choice)
-        sources = Sources(
+        sources = BootSetSources(
             kernel=self.image.format(release),
             initrds=(self.initrd.format(release),),
             firmware="/lib/firmware",
             modules=f"/lib/modules/{release}",
         )
-        boot_sets.keep(self.host, running.boot_set, sources)
+        boot_sets.keep_boot_set(self.host, running.boot_set, sources)
         trial = Trial(known_good=running.boot_set, pinned=True, running=running)
         self.remember(trial)
         return trial

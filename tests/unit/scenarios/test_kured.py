@@ -102,7 +102,7 @@ needs_kmod = pytest.mark.skipif(
 
 
 @needs_kmod
-def test_an_armed_node_is_rebooted_once_and_then_left_to_its_trial(sentinel, tmp_path):
+def test_kured_reboots_armed_node_once_and_waits_during_trial(sentinel, tmp_path):
     node = armed_for_a_trial(tmp_path)
     assert play(sentinel, node, boot_the_candidate) == [0]
     assert store.read_trial(node.host).phase is Phase.TRIAL
@@ -111,14 +111,14 @@ def test_an_armed_node_is_rebooted_once_and_then_left_to_its_trial(sentinel, tmp
 
 
 @needs_kmod
-def test_a_node_that_went_back_is_never_rebooted(sentinel, tmp_path):
+def test_kured_does_not_reboot_rolled_back_node(sentinel, tmp_path):
     node = rolled_back_and_still_wanted(tmp_path)
     assert play(sentinel, node, lambda _: None) == []
     assert starts(tmp_path / PROGRAMS)
 
 
 @needs_kmod
-def test_a_node_that_waits_for_its_fleet_is_not_rebooted_and_keeps_nobody(sentinel, tmp_path):
+def test_node_waiting_for_fleet_is_not_rebooted_and_does_not_block_kured(sentinel, tmp_path):
     """Else kured's lock would stay with a node whose turn comes only after others."""
     node = armed_for_a_trial(tmp_path)
     store.save(node.host, store.MEMBERSHIP, Membership(seen=True))

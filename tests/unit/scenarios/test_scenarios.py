@@ -55,7 +55,7 @@ from tests.unit.scenarios.whole_nodes import (
 from tests.unit.workers.debian_host import ARGUMENTS, NEXT_BOOT, menu_of
 from trialboot.cli import commands as cli
 from trialboot.cli import state_now
-from trialboot.core.loaders.efi import format_number, format_option, format_order
+from trialboot.core.loaders.efi import format_boot_number, format_boot_order, format_load_option
 from trialboot.core.loaders.grub import format_environment
 from trialboot.core.loaders.systemd_boot import LOADER_VENDOR
 from trialboot.report import state_file
@@ -565,9 +565,9 @@ def boot_loader_stays(root: Path) -> Node:
     mounts = (root / "proc/self/mountinfo").read_text()
     host.efi(
         SecureBoot=b"\1",
-        Boot0000=format_option(DEBIAN),
-        BootOrder=format_order([0]),
-        BootCurrent=format_number(0),
+        Boot0000=format_load_option(DEBIAN),
+        BootOrder=format_boot_order([0]),
+        BootCurrent=format_boot_number(0),
     )
     host.write("/run/udev/data/b8:1", UDEV)
     (root / "sys/dev/block/8:1").mkdir()
@@ -665,7 +665,7 @@ pytestmark = REQUIREMENTS
 
 
 @pytest.mark.parametrize("name", STORIES)
-def test_the_next_boot_is_told_as_recorded(
+def test_next_output_and_exit_code_match_recorded_text(
     name: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     host = STORIES[name](tmp_path)
@@ -677,7 +677,7 @@ def test_the_next_boot_is_told_as_recorded(
     assert code == code_of(said)
 
 
-def test_a_node_that_went_back_is_not_rebooted_for_what_is_held_back(tmp_path: Path) -> None:
+def test_rolled_back_node_requests_no_reboot_for_failed_change(tmp_path: Path) -> None:
     """kured asks `next --exit-code`, then `may-reboot`: two times yes for ever is a loop."""
     back = rolled_back_and_still_wanted(tmp_path / "back")
     assert asks_for_a_reboot(back) is False
@@ -705,5 +705,5 @@ def code_of(said: str) -> int:
     return 0 if boots.startswith("the same as this boot") or "the known-good" in boots else 1
 
 
-def test_every_recorded_text_has_its_story() -> None:
+def test_recorded_text_files_match_the_set_of_scenarios() -> None:
     assert {path.stem for path in HERE.glob("*.txt")} == set(STORIES)

@@ -12,7 +12,7 @@ import pytest
 from tests.unit.daemon.desk import Desk
 from tests.unit.scenarios.node import node
 from trialboot.core.trial.values import Choice
-from trialboot.daemon.snapshots import Snapshots
+from trialboot.daemon.snapshots import SnapshotScheduler
 
 
 class _Path(type(Path())):  # type: ignore[misc]  # it is PosixPath here
@@ -24,20 +24,20 @@ class _Path(type(Path())):  # type: ignore[misc]  # it is PosixPath here
         return super().stat(**options)  # type: ignore[no-any-return]
 
 
-def test_the_daemon_watches_the_other_folders(tmp_path: Path) -> None:
+def test_directory_watches_start_without_error_if_esp_is_unmountable(tmp_path: Path) -> None:
     desk = Desk(_Path(tmp_path))
     for path in ("/boot/grub/grub.cfg", "/var/lib/trialboot/spool/1.ev"):
         desk.write(path, "")
-    Snapshots(desk.begins()).watch()
+    SnapshotScheduler(desk.begins()).watch()
     assert desk.publisher.trouble == ()
 
 
-def test_it_is_known_what_runs(tmp_path: Path) -> None:
+def test_running_boot_set_is_identified_if_esp_is_unmountable(tmp_path: Path) -> None:
     assert isinstance(node(_Path(tmp_path)).look().running, Choice)
 
 
 @pytest.mark.parametrize("part", ["vmlinuz", "firmware"])
-def test_what_is_kept_and_cannot_be_looked_at_may_be_whole(
+def test_inaccessible_vault_file_is_not_reported_as_damage(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, part: str
 ) -> None:
     made = node(_Path(tmp_path))

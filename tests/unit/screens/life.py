@@ -19,33 +19,33 @@ from tests.unit.scenarios.node import NEW, OLD, Node, furnish
 from trialboot.config import read_config
 from trialboot.core.errors import ConfigError, HostError, TrialbootError, VaultError
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.gate.armed import armed, candidate_of, why_no_permission
+from trialboot.core.gate.armed import candidate_if_armed, to_fleet_candidate, why_no_permission
 from trialboot.core.gate.board import Asked, Board, Entry, Membership, Rules
 from trialboot.core.loaders.grub import format_environment
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.trial.actions import Action, Keep, Repair
 from trialboot.core.trial.events import Damaged, Event, Judgement, KeepFailed, Seen
-from trialboot.core.trial.may_reboot import against_reboot
+from trialboot.core.trial.may_reboot import reboot_obstacles
 from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.outlook import Outlook, booted_of
-from trialboot.core.trial.requests import why_not
+from trialboot.core.trial.outlook import Outlook, to_booted_event
+from trialboot.core.trial.requests import why_request_refused
 from trialboot.core.trial.values import Decision, Policy, Trial
 from trialboot.core.verify.judging import Sample
 from trialboot.core.verify.verdict import Check, Verdict
 from trialboot.core.words import Said
 from trialboot.daemon import performing
 from trialboot.daemon.package_runs import PackageRuns
-from trialboot.daemon.requests import event_of
-from trialboot.features.fleet.rules.decision import concerns
+from trialboot.daemon.requests import request_to_event
+from trialboot.features.fleet.rules.decision import is_about_parts
 from trialboot.features.fleet.rules.own_entry import ThisNode
-from trialboot.features.fleet.rules.poll import find
+from trialboot.features.fleet.rules.poll import decide_poll
 from trialboot.features.history.history_file import read_last_sound_start
-from trialboot.features.history.recorder import Historian
+from trialboot.features.history.recorder import HistoryRecorder
 from trialboot.host.door import Host
-from trialboot.nextboot.boot_ends import UPTIMES, record_ends
+from trialboot.nextboot.boot_ends import UPTIMES, store_boot_ends
 from trialboot.report import state_file
-from trialboot.report.state import View, state_of
-from trialboot.verify.verification import Pending
+from trialboot.report.state import StateSources, build_state_json
+from trialboot.verify.verification import PendingVerdict
 from trialboot.workers import pin, snapshot, take_turn, verify
 from trialboot.writers import store
 
@@ -140,9 +140,11 @@ class Life(Node):
                 ".service files"
             )
         if words[3] == "WhyNot":
-            event = event_of(tuple(words[4]), self.host.moment(), self.boot)
+            event = request_to_event(tuple(words[4]), self.host.moment(), self.boot)
             assert event
-            return why_not(self.decision.trial, event, Policy(armed=self.mode == "armed"))
+            return why_request_refused(
+                self.decision.trial, event, Policy(armed=self.mode == "armed")
+            )
         return json.dumps(self.state())
 
     def menu(self, release: str) -> None:
@@ -199,7 +201,7 @@ class Life(Node):
         self.write("/run/trialboot/second-initrd-ran", "")
         self.going_down, self.outlook = False, None
         if crashed:
-            record_ends(self.host, self.decision.trial)
+            store_boot_ends(self.host, self.decision.trial)
         self._look()
 
     def go_down(self) -> None:
@@ -212,7 +214,7 @@ class Life(Node):
         """End this boot with a panic whose log the next boot finds."""
         self.clock += 3600
         self.write(f"{UPTIMES}/{self.boot}.up", self.running_release())
-        record_ends(self.host, self.decision.trial)
+        store_boot_ends(self.host, self.decision.trial)
         log = "".join(f"<0>[ {self.clock}] {line}\n" for line in lines)
         self.write(f"/var/lib/systemd/pstore/dmesg-ramoops-{self.boots_so_far}", log)
         self.restart(crashed=True)
@@ -236,7 +238,7 @@ class Life(Node):
         """Learn what another node says of the candidate that waits here."""
         assert self.board
         assert self.outlook
-        candidate = candidate_of(self.outlook)
+        candidate = to_fleet_candidate(self.outlook)
         assert candidate
         candidate = replace(candidate, like=like or candidate.like)
         entry = Entry(node=node, said=said, at=self.host.moment(), candidate=candidate, why=why)
@@ -250,16 +252,16 @@ class Life(Node):
         if not self.board or not self.outlook:
             return None
         trial, now = self.decision.trial, self.host.moment()
-        wanted = candidate_of(self.outlook) if armed(trial) else None
+        wanted = to_fleet_candidate(self.outlook) if candidate_if_armed(trial) else None
         known = wanted or Unknown("nothing is armed")
         member = ThisNode(node="worker-7", trial=trial, claim=None, wanted=known)
         parts = wanted.parts if wanted else ()
         return Asked(
             at=now,
-            permission=find(self.board, member, now=now).permission,
+            permission=decide_poll(self.board, member, now=now).permission,
             fingerprint=trial.candidate.boot_set.fingerprint if trial.candidate else None,
             candidate=wanted,
-            entries=tuple(entry for entry in self.board.entries if concerns(entry, parts)),
+            entries=tuple(entry for entry in self.board.entries if is_about_parts(entry, parts)),
         )
 
     # --- the daemon -----------------------------------------------------------------------------
@@ -323,8 +325,8 @@ class Life(Node):
         assert isinstance(seen, Outlook)
         self.outlook = seen
         at = seen.taken_at
-        ends = store.load_ends(self.host)
-        self.happens(replace(booted_of(seen), ends=ends.ends if ends else ()))
+        ends = store.load_boot_ends(self.host)
+        self.happens(replace(to_booted_event(seen), ends=ends.ends if ends else ()))
         if seen.damage:
             self.trouble = (f"known-good: it is not whole: {'; '.join(seen.damage)}",)
             self.happens(Damaged(at=at, why=seen.damage))
@@ -338,7 +340,9 @@ class Life(Node):
         """Report a sample that brings no verdict yet, as the verify worker does."""
         self.verifying = True
         self.publish()
-        verify.report_progress(self.host, Pending(Sample(at=seconds, checks=tuple(checks)), 600.0))
+        verify.report_progress(
+            self.host, PendingVerdict(Sample(at=seconds, checks=tuple(checks)), 600.0)
+        )
 
     def judge(self, verdict: Verdict) -> None:
         """Pass a verdict on this boot, and look at the host once more as the daemon does."""
@@ -354,14 +358,16 @@ class Life(Node):
         """Decide on an event, perform what follows, and write what people read."""
         policy = Policy(armed=self.mode == "armed", probation_seconds=self.probation_seconds)
         try:
-            self.decision = performing.advance(self.decision.trial, event, policy, self)
+            self.decision = performing.decide_and_perform(self.decision.trial, event, policy, self)
         except VaultError as error:
             self.trouble += (f"vault: {self._inside(error)}",)
             failed = KeepFailed(at=self.host.moment(), boot=self.boot, why=str(error))
-            self.decision = performing.advance(self.decision.trial, failed, policy, self)
+            self.decision = performing.decide_and_perform(
+                self.decision.trial, failed, policy, self
+            )
         except TrialbootError:
             assert self.going_down
-        Historian(self.host, self.boot).record(self.decision.trial, self.outlook)
+        HistoryRecorder(self.host, self.boot).record(self.decision.trial, self.outlook)
         self.publish()
 
     def publish(self) -> None:
@@ -380,8 +386,8 @@ class Life(Node):
             delivered = store.Delivered(
                 desired=self.desired, cordoned=self.desired.cordoned, foreign=False
             )
-        return state_of(
-            View(
+        return build_state_json(
+            StateSources(
                 at=self.host.moment(),
                 mode=self.mode,
                 trial=trial,
@@ -390,7 +396,7 @@ class Life(Node):
                 desires_cordon=self.desired is not None and self.desired.cordoned,
                 delivered=delivered,
                 trouble=self.trouble,
-                against_reboot=against_reboot(
+                against_reboot=reboot_obstacles(
                     trial,
                     self.outlook,
                     package_run="",
@@ -400,7 +406,7 @@ class Life(Node):
                     armed=self.mode == "armed",
                 ),
                 verifying=self.verifying,
-                ends=store.load_ends(self.host),
+                ends=store.load_boot_ends(self.host),
                 probation_seconds=self.probation_seconds,
                 transactions=self.journal,
                 last_sound_start=read_last_sound_start(self.host, trial),

@@ -18,10 +18,10 @@ from tests.unit.features.doctor.rules.hosts import (
 from tests.unit.recorded import compare
 from trialboot.core.facts import Keepers, Unknown
 from trialboot.core.loaders.menu import GRUB_BLS, SAVED
-from trialboot.core.safety import against_environment_block, protection
+from trialboot.core.safety import assess_protection, grubenv_write_obstacles
 from trialboot.core.words import Level
 from trialboot.features.doctor.rules.diagnosis import diagnose
-from trialboot.features.doctor.rules.facts import Examined, SeenBoard, Severity
+from trialboot.features.doctor.rules.facts import BoardStatus, DoctorFacts, Severity
 from trialboot.features.doctor.screen import doctor_screen
 from trialboot.report.layout import Style, render
 
@@ -38,18 +38,18 @@ FRESH: Final = replace(
     keepers=Keepers(),
     rehearses=False,
     is_node=True,
-    board=SeenBoard(seen=False),
+    board=BoardStatus(seen=False),
 )
 ARMED: Final = replace(
     WELL,
     is_armed=True,
     is_node=True,
-    board=SeenBoard(seen=True),
+    board=BoardStatus(seen=True),
     metrics=replace(LOOPBACK, addresses=("[::]:9477",)),
 )
 
 
-def host(base: Examined, against_once: tuple[str, ...] = (), **other: Any) -> Examined:
+def host(base: DoctorFacts, against_once: tuple[str, ...] = (), **other: Any) -> DoctorFacts:
     """Return a host whose protection follows from its other facts."""
     made = replace(base, **other)
     facts = replace(
@@ -61,7 +61,7 @@ def host(base: Examined, against_once: tuple[str, ...] = (), **other: Any) -> Ex
         watchdog_seconds=made.watchdogs.runtime,
         early_watchdog=made.watchdogs.early,
     )
-    return replace(made, protection=protection(facts))
+    return replace(made, protection=assess_protection(facts))
 
 
 HOSTS: Final = {
@@ -83,11 +83,13 @@ HOSTS: Final = {
     "armed_with_mistakes": host(
         ARMED,
         kernels=kernels(DEBIAN, DEBIAN),
-        board=SeenBoard(seen=True, mistakes=("soak: «an hour» is not a duration such as 1h30m",)),
+        board=BoardStatus(
+            seen=True, mistakes=("soak: «an hour» is not a duration such as 1h30m",)
+        ),
         metrics=replace(LOOPBACK, is_active=False, addresses=("127.0.0.1:9477", "0.0.0.0:9477")),
     ),
     "armed_below_the_least_protection": host(ARMED, following="ro", least=Level.FULL),
-    "boot_on_lvm": host(FRESH, against_environment_block("ext4", "lvm")),
+    "boot_on_lvm": host(FRESH, grubenv_write_obstacles("ext4", "lvm")),
     "daemon_is_down": host(FRESH, daemon="no bus"),
     "configuration_has_a_mistake": host(FRESH, invalid="unknown key: mod", board=None),
     "reader_is_not_root": replace(
@@ -96,7 +98,7 @@ HOSTS: Final = {
 }
 
 
-def screen(examined: Examined, width: int, *, verbose: bool = False) -> list[str]:
+def screen(examined: DoctorFacts, width: int, *, verbose: bool = False) -> list[str]:
     return render(doctor_screen(diagnose(examined), verbose=verbose), Style(width))
 
 

@@ -8,7 +8,7 @@ from tests.unit.loaders.host_folder import UUID
 from tests.unit.scenarios.node import NEW
 from tests.unit.screens.life import Life, life
 from tests.unit.screens.verdicts import SOUND
-from trialboot.core.loaders.efi import format_number, format_option, format_order
+from trialboot.core.loaders.efi import format_boot_number, format_boot_order, format_load_option
 from trialboot.core.loaders.menu import KNOWN_GOOD
 
 CFG = "boot/grub/grub.cfg"
@@ -24,9 +24,9 @@ def frozen(root: Path, *, pinned: bool = True) -> Life:
     node.write("/run/udev/data/b8:1", UDEV)
     node.write("/run/udev/data/b8:2", f"E:ID_FS_UUID={UUID}\n")
     firmware = Firmware(root)
-    firmware.put("Boot0000", format_option(DEBIAN))
-    firmware.put("BootOrder", format_order([0]))
-    firmware.put("BootCurrent", format_number(0))
+    firmware.put("Boot0000", format_load_option(DEBIAN))
+    firmware.put("BootOrder", format_boot_order([0]))
+    firmware.put("BootCurrent", format_boot_number(0))
     for name in ("shimx64", "grubx64"):
         node.write(f"/boot/efi/EFI/debian/{name}.efi", "")
     if pinned:
@@ -47,7 +47,7 @@ def said(node: Life, *command: str) -> str:
     return screen.out + screen.err
 
 
-def test_no_screen_promises_what_the_host_itself_would_boot(tmp_path: Path) -> None:
+def test_stale_menu_on_esp_makes_next_boot_unknown_on_all_screens(tmp_path: Path) -> None:
     node = frozen(tmp_path)
     why = f"{INSTEAD}; «grub-install» changes that"
     why = why.replace("«", "'").replace("»", "'")
@@ -61,7 +61,7 @@ def test_no_screen_promises_what_the_host_itself_would_boot(tmp_path: Path) -> N
     assert f"  problem  boot loader: {INSTEAD}\n           → grub-install\n" in doctor
 
 
-def test_a_node_is_not_armed_and_is_told_what_to_do(tmp_path: Path) -> None:
+def test_arm_with_stale_menu_on_esp_fails_and_suggests_grub_install(tmp_path: Path) -> None:
     node = frozen(tmp_path, pinned=False)
     told = said(node, "arm")
     assert told.startswith("NOT ARMED: ")
@@ -69,7 +69,7 @@ def test_a_node_is_not_armed_and_is_told_what_to_do(tmp_path: Path) -> None:
     assert "→ grub-install\n" in told
 
 
-def test_the_host_gets_its_own_menu_back(tmp_path: Path) -> None:
+def test_disarm_removes_known_good_entry_despite_stale_menu_on_esp(tmp_path: Path) -> None:
     node = frozen(tmp_path)
     node.mode = "observe"
     node.observe_changes()
@@ -77,7 +77,7 @@ def test_the_host_gets_its_own_menu_back(tmp_path: Path) -> None:
     assert KNOWN_GOOD not in (tmp_path / CFG).read_text()
 
 
-def test_lines_that_lead_to_boot_make_all_as_it_was(tmp_path: Path) -> None:
+def test_esp_stub_pointing_to_boot_grub_makes_next_boot_known_again(tmp_path: Path) -> None:
     node = frozen(tmp_path)
     lines = f"search.fs_uuid {UUID} root\nset prefix=($root)'/boot/grub'\n"
     node.write(ON_ESP, f"{lines}configfile $prefix/grub.cfg\n")

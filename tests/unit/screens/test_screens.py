@@ -635,7 +635,7 @@ def assert_fits(said: str, width: int = WIDTH) -> None:
 
 
 @pytest.mark.parametrize("name", STORIES)
-def test_every_screen_is_true_and_as_recorded(name: str, root: Path) -> None:
+def test_screens_match_recorded_text_and_actual_next_boot(name: str, root: Path) -> None:
     node = STORIES[name](root)
     said, narrow = screens_of(node, COMMANDS), narrow_screens_of(node)
     compare(name, f"{said}\nAt {NARROW} columns:\n\n{narrow}")
@@ -664,7 +664,9 @@ def test_every_screen_is_true_and_as_recorded(name: str, root: Path) -> None:
 
 
 @pytest.mark.parametrize("name", VARIANTS)
-def test_every_reader_is_told_what_he_can_do(name: str, root: Path) -> None:
+def test_screens_for_stopped_daemon_or_non_root_user_match_recorded_text(
+    name: str, root: Path
+) -> None:
     said = VARIANTS[name](recovered(root))
     compare(name, said)
     assert_fits(said)
@@ -674,7 +676,7 @@ def test_every_reader_is_told_what_he_can_do(name: str, root: Path) -> None:
         assert not re.search(r"to do: '(sudo )?systemctl start", said)
 
 
-def test_what_grows_with_the_program_fits_a_terminal_too(root: Path) -> None:
+def test_doctor_and_config_output_fit_terminal_width(root: Path) -> None:
     """Their texts change with each setting and subject, and are held where those are."""
     node = steady_with_a_known_good(root)
     for command in ("doctor", "config"):
@@ -768,7 +770,7 @@ CLAIMS: Final[Mapping[str, Callable[[Life, Load, re.Match[str]], bool]]] = {
 """What the first line of `next` can claim, and whether GRUB's files make it true."""
 
 
-def test_a_look_without_the_daemon_knows_the_fleets_answer_too(root: Path) -> None:
+def test_next_now_shows_same_fleet_answer_as_the_daemon(root: Path) -> None:
     node = armed_while_another_node_tries_it(root)
     store.save(node.host, store.ASKED, node.asked())
     now, daemon = (run(node, command).splitlines()[1:] for command in ("next --now", "next"))
@@ -832,7 +834,7 @@ def test_why_shows_no_reason_of_an_old_failure_under_a_later_trial(root: Path) -
     assert json.loads(run(node, "why --json").partition("\n")[2])["failure"] is None
 
 
-def test_why_keeps_the_cause_under_many_later_moments(root: Path) -> None:
+def test_why_still_shows_failure_cause_after_many_later_events(root: Path) -> None:
     node = recovered(root)
     for _ in range(MAX_MOMENTS):
         node.happens(Held(at=node.host.moment(), why="until Monday"))
@@ -842,7 +844,7 @@ def test_why_keeps_the_cause_under_many_later_moments(root: Path) -> None:
     )
 
 
-def test_verify_without_rights_answers_at_once(root: Path) -> None:
+def test_verify_as_non_root_returns_unsure_and_suggests_sudo(root: Path) -> None:
     node = steady_with_a_known_good(root)
     store.save(node.host, CONTRACTS, (contract(),))
     with as_nobody():
@@ -851,5 +853,5 @@ def test_verify_without_rights_answers_at_once(root: Path) -> None:
     assert said.endswith("'sudo trialboot verify'\n[ends with 2]\n")
 
 
-def test_every_recorded_text_has_its_story() -> None:
+def test_recorded_text_files_match_the_set_of_scenarios() -> None:
     assert {path.stem for path in HERE.glob("*.txt")} == {*STORIES, *VARIANTS}

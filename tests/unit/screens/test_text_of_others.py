@@ -13,7 +13,7 @@ NASTY = "\x1b[2J\x9b5m\u202e"
 SHOWN = r"\x1b[2J\x9b5m\u202e"
 
 
-def test_titles_links_people_and_reasons_are_only_text(root: Path) -> None:
+def test_control_characters_in_untrusted_text_are_escaped_on_all_screens(root: Path) -> None:
     node = steady_with_somebodys_one_shot(root)
     menu = root / "boot/grub/grub.cfg"
     menu.write_text(menu.read_text("utf-8").replace("with Linux", f"title{NASTY}"), "utf-8")

@@ -12,7 +12,7 @@ from trialboot.config import Config
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.verify.contract import CniPromise
 from trialboot.core.verify.facts import Agent, Cni, Gateway, Network, Observation
-from trialboot.core.verify.judging import with_true_answers
+from trialboot.core.verify.judging import mark_untested_checks
 from trialboot.core.verify.verdict import Verdict
 from trialboot.features.load_test import load_test
 from trialboot.features.load_test.rules.result import (
@@ -61,7 +61,7 @@ def verdict_of(
 
         judgement, _ = verification.verify(host, config or Config(), lambda _text: None, look)
     checks = tuple(check for check in judgement.verdict.checks if check.name in SHOWN)
-    return with_true_answers(replace(judgement.verdict, checks=checks))
+    return mark_untested_checks(replace(judgement.verdict, checks=checks))
 
 
 ILL_POD: Final = replace(HEALTHY, attachments=(NETDEV, CONNECT))

@@ -20,11 +20,11 @@ def host_with(root: Path, raw: bytes) -> Host:
     return Host(root=root)
 
 
-def test_no_file_says_nothing(tmp_path: Path) -> None:
+def test_missing_file_gives_empty_amendments(tmp_path: Path) -> None:
     assert read_amendments(Host(root=tmp_path)) == Amendments()
 
 
-def test_lines_are_kept_as_they_are(tmp_path: Path) -> None:
+def test_pin_ignore_and_add_lines_are_read_verbatim(tmp_path: Path) -> None:
     raw = b'pin = ["role: *"]\nignore = ["link: usb*"]\nadd = ["link: wg0"]\n'
     assert read_amendments(host_with(tmp_path, raw)) == Amendments(
         pin=("role: *",), ignore=("link: usb*",), add=("link: wg0",)
@@ -48,19 +48,21 @@ def test_a_file_that_cannot_be_read_is_an_error_with_its_name(tmp_path: Path) ->
         ('add = ["route: 10.0.0.0/8"]', "«route: 10.0.0.0/8» is none of: "),
     ],
 )
-def test_a_mistake_is_named_with_its_line(tmp_path: Path, text: str, words: str) -> None:
+def test_invalid_amendment_is_reported_with_line_number(
+    tmp_path: Path, text: str, words: str
+) -> None:
     with pytest.raises(ConfigError) as told:
         read_amendments(host_with(tmp_path, f"\n{text}\n".encode()))
     assert str(told.value).startswith(f"{PATH}:2: {words}")
 
 
-def test_a_wrong_line_is_told_by_its_own_number() -> None:
+def test_invalid_item_in_multiline_list_gets_its_own_line_number() -> None:
     document = parse_document(b'add = [\n  "link: wg0",\n  "link",\n]\n')
     (mistake,) = parse_amendments(document)[1]
     assert mistake.line == 3
 
 
-def test_a_line_may_be_typed_and_saved_as_people_do(tmp_path: Path) -> None:
+def test_bom_crlf_case_and_spacing_are_normalized(tmp_path: Path) -> None:
     raw = b'\xef\xbb\xbfignore = [" Link:usb*"]\r\npin = ["*fd00::/8*", "Pod Bridges : x"]\r\n'
     assert read_amendments(host_with(tmp_path, raw)) == Amendments(
         ignore=("link: usb*",), pin=("*fd00::/8*", "pod bridges: x")
@@ -68,7 +70,7 @@ def test_a_line_may_be_typed_and_saved_as_people_do(tmp_path: Path) -> None:
 
 
 @given(st.binary())
-def test_any_file_is_amendments_and_mistakes(raw: bytes) -> None:
+def test_arbitrary_bytes_parse_into_amendments_and_sorted_errors(raw: bytes) -> None:
     amendments, mistakes = parse_amendments(parse_document(raw))
     assert isinstance(amendments, Amendments)
     assert mistakes == sorted(mistakes)

@@ -11,7 +11,7 @@ from tests.fakes.apiserver import ApiServer
 from tests.unit.core.verify.nodes import FLANNEL
 from tests.unit.core.verify.stories import promise
 from tests.unit.workers.debian_host import BOOT, debian
-from trialboot.config import Config, Node, Prove
+from trialboot.config import Config, NodeConfig, ProveConfig
 from trialboot.core import facts
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.reboot_cordon import AHEAD
@@ -27,7 +27,7 @@ from trialboot.writers.contracts import CONTRACTS
 NODE = replace(FLANNEL, gateways=())
 SEEN = Observation(network=replace(NODE.network, routes=()), cni=NODE.cni, modules=())
 """Without routes and with pings off, no packet is sent for this network, which is only data."""
-CONFIG = Config(prove=Prove(pings=False))
+CONFIG = Config(prove=ProveConfig(pings=False))
 NOT_READY = {"type": "Ready", "status": "False", "message": "container runtime is down"}
 
 
@@ -55,7 +55,7 @@ def host(tmp_path: Path, keys: pki.PKI, server: ApiServer) -> Host:
 
 def verify(host: Host, config: Config = CONFIG) -> Verdict:
     judgement, seen = verification.verify(host, config, lambda _: None, lambda _: SEEN)
-    contract_store.learn_from(host, judgement, seen)
+    contract_store.learn_and_store_contract(host, judgement, seen)
     return judgement.verdict
 
 
@@ -64,25 +64,27 @@ def reboot_into(host: Host, server: ApiServer, trial: Trial, last_delivery: str)
     desired = DesiredState(
         cordoned=True, reason=last_delivery, message="", condition="", boot="before", at=""
     )
-    store.save_delivered(host, store.Delivered(desired=desired, cordoned=True, foreign=False))
+    store.save_delivered_state(
+        host, store.Delivered(desired=desired, cordoned=True, foreign=False)
+    )
     store.save(host, store.API_SERVER, facts.ApiServer(address=server.url, answered=False))
 
 
-def test_an_older_contract_gains_the_new_lines_with_a_sound_verdict(host: Host) -> None:
+def test_sound_verdict_adds_node_ready_to_older_contract(host: Host) -> None:
     assert not contract_store.newest_contract(host).node_ready
     assert verify(host).outcome is Outcome.SOUND
     assert contract_store.newest_contract(host).node_ready
 
 
-def test_a_verification_at_rest_sends_three_requests(host: Host, server: ApiServer) -> None:
+def test_verification_outside_a_trial_sends_three_requests(host: Host, server: ApiServer) -> None:
     verify(host)
     server.log.clear()
     assert verify(host).outcome is Outcome.SOUND
     assert [request.method for request in server.log] == ["GET"] * 3
 
 
-def test_no_request_is_sent_if_the_operator_forbids_it(host: Host, server: ApiServer) -> None:
-    assert verify(host, replace(CONFIG, node=Node(enabled=False))).outcome is Outcome.SOUND
+def test_no_request_is_sent_if_node_enabled_is_false(host: Host, server: ApiServer) -> None:
+    assert verify(host, replace(CONFIG, node=NodeConfig(enabled=False))).outcome is Outcome.SOUND
     assert not server.log
 
 
@@ -97,7 +99,7 @@ def test_a_candidate_whose_node_is_not_ready_fails(host: Host, server: ApiServer
 def test_nothing_is_learned_from_a_node_that_is_not_ready(host: Host, server: ApiServer) -> None:
     server.change("node-a", {"status": {"conditions": [NOT_READY]}}, "kubelet")
     assert verify(host).outcome is Outcome.SOUND
-    assert len(contract_store.contracts(host)) == 1
+    assert len(contract_store.load_contracts(host)) == 1
 
 
 def failed(*faults: str) -> Trial:
@@ -116,7 +118,7 @@ def failed(*faults: str) -> Trial:
         (Trial(), AHEAD, Outcome.SOUND),
     ],
 )
-def test_a_trial_fails_if_it_is_cut_off_from_a_server_that_has_just_answered(
+def test_unreachable_api_server_fails_trial_if_it_answered_at_shutdown(
     host: Host, server: ApiServer, trial: Trial, last_delivery: str, outcome: Outcome
 ) -> None:
     verify(host)
@@ -126,16 +128,14 @@ def test_a_trial_fails_if_it_is_cut_off_from_a_server_that_has_just_answered(
     assert (verdict.outcome, verdict.elsewhere) == (outcome, outcome is Outcome.WORSE)
 
 
-def test_an_answer_to_the_poll_shows_that_the_node_is_not_cut_off(
-    host: Host, server: ApiServer
-) -> None:
+def test_successful_poll_counts_as_api_server_reachable(host: Host, server: ApiServer) -> None:
     reboot_into(host, server, Trial(phase=Phase.TRIAL), AHEAD)
     assert verify(host).outcome is Outcome.SOUND
 
 
-def test_a_silent_server_is_a_result_and_no_failure_of_the_worker(
+def test_unreachable_api_server_gives_unknown_result_without_raising(
     host: Host, server: ApiServer
 ) -> None:
     server.refuse_connections()
     cluster_poll.work(host)
-    assert cluster_poll.poll(host).why.startswith(f"{server.url} did not answer")
+    assert cluster_poll.poll_cluster_view(host).why.startswith(f"{server.url} did not answer")

@@ -10,13 +10,13 @@ import pytest
 
 from tests.unit.readers.operator_programs import REQUIRED, WANTED, operator_program
 from tests.unit.workers.debian_host import BOOT, debian
-from trialboot.config import Config, Verify
+from trialboot.config import Config, VerifyConfig
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.operator_checks import OperatorCheck, operator_check
+from trialboot.core.verify.operator_checks import OperatorCheck, combine_operator_checks
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.host.door import Host
-from trialboot.host.programs import Ran, run_check
+from trialboot.host.programs import ProgramResult, run_check
 from trialboot.readers.operator_programs import read_checks
 from trialboot.verify import operator_checks
 
@@ -35,7 +35,7 @@ def put(host: Host, script: str | bytes, name: str = "10-a", level: str = REQUIR
 
 
 def run(host: Host, seconds: float = 20.0) -> tuple[OperatorCheck, ...]:
-    config = Config(verify=Verify(check_seconds=seconds))
+    config = Config(verify=VerifyConfig(check_seconds=seconds))
     return operator_checks.run_checks(host, config, read_checks(host))
 
 
@@ -63,7 +63,7 @@ def run(host: Host, seconds: float = 20.0) -> tuple[OperatorCheck, ...]:
         ),
     ],
 )
-def test_the_end_of_a_check_is_told(
+def test_check_exit_status_and_output_give_answer_and_reason(
     host: Host, script: str | bytes, answer: CheckAnswer, why: str
 ) -> None:
     put(host, script)
@@ -81,7 +81,7 @@ def test_the_end_of_a_check_is_told(
         "exec >&- 2>&-; sleep 60",
     ],
 )
-def test_a_check_without_end_costs_its_own_time_alone(host: Host, script: str) -> None:
+def test_hanging_check_times_out_and_next_check_still_runs(host: Host, script: str) -> None:
     put(host, script)
     put(host, "echo next; exit 2", "20-b")
     endless, following = run(host, seconds=1.0)
@@ -92,7 +92,7 @@ def test_a_check_without_end_costs_its_own_time_alone(host: Host, script: str) -
     assert following.why == "said «next» (exit 2)"
 
 
-def test_what_must_not_be_run_is_not_run(host: Host, tmp_path: Path) -> None:
+def test_world_writable_check_is_not_run(host: Host, tmp_path: Path) -> None:
     put(host, f"touch {tmp_path}/ran")
     operator_program(host.root, "10-a", mode=0o757)
     (check,) = run(host)
@@ -100,7 +100,7 @@ def test_what_must_not_be_run_is_not_run(host: Host, tmp_path: Path) -> None:
     assert not (tmp_path / "ran").exists()
 
 
-def test_at_most_so_many_are_run(host: Host) -> None:
+def test_at_most_64_checks_are_run(host: Host) -> None:
     for number in range(operator_checks.MAX_CHECKS + 2):
         put(host, "exit 0", f"{number:03}")
     results = run(host)
@@ -110,13 +110,13 @@ def test_at_most_so_many_are_run(host: Host) -> None:
     ]
 
 
-def test_all_together_have_a_limit(host: Host) -> None:
+def test_checks_share_a_total_time_limit(host: Host) -> None:
     clock = iter([0.0, 0.0, 200.0, 241.0])
     asked: list[float] = []
 
-    def take(_argv: list[str], *, seconds: float, **_: Any) -> Ran:
+    def take(_argv: list[str], *, seconds: float, **_: Any) -> ProgramResult:
         asked.append(seconds)
-        return Ran(code=0, output=b"", seconds=seconds)
+        return ProgramResult(code=0, output=b"", seconds=seconds)
 
     for name in ("a", "b", "c"):
         put(host, "exit 0", name)
@@ -126,12 +126,12 @@ def test_all_together_have_a_limit(host: Host) -> None:
     assert results[2].why == "was not run: all together they took more than 240 s"
 
 
-def test_the_record_is_what_was_found(host: Host) -> None:
+def test_check_results_are_returned_and_stored_with_mode_600(host: Host) -> None:
     put(host, "echo away; exit 2")
     put(host, "echo poor; exit 2", "10-b", WANTED)
-    found = operator_checks.gather(host)
+    found = operator_checks.run_checks_in_service(host)
     assert isinstance(found, tuple)
-    check = operator_check(found)
+    check = combine_operator_checks(found)
     assert check.reasons == ("required.d/10-a said «away» (exit 2)",)
     assert check.notes == ("wanted.d/10-b said «poor» (exit 2)",)
     record = host.path(operator_checks.RECORD)
@@ -143,18 +143,21 @@ def test_a_host_without_checks_starts_nothing(tmp_path: Path) -> None:
     def never(*_: Any, **__: Any) -> Any:
         raise AssertionError
 
-    assert operator_checks.gather(Host(root=tmp_path, call=never, run_check=never)) is None
+    assert (
+        operator_checks.run_checks_in_service(Host(root=tmp_path, call=never, run_check=never))
+        is None
+    )
 
 
-def test_folders_that_cannot_be_read_are_not_known(tmp_path: Path) -> None:
+def test_unreadable_checks_directory_gives_unknown(tmp_path: Path) -> None:
     place = tmp_path / "etc/trialboot/checks.d"
     place.mkdir(parents=True)
     (place / "required.d").touch()
-    found = operator_checks.gather(Host(root=tmp_path))
+    found = operator_checks.run_checks_in_service(Host(root=tmp_path))
     assert found == Unknown("/etc/trialboot/checks.d/required.d: Not a directory")
 
 
-def test_a_host_that_tells_no_boot_id_runs_nothing(host: Host) -> None:
+def test_running_checks_fails_without_boot_id(host: Host) -> None:
     put(host, "exit 0")
     host.path("/proc/sys/kernel/random/boot_id").unlink()
     with pytest.raises(HostError, match="boot_id"):

@@ -9,9 +9,9 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.proof import Means, Way
 from trialboot.host.door import Host
-from trialboot.host.netns import Namespace, own_inode
+from trialboot.host.netns import Namespace, own_namespace_inode
 from trialboot.readers.reachability import Door
-from trialboot.verify.packets import Answered, reach_from, work
+from trialboot.verify.packets import Answered, probe_from_namespace, work
 
 DOOR = Door(index=0, gateway="")
 GATEWAY = Way(means=Means.GATEWAY)
@@ -37,25 +37,29 @@ def host_that_reaches(root: Path, *, in_time: bool = True) -> Host:
     return host
 
 
-def test_a_service_in_that_network_answers(tmp_path: Path) -> None:
+def test_reach_service_returns_results_from_pod_network_namespace(tmp_path: Path) -> None:
     host = host_that_reaches(tmp_path)
-    found = reach_from(host, Namespace(77, own_inode(host)), DOOR, [GATEWAY, GATEWAY], 1.0)
+    found = probe_from_namespace(
+        host, Namespace(77, own_namespace_inode(host)), DOOR, [GATEWAY, GATEWAY], 1.0
+    )
     assert found == Answered(
         errors=("the pod has no gateway",) * 2,
         service=Way(means=Means.TCP, address="10.43.0.1", port=443),
     )
 
 
-def test_a_process_that_has_ended_is_not_known(tmp_path: Path) -> None:
+def test_reach_service_exiting_without_result_gives_unknown(tmp_path: Path) -> None:
     host = host_that_reaches(tmp_path, in_time=False)
-    found = reach_from(host, Namespace(77, own_inode(host)), DOOR, [GATEWAY], 1.0)
+    found = probe_from_namespace(
+        host, Namespace(77, own_namespace_inode(host)), DOOR, [GATEWAY], 1.0
+    )
     assert found == Unknown("trialboot-reach@77.service: no result, it ended with «exit-code»")
 
 
-def test_nothing_is_sent_from_a_network_that_nobody_asked_for(tmp_path: Path) -> None:
+def test_reach_worker_refuses_without_request_or_in_wrong_namespace(tmp_path: Path) -> None:
     host = host_that_reaches(tmp_path, in_time=False)
     with pytest.raises(HostError, match="nothing is asked"):
         work(host, BytesIO())
-    reach_from(host, Namespace(77, own_inode(host) + 1), DOOR, [GATEWAY], 1.0)
+    probe_from_namespace(host, Namespace(77, own_namespace_inode(host) + 1), DOOR, [GATEWAY], 1.0)
     with pytest.raises(HostError, match="this is another network"):
         work(host, BytesIO())

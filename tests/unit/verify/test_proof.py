@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from trialboot.config import Config, Prove
+from trialboot.config import Config, ProveConfig
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.ping_plan import PingOrder
@@ -16,7 +16,7 @@ from trialboot.host.door import Host
 from trialboot.verify import proof as proving
 from trialboot.writers import store
 
-ASKED = Config(prove=Prove(enabled=True))
+ASKED = Config(prove=ProveConfig(enabled=True))
 PROOF = Proof(
     pods=("lxc*",),
     reaches=(Reach(target="gateway", reached=True), Reach(target="b", reached=False, why="no")),
@@ -27,48 +27,46 @@ def refuse(*words: Any, **_: Any) -> Any:
     raise HostError(f"{words[3]} {words[4]}: no")
 
 
-def test_who_wants_no_packets_gets_none(tmp_path: Path) -> None:
+def test_nothing_is_sent_if_pings_are_disabled(tmp_path: Path) -> None:
     (tmp_path / "run/systemd/system").mkdir(parents=True)
-    silent = Config(prove=Prove(pings=False))
-    assert proving.gather(Host(root=tmp_path), silent, PingOrder()) is None
+    silent = Config(prove=ProveConfig(pings=False))
+    assert proving.run_proof_in_service(Host(root=tmp_path), silent, PingOrder()) is None
 
 
 def test_without_systemd_nothing_is_pinged(tmp_path: Path) -> None:
-    assert proving.gather(Host(root=tmp_path), Config(), PingOrder()) is None
+    assert proving.run_proof_in_service(Host(root=tmp_path), Config(), PingOrder()) is None
 
 
-def test_a_proof_that_cannot_be_tried_is_not_known(tmp_path: Path) -> None:
+def test_enabled_proof_is_unknown_if_its_service_cannot_start(tmp_path: Path) -> None:
     (tmp_path / "run/systemd/system").mkdir(parents=True)
-    found = proving.gather(Host(root=tmp_path, call=refuse), ASKED, PingOrder())
+    found = proving.run_proof_in_service(Host(root=tmp_path, call=refuse), ASKED, PingOrder())
     assert found == Unknown("StartUnit trialboot-prove.service: no")
 
 
-def test_pings_that_nobody_asked_for_hold_no_boot_up(tmp_path: Path) -> None:
+def test_default_pings_that_cannot_start_do_not_fail_the_check(tmp_path: Path) -> None:
     (tmp_path / "run/systemd/system").mkdir(parents=True)
-    found = proving.gather(Host(root=tmp_path, call=refuse), Config(), PingOrder())
+    found = proving.run_proof_in_service(Host(root=tmp_path, call=refuse), Config(), PingOrder())
     assert found == Proof(pods=(), untried="StartUnit trialboot-prove.service: no")
     assert proof_check(found, ("gateway",)).answer is CheckAnswer.PASS
 
 
-def test_what_a_sound_boot_reached_is_kept(tmp_path: Path) -> None:
+def test_reached_targets_are_stored_and_survive_an_empty_proof(tmp_path: Path) -> None:
     host = Host(root=tmp_path)
-    assert proving.reached_before(host) is None
-    proving.remember(host, PROOF)
-    assert proving.reached_before(host) == ("gateway",)
-    proving.remember(host, Proof(pods=()))
-    assert proving.reached_before(host) == ("gateway",)
+    assert proving.load_reached_targets(host) is None
+    proving.store_reached_targets(host, PROOF)
+    assert proving.load_reached_targets(host) == ("gateway",)
+    proving.store_reached_targets(host, Proof(pods=()))
+    assert proving.load_reached_targets(host) == ("gateway",)
 
 
 @pytest.mark.parametrize("content", ["", "{", '{"format": 1, "value": [1]}'])
-def test_a_record_that_cannot_be_read_is_set_aside_and_made_anew(
-    tmp_path: Path, content: str
-) -> None:
+def test_corrupt_reached_record_is_moved_aside_and_rewritten(tmp_path: Path, content: str) -> None:
     host = Host(root=tmp_path, now=lambda: datetime(2026, 1, 2, tzinfo=timezone.utc))
     record = host.path(store.REACHED)
     record.parent.mkdir(parents=True)
     record.write_text(content)
-    assert isinstance(proving.reached_before(host), Unknown)
-    proving.remember(host, PROOF)
-    assert proving.reached_before(host) == ("gateway",)
+    assert isinstance(proving.load_reached_targets(host), Unknown)
+    proving.store_reached_targets(host, PROOF)
+    assert proving.load_reached_targets(host) == ("gateway",)
     (aside,) = record.parent.glob("reached.json.unreadable-*")
     assert aside.read_text() == content

@@ -83,7 +83,7 @@ class Replay:
 
 
 @pytest.mark.parametrize("endpoint", ["pod", "health_endpoint"])
-def test_ciliums_refused_program_is_worse_after_the_settling_time(
+def test_refused_cilium_program_gives_worse_verdict_after_settling_time(
     tmp_path: Path, endpoint: str
 ) -> None:
     healthy = as_recorded("cilium-1.17")
@@ -95,7 +95,7 @@ def test_ciliums_refused_program_is_worse_after_the_settling_time(
     assert sum("bpf_set_retval" in reason for reason in verdict.reasons) == 1
 
 
-def test_kube_proxy_whose_rules_are_refused_is_worse_at_its_third_try(tmp_path: Path) -> None:
+def test_refused_kube_proxy_rules_give_worse_verdict_at_third_attempt(tmp_path: Path) -> None:
     node = as_recorded("bridge-kube-proxy-refused")
     lines = [line for agent in or_empty(node.cni.agents) for line in agent.refusals]
     boot = Replay(tmp_path, "kube-proxy", lines, every=30)

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from tests.fakes.folder import write
-from trialboot.config import Config, Prove
+from trialboot.config import Config, ProveConfig
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.cluster_view import Backend, ClusterView, NodePod, Service
@@ -21,7 +21,7 @@ from trialboot.verify import proof as proving
 from trialboot.verify.slow_checks import SlowChecks
 from trialboot.writers import store
 
-ASKED = Config(prove=Prove(enabled=True))
+ASKED = Config(prove=ProveConfig(enabled=True))
 POD = Ping(group=Group.PODS, family="IPv4", names=("coredns",), answered=True)
 NODE = Ping(group=Group.NODES, family="IPv4", names=("10.42.1.0",), answered=True)
 WHOLE = Proof(pods=("lxc*",), reaches=(Reach(target="gateway", reached=True),), pings=(POD, NODE))
@@ -45,7 +45,7 @@ def host_that_proves(root: Path, *proofs: Proof) -> Host:
     (root / "run/systemd/system").mkdir(parents=True)
     results = iter(proofs)
     host = Host(root=root, monotonic=lambda: 0.0)
-    proving.remember(host, WHOLE)
+    proving.store_reached_targets(host, WHOLE)
 
     def call(_name: str, _path: str, _interface: str, member: str, *words: Any) -> Any:
         if member == "StartUnit":
@@ -60,7 +60,7 @@ def proof_of(slow_checks: SlowChecks) -> Check:
     return check
 
 
-def test_a_proof_that_failed_needs_a_pod_to_be_repaired(tmp_path: Path) -> None:
+def test_failed_proof_does_not_pass_until_a_pod_answers_again(tmp_path: Path) -> None:
     slow_checks = SlowChecks(host_that_proves(tmp_path, SILENT, NO_PODS, WHOLE), ASKED)
     failed = proof_of(slow_checks)
     assert (failed.answer, failed.broken) == (CheckAnswer.FAIL, KINDS)
@@ -70,7 +70,7 @@ def test_a_proof_that_failed_needs_a_pod_to_be_repaired(tmp_path: Path) -> None:
     assert proof_of(slow_checks).answer is CheckAnswer.PASS
 
 
-def test_the_next_verification_of_this_boot_remembers_it(tmp_path: Path) -> None:
+def test_proof_failure_carries_over_to_next_verification_in_same_boot(tmp_path: Path) -> None:
     held = Check(name="proof", answer=CheckAnswer.NO_VERDICT, reasons=(GONE,), broken=KINDS)
     before = Verdict(outcome=Outcome.UNSURE, reasons=(GONE,), checks=(held,))
     host = host_that_proves(tmp_path, NOTHING, NOTHING)
@@ -79,7 +79,7 @@ def test_the_next_verification_of_this_boot_remembers_it(tmp_path: Path) -> None
     assert proof_of(SlowChecks(host, ASKED)).answer is CheckAnswer.PASS
 
 
-def test_a_service_that_fails_forgets_nothing(tmp_path: Path) -> None:
+def test_earlier_proof_failure_is_kept_if_prove_service_fails(tmp_path: Path) -> None:
     slow_checks = SlowChecks(host_that_proves(tmp_path, SILENT), ASKED)
     proof_of(slow_checks)
 
@@ -96,20 +96,25 @@ def test_a_service_that_fails_forgets_nothing(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("proof", "asked", "idle", "untried"),
     [
-        (WHOLE, Prove(enabled=True), "", ()),
-        (NO_PODS, Prove(), "", ()),
-        (NOTHING, Prove(), "there is nothing to send packets to", (NO_NODES,)),
+        (WHOLE, ProveConfig(enabled=True), "", ()),
+        (NO_PODS, ProveConfig(), "", ()),
+        (NOTHING, ProveConfig(), "there is nothing to send packets to", (NO_NODES,)),
         (
             NO_PODS,
-            Prove(enabled=True),
+            ProveConfig(enabled=True),
             "",
             ("not tried: the active proof, because there is no pod here to connect from",),
         ),
-        (replace(NOTHING, untried="no rights"), Prove(), "", ("not tried: pings: no rights",)),
+        (
+            replace(NOTHING, untried="no rights"),
+            ProveConfig(),
+            "",
+            ("not tried: pings: no rights",),
+        ),
     ],
 )
-def test_what_was_not_sent_is_told(
-    tmp_path: Path, proof: Proof, asked: Prove, idle: str, untried: tuple[str, ...]
+def test_skipped_pings_and_proofs_are_reported_with_reason(
+    tmp_path: Path, proof: Proof, asked: ProveConfig, idle: str, untried: tuple[str, ...]
 ) -> None:
     slow_checks = SlowChecks(host_that_proves(tmp_path, proof), Config(prove=asked))
     operator, found = slow_checks.run_if_due(())
@@ -119,15 +124,20 @@ def test_what_was_not_sent_is_told(
 
 @pytest.mark.parametrize(
     ("asked", "why"),
-    [(Prove(), "«prove.enabled» is off"), (Prove(pings=False), "all of «prove» is off")],
+    [
+        (ProveConfig(), "«prove.enabled» is off"),
+        (ProveConfig(pings=False), "all of «prove» is off"),
+    ],
 )
-def test_what_is_off_is_told(tmp_path: Path, asked: Prove, why: str) -> None:
+def test_disabled_proof_passes_as_idle_with_reason(
+    tmp_path: Path, asked: ProveConfig, why: str
+) -> None:
     off = proof_of(SlowChecks(Host(root=tmp_path), Config(prove=asked)))
     idle = f"no packet is sent as a proof: {why}"
     assert off == Check(name="proof", answer=CheckAnswer.PASS, idle=idle)
 
 
-def test_pods_that_come_late_are_tried(tmp_path: Path) -> None:
+def test_proof_runs_again_when_pods_appear_late(tmp_path: Path) -> None:
     slow_checks = SlowChecks(host_that_proves(tmp_path, NOTHING, SILENT), ASKED)
     waiting = Check(name="pods", answer=CheckAnswer.NO_VERDICT, waits=True)
     there = Check(name="pods", answer=CheckAnswer.PASS)
@@ -151,7 +161,7 @@ DNS_SUBJECT = "reach: cluster DNS over IPv4"
 def host_with_services(root: Path, *rounds: tuple[Ping, ...]) -> Host:
     """Make a host on which both Services answered before, with the pings of each round."""
     host = host_that_proves(root, *(Proof(pods=(), pings=(NODE, *pings)) for pings in rounds))
-    proving.remember(host, Proof(pods=(), pings=(API, DNS)))
+    proving.store_reached_targets(host, Proof(pods=(), pings=(API, DNS)))
     return host
 
 
@@ -183,14 +193,14 @@ def test_the_verdict_waits_for_dns_pods_that_may_be_starting_here(tmp_path: Path
     assert slow_checks.run_if_due((), CLUSTER)[1].answer is CheckAnswer.PASS
 
 
-def test_silence_of_dns_pods_that_were_going_away_is_forgotten(tmp_path: Path) -> None:
+def test_dns_failure_is_cleared_once_service_has_no_backends(tmp_path: Path) -> None:
     slow_checks = SlowChecks(host_with_services(tmp_path, (API, silent(DNS)), (API,)), Config())
     assert slow_checks.run_if_due((), CLUSTER)[1].answer is CheckAnswer.FAIL
     _, check = slow_checks.run_if_due((), NO_DNS_POD)
     assert (check.answer, check.broken) == (CheckAnswer.PASS, ())
 
 
-def test_a_failure_does_not_last_once_the_api_server_is_away(tmp_path: Path) -> None:
+def test_api_service_failure_becomes_no_verdict_if_api_server_is_down(tmp_path: Path) -> None:
     slow_checks = SlowChecks(host_with_services(tmp_path, (silent(API), DNS), ()), Config())
     assert slow_checks.run_if_due((), CLUSTER)[1].answer is CheckAnswer.FAIL
     undecided = Check(name="cluster", answer=CheckAnswer.NO_VERDICT, reasons=("away",))
@@ -198,9 +208,7 @@ def test_a_failure_does_not_last_once_the_api_server_is_away(tmp_path: Path) -> 
 
 
 @pytest.mark.parametrize("broken", [DNS_SUBJECT, "tunnel of another node over IPv4"])
-def test_a_failure_that_is_ignored_or_of_an_older_release_is_not_held(
-    tmp_path: Path, broken: str
-) -> None:
+def test_ignored_or_obsolete_failure_is_not_carried_over(tmp_path: Path, broken: str) -> None:
     host = host_with_services(tmp_path, (API,))
     write(tmp_path, "/etc/trialboot/contract.toml", 'ignore = ["reach: cluster DNS*"]')
     failed = Check(name="proof", answer=CheckAnswer.FAIL, broken=(broken,))

@@ -47,16 +47,16 @@ def never(_host: Host) -> None:
     raise AssertionError
 
 
-def test_the_service_does_the_work_and_its_record_is_given(tmp_path: Path) -> None:
+def test_sub_worker_runs_as_service_and_its_record_is_returned(tmp_path: Path) -> None:
     host = with_systemd(tmp_path, leave, "success")
     assert run(host, never) == (1, 2)
 
 
-def test_without_systemd_the_work_is_done_here(tmp_path: Path) -> None:
+def test_sub_worker_runs_in_process_without_systemd(tmp_path: Path) -> None:
     assert run(Host(root=tmp_path), leave) == (1, 2)
 
 
-def test_a_record_counts_however_the_service_ended(tmp_path: Path) -> None:
+def test_record_is_used_even_if_service_timed_out(tmp_path: Path) -> None:
     assert run(with_systemd(tmp_path, leave, "timeout"), never) == (1, 2)
 
 
@@ -70,29 +70,31 @@ def test_the_record_of_an_earlier_run_does_not_count(tmp_path: Path) -> None:
 
 def leave_trouble(host: Host) -> None:
     trouble = store.Trouble(kind="HostError", why="pods: no rights")
-    store.save(host, store.trouble_of("numbers"), trouble)
+    store.save(host, store.trouble_record("numbers"), trouble)
 
 
-def test_what_the_worker_said_of_its_trouble_is_given(tmp_path: Path) -> None:
+def test_error_stored_by_sub_worker_is_returned_as_reason(tmp_path: Path) -> None:
     host = with_systemd(tmp_path, leave_trouble, "exit-code")
     assert run(host, never) == Unknown("trialboot-numbers.service: pods: no rights")
 
 
-def test_the_trouble_of_an_earlier_run_is_not_told_of_one_that_never_began(tmp_path: Path) -> None:
+def test_error_from_earlier_run_is_not_reported_again(tmp_path: Path) -> None:
     leave_trouble(Host(root=tmp_path))
     host = with_systemd(tmp_path, leave_nothing, "success")
     assert run(host, never) == Unknown("trialboot-numbers.service: no result")
 
 
 @pytest.mark.parametrize("error", [HostError("no bus"), ConfigError("wrong key")])
-def test_work_that_fails_here_is_not_known(tmp_path: Path, error: Exception) -> None:
+def test_in_process_failure_gives_unknown_with_error_text(
+    tmp_path: Path, error: Exception
+) -> None:
     def fail(_host: Host) -> None:
         raise error
 
     assert run(Host(root=tmp_path), fail) == Unknown(str(error))
 
 
-def test_a_record_that_cannot_be_understood_is_not_known(tmp_path: Path) -> None:
+def test_corrupt_record_gives_unknown(tmp_path: Path) -> None:
     def scribble(host: Host) -> None:
         host.path(RECORD).write_text("{")
 

@@ -18,7 +18,7 @@ from tests.host.conftest import run_inside, sh
 from tests.unit.core.verify.samples import NETWORK, contract, observation
 from tests.unit.workers.debian_host import BOOT, OLD, Debian, debian
 from trialboot.cli import standalone
-from trialboot.config import PATH, Config, Node, Verify
+from trialboot.config import PATH, Config, NodeConfig, VerifyConfig
 from trialboot.core.errors import ConfigError, HostError
 from trialboot.core.facts import ApiServer, BootId, Unknown
 from trialboot.core.trial.events import Judgement
@@ -27,7 +27,7 @@ from trialboot.core.trial.values import Decision, Trial
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.contract import Amendments, Contract
 from trialboot.core.verify.facts import Agent, Cni, Network, Observation, Sysctl
-from trialboot.core.verify.judging import Patience
+from trialboot.core.verify.judging import VerdictTimeLimits
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome, Phase
@@ -42,7 +42,7 @@ from trialboot.features.load_test.rules.result import (
 )
 from trialboot.host import record_repair
 from trialboot.host.door import Host
-from trialboot.host.programs import Ran
+from trialboot.host.programs import ProgramResult
 from trialboot.verify import contract_store as learning
 from trialboot.verify import verification
 from trialboot.verify.slow_checks import SlowChecks
@@ -70,19 +70,19 @@ def host(tmp_path: Path) -> Host:
 # --- learning -----------------------------------------------------------------------------------
 
 
-def test_nothing_is_learned_yet_on_a_fresh_host(host: Host) -> None:
+def test_fresh_host_has_no_contract(host: Host) -> None:
     assert learning.newest_contract(host) is None
-    assert learning.contracts(host) is None
+    assert learning.load_contracts(host) is None
 
 
-def test_a_sound_boot_is_learned_from(host: Host) -> None:
-    learned = learning.learn_from(host, judgement(), SEEN)
+def test_contract_is_learned_from_sound_boot(host: Host) -> None:
+    learned = learning.learn_and_store_contract(host, judgement(), SEEN)
     assert isinstance(learned, Contract)
     assert (learned.kernel, learned.boot) == (OLD, BOOT)
     assert learning.newest_contract(host) == learned
 
 
-def test_a_pod_that_is_being_made_is_no_model(host: Host) -> None:
+def test_pod_still_being_created_is_left_out_of_contract(host: Host) -> None:
     links = NETWORK.links
     assert not isinstance(links, Unknown)
     making = links[-1].name
@@ -95,7 +95,7 @@ def test_a_pod_that_is_being_made_is_no_model(host: Host) -> None:
         ),
     )
     seen = replace(observation(half), young=frozenset({making}))
-    learned = learning.learn_from(host, judgement(), seen)
+    learned = learning.learn_and_store_contract(host, judgement(), seen)
     assert isinstance(learned, Contract)
     assert [role.carried for role in learned.pod_roles] == [4]
     assert learned.pods == (("lxc*", 4),)
@@ -103,29 +103,31 @@ def test_a_pod_that_is_being_made_is_no_model(host: Host) -> None:
 
 
 @pytest.mark.parametrize("outcome", [Outcome.WORSE, Outcome.UNSURE])
-def test_any_other_boot_teaches_nothing(tmp_path: Path, host: Host, outcome: Outcome) -> None:
-    learned = learning.learn_from(host, judgement(outcome), SEEN)
+def test_no_contract_is_learned_from_worse_or_unsure_boot(
+    tmp_path: Path, host: Host, outcome: Outcome
+) -> None:
+    learned = learning.learn_and_store_contract(host, judgement(outcome), SEEN)
     assert learned == Unknown(f"the verdict is {outcome}")
     assert not (tmp_path / CONTRACTS).exists()
 
 
-def test_without_a_running_kernel_nothing_is_learned(tmp_path: Path, host: Host) -> None:
+def test_no_contract_is_learned_if_proc_version_is_missing(tmp_path: Path, host: Host) -> None:
     (tmp_path / "proc/version").unlink()
-    learned = learning.learn_from(host, judgement(), SEEN)
+    learned = learning.learn_and_store_contract(host, judgement(), SEEN)
     assert learned == Unknown("/proc/version: No such file or directory")
 
 
 def test_the_last_three_contracts_are_kept_newest_first(host: Host) -> None:
     times = [f"2026-01-0{day}T00:00:00Z" for day in range(1, 6)]
     for at in times:
-        learning.learn_from(host, judgement(at=at), SEEN)
-    found = learning.contracts(host)
+        learning.learn_and_store_contract(host, judgement(at=at), SEEN)
+    found = learning.load_contracts(host)
     assert isinstance(found, tuple)
     assert [kept.learned_at for kept in found] == times[:1:-1]
 
 
 @pytest.mark.parametrize("content", ["", "{", '{"format": 2, "value": []}', "\x00"])
-def test_from_a_boot_that_could_not_be_compared_nothing_is_learned(
+def test_corrupt_contract_file_is_not_overwritten_by_learning(
     tmp_path: Path, host: Host, content: str
 ) -> None:
     file = tmp_path / CONTRACTS
@@ -134,59 +136,59 @@ def test_from_a_boot_that_could_not_be_compared_nothing_is_learned(
     found = learning.newest_contract(host)
     assert isinstance(found, Unknown)
     assert "/var/lib/trialboot/contracts.json" in found.why
-    assert learning.learn_from(host, judgement(), SEEN) == found
+    assert learning.learn_and_store_contract(host, judgement(), SEEN) == found
     assert [path.name for path in file.parent.iterdir()] == ["contracts.json"]
     assert file.read_text() == content
 
 
 @pytest.mark.parametrize("content", [None, "", "{", '{"format": 2, "value": []}'])
-def test_a_lost_contract_is_compared_with_and_renewed_from_its_copy(
+def test_lost_contract_is_read_and_restored_from_backup_copy(
     tmp_path: Path, host: Host, content: str | None
 ) -> None:
-    learned = learning.learn_from(host, judgement(), SEEN)
+    learned = learning.learn_and_store_contract(host, judgement(), SEEN)
     file = tmp_path / CONTRACTS
     file.unlink() if content is None else file.write_text(content)
     assert learning.newest_contract(host) == learned
-    again = learning.learn_from(host, judgement(at="2026-01-02T00:00:00Z"), SEEN)
-    assert learning.contracts(host) == (again, learned)
+    again = learning.learn_and_store_contract(host, judgement(at="2026-01-02T00:00:00Z"), SEEN)
+    assert learning.load_contracts(host) == (again, learned)
 
 
-def test_what_was_forgotten_is_nothing_learned_and_does_not_come_back(host: Host) -> None:
-    learning.learn_from(host, judgement(), SEEN)
+def test_forgotten_contract_is_not_restored_from_backup_copy(host: Host) -> None:
+    learning.learn_and_store_contract(host, judgement(), SEEN)
     assert standalone.contract(host, as_json=False, forget=True) == 0
-    learning.repair_learned(host)
+    learning.repair_contract_records(host)
     assert learning.newest_contract(host) is None
     with pytest.raises(HostError, match="nothing was learned yet"):
         standalone.contract(host, as_json=False, forget=True)
-    assert isinstance(learning.learn_from(host, judgement(), SEEN), Contract)
+    assert isinstance(learning.learn_and_store_contract(host, judgement(), SEEN), Contract)
 
 
 # --- what is lost -------------------------------------------------------------------------------
 
 
-def test_a_lost_contract_is_told_with_what_to_do_until_the_operator_forgets_it(
+def test_unrecoverable_contract_is_reported_until_contract_forget(
     tmp_path: Path, host: Host
 ) -> None:
-    learning.learn_from(host, judgement(), SEEN)
+    learning.learn_and_store_contract(host, judgement(), SEEN)
     for name in ("contracts.json", "copies/contracts.json"):
         (tmp_path / "var/lib/trialboot" / name).write_text("{")
-    learning.repair_learned(host)
-    (told,) = record_repair.losses(host)
+    learning.repair_contract_records(host)
+    (told,) = record_repair.read_loss_messages(host)
     assert "is lost, and there is no copy (/var/lib/trialboot/contracts.json: " in told
     for command in ("bless REASON", "roll-back REASON", "contract --forget"):
         assert f"«trialboot {command}»" in told
-    assert learning.learn_from(host, judgement(), SEEN) == learning.newest_contract(host)
+    assert learning.learn_and_store_contract(host, judgement(), SEEN) == learning.newest_contract(
+        host
+    )
     standalone.contract(host, as_json=False, forget=True)
-    assert record_repair.losses(host) == ()
+    assert record_repair.read_loss_messages(host) == ()
 
 
-def test_a_disk_that_takes_nothing_leaves_the_copy_to_compare_with(
-    tmp_path: Path, host: Host
-) -> None:
-    learned = learning.learn_from(host, judgement(), SEEN)
+def test_backup_copy_is_used_if_contract_cannot_be_restored(tmp_path: Path, host: Host) -> None:
+    learned = learning.learn_and_store_contract(host, judgement(), SEEN)
     (tmp_path / CONTRACTS).unlink()
     (tmp_path / "var/lib/trialboot/.contracts.json.draft").mkdir()
-    learning.repair_learned(host)
+    learning.repair_contract_records(host)
     assert learning.newest_contract(host) == learned
 
 
@@ -196,13 +198,13 @@ def test_a_disk_that_takes_nothing_leaves_the_copy_to_compare_with(
 def ask(
     host: Debian, known: Contract | Unknown | None, network: Network = NETWORK, **verify: object
 ) -> dict[str, Check]:
-    config = Config(verify=Verify(**verify))  # type: ignore[arg-type]  # a table of any keys
+    config = Config(verify=VerifyConfig(**verify))  # type: ignore[arg-type]  # a table of any keys
     promise = verification.Baseline(contract=known, amendments=Amendments())
-    checks, _ = verification.checks_of(host.host, config, promise, observation(network))
+    checks, _ = verification.run_sample_checks(host.host, config, promise, observation(network))
     return {check.name: check for check in checks}
 
 
-def test_each_question_is_asked_with_or_without_a_contract(tmp_path: Path) -> None:
+def test_runs_with_and_without_contract_cover_all_fast_checks(tmp_path: Path) -> None:
     host = debian(tmp_path)
     compared, first = ask(host, contract()), ask(host, None)
     slow = {CheckName.OPERATOR, CheckName.PROOF}
@@ -217,17 +219,17 @@ def test_an_unreadable_contract_gives_no_verdict_not_a_pass(tmp_path: Path) -> N
     assert checks["contract"].reasons == (why,)
 
 
-def test_a_candidate_whose_api_server_nobody_has_asked_yet_has_no_verdict(host: Host) -> None:
+def test_cluster_check_has_no_verdict_before_first_api_request(host: Host) -> None:
     promise = verification.Baseline(
         contract=contract(), amendments=Amendments(), asks_cluster=True
     )
-    checks, _ = verification.checks_of(host, Config(), promise, SEEN)
+    checks, _ = verification.run_sample_checks(host, Config(), promise, SEEN)
     cluster = next(check for check in checks if check.name == "cluster")
     assert cluster.answer is CheckAnswer.NO_VERDICT
     assert cluster.reasons[0].endswith("nobody has asked it yet")
 
 
-def test_the_operators_services_are_asked_for(tmp_path: Path) -> None:
+def test_inactive_configured_unit_fails_units_check(tmp_path: Path) -> None:
     host = debian(tmp_path)
     host.unit_states = {"kubelet.service": "active"}
     units = ("kubelet.service", "containerd.service")
@@ -236,7 +238,7 @@ def test_the_operators_services_are_asked_for(tmp_path: Path) -> None:
     assert check.reasons == ("containerd.service is inactive",)
 
 
-def test_the_operators_processes_are_asked_for(tmp_path: Path) -> None:
+def test_missing_configured_process_fails_processes_check(tmp_path: Path) -> None:
     host = debian(tmp_path)
     (tmp_path / "proc").rename(tmp_path / "old-proc")
     (tmp_path / "proc").symlink_to("/proc")
@@ -259,7 +261,7 @@ WAITS: Final = Check(name="pods", answer=CheckAnswer.NO_VERDICT, waits=True)
         ((PASSES, Check(name="links", answer=CheckAnswer.FAIL)), False),
     ],
 )
-def test_the_operators_checks_are_asked_once_nothing_else_is_in_the_way(
+def test_slow_checks_run_only_once_other_checks_pass_or_wait(
     host: Host, others: tuple[Check, ...], *, asked: bool
 ) -> None:
     slow_checks = SlowChecks(host, Config())
@@ -267,46 +269,48 @@ def test_the_operators_checks_are_asked_once_nothing_else_is_in_the_way(
     assert names == (["operator", "proof"] if asked else [])
 
 
-def test_the_times_of_the_configuration_make_the_patience() -> None:
-    short = Verify(minimum_settle_seconds=1.0, settle_seconds=2.5, deadline_seconds=3.0)
-    expected = Patience(minimum_settle=1.0, settle=2.5, deadline=3.0)
-    assert verification.patience_of(short) == expected
-    assert verification.patience_of(Verify()) == Patience()
+def test_settle_times_and_deadline_come_from_configuration() -> None:
+    short = VerifyConfig(minimum_settle_seconds=1.0, settle_seconds=2.5, deadline_seconds=3.0)
+    expected = VerdictTimeLimits(minimum_settle=1.0, settle=2.5, deadline=3.0)
+    assert verification.settle_times_from_config(short) == expected
+    assert verification.settle_times_from_config(VerifyConfig()) == VerdictTimeLimits()
 
 
 @given(st.floats(0.1, 1000), st.floats(0, 3600))
 def test_enough_samples_are_remembered_to_span_the_settling_time(
     interval: float, settle: float
 ) -> None:
-    config = Config(verify=Verify(interval_seconds=interval, settle_seconds=settle))
-    assert (verification._samples_kept(config) - 1) * interval >= settle
+    config = Config(verify=VerifyConfig(interval_seconds=interval, settle_seconds=settle))
+    assert (verification._max_samples_to_keep(config) - 1) * interval >= settle
 
 
 # --- watching, in a network namespace of its own ------------------------------------------------
 
 
 @pytest.mark.parametrize(("ready", "learns"), [(True, True), (None, True), (False, False)])
-def test_a_node_that_is_not_ready_teaches_nothing(
+def test_no_contract_is_learned_while_node_is_not_ready(
     host: Host, *, ready: bool | None, learns: bool
 ) -> None:
     told = store.Delivered(desired=WISH, cordoned=False, foreign=False, ready=ready)
-    store.save_delivered(host, told)
-    learned = learning.learn_from(host, judgement(), SEEN)
+    store.save_delivered_state(host, told)
+    learned = learning.learn_and_store_contract(host, judgement(), SEEN)
     assert isinstance(learned, Contract) is learns
     if not learns:
         assert learned == Unknown("the cluster says that this node is not Ready")
 
 
-def test_without_the_clusters_last_word_nothing_is_learned(tmp_path: Path, host: Host) -> None:
+def test_no_contract_is_learned_if_node_readiness_record_is_corrupt(
+    tmp_path: Path, host: Host
+) -> None:
     file = tmp_path / "var/lib/trialboot/delivered.json"
     file.parent.mkdir(parents=True)
     file.write_text("{")
-    learned = learning.learn_from(host, judgement(), SEEN)
+    learned = learning.learn_and_store_contract(host, judgement(), SEEN)
     assert isinstance(learned, Unknown)
     assert learned.why.startswith("it is not known whether this node is Ready: ")
 
 
-def test_a_candidates_node_is_known_to_the_cluster_although_its_record_is_damaged(
+def test_trial_requires_cluster_check_if_delivery_record_is_corrupt(
     tmp_path: Path, host: Host
 ) -> None:
     store.save_decision(host, Decision(trial=Trial(phase=Phase.TRIAL)))
@@ -316,35 +320,35 @@ def test_a_candidates_node_is_known_to_the_cluster_although_its_record_is_damage
 
 
 @pytest.mark.parametrize(("age", "learns"), [(299.0, False), (300.0, True)])
-def test_a_cni_that_has_just_started_teaches_nothing(
+def test_no_contract_is_learned_until_cni_agent_has_run_five_minutes(
     host: Host, age: float, *, learns: bool
 ) -> None:
     agent = Agent(name="cilium-agent", age=age, restarts=0, image="cilium:v1")
     seen = observation(cni=Cni(configuration=None, agents=(agent,)))
-    learned = learning.learn_from(host, judgement(), seen)
+    learned = learning.learn_and_store_contract(host, judgement(), seen)
     assert isinstance(learned, Contract) is learns
     assert isinstance(learning.newest_contract(host), Contract) is learns
 
 
-def test_why_nothing_was_learned_is_kept_until_something_is(host: Host) -> None:
+def test_reason_for_missing_contract_is_stored_until_contract_is_learned(host: Host) -> None:
     agent = Agent(name="cilium-agent", age=60.0, restarts=0, image="")
     seen = observation(cni=Cni(configuration=None, agents=(agent,)))
     why = "cilium-agent has run for less than 5 minutes"
-    learning.remember_unlearned(host, Unknown(why), seen)
+    learning.store_why_nothing_learned(host, Unknown(why), seen)
     kept = store.load(host, store.UNLEARNED, Unlearned)
     assert isinstance(kept, Unlearned)
     assert (kept.why, kept.seconds) == (why, 240.0)
-    learning.remember_unlearned(host, contract(), seen)
+    learning.store_why_nothing_learned(host, contract(), seen)
     assert store.load(host, store.UNLEARNED, Unlearned) is None
 
 
 def test_a_host_without_a_pod_network_waits_for_no_contract(host: Host) -> None:
-    learning.remember_unlearned(host, Unknown("modules: EPERM"), SEEN)
+    learning.store_why_nothing_learned(host, Unknown("modules: EPERM"), SEEN)
     assert store.load(host, store.UNLEARNED, Unlearned) is None
 
 
 @pytest.mark.parametrize(("phase", "judged"), [(Phase.TRIAL, False), (Phase.CONDEMNED, True)])
-def test_a_candidate_without_a_contract_is_not_judged_and_a_known_good_is(
+def test_missing_contract_blocks_verdict_on_candidate_but_not_known_good(
     host: Host, phase: Phase, *, judged: bool
 ) -> None:
     promise = verification.Baseline(
@@ -352,12 +356,12 @@ def test_a_candidate_without_a_contract_is_not_judged_and_a_known_good_is(
     )
     agent = Agent(name="kubelet", age=60.0, restarts=0, image="")
     seen = observation(cni=Cni(configuration=None, agents=(agent,)))
-    (first, *_), _ = verification.checks_of(host, Config(), promise, seen)
+    (first, *_), _ = verification.run_sample_checks(host, Config(), promise, seen)
     assert (first.name == "healthy") is judged
     if not judged:
         assert first.answer is CheckAnswer.NO_VERDICT
         assert first.reasons[0].startswith("nothing was learned before this trial")
-    without_pods, _ = verification.checks_of(host, Config(), promise, SEEN)
+    without_pods, _ = verification.run_sample_checks(host, Config(), promise, SEEN)
     assert without_pods[0].name == "healthy"
 
 
@@ -370,7 +374,7 @@ class Watched:
 
     root: Path
     clock: float = 1000.0
-    said: list[verification.Pending] = field(default_factory=list)
+    said: list[verification.PendingVerdict] = field(default_factory=list)
     years: Iterator[int] = field(default_factory=lambda: cycle((2026, 1970, 2099, 2001)))
     while_asleep: Callable[[], None] = lambda: None
 
@@ -406,7 +410,7 @@ class Watched:
 
     def learn(self) -> None:
         """Learn the contract of a network that is sound."""
-        assert isinstance(learning.learn_from(self.host, *self.verify()), Contract)
+        assert isinstance(learning.learn_and_store_contract(self.host, *self.verify()), Contract)
 
 
 def worked(host: Host) -> Verdict:
@@ -450,7 +454,7 @@ def watching(root: Path, flow: Callable[[Watched], T], commands: str = HEALTHY) 
 
 
 @pytest.mark.host
-def test_a_healthy_node_is_sound_once_it_has_stayed_the_same(tmp_path: Path) -> None:
+def test_healthy_node_is_sound_after_settling_time(tmp_path: Path) -> None:
     def flow(watched: Watched) -> tuple[Judgement, float, list[str]]:
         return watched.judge(), watched.clock, [*map(str, watched.said)]
 
@@ -467,11 +471,11 @@ def test_a_healthy_node_is_sound_once_it_has_stayed_the_same(tmp_path: Path) -> 
 
 
 @pytest.mark.host
-def test_checks_of_the_operator_that_take_long_delay_no_verdict(tmp_path: Path) -> None:
+def test_slow_operator_check_does_not_delay_verdict(tmp_path: Path) -> None:
     def flow(watched: Watched) -> float:
-        def take_long(*_: object, **__: object) -> Ran:
+        def take_long(*_: object, **__: object) -> ProgramResult:
             watched.clock += 12.0
-            return Ran(code=0, output=b"", seconds=12.0)
+            return ProgramResult(code=0, output=b"", seconds=12.0)
 
         folder = tmp_path / "etc/trialboot/checks.d/required.d"
         folder.mkdir(parents=True)
@@ -485,7 +489,7 @@ def test_checks_of_the_operator_that_take_long_delay_no_verdict(tmp_path: Path) 
 
 
 @pytest.mark.host
-def test_a_node_that_settles_late_is_waited_for(tmp_path: Path) -> None:
+def test_network_that_comes_up_late_still_gets_sound_verdict(tmp_path: Path) -> None:
     def flow(watched: Watched) -> tuple[Judgement, float, list[str]]:
         def grow() -> None:
             if watched.clock == 1200.0:
@@ -501,7 +505,7 @@ def test_a_node_that_settles_late_is_waited_for(tmp_path: Path) -> None:
 
 
 @pytest.mark.host
-def test_a_node_that_shows_nothing_to_learn_from_is_unsure_at_the_deadline(tmp_path: Path) -> None:
+def test_new_node_without_default_route_is_unsure_at_deadline(tmp_path: Path) -> None:
     found, clock = watching(tmp_path, lambda watched: (watched.judge(), watched.clock), "")
     assert found.verdict.outcome is Outcome.UNSURE
     assert found.verdict.reasons == (NO_WAY_OUT,)
@@ -509,7 +513,7 @@ def test_a_node_that_shows_nothing_to_learn_from_is_unsure_at_the_deadline(tmp_p
 
 
 @pytest.mark.host
-def test_a_disk_that_takes_no_record_costs_no_verdict(tmp_path: Path) -> None:
+def test_verdict_is_reached_even_if_records_cannot_be_written(tmp_path: Path) -> None:
     def flow(watched: Watched) -> Verdict:
         for name in ("contracts", "reached", "network", "ebpf"):
             (tmp_path / f"var/lib/trialboot/.{name}.json.draft").mkdir(parents=True)
@@ -519,7 +523,7 @@ def test_a_disk_that_takes_no_record_costs_no_verdict(tmp_path: Path) -> None:
 
 
 @pytest.mark.host
-def test_what_a_sound_boot_taught_is_what_the_next_one_is_held_against(tmp_path: Path) -> None:
+def test_losing_learned_default_route_gives_worse_verdict_at_deadline(tmp_path: Path) -> None:
     def flow(watched: Watched) -> tuple[Judgement, Judgement, float]:
         watched.learn()
         again = watched.judge()
@@ -543,7 +547,7 @@ def test_what_a_sound_boot_taught_is_what_the_next_one_is_held_against(tmp_path:
         (Phase.TRIAL, "", Outcome.WORSE),
     ],
 )
-def test_another_cni_is_learned_anew_at_rest(
+def test_changed_cni_is_relearned_unless_in_trial_or_pinned_route_is_lost(
     tmp_path: Path, phase: Phase, pinned: str, outcome: Outcome
 ) -> None:
     configuration = tmp_path / "etc/cni/net.d/10-a.conflist"
@@ -569,7 +573,7 @@ def test_another_cni_is_learned_anew_at_rest(
 
 
 @pytest.mark.host
-def test_a_mistake_in_the_configuration_hides_no_loss_and_proves_nothing(tmp_path: Path) -> None:
+def test_invalid_config_gives_no_sound_verdict_but_still_detects_worse(tmp_path: Path) -> None:
     def flow(watched: Watched) -> Verdict:
         worked(watched.host)
         configuration = tmp_path / PATH.lstrip("/")
@@ -584,13 +588,13 @@ def test_a_mistake_in_the_configuration_hides_no_loss_and_proves_nothing(tmp_pat
 
 
 @pytest.mark.host
-def test_a_broken_network_is_never_found_sound_for_the_loss_of_a_record(tmp_path: Path) -> None:
+def test_broken_network_is_never_sound_even_if_contract_is_lost(tmp_path: Path) -> None:
     files = tmp_path / CONTRACTS, tmp_path / "var/lib/trialboot/copies/contracts.json"
 
     def flow(watched: Watched) -> list[tuple[Verdict, tuple[str, ...], bool]]:
         host = watched.host
         worked(host)
-        learned = learning.contracts(host)
+        learned = learning.load_contracts(host)
         sh("ip route del 10.9.0.0/16")
         found = []
         for damaged in ((), files[:1], files):
@@ -598,7 +602,11 @@ def test_a_broken_network_is_never_found_sound_for_the_loss_of_a_record(tmp_path
                 file.write_text("")
             verdict = worked(host)
             found.append(
-                (verdict, record_repair.losses(host), learning.contracts(host) == learned)
+                (
+                    verdict,
+                    record_repair.read_loss_messages(host),
+                    learning.load_contracts(host) == learned,
+                )
             )
         return found
 
@@ -613,7 +621,7 @@ def test_a_broken_network_is_never_found_sound_for_the_loss_of_a_record(tmp_path
 
 
 @pytest.mark.host
-def test_a_pod_that_is_deleted_does_not_take_its_failure_with_it(tmp_path: Path) -> None:
+def test_deleting_failed_pod_leaves_verdict_unsure_until_a_pod_passes(tmp_path: Path) -> None:
     def flow(watched: Watched) -> list[Verdict]:
         watched.learn()
         found = []
@@ -640,7 +648,7 @@ def test_a_pod_that_is_deleted_does_not_take_its_failure_with_it(tmp_path: Path)
 
 
 @pytest.mark.host
-def test_a_gateway_that_answered_and_is_silent_now_is_missed(tmp_path: Path) -> None:
+def test_gateway_that_stops_answering_gives_worse_verdict(tmp_path: Path) -> None:
     def flow(watched: Watched) -> Judgement:
         sh("ip neigh replace 10.1.0.1 lladdr 02:00:00:00:00:01 dev eth0 nud stale")
         watched.learn()
@@ -658,20 +666,22 @@ def test_a_gateway_that_answered_and_is_silent_now_is_missed(tmp_path: Path) -> 
 @pytest.mark.parametrize(
     ("phase", "answers_at", "node", "outcome"),
     [
-        (Phase.TRIAL, 0, Node(), Outcome.UNSURE),
-        (Phase.TRIAL, 1200, Node(), Outcome.SOUND),
-        (Phase.TRIAL, 0, Node(enabled=False), Outcome.SOUND),
-        (Phase.CONDEMNED, 0, Node(), Outcome.SOUND),
-        (Phase.STEADY, 0, Node(), Outcome.SOUND),
+        (Phase.TRIAL, 0, NodeConfig(), Outcome.UNSURE),
+        (Phase.TRIAL, 1200, NodeConfig(), Outcome.SOUND),
+        (Phase.TRIAL, 0, NodeConfig(enabled=False), Outcome.SOUND),
+        (Phase.CONDEMNED, 0, NodeConfig(), Outcome.SOUND),
+        (Phase.STEADY, 0, NodeConfig(), Outcome.SOUND),
     ],
 )
-def test_a_candidate_needs_an_api_server_that_has_answered(
-    tmp_path: Path, phase: Phase, answers_at: int, node: Node, outcome: Outcome
+def test_candidate_is_sound_only_after_api_server_has_answered(
+    tmp_path: Path, phase: Phase, answers_at: int, node: NodeConfig, outcome: Outcome
 ) -> None:
     def flow(watched: Watched) -> tuple[Judgement, float]:
         host = watched.host
         store.save_decision(host, Decision(trial=Trial(phase=phase)))
-        store.save_delivered(host, store.Delivered(desired=WISH, cordoned=False, foreign=False))
+        store.save_delivered_state(
+            host, store.Delivered(desired=WISH, cordoned=False, foreign=False)
+        )
         silent = ApiServer(address="https://10.1.0.9:6443", answered=False)
         store.save(host, store.API_SERVER, silent)
 
@@ -735,7 +745,7 @@ def test_a_contract_that_cannot_be_read_leaves_each_boot_unsure(
 
 
 @pytest.mark.host
-def test_a_record_that_cannot_be_read_is_left_where_it_is_and_may_be_a_trials(
+def test_corrupt_decision_and_contract_give_unsure_and_decision_is_kept(
     tmp_path: Path,
 ) -> None:
     decision = tmp_path / "var/lib/trialboot/decision.json"

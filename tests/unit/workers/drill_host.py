@@ -6,7 +6,7 @@ from typing import Any
 
 from tests.unit.loaders.host_folder import OLD, Node, make_node
 from tests.unit.workers.standstill_systemd import line_of
-from trialboot.core.command_line import plain_command_line
+from trialboot.core.command_line import normalize_command_line
 from trialboot.core.facts import BootId, EntryId
 from trialboot.core.trial.actions import BootOnce, Keep, PinKnownGood
 from trialboot.core.trial.values import Decision, Drill, Failure, Trial
@@ -39,14 +39,14 @@ class Drilled:
         return (self.node.root / path).read_text()
 
     def failed_at(self) -> str | None:
-        found = order.read_order(self.host, self.trial)
+        found = order.read_drill_order(self.host, self.trial)
         return found.failed_at if found else None
 
 
 def make(root: Path, failure: Failure) -> Drilled:
     """Return a host whose running boot is to fail in this way."""
     node = make_node(root)
-    good = replace(node.boot_set(), command_line=plain_command_line(line_of(node, OLD)))
+    good = replace(node.boot_set(), command_line=normalize_command_line(line_of(node, OLD)))
     once = EntryId(OLD)
     trial = Trial(
         known_good=good,
@@ -59,7 +59,7 @@ def make(root: Path, failure: Failure) -> Drilled:
     assert Grub(node.host).state().once == OLD
     Grub(node.host).forget_once()  # as GRUB does
     store.save_decision(node.host, Decision(trial=trial))
-    order.store_order(node.host, trial)
+    order.save_drill_order(node.host, trial)
     for path, text in {
         "/etc/trialboot/trialboot.toml": 'mode = "armed"\n',
         "/proc/version": "Linux version 6.1.0-56-amd64 (x) (gcc) #1 SMP\n",

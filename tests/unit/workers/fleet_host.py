@@ -9,13 +9,13 @@ from tests.unit.loaders.host_folder import OLD, SIMPLE, Node, make_node
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import EntryId
 from trialboot.core.gate.board import Asked, Membership, Permission, Waiting
-from trialboot.core.loaders.menu import KNOWN_GOOD, Resolved, next_entry
+from trialboot.core.loaders.menu import KNOWN_GOOD, ResolvedEntry, next_entry
 from trialboot.core.trial.actions import Action, BootOnce, Keep, PinKnownGood
 from trialboot.core.trial.values import Choice, Decision, Trial
 from trialboot.core.words import Answer, Phase
 from trialboot.host.door import Host
 from trialboot.loaders.grub import Grub
-from trialboot.nextboot.detail import HashedFiles, read_boot_set
+from trialboot.nextboot.detail import HashingContext, read_boot_set
 from trialboot.workers import pin
 from trialboot.writers import store
 
@@ -49,7 +49,7 @@ class ArmedNode:
     def boot_set(self, entry: str) -> BootSet:
         """Return what an entry would load now."""
         entries = Grub(self.host).state().entries
-        source = HashedFiles(host=self.host, cache={})
+        source = HashingContext(host=self.host, cache={})
         found = read_boot_set(source, next(each for each in entries if each.id == entry))
         assert isinstance(found, BootSet), found
         return found
@@ -57,7 +57,7 @@ class ArmedNode:
     def boots(self) -> str:
         """Return the entry that GRUB would boot now."""
         found = next_entry(Grub(self.host).state())
-        assert isinstance(found, Resolved), found
+        assert isinstance(found, ResolvedEntry), found
         return found.entry.id
 
     def arm(self, *, seen: bool) -> Trial:

@@ -13,7 +13,7 @@ from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.trial import actions as act
 from trialboot.core.trial.values import Choice, Decision, Trial
 from trialboot.core.words import Phase
-from trialboot.nextboot.detail import HashedFiles, read_boot_set
+from trialboot.nextboot.detail import HashingContext, read_boot_set
 from trialboot.workers import pin, take_turn, uninstall
 from trialboot.writers import store
 
@@ -48,7 +48,7 @@ class Node:
 
     def _choice(self, name):
         entry = next(each for each in self.machine.loader.state().entries if each.id == name)
-        found = read_boot_set(HashedFiles(host=self.host, cache={}), entry)
+        found = read_boot_set(HashingContext(host=self.host, cache={}), entry)
         return Choice(entry=name, boot_set=found)
 
     def boots(self):

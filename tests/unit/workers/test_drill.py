@@ -16,7 +16,7 @@ from trialboot.workers import drill
 from trialboot.writers import failing
 
 
-def test_a_panic_is_written_down_first_and_caused_once(
+def test_panic_drill_is_recorded_first_and_triggered_only_once(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     made = make(tmp_path, Failure.PANIC)
@@ -31,14 +31,14 @@ def test_a_panic_is_written_down_first_and_caused_once(
     assert "makes nothing fail: a boot was made to fail already" in capsys.readouterr().out
 
 
-def test_a_hang_stops_systemd_first_and_then_all_others(tmp_path: Path) -> None:
+def test_hang_drill_freezes_all_top_level_cgroups(tmp_path: Path) -> None:
     made = make(tmp_path, Failure.HANG)
     drill.work(made.host)
     assert {made.text(f"sys/fs/cgroup/{name}/cgroup.freeze") for name in GROUPS} == {"1"}
     assert made.failed_at()
 
 
-def test_where_systemd_does_not_stop_nothing_else_is_stopped(tmp_path: Path) -> None:
+def test_hang_drill_freezes_nothing_if_systemd_cannot_be_frozen(tmp_path: Path) -> None:
     made = make(tmp_path, Failure.HANG)
     made.node.write("/sys/fs/cgroup/init.scope/cgroup.events", "populated 1\nfrozen 0\n")
     with pytest.raises(HostError, match="systemd did not stop"):
@@ -49,7 +49,7 @@ def test_where_systemd_does_not_stop_nothing_else_is_stopped(tmp_path: Path) -> 
         failing.hang(made.host)
 
 
-def test_all_cards_lose_their_drivers_and_nothing_else_does(tmp_path: Path) -> None:
+def test_network_drill_unbinds_drivers_of_all_physical_nics(tmp_path: Path) -> None:
     made = make(tmp_path, Failure.NETWORK)
     unbind = {"virtio0": "bus/virtio/drivers/virtio_net", "0000:02:00.0": "bus/pci/drivers/igb"}
     for number, (name, driver) in enumerate(unbind.items()):
@@ -67,12 +67,12 @@ def test_all_cards_lose_their_drivers_and_nothing_else_does(tmp_path: Path) -> N
     assert {name: made.text(f"sys/{driver}/unbind") for name, driver in unbind.items()} == {
         name: name for name in unbind
     }
-    found = order.read_order(made.host, made.trial)
+    found = order.read_drill_order(made.host, made.trial)
     assert found is not None
     assert found.failed == "now"
 
 
-def test_a_host_without_a_card_is_left_alone(
+def test_network_drill_is_skipped_without_physical_nic(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     made = make(tmp_path, Failure.NETWORK)
@@ -83,7 +83,7 @@ def test_a_host_without_a_card_is_left_alone(
     assert made.failed_at() == ""
 
 
-def test_a_watchdog_that_systemd_does_not_feed_leaves_the_host_alone(
+def test_hang_drill_is_skipped_without_active_systemd_watchdog(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     made = make(tmp_path, Failure.HANG)
@@ -97,7 +97,7 @@ def test_a_watchdog_that_systemd_does_not_feed_leaves_the_host_alone(
 
 
 @pytest.mark.parametrize("damage", ["another entry", "the known-good", "its files", "the record"])
-def test_any_other_boot_goes_on(
+def test_drill_is_skipped_on_other_entry_or_damaged_known_good_or_record(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], damage: str
 ) -> None:
     made = make(tmp_path, Failure.PANIC)
@@ -119,22 +119,22 @@ def test_any_other_boot_goes_on(
     assert made.failed_at() == ""
 
 
-def test_the_order_is_there_as_long_as_the_drill_waits(tmp_path: Path) -> None:
+def test_drill_order_file_exists_only_while_that_drill_is_pending(tmp_path: Path) -> None:
     made = make(tmp_path, Failure.PANIC)
     path = tmp_path / order.ORDER.lstrip("/")
     failed = json.loads(path.read_text())
     failed["value"]["failed_at"] = AT
     path.write_text(json.dumps(failed))
-    order.store_order(made.host, made.trial)
+    order.save_drill_order(made.host, made.trial)
     assert made.failed_at() == AT, "the same drill is not ordered again"
     assert made.trial.drill
     another = replace(made.trial, drill=replace(made.trial.drill, at="later"))
-    assert order.read_order(made.host, another) is None
-    order.store_order(made.host, another)
-    new = order.read_order(made.host, another)
+    assert order.read_drill_order(made.host, another) is None
+    order.save_drill_order(made.host, another)
+    new = order.read_drill_order(made.host, another)
     assert new is not None
     assert new.failed_at == ""
     for _ in range(2):
-        order.store_order(made.host, replace(made.trial, drill=None))
+        order.save_drill_order(made.host, replace(made.trial, drill=None))
         assert not path.exists()
-    assert order.read_order(made.host, replace(made.trial, drill=None)) is None
+    assert order.read_drill_order(made.host, replace(made.trial, drill=None)) is None

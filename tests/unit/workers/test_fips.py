@@ -14,9 +14,9 @@ from tests.unit.loaders.machines import Machine, fedora, systemd_boot
 from trialboot.core.errors import LoaderError, VaultError
 from trialboot.core.file_tree import tree_identity
 from trialboot.core.trial.actions import Repair
-from trialboot.features.doctor.examination import examine
-from trialboot.features.doctor.rules.diagnosis import against_arming, diagnose
-from trialboot.host.hashes import MODULE_ENDINGS, read_tree
+from trialboot.features.doctor.examination import read_host_facts
+from trialboot.features.doctor.rules.diagnosis import arming_obstacles, diagnose
+from trialboot.host.hashes import MODULE_ENDINGS, hash_tree
 from trialboot.workers import pin
 from trialboot.writers.vault import boot_sets, parts
 
@@ -43,7 +43,7 @@ def with_fips(machine: Machine, *files: str, word: str = "fips=1") -> Machine:
 def machine(tmp_path: Path) -> Machine:
     made = fedora(tmp_path)
     write(tmp_path, f"{MODULES}/modules.dep", "")
-    modules = tree_identity(read_tree(made.host.path(MODULES), endings=MODULE_ENDINGS))
+    modules = tree_identity(hash_tree(made.host.path(MODULES), endings=MODULE_ENDINGS))
     return replace(
         made,
         boot_set=replace(made.boot_set, modules=modules),
@@ -66,14 +66,16 @@ def initrd_accepts(machine: Machine) -> bool:
 
 
 def repair(machine: Machine) -> None:
-    pin.perform(machine.host, machine.loader, Repair(machine.boot_set), {})
+    pin.perform_action(machine.host, machine.loader, Repair(machine.boot_set), {})
 
 
 def fips_refusals(machine: Machine, words: str = "fips=1") -> list[str]:
     """Return the reasons about FIPS for which `arm` refuses in a boot with these arguments."""
     line = f"BOOT_IMAGE=(hd0,gpt2)/vmlinuz-{FEDORA_OLD} ro panic=10 {words}\n"
     write(machine.host.root, "/proc/cmdline", line)
-    return [why for why in against_arming(diagnose(examine(machine.host))) if "FIPS" in why]
+    return [
+        why for why in arming_obstacles(diagnose(read_host_facts(machine.host))) if "FIPS" in why
+    ]
 
 
 @pytest.mark.parametrize("file", [BESIDE, IN_TREE, CHECKER])
@@ -104,18 +106,18 @@ def test_boot_set_without_its_needed_hmac_is_not_kept(machine: Machine) -> None:
     write(machine.host.root, CHECKER, "")
     with pytest.raises(VaultError, match="would halt in FIPS mode"):
         with_fips(machine).pin()
-    assert boot_sets.kept(machine.host) == ()
+    assert boot_sets.list_kept(machine.host) == ()
 
 
 @pytest.mark.parametrize("file", [BESIDE, IN_TREE])
-def test_known_good_passes_the_check(machine: Machine, file: str) -> None:
+def test_kept_kernel_passes_dracut_fips_hmac_check(machine: Machine, file: str) -> None:
     machine = with_fips(machine, file)
     machine.pin()
     assert initrd_accepts(machine)
 
 
 @pytest.mark.parametrize(("word", "files"), [("fips=0", [BESIDE]), ("fips=1", [])])
-def test_no_hmac_is_kept_where_none_is_checked(
+def test_no_hmac_is_kept_if_fips_is_off_or_host_has_none(
     machine: Machine, word: str, files: list[str]
 ) -> None:
     machine = with_fips(machine, *files, word=word)
@@ -124,7 +126,7 @@ def test_no_hmac_is_kept_where_none_is_checked(
     assert not kept_hmac(machine).exists()
 
 
-def test_digest_without_a_name_stays_so(machine: Machine) -> None:
+def test_hmac_file_without_file_name_is_copied_unchanged(machine: Machine) -> None:
     write(machine.host.root, BESIDE, f"{'a' * 64}\n")
     machine = with_fips(machine)
     machine.pin()
@@ -136,7 +138,7 @@ def test_boot_set_with_a_broken_hmac_is_not_kept(machine: Machine, text: str) ->
     write(machine.host.root, BESIDE, text)
     with pytest.raises(VaultError, match="would halt in FIPS mode"):
         with_fips(machine).pin()
-    assert boot_sets.kept(machine.host) == ()
+    assert boot_sets.list_kept(machine.host) == ()
 
 
 def test_changed_hmac_is_damage_and_is_repaired_without_the_package(machine: Machine) -> None:
@@ -151,7 +153,7 @@ def test_changed_hmac_is_damage_and_is_repaired_without_the_package(machine: Mac
     assert initrd_accepts(machine)
 
 
-def test_hmac_that_is_lost_everywhere_stays_damage(machine: Machine) -> None:
+def test_repair_fails_if_hmac_is_missing_from_vault_and_host(machine: Machine) -> None:
     machine = with_fips(machine, BESIDE)
     machine.pin()
     kept_hmac(machine).unlink()
@@ -160,7 +162,7 @@ def test_hmac_that_is_lost_everywhere_stays_damage(machine: Machine) -> None:
         repair(machine)
 
 
-def test_known_good_of_an_earlier_release_gets_its_hmac(machine: Machine) -> None:
+def test_repair_adds_hmac_to_known_good_kept_by_older_trialboot(machine: Machine) -> None:
     machine = with_fips(machine, BESIDE)
     machine.pin()
     kept_hmac(machine).unlink()
@@ -174,7 +176,7 @@ def test_known_good_of_an_earlier_release_gets_its_hmac(machine: Machine) -> Non
     assert initrd_accepts(machine)
 
 
-def test_systemd_boot_with_dracut_is_refused(tmp_path: Path) -> None:
+def test_fips_with_systemd_boot_and_dracut_is_refused(tmp_path: Path) -> None:
     machine = with_fips(systemd_boot(tmp_path))
     write(tmp_path, "/proc/cmdline", "ro fips=1\n")
     loader = machine.loader

@@ -14,7 +14,7 @@ from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.trial.actions import ForgetOnce, Unpin
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.host.door import Host
-from trialboot.loaders.choice import loader_to_give_back
+from trialboot.loaders.choice import find_loader_to_unpin
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_bls import GrubBls
 from trialboot.loaders.menu_files import read_menu
@@ -64,7 +64,7 @@ def is_the_hosts_own(root: Path) -> bool:
 
 @pytest.mark.parametrize("work", [pin.work, uninstall.work])
 @every_unknown
-def test_the_loader_is_given_back_whatever_the_menu_is(
+def test_boot_loader_is_restored_even_with_unparsable_menu(
     tmp_path: Path, path: str, text: str, work: Callable[[Host], None]
 ) -> None:
     node = held_node(tmp_path, path, text)
@@ -74,7 +74,7 @@ def test_the_loader_is_given_back_whatever_the_menu_is(
 
 
 @every_unknown
-def test_a_removal_leaves_the_one_shot_of_somebody_else(
+def test_uninstall_keeps_one_shot_set_by_someone_else(
     tmp_path: Path, path: str, text: str
 ) -> None:
     node = held_node(tmp_path, path, text)
@@ -89,7 +89,7 @@ def test_a_removal_leaves_the_one_shot_of_somebody_else(
 
 
 @pytest.mark.parametrize("effects", range(30))
-def test_after_a_power_cut_it_is_given_back_all_the_same(tmp_path: Path, effects: int) -> None:
+def test_boot_loader_restore_completes_after_power_cut(tmp_path: Path, effects: int) -> None:
     node = held_node(tmp_path, *NOT_UNDERSTOOD["break"])
     try:
         with power_for(effects, tmp_path):
@@ -101,7 +101,7 @@ def test_after_a_power_cut_it_is_given_back_all_the_same(tmp_path: Path, effects
     assert is_the_hosts_own(tmp_path)
 
 
-def test_a_loader_that_cannot_be_given_back_is_told_and_given_back_later(tmp_path: Path) -> None:
+def test_failed_boot_loader_restore_raises_and_succeeds_on_retry(tmp_path: Path) -> None:
     node = held_node(tmp_path, *NOT_UNDERSTOOD["break"])
     node.mkconfig.refuse = "grub-script-check"
     for _ in range(2):
@@ -117,7 +117,7 @@ def test_a_loader_that_cannot_be_given_back_is_told_and_given_back_later(tmp_pat
     assert is_the_hosts_own(tmp_path)
 
 
-def test_boot_entries_are_given_back_too(tmp_path: Path) -> None:
+def test_bls_known_good_entry_is_removed_even_with_unparsable_menu(tmp_path: Path) -> None:
     host = controlled_fedora(tmp_path)
     entry = tmp_path / f"boot/loader/entries/{KNOWN_GOOD}.conf"
     menu = tmp_path / "boot/grub2/grub.cfg"
@@ -125,11 +125,11 @@ def test_boot_entries_are_given_back_too(tmp_path: Path) -> None:
     menu.write_text(f"{menu.read_text()}\nfor x in 1 2; do break; done\n")
     assert isinstance(read_menu(host.host), Unknown)
     for _ in range(2):
-        loader = loader_to_give_back(host.host, read_menu(host.host))
+        loader = find_loader_to_unpin(host.host, read_menu(host.host))
         assert loader == GrubBls(host.host)
         loader.remove()
         assert not entry.exists()
 
 
-def test_a_host_without_a_loader_has_none_to_give_back(tmp_path: Path) -> None:
-    assert isinstance(loader_to_give_back(Host(root=tmp_path), Unknown("")), Unknown)
+def test_loader_to_restore_is_unknown_on_host_without_boot_loader(tmp_path: Path) -> None:
+    assert isinstance(find_loader_to_unpin(Host(root=tmp_path), Unknown("")), Unknown)

@@ -9,10 +9,10 @@ from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import EntryId
 from trialboot.core.file_tree import tree_identity
 from trialboot.core.trial.values import Choice
-from trialboot.host.hashes import file_sha256, read_tree
+from trialboot.host.hashes import file_sha256, hash_tree
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.systemd_boot import SystemdBoot
-from trialboot.workers.keeping import keep, keep_again
+from trialboot.workers.keeping import keep_entry_boot_set, repair_kept_boot_set
 from trialboot.writers import store
 from trialboot.writers.vault import boot_sets, parts
 
@@ -22,7 +22,9 @@ def test_device_tree_of_the_entry_is_kept(node):
     menu = node.host.read_text("/boot/grub/grub.cfg")
     node.write("/boot/grub/grub.cfg", menu.replace("initrd\t", "devicetree /board.dtb\ninitrd\t"))
     boot_set = replace(node.boot_set(), devicetree=file_sha256(tree))
-    keep(node.host, Grub(node.host), Choice(entry=EntryId(OLD), boot_set=boot_set), {})
+    keep_entry_boot_set(
+        node.host, Grub(node.host), Choice(entry=EntryId(OLD), boot_set=boot_set), {}
+    )
     kept = parts.boot_files(node.host, boot_set.fingerprint)
     assert node.host.read_text(kept.devicetree) == "tree"
 
@@ -37,19 +39,21 @@ def test_unified_image_is_kept_although_a_power_cut_left_unpacked_files(tmp_path
         kernel=hashlib.sha256(b"kernel").hexdigest(),
         initrd=hashlib.sha256(b"initrd").hexdigest(),
         modules="",
-        firmware=tree_identity(read_tree(tmp_path / "lib/firmware")),
+        firmware=tree_identity(hash_tree(tmp_path / "lib/firmware")),
         command_line="ro",
     )
-    keep(made.host, SystemdBoot(made.host), Choice(entry=EntryId("a.efi"), boot_set=boot_set), {})
-    assert boot_sets.kept(made.host) == (boot_set.fingerprint,)
+    keep_entry_boot_set(
+        made.host, SystemdBoot(made.host), Choice(entry=EntryId("a.efi"), boot_set=boot_set), {}
+    )
+    assert boot_sets.list_kept(made.host) == (boot_set.fingerprint,)
 
 
 def test_boot_set_is_kept_again_from_the_vault_alone_and_its_hashes_are_cached(node):
     boot_set, grub, cache = node.boot_set(), Grub(node.host), {}
-    keep(node.host, grub, Choice(entry=EntryId(OLD), boot_set=boot_set), {})
+    keep_entry_boot_set(node.host, grub, Choice(entry=EntryId(OLD), boot_set=boot_set), {})
     (parts.boot_folder(node.host, boot_set.fingerprint) / parts.SECOND).unlink()
     for kernel in (node.root / "boot").glob("vmlinuz-*"):
         kernel.unlink()
-    keep_again(node.host, grub, boot_set, cache, "its second initrd is gone")
+    repair_kept_boot_set(node.host, grub, boot_set, cache, "its second initrd is gone")
     boot_sets.verify(node.host, boot_set.fingerprint)
     assert hashlib.sha256(b"old firmware").hexdigest() in cache.values()

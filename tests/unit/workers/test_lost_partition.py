@@ -13,13 +13,13 @@ from tests.unit.workers.pinned_node import Node
 from tests.unit.workers.standstill_systemd import REBOOT, Systemd
 from trialboot.core.errors import HostError, LoaderError, VaultError
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.loaders.efi import format_number
+from trialboot.core.loaders.efi import format_boot_number
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Decision
 from trialboot.core.words import Phase
 from trialboot.loaders.one_shots.efi_variable import set_variable
-from trialboot.nextboot.boot_marks import MARKS, read_foretold
-from trialboot.nextboot.way_back import boot_partitions, lost_partition
+from trialboot.nextboot.boot_marks import MARKS, read_boot_prediction
+from trialboot.nextboot.way_back import boot_partitions, unmounted_boot_partition
 from trialboot.workers import snapshot, standstill, take_turn
 from trialboot.writers import store
 from trialboot.writers.vault import parts
@@ -72,7 +72,7 @@ def restart(node, boot):
     write(node.root, f"{MARKS}/{boot}.mark", "end\n")
 
 
-def test_it_is_known_to_be_on_trial(node):
+def test_running_candidate_is_identified_without_boot_partition(node):
     snapshot.work(node.host)
     outlook = store.load(node.host, store.OUTLOOK, Outlook)
     assert outlook.running == node.new
@@ -84,13 +84,13 @@ def test_it_is_known_to_be_on_trial(node):
     assert isinstance(store.load(node.host, store.OUTLOOK, Outlook).running, Unknown)
 
 
-def test_it_is_left_by_what_the_last_shutdown_saw(node, capsys):
+def test_rollback_relies_on_default_recorded_at_last_shutdown(node, capsys):
     for _ in range(2):
         node.do("secure")
         assert "a restart ends on the known-good, as the last" in capsys.readouterr().err
 
 
-def test_it_is_left_where_it_stands_still(node, capsys):
+def test_stalled_candidate_without_boot_partition_is_rebooted_only_once(node, capsys):
     systemd = Systemd(node.host.run)
     trial = store.read_trial(node.host)
     store.save_decision(node.host, Decision(trial=replace(trial, phase=Phase.ARMED)))
@@ -102,15 +102,15 @@ def test_it_is_left_where_it_stands_still(node, capsys):
     assert "this may not be the first boot since" in capsys.readouterr().out
 
 
-def test_its_own_shutdown_says_nothing_of_a_menu_that_it_cannot_read(node, capsys):
+def test_shutdown_without_boot_partition_keeps_earlier_boot_prediction(node, capsys):
     node.decide("secure")
-    before = read_foretold(node.host, BootId("next"))
+    before = read_boot_prediction(node.host, BootId("next"))
     take_turn.work(node.host)
     assert capsys.readouterr().out == ""
-    assert read_foretold(node.host, BootId("next")) == before
+    assert read_boot_prediction(node.host, BootId("next")) == before
 
 
-def test_nothing_is_kept_or_set_meanwhile(node):
+def test_pin_and_repair_fail_while_boot_partition_is_unmounted(node):
     with pytest.raises(VaultError, match="is not mounted in this boot: nothing can be kept"):
         node.do("pin")
     with pytest.raises(LoaderError, match="is not mounted in this boot: the boot loader's"):
@@ -130,7 +130,7 @@ def left_no_mark(node):
 
 
 def is_for_the_firmware(node):
-    Firmware(node.root).put("BootNext", format_number(7))
+    Firmware(node.root).put("BootNext", format_boot_number(7))
 
 
 def is_at_work(node):
@@ -147,7 +147,7 @@ def is_at_work(node):
         (is_at_work, r"a file system check \(e2fsck\) must not be cut off"),
     ],
 )
-def test_in_doubt_it_stays(node, change, why):
+def test_rollback_is_refused_if_next_boot_is_uncertain_or_fsck_runs(node, change, why):
     change(node)
     with pytest.raises((HostError, LoaderError), match=why):
         node.do("secure")
@@ -169,7 +169,7 @@ def has_an_edited_entry(node):
 
 @pytest.mark.parametrize("change", [has_lost_its_kernel, has_an_edited_entry, None])
 @pytest.mark.parametrize("make", PLACES)
-def test_what_the_shutdown_did_not_see_is_not_relied_on(tmp_path, make, change):
+def test_rollback_is_refused_unless_last_shutdown_verified_known_good(tmp_path, make, change):
     """Without a change the power went, and nobody looked."""
     node = armed(make, tmp_path)
     if change:
@@ -184,7 +184,7 @@ def test_what_the_shutdown_did_not_see_is_not_relied_on(tmp_path, make, change):
     ("name", "value"),
     [("LoaderEntryOneShot", "x.conf"), ("LoaderEntryDefault", "x.conf")],
 )
-def test_what_somebody_tells_systemd_boot_meanwhile_is_heeded(tmp_path, name, value):
+def test_rollback_is_refused_if_efi_variable_selects_another_entry(tmp_path, name, value):
     node = armed(machines.systemd_boot, tmp_path)
     take_turn.work(node.host)
     start(node, "boot/efi")
@@ -193,7 +193,7 @@ def test_what_somebody_tells_systemd_boot_meanwhile_is_heeded(tmp_path, name, va
         node.do("secure")
 
 
-def test_variables_that_cannot_be_seen_are_as_they_were(tmp_path):
+def test_rollback_proceeds_if_efivarfs_is_unavailable(tmp_path):
     """A kernel without its modules has no efivarfs either."""
     node = armed(machines.systemd_boot, tmp_path)
     take_turn.work(node.host)
@@ -212,12 +212,14 @@ def test_menu_and_kept_boot_sets_may_have_a_partition_each(tmp_path):
     assert boot_partitions(node.host) == ("/boot", "/boot/efi")
 
 
-def test_an_automount_that_fails_shows_no_partition(tmp_path):
+def test_failed_automount_counts_as_lost_partition(tmp_path):
     node = armed(machines.systemd_boot, tmp_path)
     take_turn.work(node.host)
     start(node, "boot/efi")
     mounts = (tmp_path / MOUNTS[1:]).read_text()
     write(tmp_path, MOUNTS, f"{mounts}30 22 0:30 / /boot/efi rw - autofs systemd-1 rw\n")
-    assert lost_partition(node.host) == "/boot/efi"
+    assert unmounted_boot_partition(node.host) == "/boot/efi"
     write(tmp_path, MOUNTS, "")
-    assert lost_partition(node.host) == "", "where no mounts can be read nothing is known"
+    assert unmounted_boot_partition(node.host) == "", (
+        "where no mounts can be read nothing is known"
+    )

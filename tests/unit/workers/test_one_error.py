@@ -42,7 +42,7 @@ TOLD = "this reboot tries|may boot without|is not known|cannot be read|may not b
 
 
 @pytest.mark.deep
-def test_after_one_error_the_host_boots_what_it_did_or_what_was_decided(tmp_path, capsys):
+def test_single_io_error_leaves_old_or_intended_boot_entry_next(tmp_path, capsys):
     seen, wrong = set(), []
     for number, (make, (job, before, end)) in enumerate(CASES):
         root, copy = tmp_path / f"{number}", tmp_path / f"{number} as it was"
@@ -93,6 +93,6 @@ def after_all(node, job, end, own):
         yield f"boots {node.boots()} at last"
     node.do("disarm")
     for each in (node.good, node.new):
-        boot_sets.drop(node.host, each.boot_set.fingerprint)
+        boot_sets.delete_boot_set(node.host, each.boot_set.fingerprint)
     now = node.files()
     yield from (f"{path} is another" for path in {*now, *own} if now.get(path) != own.get(path))

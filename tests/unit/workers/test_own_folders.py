@@ -12,7 +12,7 @@ from tests.unit.loaders.kexec_host import ALL_ON_RAID, ALLOWED
 from tests.unit.loaders.own_block_host import raid_node
 from tests.unit.workers.standing import menu_of, older_and_own
 from trialboot.config import PATH as CONFIG
-from trialboot.core.loaders.menu import KNOWN_GOOD, Resolved, next_entry
+from trialboot.core.loaders.menu import KNOWN_GOOD, ResolvedEntry, next_entry
 from trialboot.core.trial.actions import BootOnce, ForgetOnce, Keep, PinKnownGood, Unpin
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.host.door import Host
@@ -95,13 +95,15 @@ def everything(host: Host) -> dict[str, bytes | None]:
 
 
 @each_host
-def test_no_folder_of_ours_stays(tmp_path: Path, make: Callable[[Path], Host]) -> None:
+def test_disarm_leaves_no_trialboot_files_or_directories(
+    tmp_path: Path, make: Callable[[Path], Host]
+) -> None:
     host = make(tmp_path)
     before = everything(host)
     for _ in range(2):
         arm(host)
         reached = next_entry(menu_of(host))
-        assert isinstance(reached, Resolved)
+        assert isinstance(reached, ResolvedEntry)
         assert reached.entry.id != KNOWN_GOOD
         assert menu_of(host).known_good
         disarm(host)
@@ -111,7 +113,7 @@ def test_no_folder_of_ours_stays(tmp_path: Path, make: Callable[[Path], Host]) -
 @pytest.mark.deep
 @pytest.mark.parametrize("work", [arm, disarm])
 @pytest.mark.parametrize("make", [grub, boot_entries, systemd_boot])
-def test_nothing_of_ours_stays_after_a_power_cut(
+def test_disarm_after_power_cut_leaves_no_trialboot_files(
     tmp_path: Path, make: Callable[[Path], Host], work: Callable[[Host], None]
 ) -> None:
     for cut in every_cut(tmp_path):
@@ -128,7 +130,9 @@ def test_nothing_of_ours_stays_after_a_power_cut(
 
 
 @each_host
-def test_a_folder_with_anything_in_it_stays(tmp_path: Path, make: Callable[[Path], Host]) -> None:
+def test_disarm_keeps_directories_containing_foreign_files(
+    tmp_path: Path, make: Callable[[Path], Host]
+) -> None:
     host = make(tmp_path)
     before = everything(host)
     arm(host)

@@ -38,7 +38,7 @@ from trialboot.core.file_tree import tree_identity
 from trialboot.core.gate.board import Waiting
 from trialboot.core.loaders.grub import format_environment
 from trialboot.core.loaders.kept_boot import KeptBoot
-from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, Resolved, next_entry
+from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, ResolvedEntry, next_entry
 from trialboot.core.protection import Protection
 from trialboot.core.trial.actions import (
     Action,
@@ -56,10 +56,10 @@ from trialboot.core.trial.actions import (
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.values import Choice, Condemned, Decision, Drill, Failure, Trial
 from trialboot.core.words import Level, Phase
-from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, read_tree
+from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.interface import Loader
-from trialboot.loaders.menu_files import host_path
+from trialboot.loaders.menu_files import to_host_path
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
 from trialboot.loaders.systemd_boot import SystemdBoot
 from trialboot.workers import pin, uninstall
@@ -104,7 +104,7 @@ def perform(node: Node, *actions: Action) -> list[tuple[Any, ...]]:
     loader = Recorder(node)
     known: Loader = loader
     for action in actions:
-        pin.perform(node.host, known, action, {})
+        pin.perform_action(node.host, known, action, {})
     return loader.done
 
 
@@ -112,18 +112,18 @@ def keep(node: Node) -> Keep:
     return Keep(node.boot_set(), EntryId(OLD))
 
 
-def test_keeping_puts_an_entrys_files_into_the_vault_and_needs_the_entry_no_more(
+def test_keep_stores_files_in_vault_and_can_be_repeated_without_menu(
     node: Node,
 ) -> None:
     wanted = keep(node)
     for _ in range(2):
         assert perform(node, wanted) == []
-        assert boot_sets.kept(node.host) == (wanted.boot_set.fingerprint,)
+        assert boot_sets.list_kept(node.host) == (wanted.boot_set.fingerprint,)
         boot_sets.verify(node.host, wanted.boot_set.fingerprint)
         (node.root / "boot/grub/grub.cfg").unlink(missing_ok=True)
 
 
-def test_a_damaged_boot_set_is_not_taken_for_kept(node: Node) -> None:
+def test_keep_fails_if_existing_vault_copy_is_damaged(node: Node) -> None:
     wanted = keep(node)
     perform(node, wanted)
     kept = node.root / "boot/trialboot" / wanted.boot_set.fingerprint / "vmlinuz"
@@ -132,27 +132,27 @@ def test_a_damaged_boot_set_is_not_taken_for_kept(node: Node) -> None:
         perform(node, wanted)
 
 
-def test_files_that_are_no_longer_the_boot_set_are_not_kept(node: Node) -> None:
+def test_keep_fails_if_initrd_changed_since_snapshot(node: Node) -> None:
     wanted = keep(node)
     node.write("/boot/initrd.img-6.1.0-56-amd64", "rebuilt")
     with pytest.raises(VaultError, match=r"initrd\.img is not what the boot set"):
         perform(node, wanted)
-    assert boot_sets.kept(node.host) == ()
+    assert boot_sets.list_kept(node.host) == ()
 
 
-def test_an_entry_that_is_gone_is_named(node: Node) -> None:
+def test_keep_of_missing_menu_entry_fails_with_its_name(node: Node) -> None:
     with pytest.raises(VaultError, match="has no entry «gone» any more: nothing to keep"):
         perform(node, Keep(node.boot_set(), EntryId("gone")))
 
 
-def test_an_entry_whose_kernel_is_gone_is_told(node: Node) -> None:
+def test_keep_fails_if_kernel_file_is_missing(node: Node) -> None:
     wanted = keep(node)
     (node.root / "boot/vmlinuz-6.1.0-56-amd64").unlink()
     with pytest.raises(VaultError, match="neither below /boot nor below /"):
         perform(node, wanted)
 
 
-def test_pinning_installs_what_is_kept_and_makes_it_the_default(node: Node) -> None:
+def test_pin_installs_kept_boot_set_and_makes_it_default(node: Node) -> None:
     wanted = keep(node)
     fingerprint = wanted.boot_set.fingerprint
     for _ in range(2):
@@ -162,20 +162,20 @@ def test_pinning_installs_what_is_kept_and_makes_it_the_default(node: Node) -> N
         ]
 
 
-def test_what_is_not_kept_is_not_pinned(node: Node) -> None:
+def test_pin_fails_if_boot_set_is_not_in_vault(node: Node) -> None:
     with pytest.raises(VaultError, match="is not kept"):
         perform(node, PinKnownGood(node.boot_set()))
 
 
 @pytest.mark.parametrize("action", [PinKnownGood, Secure])
-def test_what_is_damaged_is_neither_pinned_nor_rolled_back_to(
+def test_damaged_boot_set_is_neither_pinned_nor_rolled_back_to(
     node: Node, action: type[PinKnownGood | Secure]
 ) -> None:
     good = pinned(node)
     cut_short(node.root / "boot/trialboot" / good.fingerprint / "initrd.img")
     loader = Recorder(node)
     with pytest.raises(VaultError, match=r"initrd\.img"):
-        pin.perform(node.host, loader, action(good), {})
+        pin.perform_action(node.host, loader, action(good), {})
     assert loader.done == []
 
 
@@ -188,7 +188,7 @@ def test_what_is_damaged_is_neither_pinned_nor_rolled_back_to(
         (Unpin(), ("remove",)),
     ],
 )
-def test_the_other_verbs_go_to_the_loader(
+def test_one_shot_and_unpin_actions_are_passed_to_loader(
     tmp_path: Path, action: Action, done: tuple[Any, ...]
 ) -> None:
     assert perform(make_node(tmp_path), action) == [done]
@@ -198,7 +198,7 @@ WISH = DesiredState(cordoned=True, reason="R", message="m", condition="False", b
 
 
 @pytest.mark.parametrize("action", [Tell(WISH), Reboot("worse", BootId("b"))])
-def test_what_is_not_the_pin_workers_is_refused(tmp_path: Path, action: Action) -> None:
+def test_pin_worker_rejects_cluster_and_reboot_actions(tmp_path: Path, action: Action) -> None:
     with pytest.raises(LoaderError, match="is not the pin worker's"):
         perform(make_node(tmp_path), action)
 
@@ -227,7 +227,7 @@ def full_disk(node: Node, monkeypatch: pytest.MonkeyPatch, filled_by: str) -> Di
     return disk
 
 
-def test_where_room_lacks_the_generation_before_goes_first(
+def test_keep_deletes_older_boot_set_when_disk_is_full(
     node: Node, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     older = node.boot_set()
@@ -235,7 +235,7 @@ def test_where_room_lacks_the_generation_before_goes_first(
     wanted = node.boot_set(NEW)
     disk = full_disk(node, monkeypatch, older.fingerprint)
     perform(node, Keep(wanted, EntryId(SIMPLE)))
-    assert boot_sets.kept(node.host) == (wanted.fingerprint,)
+    assert boot_sets.list_kept(node.host) == (wanted.fingerprint,)
     assert disk.asked > 1
     assert capsys.readouterr().err == (
         "the vault needs 1 MiB, /boot has 0 MiB free: remove old kernels, or what else fills its "
@@ -244,19 +244,21 @@ def test_where_room_lacks_the_generation_before_goes_first(
     )
 
 
-def test_the_known_good_never_goes_for_room_and_nothing_is_kept_by_half(
+def test_keep_on_full_disk_spares_known_good_and_leaves_no_partial_copy(
     node: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     good = node.boot_set()
     perform(node, keep(node))
-    pin.perform(node.host, Grub(node.host), PinKnownGood(good), {})
+    pin.perform_action(node.host, Grub(node.host), PinKnownGood(good), {})
     full_disk(node, monkeypatch, good.fingerprint)
     with pytest.raises(
         VaultRoomError, match="the vault needs 1 MiB, /boot has 0 MiB free"
     ) as full:
-        pin.perform(node.host, Grub(node.host), Keep(node.boot_set(NEW), EntryId(SIMPLE)), {})
+        pin.perform_action(
+            node.host, Grub(node.host), Keep(node.boot_set(NEW), EntryId(SIMPLE)), {}
+        )
     assert (full.value.place, full.value.lacks) == ("/boot/trialboot", 1 << 20)
-    assert boot_sets.kept(node.host) == (good.fingerprint,)
+    assert boot_sets.list_kept(node.host) == (good.fingerprint,)
     boot_sets.verify(node.host, good.fingerprint)
     assert not list(node.root.rglob(".*.draft"))
 
@@ -284,21 +286,21 @@ def pinned(node: Node) -> BootSet:
     """Keep and pin a boot set, as it was done when the trial was armed."""
     wanted = keep(node)
     for action in (wanted, PinKnownGood(wanted.boot_set)):
-        pin.perform(node.host, Grub(node.host), action, {})
+        pin.perform_action(node.host, Grub(node.host), action, {})
     return wanted.boot_set
 
 
-def test_a_rollback_is_secured_whatever_was_done_to_default_and_one_shot(node: Node) -> None:
+def test_rollback_resets_changed_default_and_one_shot(node: Node) -> None:
     good = pinned(node)
     Grub(node.host).make_default(EntryId(OLD))
     Grub(node.host).boot_once(EntryId(SIMPLE))
     for _ in range(2):
-        pin.perform(node.host, Grub(node.host), Secure(good), {})
+        pin.perform_action(node.host, Grub(node.host), Secure(good), {})
         assert (reached(node), Grub(node.host).state().once) == (KNOWN_GOOD, "")
 
 
 @pytest.mark.parametrize("block", [None, b"", b"garbage", "as it was"])
-def test_a_block_that_takes_no_write_holds_no_rollback_up_where_it_leads_back(
+def test_read_only_grubenv_does_not_block_rollback_if_known_good_boots(
     node: Node, capsys: pytest.CaptureFixture[str], block: bytes | str | None
 ) -> None:
     good = pinned(node)
@@ -310,32 +312,32 @@ def test_a_block_that_takes_no_write_holds_no_rollback_up_where_it_leads_back(
     else:
         Grub(node.host).boot_once(EntryId(OLD))
         Grub(node.host).forget_once()
-    pin.perform(node.host, ReadOnly(node.host), Secure(good), {})
+    pin.perform_action(node.host, ReadOnly(node.host), Secure(good), {})
     assert capsys.readouterr().err in {"", "before the rollback: grubenv: Read-only file system\n"}
     assert reached(node) == KNOWN_GOOD
 
 
-def test_no_rollback_where_a_restart_would_end_elsewhere_and_that_cannot_be_put_right(
+def test_rollback_is_refused_if_read_only_grubenv_selects_another_entry(
     node: Node,
 ) -> None:
     good = pinned(node)
     Grub(node.host).boot_once(EntryId(OLD))
     with pytest.raises(LoaderError, match=f"a restart would end on «{OLD}»"):
-        pin.perform(node.host, ReadOnly(node.host), Secure(good), {})
+        pin.perform_action(node.host, ReadOnly(node.host), Secure(good), {})
     node.write("/boot/grub/grubenv", format_environment({"saved_entry": "1st"}).decode())
     with pytest.raises(LoaderError, match=r"may not end on the known-good: .*digit"):
-        pin.perform(node.host, ReadOnly(node.host), Secure(good), {})
+        pin.perform_action(node.host, ReadOnly(node.host), Secure(good), {})
 
 
-def test_no_rollback_where_the_entry_names_files_that_are_not_there(node: Node) -> None:
+def test_rollback_is_refused_if_known_good_entry_has_missing_files(node: Node) -> None:
     good = pinned(node)
     menu = node.root / "boot/grub/grub.cfg"
     menu.write_text(menu.read_text().replace(f"{good.fingerprint}/vmlinuz", "gone/vmlinuz"))
     with pytest.raises(LoaderError, match="gone/vmlinuz is neither below /boot nor below /"):
-        pin.perform(node.host, Recorder(node), Secure(good), {})
+        pin.perform_action(node.host, Recorder(node), Secure(good), {})
 
 
-def test_no_rollback_ends_on_an_entry_that_was_edited(node: Node) -> None:
+def test_rollback_rewrites_edited_known_good_entry_or_is_refused(node: Node) -> None:
     """It is written again, also where the environment block takes no write."""
     good = pinned(node)
     menu = node.root / "boot/grub/grub.cfg"
@@ -343,18 +345,18 @@ def test_no_rollback_ends_on_an_entry_that_was_edited(node: Node) -> None:
     menu.write_text(whole.replace(" panic=10 trialboot", " panic=10 mem=64M trialboot"))
     node.mkconfig.refuse = "grub-mkconfig"
     with pytest.raises(LoaderError, match=r"may not end on the known-good: .* adds «mem=64M»"):
-        pin.perform(node.host, Grub(node.host), Secure(good), {})
+        pin.perform_action(node.host, Grub(node.host), Secure(good), {})
     node.mkconfig.refuse = ""
-    pin.perform(node.host, ReadOnly(node.host), Secure(good), {})
+    pin.perform_action(node.host, ReadOnly(node.host), Secure(good), {})
     assert menu.read_text() == whole
 
 
-def test_what_the_next_menu_would_be_made_from_holds_up_no_rollback(node: Node) -> None:
+def test_edited_menu_source_script_does_not_block_rollback(node: Node) -> None:
     good = pinned(node)
     script = node.root / "boot/trialboot/known-good.sh"
     script.write_text(script.read_text().replace("panic=10", "panic=10 mem=64M"))
     node.mkconfig.refuse = "grub-mkconfig"
-    pin.perform(node.host, Grub(node.host), Secure(good), {})
+    pin.perform_action(node.host, Grub(node.host), Secure(good), {})
 
 
 # --- modules, and what apt is told --------------------------------------------------------------
@@ -368,18 +370,18 @@ PROTECTED = f"{APT}/02trialboot-known-good"
 def keep_with_modules(node: Node) -> Keep:
     node.write(f"{TREE}/kernel/toy.ko", "module toy")
     node.write(f"{TREE}/modules.dep", "kernel/toy.ko:\n")
-    tree = read_tree(node.root / TREE, endings=MODULE_ENDINGS)
+    tree = hash_tree(node.root / TREE, endings=MODULE_ENDINGS)
     return Keep(replace(node.boot_set(), modules=tree_identity(tree)), EntryId(OLD))
 
 
-def test_keeping_takes_the_module_tree_of_the_release(node: Node) -> None:
+def test_keep_stores_module_tree_in_vault(node: Node) -> None:
     wanted = keep_with_modules(node)
     perform(node, wanted)
-    kept = node.root / layout.modules_of(wanted.boot_set).lstrip("/")
+    kept = node.root / layout.kept_modules_path(wanted.boot_set).lstrip("/")
     assert sorted(path.name for path in kept.iterdir()) == ["kernel", "modules.dep"]
 
 
-def test_repairing_puts_modules_entry_and_default_back_and_may_be_done_twice(
+def test_repair_restores_modules_entry_and_default_idempotently(
     node: Node, capsys: pytest.CaptureFixture[str]
 ) -> None:
     wanted = keep_with_modules(node)
@@ -432,7 +434,7 @@ def give_errors(path: Path) -> None:
         ("usr/lib/trialboot/kept/{}/firmware/nic/fw.bin", Path.unlink),
     ],
 )
-def test_damaged_files_of_the_known_good_are_kept_anew_from_the_hosts(
+def test_repair_replaces_damaged_vault_files_from_host_copies(
     node: Node, name: str, damage: Callable[[Path], None]
 ) -> None:
     wanted = keep_with_modules(node)
@@ -447,11 +449,13 @@ def test_damaged_files_of_the_known_good_are_kept_anew_from_the_hosts(
             ("make_default", KNOWN_GOOD),
         ]
         boot_sets.verify(node.host, fingerprint)
-    assert (node.root / layout.modules_of(wanted.boot_set).lstrip("/") / "kernel/toy.ko").exists()
+    assert (
+        node.root / layout.kept_modules_path(wanted.boot_set).lstrip("/") / "kernel/toy.ko"
+    ).exists()
     assert not list(node.root.rglob(".*.draft"))
 
 
-def test_what_is_whole_in_the_vault_is_taken_where_the_host_has_something_else_by_now(
+def test_repair_reuses_intact_vault_files_if_host_files_have_changed(
     node: Node,
 ) -> None:
     wanted = keep_with_modules(node)
@@ -472,7 +476,7 @@ def test_what_is_whole_in_the_vault_is_taken_where_the_host_has_something_else_b
     assert (kept / "vmlinuz").exists()
 
 
-def test_all_that_is_lost_is_named(node: Node) -> None:
+def test_failed_repair_lists_all_unrecoverable_parts(node: Node) -> None:
     wanted = keep_with_modules(node)
     perform(node, wanted)
     for folder in ("boot/trialboot", "usr/lib/trialboot/kept"):
@@ -485,7 +489,7 @@ def test_all_that_is_lost_is_named(node: Node) -> None:
         perform(node, Repair(wanted.boot_set))
 
 
-def test_that_modules_were_put_back_stays_known_of_a_boot_set_that_is_kept_anew(
+def test_restored_modules_are_removed_on_drop_even_after_second_repair(
     node: Node,
 ) -> None:
     wanted = keep_with_modules(node)
@@ -496,11 +500,11 @@ def test_that_modules_were_put_back_stays_known_of_a_boot_set_that_is_kept_anew(
     (node.root / "boot/trialboot" / wanted.boot_set.fingerprint / "vmlinuz").unlink()
     perform(node, Repair(wanted.boot_set))
     (node.root / f"boot/vmlinuz-{OLD_RELEASE}").unlink()
-    boot_sets.drop(node.host, wanted.boot_set.fingerprint)
+    boot_sets.delete_boot_set(node.host, wanted.boot_set.fingerprint)
     assert not (node.root / TREE).exists()
 
 
-def test_repairing_gives_up_the_generation_before_where_room_lacks(
+def test_repair_deletes_older_boot_set_when_disk_is_full(
     node: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     wanted, older = keep_with_modules(node), node.boot_set(NEW)
@@ -508,10 +512,10 @@ def test_repairing_gives_up_the_generation_before_where_room_lacks(
     (node.root / "boot/trialboot" / wanted.boot_set.fingerprint / "vmlinuz").unlink()
     full_disk(node, monkeypatch, older.fingerprint)
     perform(node, Repair(wanted.boot_set))
-    assert boot_sets.kept(node.host) == (wanted.boot_set.fingerprint,)
+    assert boot_sets.list_kept(node.host) == (wanted.boot_set.fingerprint,)
 
 
-def test_where_no_room_can_be_made_what_is_damaged_stays_as_it_is(
+def test_repair_changes_nothing_if_no_space_can_be_freed(
     node: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     wanted = keep_with_modules(node)
@@ -521,20 +525,20 @@ def test_where_no_room_can_be_made_what_is_damaged_stays_as_it_is(
     full_disk(node, monkeypatch, wanted.boot_set.fingerprint)
     loader = Recorder(node)
     with pytest.raises(VaultRoomError, match="the vault needs 1 MiB, /boot has 0 MiB free"):
-        pin.perform(node.host, loader, Repair(wanted.boot_set), {})
+        pin.perform_action(node.host, loader, Repair(wanted.boot_set), {})
     assert (loader.done, kept_files(node, wanted.boot_set)) == ([], left)
 
 
-def test_what_is_damaged_repairs_nothing(node: Node) -> None:
+def test_repair_does_not_restore_modules_from_damaged_vault_copy(node: Node) -> None:
     wanted = keep_with_modules(node)
     perform(node, wanted)
     shutil.rmtree(node.root / TREE)
-    (node.root / layout.modules_of(wanted.boot_set).lstrip("/") / "kernel/toy.ko").unlink()
+    (node.root / layout.kept_modules_path(wanted.boot_set).lstrip("/") / "kernel/toy.ko").unlink()
     loader = Recorder(node)
     left = kept_files(node, wanted.boot_set)
     told = "module tree is not what .* this host has its module tree no more: «trialboot observe»"
     with pytest.raises(VaultError, match=told):
-        pin.perform(node.host, loader, Repair(wanted.boot_set), {})
+        pin.perform_action(node.host, loader, Repair(wanted.boot_set), {})
     assert loader.done == []
     assert not (node.root / TREE).exists()
     assert kept_files(node, wanted.boot_set) == left
@@ -546,12 +550,12 @@ def test_entry_and_default_are_repaired_even_where_modules_cannot_be(node: Node)
     perform(node, wanted)
     loader = Recorder(node)
     with pytest.raises(VaultError, match="install its kernel's package again"):
-        pin.perform(node.host, loader, Repair(wanted.boot_set), {})
+        pin.perform_action(node.host, loader, Repair(wanted.boot_set), {})
     assert ("make_default", KNOWN_GOOD) in loader.done
 
 
 @pytest.mark.parametrize("action", [PinKnownGood, Repair])
-def test_autoremove_is_told_of_the_known_good_until_it_is_unpinned(
+def test_known_good_is_protected_from_apt_autoremove_until_unpinned(
     node: Node, action: type[PinKnownGood | Repair]
 ) -> None:
     (node.root / APT).mkdir(parents=True)
@@ -564,7 +568,7 @@ def test_autoremove_is_told_of_the_known_good_until_it_is_unpinned(
     assert not (node.root / PROTECTED).exists()
 
 
-def test_an_apt_that_cannot_be_told_keeps_nothing_from_being_pinned(
+def test_unwritable_apt_config_does_not_block_pin_or_unpin(
     node: Node, capsys: pytest.CaptureFixture[str]
 ) -> None:
     (node.root / PROTECTED).mkdir(parents=True)
@@ -599,7 +603,7 @@ def test_the_worker_arms_a_trial_and_may_be_run_again(node: Node) -> None:
     assert reached(node) == KNOWN_GOOD
 
 
-def test_an_entry_that_has_inherited_our_words_loses_them_before_its_trial(
+def test_inherited_trialboot_arguments_are_stripped_before_trial(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     host = controlled_systemd_boot(tmp_path)
@@ -621,7 +625,7 @@ def test_an_entry_that_has_inherited_our_words_loses_them_before_its_trial(
     )
 
 
-def test_where_room_is_short_the_known_goods_initrd_is_the_first_to_be_a_copy(
+def test_known_good_initrd_is_unshared_first_when_space_is_low(
     node: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     wanted, other = keep(node), Keep(node.boot_set(NEW), EntryId(SIMPLE))
@@ -638,26 +642,26 @@ def test_where_room_is_short_the_known_goods_initrd_is_the_first_to_be_a_copy(
     trial = Trial(known_good=second, previous=first)
     store.save_decision(node.host, Decision(trial=trial, todo=(ForgetOnce(),)))
     pin.work(node.host)
-    assert own_files.shared_initrds(node.host, second.fingerprint) == ()
-    assert len(own_files.shared_initrds(node.host, first.fingerprint)) == 1
+    assert own_files.hard_linked_initrds(node.host, second.fingerprint) == ()
+    assert len(own_files.hard_linked_initrds(node.host, first.fingerprint)) == 1
 
 
-def test_what_is_given_up_leaves_the_vault_unless_the_menu_boots_it(node: Node) -> None:
+def test_give_up_deletes_boot_set_unless_menu_still_boots_it(node: Node) -> None:
     good, other = pinned(node), Keep(node.boot_set(NEW), EntryId(SIMPLE))
     perform(node, other)
     perform(node, GiveUp(good), GiveUp(other.boot_set), GiveUp(other.boot_set))
-    assert boot_sets.kept(node.host) == (good.fingerprint,)
+    assert boot_sets.list_kept(node.host) == (good.fingerprint,)
     assert reached(node) == KNOWN_GOOD
 
 
-def test_an_argument_that_is_no_utf_8_keeps_no_boot_set_in_the_vault(node: Node) -> None:
+def test_non_utf8_kernel_argument_does_not_block_dropping_boot_set(node: Node) -> None:
     pinned(node)
     other = Keep(node.boot_set(NEW), EntryId(SIMPLE))
     perform(node, other)
     script = node.root / "boot/trialboot/known-good.sh"
     script.write_bytes(script.read_bytes().replace(b"quiet", b"place=B\\\xfcro"))
-    boot_sets.drop(node.host, other.boot_set.fingerprint)
-    assert boot_sets.kept(node.host) == (node.boot_set().fingerprint,)
+    boot_sets.delete_boot_set(node.host, other.boot_set.fingerprint)
+    assert boot_sets.list_kept(node.host) == (node.boot_set().fingerprint,)
 
 
 def lose_kernel(node: Node, good: BootSet) -> None:
@@ -675,7 +679,7 @@ def repair(node: Node, trial: Trial) -> str:
     return str(trouble.value)
 
 
-def test_a_default_whose_kernel_is_lost_for_good_is_given_back_to_the_host(node: Node) -> None:
+def test_host_default_is_restored_if_known_good_kernel_is_unrecoverable(node: Node) -> None:
     good = pinned(node)
     kernel = (node.root / f"boot/vmlinuz-{OLD_RELEASE}").read_text()
     lose_kernel(node, good)
@@ -696,7 +700,7 @@ def test_a_default_whose_kernel_is_lost_for_good_is_given_back_to_the_host(node:
 
 
 @pytest.mark.parametrize("drill", [None, Drill(failure=Failure.PANIC, at="t", boot=BootId("b"))])
-def test_with_a_lost_default_only_the_one_shot_of_a_drill_goes(
+def test_restoring_host_default_clears_only_a_drill_one_shot(
     node: Node, drill: Drill | None
 ) -> None:
     good = pinned(node)
@@ -708,7 +712,7 @@ def test_with_a_lost_default_only_the_one_shot_of_a_drill_goes(
 
 
 @pytest.mark.parametrize("make", [controlled_fedora, controlled_systemd_boot])
-def test_other_loaders_give_a_lost_default_back_too(
+def test_bls_and_systemd_boot_restore_host_default_if_known_good_is_lost(
     tmp_path: Path, make: Callable[[Path], BootHost]
 ) -> None:
     host = make(tmp_path).host
@@ -717,7 +721,7 @@ def test_other_loaders_give_a_lost_default_back_too(
     store.save_decision(host, Decision(trial=Trial(known_good=good), todo=todo))
     # Not the kernel: an entry that lacks it is not even in the menu of systemd-boot.
     (entry,) = (each for each in menu_of(host).entries if each.id == older.entry)
-    initrd = host_path(host, entry.initrds[0])
+    initrd = to_host_path(host, entry.initrds[0])
     assert isinstance(initrd, str)
     pin.work(host)
     host.path(initrd).unlink()
@@ -726,12 +730,12 @@ def test_other_loaders_give_a_lost_default_back_too(
     with pytest.raises(VaultError, match=f"the host's own again, with «{own}»"):
         pin.work(host)
     found = next_entry(menu_of(host))
-    assert isinstance(found, Resolved)
+    assert isinstance(found, ResolvedEntry)
     assert (found.entry.id, menu_of(host).known_good) == (own, "")
 
 
 @pytest.mark.parametrize("phase", [phase for phase in Phase if phase is not Phase.STEADY])
-def test_nothing_is_given_back_while_the_hosts_own_default_is_tried_or_has_failed(
+def test_host_default_is_not_restored_during_trial_or_after_failure(
     node: Node, phase: Phase
 ) -> None:
     good = pinned(node)
@@ -742,7 +746,7 @@ def test_nothing_is_given_back_while_the_hosts_own_default_is_tried_or_has_faile
     assert reached(node) == KNOWN_GOOD
 
 
-def test_a_default_that_is_damaged_and_there_is_left(node: Node) -> None:
+def test_damaged_but_present_known_good_stays_default(node: Node) -> None:
     good = pinned(node)
     lose_kernel(node, good)
     node.write(f"/boot/trialboot/{good.fingerprint}/vmlinuz", "damaged")
@@ -750,7 +754,7 @@ def test_a_default_that_is_damaged_and_there_is_left(node: Node) -> None:
     assert reached(node) == KNOWN_GOOD
 
 
-def test_nothing_is_given_back_to_a_default_that_is_not_on_disk_either(node: Node) -> None:
+def test_host_default_is_not_restored_if_it_cannot_boot_either(node: Node) -> None:
     good = pinned(node)
     lose_kernel(node, good)
     (node.root / f"boot/initrd.img-{NEW}").unlink()
@@ -767,7 +771,7 @@ def test_nothing_is_given_back_to_a_default_that_is_not_on_disk_either(node: Nod
     assert reached(node) == KNOWN_GOOD
 
 
-def test_the_worker_takes_all_kept_initrds_off_the_files_of_a_new_dracut(node: Node) -> None:
+def test_hard_linked_initrds_become_copies_once_dracut_is_installed(node: Node) -> None:
     wanted = keep(node)
     perform(node, wanted)
     kept = node.root / "boot/trialboot" / wanted.boot_set.fingerprint / "initrd.img"
@@ -784,7 +788,7 @@ def test_the_worker_takes_all_kept_initrds_off_the_files_of_a_new_dracut(node: N
     assert kept.samefile(host_file)
 
 
-def test_tidying_after_a_trial_leaves_what_somebody_else_boots_once(node: Node) -> None:
+def test_cleanup_after_trial_keeps_one_shot_set_by_someone_else(node: Node) -> None:
     wanted = keep(node)
     work(node, wanted, PinKnownGood(wanted.boot_set))
     EnvironmentBlock(node.host).set(EntryId(OLD))
@@ -793,7 +797,7 @@ def test_tidying_after_a_trial_leaves_what_somebody_else_boots_once(node: Node) 
 
 
 @pytest.mark.parametrize("seen", [True, False])
-def test_what_somebody_boots_once_since_the_snapshot_is_not_overwritten(
+def test_foreign_one_shot_set_after_snapshot_is_not_overwritten(
     node: Node, capsys: pytest.CaptureFixture[str], *, seen: bool
 ) -> None:
     """A one-shot that the snapshot has seen was decided on."""
@@ -840,7 +844,7 @@ def test_without_a_fleet_the_loader_gets_the_one_shot_at_once(tmp_path: Path) ->
         ([], Phase.CONDEMNED),
     ],
 )
-def test_what_waits_is_forgotten_with_the_trial(
+def test_waiting_record_is_deleted_when_trial_is_cancelled_or_ends(
     tmp_path: Path, todo: list[Action], phase: Phase
 ) -> None:
     node = armed_node(tmp_path)
@@ -851,7 +855,7 @@ def test_what_waits_is_forgotten_with_the_trial(
     assert node.waiting() is None
 
 
-def test_what_waits_and_cannot_be_deleted_holds_up_no_rollback(
+def test_undeletable_waiting_record_does_not_block_rollback(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     node = armed_node(tmp_path)
@@ -865,7 +869,7 @@ def test_what_waits_and_cannot_be_deleted_holds_up_no_rollback(
 
 
 @pytest.mark.parametrize("folder", ["/boot/trialboot", "/usr/lib/trialboot/kept"])
-def test_a_vault_that_cannot_be_listed_holds_up_no_way_back(node: Node, folder: str) -> None:
+def test_unlistable_vault_does_not_block_clearing_one_shot(node: Node, folder: str) -> None:
     trial = Trial(known_good=pinned(node), pinned=True)
     Grub(node.host).boot_once(EntryId(SIMPLE))
     store.save_decision(node.host, Decision(trial=trial, todo=(ForgetOnce(),)))
@@ -875,29 +879,29 @@ def test_a_vault_that_cannot_be_listed_holds_up_no_way_back(node: Node, folder: 
     assert reached(node) == KNOWN_GOOD
 
 
-def test_what_cannot_be_tidied_holds_up_no_verdict(
+def test_failure_to_clear_used_one_shot_is_only_logged(
     node: Node, capsys: pytest.CaptureFixture[str]
 ) -> None:
     block = node.root / "boot/grub/grubenv"
     block.unlink(missing_ok=True)
     block.symlink_to("/etc/passwd")
-    pin.perform(node.host, Grub(node.host), ForgetOnce(spent=True), {})
+    pin.perform_action(node.host, Grub(node.host), ForgetOnce(spent=True), {})
     assert "something is left of the one-shot: " in capsys.readouterr().err
 
 
-def test_the_worker_stops_at_the_first_action_that_is_not_its_own(node: Node) -> None:
+def test_pin_worker_stops_at_first_action_meant_for_another_worker(node: Node) -> None:
     work(node, ForgetOnce(), Tell(WISH), BootOnce(EntryId(OLD)))
     assert reached(node) == SIMPLE
 
 
-def test_the_worker_forgets_the_sets_that_nobody_needs(node: Node) -> None:
+def test_worker_deletes_unreferenced_boot_sets_from_vault(node: Node) -> None:
     old = keep(node)
-    boot_sets.keep(node.host, old.boot_set, node.sources())
+    boot_sets.keep_boot_set(node.host, old.boot_set, node.sources())
     good, candidate, stranger = (
         replace(node.boot_set("6.12.117-amd64"), modules=name) for name in ("g", "c", "s")
     )
     for boot_set in (good, candidate, stranger):
-        boot_sets.keep(node.host, boot_set, node.sources("6.12.117-amd64"))
+        boot_sets.keep_boot_set(node.host, boot_set, node.sources("6.12.117-amd64"))
     trial = Trial(
         known_good=good,
         previous=old.boot_set,
@@ -906,10 +910,10 @@ def test_the_worker_forgets_the_sets_that_nobody_needs(node: Node) -> None:
     store.save_decision(node.host, Decision(trial=trial, todo=(ForgetOnce(),)))
     pin.work(node.host)
     needed = {boot_set.fingerprint for boot_set in (good, old.boot_set, candidate)}
-    assert set(boot_sets.kept(node.host)) == needed
+    assert set(boot_sets.list_kept(node.host)) == needed
 
 
-def test_the_worker_leaves_the_record_to_the_daemon(node: Node) -> None:
+def test_worker_does_not_modify_decision_record(node: Node) -> None:
     wanted = keep(node)
     decide(node, wanted)
     before = store.load_decision(node.host)
@@ -920,20 +924,22 @@ def test_the_worker_leaves_the_record_to_the_daemon(node: Node) -> None:
 @pytest.mark.parametrize(
     ("record", "why"), [(None, "there is no record of what to do"), ("{", "decision.json")]
 )
-def test_without_a_record_nothing_is_tidied_away(node: Node, record: str | None, why: str) -> None:
+def test_missing_or_corrupt_record_deletes_nothing_from_vault(
+    node: Node, record: str | None, why: str
+) -> None:
     """It may be of a version that this worker does not know: the daemon still runs the other."""
     work(node, keep(node))
-    kept, place = boot_sets.kept(node.host), node.root / "var/lib/trialboot/decision.json"
+    kept, place = boot_sets.list_kept(node.host), node.root / "var/lib/trialboot/decision.json"
     place.unlink()
     if record is not None:
         place.write_text(record)
     with pytest.raises(StoreError, match=why):
         pin.work(node.host)
-    assert boot_sets.kept(node.host) == kept
+    assert boot_sets.list_kept(node.host) == kept
     assert place.exists() is (record is not None)
 
 
-def test_the_worker_fails_before_it_pins_what_could_not_be_kept(node: Node) -> None:
+def test_failed_keep_stops_worker_before_boot_loader_is_changed(node: Node) -> None:
     other = replace(node.boot_set(), kernel="0" * 64)
     decide(node, Keep(other, EntryId(OLD)), PinKnownGood(other), BootOnce(EntryId(SIMPLE)))
     with pytest.raises(VaultError):
@@ -942,25 +948,25 @@ def test_the_worker_fails_before_it_pins_what_could_not_be_kept(node: Node) -> N
     assert node.mkconfig.ran == []
 
 
-def test_what_was_hashed_stays_known_over_a_run(node: Node) -> None:
+def test_hash_cache_stays_valid_after_keep(node: Node) -> None:
     wanted = keep_with_modules(node)
     before: dict[str, str] = {}
-    read_tree(node.root / TREE, cache=before, endings=MODULE_ENDINGS)
+    hash_tree(node.root / TREE, cache=before, endings=MODULE_ENDINGS)
     hash_cache.save(node.host, before)
     work(node, wanted)
     after: dict[str, str] = {}
-    read_tree(node.root / TREE, cache=after, endings=MODULE_ENDINGS)
+    hash_tree(node.root / TREE, cache=after, endings=MODULE_ENDINGS)
     assert before != after
     assert after.items() <= hash_cache.load(node.host).items()
 
 
-def test_a_cache_that_cannot_be_written_is_no_failure(node: Node) -> None:
+def test_unwritable_hash_cache_does_not_fail_keep(node: Node) -> None:
     (node.root / "var/lib/trialboot/content-cache.json/x").mkdir(parents=True)
     work(node, keep(node))
-    assert boot_sets.kept(node.host) == (node.boot_set().fingerprint,)
+    assert boot_sets.list_kept(node.host) == (node.boot_set().fingerprint,)
 
 
-def test_removing_the_package_gives_autoremove_back_even_where_the_loader_refuses(
+def test_uninstall_removes_apt_protection_even_if_loader_restore_fails(
     node: Node,
 ) -> None:
     (node.root / APT).mkdir(parents=True)
@@ -975,7 +981,7 @@ def test_removing_the_package_gives_autoremove_back_even_where_the_loader_refuse
     assert not (node.root / PROTECTED).exists()
 
 
-def test_removing_the_package_from_a_host_that_was_never_armed_says_nothing(
+def test_uninstall_on_never_armed_host_succeeds_with_unparsable_menu(
     node: Node, capfd: pytest.CaptureFixture[str]
 ) -> None:
     node.write("/boot/grub/grub.cfg", "no menu at all {")
@@ -983,7 +989,7 @@ def test_removing_the_package_from_a_host_that_was_never_armed_says_nothing(
     assert capfd.readouterr() == ("", "")
 
 
-def test_removing_the_package_gives_the_loader_back(node: Node) -> None:
+def test_uninstall_restores_host_default_and_removes_known_good_entry(node: Node) -> None:
     wanted = keep(node)
     work(node, wanted, PinKnownGood(wanted.boot_set), BootOnce(EntryId(OLD)))
     for _ in range(2):
@@ -992,7 +998,7 @@ def test_removing_the_package_gives_the_loader_back(node: Node) -> None:
         assert Grub(node.host).state().known_good == ""
 
 
-def test_a_package_that_is_installed_again_begins_with_the_known_good(node: Node) -> None:
+def test_reinstall_pins_the_earlier_known_good_again(node: Node) -> None:
     """What was condemned may be what the host boots by itself meanwhile."""
     wanted = keep(node)
     work(node, wanted, PinKnownGood(wanted.boot_set))
@@ -1010,14 +1016,14 @@ def test_a_package_that_is_installed_again_begins_with_the_known_good(node: Node
     assert reached(node) == KNOWN_GOOD
 
 
-def test_a_record_without_a_pinned_known_good_stays_as_it_is(node: Node) -> None:
+def test_uninstall_leaves_record_unchanged_if_nothing_is_pinned(node: Node) -> None:
     record = Decision(trial=Trial(known_good=keep(node).boot_set))
     store.save_decision(node.host, record)
     uninstall.work(node.host)
     assert store.read_decision(node.host) == record
 
 
-def test_removing_the_package_leaves_somebodys_one_shot(node: Node) -> None:
+def test_uninstall_keeps_one_shot_set_by_someone_else(node: Node) -> None:
     wanted = keep(node)
     work(node, wanted, PinKnownGood(wanted.boot_set))
     decide(node)
@@ -1028,7 +1034,7 @@ def test_removing_the_package_leaves_somebodys_one_shot(node: Node) -> None:
 
 
 @pytest.mark.parametrize("make", [controlled_fedora, controlled_systemd_boot])
-def test_removing_the_package_gives_other_loaders_back_too(
+def test_uninstall_changes_no_file_on_unarmed_bls_or_systemd_boot_host(
     tmp_path: Path, make: Callable[[Path], BootHost]
 ) -> None:
     host = make(tmp_path).host
@@ -1039,7 +1045,7 @@ def test_removing_the_package_gives_other_loaders_back_too(
     assert menu_of(host).known_good == ""
 
 
-def test_the_parts_of_a_unified_image_are_kept_as_files(tmp_path: Path) -> None:
+def test_uki_is_kept_as_separate_kernel_and_initrd_files(tmp_path: Path) -> None:
     made = controlled_systemd_boot(tmp_path)
     image = image_parts(
         linux=b"kernel", initrd=b"initrd" * 999, cmdline=b"root=UUID=a ro\0", osrel=b"ID=debian\n"
@@ -1050,12 +1056,12 @@ def test_the_parts_of_a_unified_image_are_kept_as_files(tmp_path: Path) -> None:
         kernel=hashlib.sha256(b"kernel").hexdigest(),
         initrd=hashlib.sha256(b"initrd" * 999).hexdigest(),
         modules="",
-        firmware=tree_identity(read_tree(tmp_path / "lib/firmware")),
+        firmware=tree_identity(hash_tree(tmp_path / "lib/firmware")),
         command_line="root=UUID=a ro",
     )
     loader = SystemdBoot(made.host)
     for action in (Keep(wanted, EntryId("a.efi")), PinKnownGood(wanted)):
-        pin.perform(made.host, loader, action, {})
+        pin.perform_action(made.host, loader, action, {})
     kept = tmp_path / "boot/efi/trialboot" / wanted.fingerprint
     assert (kept / "vmlinuz").read_bytes() == b"kernel"
     assert (kept / "initrd.img").read_bytes() == b"initrd" * 999
@@ -1066,19 +1072,19 @@ def test_the_parts_of_a_unified_image_are_kept_as_files(tmp_path: Path) -> None:
     assert ours.arguments.startswith("root=UUID=a ro trialboot.boot=")
     (kept / "vmlinuz").unlink()
     with pytest.raises(VaultError, match="install its kernel's package again"):  # the modules
-        pin.perform(made.host, loader, Repair(wanted), {})
+        pin.perform_action(made.host, loader, Repair(wanted), {})
     assert (kept / "vmlinuz").read_bytes() == b"kernel"
     assert not (tmp_path / "var/lib/trialboot/unpacked").exists()
     other = replace(wanted, release="7.2")
     secure = f"{EFIVARS}/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c"
     made.write(secure, b"\6\0\0\0\1")
     with pytest.raises(VaultError, match="Secure Boot is on"):
-        pin.perform(made.host, loader, Keep(other, EntryId("a.efi")), {})
+        pin.perform_action(made.host, loader, Keep(other, EntryId("a.efi")), {})
     made.write(secure, b"\6\0\0\0\0")
     place.write_bytes(image[:-1024])
     cut = replace(wanted, release="7.1")
     with pytest.raises(VaultError):
-        pin.perform(made.host, loader, Keep(cut, EntryId("a.efi")), {})
+        pin.perform_action(made.host, loader, Keep(cut, EntryId("a.efi")), {})
     assert not (tmp_path / "var/lib/trialboot/unpacked").exists()
 
 

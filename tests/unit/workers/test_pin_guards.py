@@ -101,7 +101,7 @@ def test_package_manager_does_not_delay_the_end_of_a_one_shot_without_the_partit
 def test_failed_write_before_a_rollback_is_reported(armed, capsys):
     node, trial = armed
     with refused_below(node.node.root / "boot", 30), pytest.raises(LoaderError, match=SIMPLE):
-        pin.perform(node.host, Grub(node.host), Secure(trial.known_good), {})
+        pin.perform_action(node.host, Grub(node.host), Secure(trial.known_good), {})
     assert "before the rollback: " in capsys.readouterr().err
 
 
@@ -160,7 +160,7 @@ def test_repair_copies_an_initrd_that_dracut_would_overwrite(armed):
     own = node.node.root / "boot/initrd.img-6.1.0-56-amd64"
     assert kept.samefile(own)
     node.node.write("/usr/bin/dracut", "")
-    pin.perform(node.host, Grub(node.host), Repair(trial.known_good), {})
+    pin.perform_action(node.host, Grub(node.host), Repair(trial.known_good), {})
     assert not kept.samefile(own)
 
 

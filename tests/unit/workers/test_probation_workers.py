@@ -31,7 +31,9 @@ def node(tmp_path: Path) -> Any:
     return made
 
 
-def test_shutdown_leaves_the_guard_as_it_is(node: Any, capsys: pytest.CaptureFixture[str]) -> None:
+def test_shutdown_keeps_one_shot_of_probation_guard(
+    node: Any, capsys: pytest.CaptureFixture[str]
+) -> None:
     take_turn.work(node.host)
     assert (node.boots(), capsys.readouterr().out) == (SIMPLE, "")
 
@@ -42,7 +44,7 @@ def test_shutdown_deletes_the_one_shot_of_an_entry_that_packages_have_changed(no
     assert node.boots() == KNOWN_GOOD
 
 
-def test_removal_deletes_the_one_shot_of_the_guard(node: Any) -> None:
+def test_uninstall_deletes_one_shot_of_probation_guard(node: Any) -> None:
     assert read_menu(node.host).once == SIMPLE
     uninstall.work(node.host)
     assert not read_menu(node.host).once

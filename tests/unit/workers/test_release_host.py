@@ -7,14 +7,14 @@ from tests.unit.loaders.host_folder import pinned
 from trialboot.core.errors import LoaderError
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.loaders.menu_files import read_menu
-from trialboot.workers.release_host import release_host
+from trialboot.workers.release_host import restore_host_configuration
 from trialboot.writers import store
 
 EXTLINUX = "default linux\nlabel linux\n  kernel /vmlinuz\n  append root=/dev/sda2\n"
 
 
 def test_host_that_was_never_pinned_needs_no_boot_loader(tmp_path):
-    release_host(folder_host(tmp_path))
+    restore_host_configuration(folder_host(tmp_path))
     assert list(tmp_path.iterdir()) == []
 
 
@@ -26,7 +26,7 @@ def test_missing_boot_loader_is_an_error_on_a_pinned_host(node, evidence):
         pinned(node)
     (node.root / "boot/grub/grub.cfg").unlink()
     with pytest.raises(LoaderError, match=r"grub\.cfg"):
-        release_host(node.host)
+        restore_host_configuration(node.host)
 
 
 def test_loader_that_is_only_read_is_left_alone(tmp_path):
@@ -35,5 +35,5 @@ def test_loader_that_is_only_read_is_left_alone(tmp_path):
     menu = write(tmp_path, "/boot/extlinux/extlinux.conf", EXTLINUX)
     write(tmp_path, f"{store.STATE}/decision.json", "{")
     assert read_menu(host).untried
-    release_host(host)
+    restore_host_configuration(host)
     assert menu.read_text() == EXTLINUX

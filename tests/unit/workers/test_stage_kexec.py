@@ -17,7 +17,7 @@ from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.trial.values import Choice, Decision, Trial
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
-from trialboot.loaders.one_shots.kexec import KNOWN_BY, Kexec
+from trialboot.loaders.one_shots.kexec import KNOWN_BY, KexecCarrier
 from trialboot.workers import stage_kexec
 from trialboot.writers import store
 
@@ -92,7 +92,7 @@ def down(tmp_path: Path) -> Down:
     return Down(node)
 
 
-def test_the_candidate_is_staged_taken_and_marked(
+def test_reboot_stages_candidate_consumes_one_shot_and_writes_marker(
     down: Down, capsys: pytest.CaptureFixture[str]
 ) -> None:
     down.goes()
@@ -108,17 +108,17 @@ def test_the_candidate_is_staged_taken_and_marked(
     assert "this reboot starts it by kexec" in capsys.readouterr().out
 
 
-def test_two_candidates_are_known_by_two_tokens(down: Down) -> None:
+def test_each_kexec_staging_gets_a_unique_token(down: Down) -> None:
     lines = []
     for _ in range(2):
-        Kexec(down.host).set(EntryId(SIMPLE))
+        KexecCarrier(down.host).set(EntryId(SIMPLE))
         down.goes()
         lines.append(down.linux.staged[-1][1])
     assert lines[0] != lines[1]
 
 
-def test_without_a_candidate_nothing_is_asked(down: Down) -> None:
-    Kexec(down.host).forget()
+def test_nothing_is_staged_without_a_one_shot(down: Down) -> None:
+    KexecCarrier(down.host).forget()
     down.jobs = ""
     down.goes()
     assert not down.marked
@@ -132,7 +132,7 @@ def test_without_a_candidate_nothing_is_asked(down: Down) -> None:
         ("  9 reboot.target stop waiting\n", "the machine does not reboot"),
     ],
 )
-def test_where_it_does_not_reboot_nothing_is_staged(
+def test_nothing_is_staged_unless_shutdown_is_a_reboot(
     down: Down, jobs: str, why: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     down.jobs = jobs
@@ -152,7 +152,7 @@ def test_where_it_does_not_reboot_nothing_is_staged(
         ("/var/lib/trialboot/decision.json", "{", "decision.json"),
     ],
 )
-def test_each_doubt_leaves_the_candidate_waiting(
+def test_unmet_precondition_stages_nothing_and_keeps_one_shot(
     down: Down, file: str, content: str, why: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     down.node.write(file, content)
@@ -161,7 +161,7 @@ def test_each_doubt_leaves_the_candidate_waiting(
     assert why in capsys.readouterr().out
 
 
-def test_who_asked_for_the_firmwares_setup_gets_it(
+def test_reboot_to_firmware_setup_skips_kexec(
     down: Down, capsys: pytest.CaptureFixture[str]
 ) -> None:
     firmware = Firmware(down.node.root)
@@ -180,14 +180,14 @@ def test_who_asked_for_the_firmwares_setup_gets_it(
     assert down.marked
 
 
-def test_a_mark_that_cannot_be_left_takes_it_out_again(down: Down) -> None:
+def test_kernel_is_unstaged_if_marker_cannot_be_written(down: Down) -> None:
     shutil.rmtree(down.node.root / "run/trialboot")
     with pytest.raises(HostError, match="No such file"):
         down.goes()
     assert down.is_untouched()
 
 
-def test_an_initrd_that_is_gone_leaves_it_waiting(
+def test_missing_initrd_stages_nothing_and_keeps_one_shot(
     down: Down, capsys: pytest.CaptureFixture[str]
 ) -> None:
     (down.node.root / f"boot/initrd.img-{KERNEL}").unlink()
@@ -196,14 +196,14 @@ def test_an_initrd_that_is_gone_leaves_it_waiting(
     assert f"initrd.img-{KERNEL}" in capsys.readouterr().out
 
 
-def test_a_kernel_that_refuses_it_leaves_it_waiting(down: Down) -> None:
+def test_rejected_kexec_file_load_keeps_one_shot(down: Down) -> None:
     down.linux.refuses = True
     with pytest.raises(HostError, match="Key was rejected by service"):
         down.goes()
     assert down.is_untouched()
 
 
-def test_a_block_that_cannot_be_written_takes_it_out_again(
+def test_kernel_is_unstaged_if_grubenv_cannot_be_written(
     down: Down, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def full(*_: object) -> None:
@@ -216,7 +216,9 @@ def test_a_block_that_cannot_be_written_takes_it_out_again(
 
 
 @pytest.mark.parametrize("cut", range(6))
-def test_after_a_power_cut_it_waits_or_was_taken(down: Down, cut: int) -> None:
+def test_power_cut_during_staging_leaves_known_good_or_candidate_next(
+    down: Down, cut: int
+) -> None:
     try:
         with power_for(cut, down.node.root):
             down.goes()

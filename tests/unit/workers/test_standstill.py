@@ -56,7 +56,7 @@ def standing(tmp_path: Path) -> Standing:
 # --- leaving ------------------------------------------------------------------------------------
 
 
-def test_it_says_how_to_stop_it_waits_and_reboots(
+def test_stalled_trial_prints_cancel_hint_waits_and_reboots(
     standing: Standing, capsys: pytest.CaptureFixture[str]
 ) -> None:
     record = (standing.node.root / "var/lib/trialboot/decision.json").read_bytes()
@@ -69,7 +69,9 @@ def test_it_says_how_to_stop_it_waits_and_reboots(
     assert (standing.node.root / "var/lib/trialboot/decision.json").read_bytes() == record
 
 
-def test_a_candidate_whose_initrd_and_menu_were_made_anew_is_left(standing: Standing) -> None:
+def test_stalled_candidate_with_regenerated_initrd_and_menu_is_rebooted(
+    standing: Standing,
+) -> None:
     standing.node.write("/boot/initrd.img-6.12.117-amd64", "made anew")
     for file in ("boot/grub/grub.cfg", "proc/cmdline"):
         place = standing.node.root / file
@@ -77,7 +79,7 @@ def test_a_candidate_whose_initrd_and_menu_were_made_anew_is_left(standing: Stan
     assert standing.leave() == [REBOOT]
 
 
-def test_what_changes_while_it_waits_is_heeded(
+def test_disarm_during_grace_period_cancels_reboot(
     standing: Standing, capsys: pytest.CaptureFixture[str]
 ) -> None:
     standing.meanwhile = lambda: standing.node.write(
@@ -136,7 +138,7 @@ def stays(standing: Standing, capsys: pytest.CaptureFixture[str], why: str) -> N
 
 
 @pytest.mark.parametrize(("files", "why"), FILES.values(), ids=FILES)
-def test_a_host_that_is_not_known_to_need_it_is_not_rebooted(
+def test_no_reboot_if_unarmed_state_unreadable_or_host_busy(
     standing: Standing, capsys: pytest.CaptureFixture[str], files: dict[str, str | None], why: str
 ) -> None:
     for path, content in files.items():
@@ -148,21 +150,21 @@ def test_a_host_that_is_not_known_to_need_it_is_not_rebooted(
 
 
 @pytest.mark.parametrize(("properties", "why"), SYSTEMD.values(), ids=SYSTEMD)
-def test_a_boot_that_came_up_or_is_at_work_is_not_left(
+def test_no_reboot_if_boot_completed_or_offline_update_runs(
     standing: Standing, capsys: pytest.CaptureFixture[str], properties: dict[str, str], why: str
 ) -> None:
     standing.systemd.properties.update(properties)
     stays(standing, capsys, why)
 
 
-def test_without_an_answer_of_systemd_nothing_is_done(
+def test_no_reboot_if_systemctl_fails(
     standing: Standing, capsys: pytest.CaptureFixture[str]
 ) -> None:
     standing.systemd.dead = True
     stays(standing, capsys, "exited with 1")
 
 
-def test_what_would_not_end_on_the_whole_known_good_is_not_begun(
+def test_no_reboot_unless_next_boot_is_the_intact_known_good(
     standing: Standing, capsys: pytest.CaptureFixture[str]
 ) -> None:
     grub, root = Grub(standing.node.host), standing.node.root
@@ -177,7 +179,7 @@ def test_what_would_not_end_on_the_whole_known_good_is_not_begun(
     stays(standing, capsys, "the boot loader cannot be read")
 
 
-def test_only_the_candidate_itself_is_left(
+def test_no_reboot_unless_the_candidate_is_running(
     standing: Standing, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """The known-good may end in emergency mode too, before it has drawn any conclusion."""
@@ -203,11 +205,13 @@ def late(standing: Standing, **properties: str) -> list[str]:
     return standing.systemd.done
 
 
-def test_a_daemon_that_waits_for_others_is_started_past_them(standing: Standing) -> None:
+def test_daemon_blocked_by_other_units_is_started_ignoring_dependencies(
+    standing: Standing,
+) -> None:
     assert late(standing, daemon="inactive", job="12", base="active") == [START_ANYWAY]
 
 
-def test_once_the_daemon_runs_nobody_looks_any_more(standing: Standing) -> None:
+def test_late_start_timer_is_stopped_once_daemon_runs(standing: Standing) -> None:
     asked = late(standing, daemon="active", job="", base="active")
     assert asked == ["systemctl stop --no-block trialboot-late-start.timer"]
 
@@ -221,20 +225,22 @@ def test_once_the_daemon_runs_nobody_looks_any_more(standing: Standing) -> None:
         {"daemon": "inactive", "job": "12", "base": "inactive", "finished": "0"},
     ],
 )
-def test_else_nothing_is_done_early_in_a_boot(
+def test_late_start_does_nothing_without_queued_job_or_before_sysinit(
     standing: Standing, properties: dict[str, str]
 ) -> None:
     assert late(standing, **properties) == []
 
 
 @pytest.mark.parametrize("base", ["active", "inactive"])
-def test_a_boot_that_never_ends_stands_still(standing: Standing, base: str) -> None:
+def test_boot_unfinished_after_30_minutes_starts_standstill_service(
+    standing: Standing, base: str
+) -> None:
     standing.node.write("/proc/uptime", "1801.00 1.00\n")
     assert late(standing, daemon="failed", base=base, finished="0") == [PERMISSION]
 
 
 @pytest.mark.parametrize("finished", ["123", ""])
-def test_one_that_has_ended_does_not_however_long_it_is_up(
+def test_finished_or_unknown_boot_does_not_start_standstill_service(
     standing: Standing, finished: str
 ) -> None:
     standing.node.write("/proc/uptime", "1801.00 1.00\n")

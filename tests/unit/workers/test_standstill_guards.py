@@ -9,7 +9,7 @@ from tests.unit.workers.lost_partition import lose_boot_partition
 from tests.unit.workers.standing import stand
 from tests.unit.workers.standstill_systemd import REBOOT, Systemd, line_of
 from trialboot.core.errors import HostError
-from trialboot.loaders.one_shots.kexec import Kexec
+from trialboot.loaders.one_shots.kexec import KexecCarrier
 from trialboot.workers import standstill
 from trialboot.writers import store
 
@@ -51,16 +51,16 @@ def test_unreadable_kernel_prevents_the_reboot(stuck, capsys):
 
 @pytest.mark.parametrize(("token", "done"), [("ours", [REBOOT]), ("another", [])])
 def test_boot_by_kexec_is_left_only_if_it_has_our_token(stuck, token, done):
-    Kexec(stuck.host).consume("ours")
+    KexecCarrier(stuck.host).consume("ours")
     start_by_kexec(stuck, token)
     assert commands(stuck) == done
 
 
 def test_unreadable_kexec_token_prevents_the_reboot(stuck, capsys):
     start_by_kexec(stuck, "ours")
-    stuck.host.path(Kexec(stuck.host).place).mkdir(parents=True)
+    stuck.host.path(KexecCarrier(stuck.host).place).mkdir(parents=True)
     assert commands(stuck) == []
-    assert Kexec(stuck.host).place in capsys.readouterr().out
+    assert KexecCarrier(stuck.host).place in capsys.readouterr().out
 
 
 def test_lost_partition_without_a_record_prevents_the_reboot(stuck, capsys):

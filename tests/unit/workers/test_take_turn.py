@@ -18,8 +18,13 @@ from trialboot.core.trial.values import Decision, Hold
 from trialboot.core.words import Phase
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
-from trialboot.nextboot.boot_marks import FORETOLD, MARKS, foretell, read_foretold
-from trialboot.nextboot.waiting import is_waiting
+from trialboot.nextboot.boot_marks import (
+    FORETOLD,
+    MARKS,
+    read_boot_prediction,
+    save_boot_prediction,
+)
+from trialboot.nextboot.waiting import is_candidate_waiting
 from trialboot.workers import take_turn
 from trialboot.writers import store
 
@@ -33,7 +38,7 @@ def node(tmp_path):
     return made
 
 
-def test_with_permission_the_candidate_boots_once_and_waits_no_more(node, capsys):
+def test_permission_sets_one_shot_and_clears_waiting_record(node, capsys):
     node.is_told(GO)
     take_turn.work(node.host)
     assert (node.boots(), node.waiting()) == (SIMPLE, None)
@@ -50,13 +55,13 @@ def test_without_permission_the_known_good_boots_and_the_console_says_why(node, 
     assert capsys.readouterr().out == f"{IDLE}worker-1 tries it first\n"
 
 
-def test_whoever_did_not_ask_has_no_permission(node, capsys):
+def test_known_good_boots_if_permission_was_not_requested(node, capsys):
     take_turn.work(node.host)
     assert node.boots() == KNOWN_GOOD
     assert "the next boot is the known-good" in capsys.readouterr().out
 
 
-def test_a_one_shot_from_before_the_fleet_is_taken_back_and_waits(tmp_path, capsys):
+def test_one_shot_set_before_joining_fleet_is_cleared_without_permission(tmp_path, capsys):
     node = armed_node(tmp_path)
     trial = node.arm(seen=False)
     take_turn.work(node.host)
@@ -66,30 +71,30 @@ def test_a_one_shot_from_before_the_fleet_is_taken_back_and_waits(tmp_path, caps
     take_turn.work(node.host)
     assert node.boots() == KNOWN_GOOD
     assert isinstance(node.waiting(), Waiting)
-    assert is_waiting(node.host, trial)
+    assert is_candidate_waiting(node.host, trial)
 
 
-def test_a_reboot_that_overtakes_a_hold_boots_the_known_good(tmp_path, capsys):
+def test_reboot_right_after_hold_boots_the_known_good(tmp_path, capsys):
     node = armed_node(tmp_path)
     trial = replace(node.arm(seen=False), hold=Hold(at=NEVER, why="freeze"))
     store.save_decision(node.host, Decision(trial=trial))
     take_turn.work(node.host)
     assert node.boots() == KNOWN_GOOD
     assert "6.12.117-amd64 waits: the operator holds it" in capsys.readouterr().out
-    assert is_waiting(node.host, trial), "it has not failed"
+    assert is_candidate_waiting(node.host, trial), "it has not failed"
 
 
-def test_it_waits_even_where_the_disk_cannot_say_so(tmp_path):
+def test_candidate_waits_even_if_waiting_record_cannot_be_written(tmp_path):
     node = armed_node(tmp_path)
     trial = node.arm(seen=False)
     store.save(node.host, store.MEMBERSHIP, Membership(seen=True))
     node.host.path(f"{store.STATE}/.waiting.json.draft").mkdir()
     take_turn.work(node.host)
     assert (node.boots(), node.waiting()) == (KNOWN_GOOD, None)
-    assert is_waiting(node.host, trial)
+    assert is_candidate_waiting(node.host, trial)
 
 
-def test_what_somebody_else_boots_once_is_never_touched(node, capsys):
+def test_one_shot_set_by_someone_else_is_kept(node, capsys):
     EnvironmentBlock(node.host).set(EntryId(OLD))
     for permission in (GO, WAIT):
         node.is_told(permission)
@@ -99,7 +104,7 @@ def test_what_somebody_else_boots_once_is_never_touched(node, capsys):
         assert "as somebody has set it, and 6.12.117-amd64 waits" in capsys.readouterr().out
 
 
-def test_files_that_packages_have_changed_since_are_not_what_has_permission(node, capsys):
+def test_candidate_with_files_changed_since_arming_is_not_booted(node, capsys):
     node.is_told(GO)
     node.node.write("/boot/initrd.img-6.12.117-amd64", "another one")
     take_turn.work(node.host)
@@ -122,7 +127,7 @@ def test_an_entry_with_a_file_that_is_gone_is_not_tried(node, capsys, file, word
     assert words in capsys.readouterr().out
 
 
-def test_what_is_not_performed_yet_is_not_tried(node, capsys):
+def test_candidate_is_not_booted_while_loader_actions_are_pending(node, capsys):
     node.is_told(GO)
     decision = store.load_decision(node.host)
     store.save_decision(node.host, replace(decision, todo=(BootOnce(EntryId(SIMPLE)),)))
@@ -131,7 +136,7 @@ def test_what_is_not_performed_yet_is_not_tried(node, capsys):
     assert "the boot loader is not set as decided yet" in capsys.readouterr().out
 
 
-def test_where_no_candidate_is_armed_nothing_is_touched_or_told(node, capsys):
+def test_nothing_is_changed_or_printed_without_armed_candidate(node, capsys):
     node.is_told(GO)
     decision = store.load_decision(node.host)
     trial = replace(decision.trial, phase=Phase.TRIAL)
@@ -141,7 +146,7 @@ def test_where_no_candidate_is_armed_nothing_is_touched_or_told(node, capsys):
 
 
 @pytest.mark.parametrize("spoil", ["", "half a record"])
-def test_without_a_record_nothing_is_touched(node, capsys, spoil):
+def test_corrupt_decision_record_leaves_boot_loader_unchanged(node, capsys, spoil):
     node.is_told(GO)
     record = node.host.path(f"{store.STATE}/decision.json")
     record.write_text(spoil)
@@ -149,7 +154,7 @@ def test_without_a_record_nothing_is_touched(node, capsys, spoil):
     assert (node.boots(), capsys.readouterr().out) == (KNOWN_GOOD, "")
 
 
-def test_a_boot_loader_that_cannot_be_read_is_told(node):
+def test_unreadable_boot_menu_raises_loader_error(node):
     node.is_told(GO)
     node.host.path("/boot/grub/grub.cfg").unlink()
     with pytest.raises(LoaderError, match="what this reboot boots is not known"):
@@ -157,7 +162,7 @@ def test_a_boot_loader_that_cannot_be_read_is_told(node):
 
 
 @pytest.mark.parametrize("code", [28, 30])
-def test_a_boot_partition_that_takes_no_write_boots_the_known_good(node, code):
+def test_known_good_boots_if_boot_partition_is_full_or_read_only(node, code):
     node.is_told(GO)
     with (
         refused_below(node.node.root / "boot", code),
@@ -168,7 +173,7 @@ def test_a_boot_partition_that_takes_no_write_boots_the_known_good(node, code):
     assert isinstance(node.waiting(), Waiting)
 
 
-def test_one_that_cannot_stop_waiting_is_not_tried(node):
+def test_candidate_is_not_booted_if_waiting_record_cannot_be_deleted(node):
     """Else it would be tried again after it has failed."""
     node.is_told(GO)
     waiting = node.host.path(store.WAITING)
@@ -181,7 +186,7 @@ def test_one_that_cannot_stop_waiting_is_not_tried(node):
 
 @pytest.mark.parametrize("seen", [True, False])
 @pytest.mark.parametrize("permission", [GO, WAIT])
-def test_after_a_power_cut_it_waits_or_boots_and_is_never_lost(tmp_path, seen, permission):
+def test_candidate_still_waits_or_boots_after_any_power_cut(tmp_path, seen, permission):
     node = armed_node(tmp_path)
     trial = node.arm(seen=seen)
     fingerprint = node.candidate.boot_set.fingerprint
@@ -198,7 +203,7 @@ def test_after_a_power_cut_it_waits_or_boots_and_is_never_lost(tmp_path, seen, p
         if not _is_cut(node, cut):
             break
         assert node.boots() in {KNOWN_GOOD, SIMPLE}
-        assert is_waiting(node.host, trial) or node.boots() == SIMPLE
+        assert is_candidate_waiting(node.host, trial) or node.boots() == SIMPLE
         node.is_told(permission)
     assert node.boots() == (SIMPLE if permission is GO else KNOWN_GOOD)
 
@@ -223,7 +228,7 @@ def test_an_offline_update_boots_the_known_good_and_the_candidate_waits(tmp_path
     (node.node.root / "system-update").symlink_to("/var/lib/system-update")
     take_turn.work(node.host)
     assert node.boots() == KNOWN_GOOD
-    assert is_waiting(node.host, trial)
+    assert is_candidate_waiting(node.host, trial)
     assert "6.12.117-amd64 waits: an offline update needs this boot" in capsys.readouterr().out
     (node.node.root / "system-update").unlink()
     node.is_told(GO)
@@ -231,7 +236,7 @@ def test_an_offline_update_boots_the_known_good_and_the_candidate_waits(tmp_path
     assert (node.boots(), node.waiting()) == (SIMPLE, None), "the reboot after it tries it"
 
 
-def test_a_relabelling_needs_the_boot_only_where_selinux_is_on(tmp_path, capsys):
+def test_autorelabel_postpones_trial_only_if_selinux_is_enabled(tmp_path, capsys):
     """Where it is off, the file is there for good: the candidate would wait for ever."""
     node = armed_node(tmp_path)
     node.arm(seen=False)
@@ -244,18 +249,18 @@ def test_a_relabelling_needs_the_boot_only_where_selinux_is_on(tmp_path, capsys)
     assert "an SELinux relabelling needs this boot" in capsys.readouterr().out
 
 
-def test_what_is_to_boot_is_stored_for_the_next_boot(tmp_path):
+def test_expected_boot_entry_is_recorded_at_shutdown(tmp_path):
     node = armed_node(tmp_path)
     good = node.arm(seen=False).known_good.fingerprint
     take_turn.work(node.host)
-    foretold = read_foretold(node.host, BootId("next"))
+    foretold = read_boot_prediction(node.host, BootId("next"))
     expected = Foretold(boot=node.host.boot_id(), entry=EntryId(SIMPLE), once=True, behind=good)
     assert foretold == expected
     assert node.host.exists(MARKS), "the next boot leaves a mark"
 
 
 @pytest.mark.parametrize("learns", [True, False])
-def test_a_reboot_before_it_is_known_what_runs_hides_no_start_of_the_candidate(tmp_path, learns):
+def test_reboot_before_boot_is_identified_keeps_record_of_candidate_start(tmp_path, learns):
     """Else one that has panicked would count as never started, and be tried again."""
     node = armed_node(tmp_path)
     trial = node.arm(seen=False)
@@ -265,23 +270,23 @@ def test_a_reboot_before_it_is_known_what_runs_hides_no_start_of_the_candidate(t
     if learns:  # but not what it is
         store.save_decision(node.host, Decision(trial=replace(trial, boot="c", running=None)))
     take_turn.work(node.host)
-    assert read_foretold(node.host, BootId("next")).entry == SIMPLE
+    assert read_boot_prediction(node.host, BootId("next")).entry == SIMPLE
 
 
-def test_a_start_that_missed_the_default_is_counted(tmp_path):
+def test_boot_of_other_entry_than_expected_default_is_counted(tmp_path):
     node = armed_node(tmp_path)
     trial = node.arm(seen=False)
     Grub(node.host).forget_once()
     before = Foretold(boot=BootId("before"), entry=KNOWN_GOOD, once=False)
-    foretell(node.host, before)
+    save_boot_prediction(node.host, before)
     steady = replace(trial, phase=Phase.STEADY, candidate=None, running=node.candidate)
     store.save_decision(node.host, Decision(trial=steady))
     take_turn.work(node.host)
     expected = Foretold(boot=node.host.boot_id(), entry=KNOWN_GOOD, once=False, missed=1)
-    assert read_foretold(node.host, BootId("next")) == expected
+    assert read_boot_prediction(node.host, BootId("next")) == expected
 
 
-def test_a_default_that_somebody_has_changed_is_the_known_good_again(tmp_path, capsys):
+def test_shutdown_resets_changed_default_to_known_good(tmp_path, capsys):
     node = armed_node(tmp_path)
     node.arm(seen=False)
     Grub(node.host).forget_once()
@@ -314,14 +319,17 @@ def misled(tmp_path):
 
 def keep(misled, trial):
     loader = Grub(misled.host)
-    assert take_turn.keep_default(misled.host, loader, loader.state(), trial) == loader.state()
+    assert (
+        take_turn.ensure_known_good_default(misled.host, loader, loader.state(), trial)
+        == loader.state()
+    )
 
 
 def default(misled):
     return Grub(misled.host).state().saved
 
 
-def test_the_known_good_is_the_default_again(misled, capsys):
+def test_keep_default_restores_known_good_and_reports_it_once(misled, capsys):
     for _ in range(2):
         keep(misled, store.read_trial(misled.host))
         assert default(misled) == KNOWN_GOOD
@@ -329,14 +337,14 @@ def test_the_known_good_is_the_default_again(misled, capsys):
     assert said == "trialboot: the boot loader had another default: it is the known-good again\n"
 
 
-def test_a_one_shot_stays(misled):
+def test_restoring_default_keeps_the_one_shot(misled):
     Grub(misled.host).boot_once(EntryId(SIMPLE))
     keep(misled, store.read_trial(misled.host))
     menu = Grub(misled.host).state()
     assert (menu.saved, menu.once) == (KNOWN_GOOD, SIMPLE)
 
 
-def test_a_host_whose_loader_is_its_own_keeps_its_default(misled):
+def test_default_is_not_rewritten_if_unpinned_or_in_observe_mode(misled):
     trial = store.read_trial(misled.host)
     keep(misled, replace(trial, pinned=False))
     keep(misled, replace(trial, known_good=None))
@@ -352,7 +360,7 @@ def test_default_is_not_rewritten_while_the_mode_is_unknown(misled, capsys, text
     assert (default(misled), capsys.readouterr().out) == (SIMPLE, "")
 
 
-def test_a_loader_that_cannot_be_written_is_told(misled, capsys):
+def test_failure_to_restore_default_is_reported(misled, capsys):
     trial = store.read_trial(misled.host)
     (misled.root / f"boot/trialboot/{trial.known_good.fingerprint}/vmlinuz").unlink()
     keep(misled, trial)
@@ -368,8 +376,8 @@ class Fading(Grub):
         self.host.path("/boot/grub/grub.cfg").unlink()
 
 
-def test_a_menu_that_cannot_be_read_again_does_not_end_the_work(misled, capsys):
+def test_unreadable_menu_after_restoring_default_is_only_reported(misled, capsys):
     loader, trial = Fading(misled.host), store.read_trial(misled.host)
     menu = loader.state()
-    assert take_turn.keep_default(misled.host, loader, menu, trial) == menu
+    assert take_turn.ensure_known_good_default(misled.host, loader, menu, trial) == menu
     assert "may not be the known-good: " in capsys.readouterr().out

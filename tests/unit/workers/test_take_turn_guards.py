@@ -16,7 +16,7 @@ from trialboot.core.trial.actions import Unpin
 from trialboot.core.trial.values import Decision, Probation, Trial
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
-from trialboot.nextboot.boot_marks import FORETOLD, MARKS, read_foretold
+from trialboot.nextboot.boot_marks import FORETOLD, MARKS, read_boot_prediction
 from trialboot.workers import take_turn
 from trialboot.writers import store
 
@@ -27,7 +27,7 @@ def node(tmp_path):
 
 
 def predicted(node):
-    return read_foretold(node.host, BootId("next")).entry
+    return read_boot_prediction(node.host, BootId("next")).entry
 
 
 def test_default_is_not_restored_while_the_loader_is_being_given_back(node):

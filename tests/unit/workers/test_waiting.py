@@ -4,7 +4,7 @@ import pytest
 
 from tests.fakes.folder import folder_host, write
 from trialboot.core.gate.board import Membership
-from trialboot.nextboot.waiting import asks_others
+from trialboot.nextboot.waiting import needs_fleet_permission
 from trialboot.writers import store
 
 
@@ -23,4 +23,4 @@ def test_node_asks_if_it_has_a_lock_or_uses_a_board(tmp_path, config, seen, asks
     host = folder_host(tmp_path)
     write(tmp_path, "/etc/trialboot/trialboot.toml", config)
     store.MEMBERSHIP.save(host, Membership(seen=seen))
-    assert asks_others(host) is asks
+    assert needs_fleet_permission(host) is asks

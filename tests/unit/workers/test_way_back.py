@@ -18,7 +18,7 @@ from trialboot.writers.vault import parts
 
 @pytest.mark.parametrize("trial", [None, Unknown("not JSON"), Trial()])
 def test_known_good_is_not_whole_if_the_record_names_none(node, trial):
-    assert way_back.why_not_whole(node.host, trial) == "there is no known-good"
+    assert way_back.why_known_good_damaged(node.host, trial) == "there is no known-good"
 
 
 @pytest.mark.parametrize(
@@ -30,20 +30,25 @@ def test_known_good_is_not_whole_if_the_record_names_none(node, trial):
 )
 def test_boot_next_of_the_firmware_prevents_relying_on_the_last_shutdown(node, exists, why):
     lose_boot_partition(node, node.boot_set())
-    assert way_back.why_not_back(node.host, node.boot_set()) == ""
+    assert way_back.why_blind_rollback_unsafe(node.host, node.boot_set()) == ""
     set_boot_next(node.root, exists=exists)
-    assert way_back.why_not_back(node.host, node.boot_set()) == why
+    assert way_back.why_blind_rollback_unsafe(node.host, node.boot_set()) == why
 
 
 def test_known_good_is_behind_the_one_shot_only_if_it_is_kept_and_the_default(tmp_path):
     node = armed_node(tmp_path)
     good = node.arm(seen=False).known_good
     menu = Grub(node.host).state()
-    assert way_back.find_behind(node.host, menu, good) == good.fingerprint
-    assert way_back.find_behind(node.host, menu, None) is None
-    assert way_back.find_behind(node.host, replace(menu, saved=EntryId(SIMPLE)), good) is None
+    assert way_back.verified_fallback_fingerprint(node.host, menu, good) == good.fingerprint
+    assert way_back.verified_fallback_fingerprint(node.host, menu, None) is None
+    assert (
+        way_back.verified_fallback_fingerprint(
+            node.host, replace(menu, saved=EntryId(SIMPLE)), good
+        )
+        is None
+    )
     (parts.boot_folder(node.host, good.fingerprint) / "manifest.json").unlink()
-    assert way_back.find_behind(node.host, menu, good) is None
+    assert way_back.verified_fallback_fingerprint(node.host, menu, good) is None
 
 
 def test_no_partition_is_recorded_if_the_mounts_cannot_be_read(node):
@@ -53,7 +58,7 @@ def test_no_partition_is_recorded_if_the_mounts_cannot_be_read(node):
 
 def test_automount_is_triggered_before_a_partition_counts_as_lost(node, monkeypatch):
     lose_boot_partition(node, node.boot_set())
-    assert way_back.lost_partition(node.host) == "/boot"
+    assert way_back.unmounted_boot_partition(node.host) == "/boot"
     mounts, scandir = node.host.read_text("/proc/self/mountinfo"), os.scandir
 
     def mount_and_list(path):
@@ -62,4 +67,4 @@ def test_automount_is_triggered_before_a_partition_counts_as_lost(node, monkeypa
         return scandir(path)
 
     monkeypatch.setattr(os, "scandir", mount_and_list)
-    assert way_back.lost_partition(node.host) == ""
+    assert way_back.unmounted_boot_partition(node.host) == ""

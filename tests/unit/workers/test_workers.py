@@ -32,7 +32,7 @@ AT = "2026-01-01T00:00:00Z"
 # --- snapshot -----------------------------------------------------------------------------------
 
 
-def test_the_snapshot_worker_leaves_the_outlook_and_the_whole_snapshot(tmp_path: Path) -> None:
+def test_snapshot_worker_stores_outlook_and_full_snapshot(tmp_path: Path) -> None:
     host = debian(tmp_path).host
     snapshot.work(host)
     outlook = store.load(host, store.OUTLOOK, Outlook)
@@ -45,7 +45,7 @@ def test_the_snapshot_worker_leaves_the_outlook_and_the_whole_snapshot(tmp_path:
     assert taken.kernel.release == OLD
 
 
-def test_a_disk_that_takes_no_record_costs_no_outlook(
+def test_outlook_is_stored_even_if_state_directory_is_unwritable(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     host = debian(tmp_path).host
@@ -60,7 +60,7 @@ def test_a_disk_that_takes_no_record_costs_no_outlook(
     assert "snapshot.json cannot be written" in capsys.readouterr().err
 
 
-def test_the_snapshot_worker_leaves_a_record_that_it_cannot_read(tmp_path: Path) -> None:
+def test_snapshot_worker_leaves_corrupt_decision_record_untouched(tmp_path: Path) -> None:
     host = debian(tmp_path)
     place = host.write("/var/lib/trialboot/decision.json", "{")
     snapshot.work(host.host)
@@ -68,7 +68,7 @@ def test_the_snapshot_worker_leaves_a_record_that_it_cannot_read(tmp_path: Path)
     assert isinstance(store.load(host.host, store.OUTLOOK, Outlook), Outlook)
 
 
-def test_the_snapshot_worker_writes_nothing_into_the_loader(tmp_path: Path) -> None:
+def test_snapshot_worker_does_not_modify_boot_files(tmp_path: Path) -> None:
     host = debian(tmp_path)
     before = {p: p.read_bytes() for p in (tmp_path / "boot").rglob("*") if p.is_file()}
     snapshot.work(host.host)
@@ -86,7 +86,7 @@ snapshot.work(folder_host(Path(sys.argv[1])))
 """
 
 
-def test_what_a_stopped_snapshot_worker_has_hashed_is_not_hashed_again(tmp_path: Path) -> None:
+def test_snapshot_worker_saves_hash_cache_on_sigterm(tmp_path: Path) -> None:
     """A disk that needs longer than the unit may take would never be read to the end."""
     machine = debian(tmp_path)
     machine.write("/run/reboot-required", "")
@@ -109,7 +109,7 @@ def test_what_a_stopped_snapshot_worker_has_hashed_is_not_hashed_again(tmp_path:
 # --- render -------------------------------------------------------------------------------------
 
 
-def test_the_render_worker_leaves_a_page_that_everybody_may_read(tmp_path: Path) -> None:
+def test_render_worker_writes_world_readable_metrics_file(tmp_path: Path) -> None:
     host = debian(tmp_path).host
     state_file.write_state(host, state(trial(Phase.STEADY)))
     render.work(host)
@@ -118,7 +118,7 @@ def test_the_render_worker_leaves_a_page_that_everybody_may_read(tmp_path: Path)
     assert page.stat().st_mode & 0o777 == 0o644
 
 
-def test_the_render_worker_without_a_state_says_what_to_do(tmp_path: Path) -> None:
+def test_render_worker_without_state_file_fails_with_hint(tmp_path: Path) -> None:
     with pytest.raises(HostError, match="trialbootd writes it soon after its start"):
         render.work(debian(tmp_path).host)
 
@@ -126,20 +126,20 @@ def test_the_render_worker_without_a_state_says_what_to_do(tmp_path: Path) -> No
 # --- node ---------------------------------------------------------------------------------------
 
 
-def test_the_node_worker_without_a_desired_state_asks_nobody(tmp_path: Path) -> None:
+def test_node_worker_without_desired_state_does_nothing(tmp_path: Path) -> None:
     host = debian(tmp_path)
     node.work(host.host)
     assert (host.ran, host.called) == ([], [])
 
 
-def test_the_node_worker_sets_an_unreadable_wish_aside(tmp_path: Path) -> None:
+def test_node_worker_moves_corrupt_desired_state_aside(tmp_path: Path) -> None:
     host = debian(tmp_path)
     host.write(store.DESIRED, "{")
     with pytest.raises(StoreError, match=r"set aside as .*; the next verdict makes a new one"):
         node.work(host.host)
     left = [path.name for path in (tmp_path / "var/lib/trialboot").iterdir()]
     assert left == ["wish.json.unreadable-20260102T123015Z"]
-    assert store.load_desired(host.host) is None
+    assert store.load_desired_state(host.host) is None
 
 
 # --- the gate of boot-complete.target -----------------------------------------------------------
@@ -156,13 +156,13 @@ def armed(root: Path) -> Debian:
     return host
 
 
-def test_in_observe_mode_nothing_is_held_up(tmp_path: Path) -> None:
+def test_boot_check_passes_immediately_in_observe_mode(tmp_path: Path) -> None:
     host = debian(tmp_path)
     boot_check.work(host.host)
     assert host.clock == 0
 
 
-def test_recordfail_is_not_held_up_unless_the_boot_is_counted(tmp_path: Path) -> None:
+def test_boot_check_does_not_block_grub_recordfail_unless_boot_is_counted(tmp_path: Path) -> None:
     host = armed(tmp_path)
     judge(host, Outcome.WORSE)
     unit = "/usr/lib/systemd/system/grub2-common.service"
@@ -177,7 +177,7 @@ def test_recordfail_is_not_held_up_unless_the_boot_is_counted(tmp_path: Path) ->
         boot_check.work(host.host)
 
 
-def test_a_sound_boot_completes(tmp_path: Path) -> None:
+def test_boot_check_passes_on_sound_verdict(tmp_path: Path) -> None:
     host = armed(tmp_path)
     judge(host, Outcome.SOUND)
     boot_check.work(host.host)
@@ -185,7 +185,9 @@ def test_a_sound_boot_completes(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("outcome", [Outcome.WORSE, Outcome.UNSURE])
-def test_any_other_boot_does_not_complete_and_says_why(tmp_path: Path, outcome: Outcome) -> None:
+def test_boot_check_fails_with_reason_on_worse_or_unsure_verdict(
+    tmp_path: Path, outcome: Outcome
+) -> None:
     host = armed(tmp_path)
     judge(host, outcome)
     with pytest.raises(HostError, match=f"this boot is {outcome}: eBPF a is missing"):
@@ -201,7 +203,7 @@ def spoil(host: Debian) -> None:
     [lambda _: None, spoil, lambda host: judge(host, Outcome.WORSE, NEXT_BOOT)],
     ids=["none", "unreadable", "of another boot"],
 )
-def test_the_gate_waits_for_the_verdict_on_this_boot(
+def test_boot_check_waits_for_verdict_on_current_boot(
     tmp_path: Path, before: Callable[[Debian], None]
 ) -> None:
     host = armed(tmp_path)
@@ -219,7 +221,7 @@ def test_the_gate_waits_for_the_verdict_on_this_boot(
 # --- the load test ------------------------------------------------------------------------------
 
 
-def test_on_a_sound_boot_the_manifest_is_left_also_where_nothing_is_there(tmp_path: Path) -> None:
+def test_sound_boot_writes_object_manifest_even_without_objects(tmp_path: Path) -> None:
     if os.geteuid() != 0:
         pytest.skip("needs root: it walks the loaded programs")
     made = debian(tmp_path)
@@ -233,14 +235,14 @@ def test_on_a_sound_boot_the_manifest_is_left_also_where_nothing_is_there(tmp_pa
 
 
 @pytest.mark.parametrize("outcome", [Outcome.WORSE, Outcome.UNSURE])
-def test_a_boot_that_is_not_sound_teaches_nothing(tmp_path: Path, outcome: Outcome) -> None:
+def test_no_objects_are_kept_on_worse_or_unsure_verdict(tmp_path: Path, outcome: Outcome) -> None:
     host = debian(tmp_path)
     judge(host, outcome)
     keep_objects.work(host.host)
     assert store.load(host.host, MANIFEST, Manifest) is None
 
 
-def test_neither_does_a_boot_without_a_verdict(tmp_path: Path) -> None:
+def test_no_objects_are_kept_without_verdict_on_current_boot(tmp_path: Path) -> None:
     host = debian(tmp_path)
     keep_objects.work(host.host)
     judge(host, Outcome.SOUND, "another boot")
@@ -248,7 +250,7 @@ def test_neither_does_a_boot_without_a_verdict(tmp_path: Path) -> None:
     assert store.load(host.host, MANIFEST, Manifest) is None
 
 
-def test_the_load_test_leaves_a_record_that_everybody_may_read(tmp_path: Path) -> None:
+def test_load_test_worker_writes_world_readable_result(tmp_path: Path) -> None:
     host = debian(tmp_path).host
     load_test.work(host)
     found = store.load(host, RESULT, LoadTest)
@@ -293,7 +295,7 @@ print(codes, os.path.exists(left))
 
 @pytest.mark.host
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root for a mount namespace")
-def test_a_worker_leaves_why_it_failed_until_it_is_run_again() -> None:
+def test_worker_error_file_is_kept_until_next_run() -> None:
     done = subprocess.run(
         [sys.executable, "-c", CHILD, "no room in /boot"],
         env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)},

@@ -32,33 +32,33 @@ def host_with_apt(root: Path) -> Host:
     return Host(root=root)
 
 
-def test_the_known_goods_packages_are_named_and_no_others(host: Host) -> None:
-    apt_protection.protect(host, RELEASE)
+def test_apt_config_protects_only_current_known_good_release(host: Host) -> None:
+    apt_protection.protect_kernel_packages(host, RELEASE)
     text = (host.root / FILE).read_text()
     assert '{ "-6[.]12[.]117[+]deb12-cloud-amd64(-(un)?signed)?$"; };' in text
     assert (host.root / FILE).stat().st_mode & 0o777 == 0o644
-    apt_protection.protect(host, "6.1.0-56-amd64")
+    apt_protection.protect_kernel_packages(host, "6.1.0-56-amd64")
     assert "6[.]12" not in (host.root / FILE).read_text()
 
 
 def test_protecting_twice_writes_once(host: Host) -> None:
-    apt_protection.protect(host, RELEASE)
+    apt_protection.protect_kernel_packages(host, RELEASE)
     inode = (host.root / FILE).stat().st_ino
-    apt_protection.protect(host, RELEASE)
+    apt_protection.protect_kernel_packages(host, RELEASE)
     assert (host.root / FILE).stat().st_ino == inode
 
 
-def test_a_host_without_apt_is_left_alone(tmp_path: Path) -> None:
+def test_nothing_is_written_on_host_without_apt(tmp_path: Path) -> None:
     host = Host(root=tmp_path)
-    apt_protection.protect(host, RELEASE)
-    apt_protection.unprotect(host)
+    apt_protection.protect_kernel_packages(host, RELEASE)
+    apt_protection.unprotect_kernel_packages(host)
     assert list(tmp_path.iterdir()) == []
 
 
-def test_releasing_takes_the_file_away_and_may_be_done_twice(host: Host) -> None:
-    apt_protection.protect(host, RELEASE)
+def test_unprotect_removes_file_and_is_idempotent(host: Host) -> None:
+    apt_protection.protect_kernel_packages(host, RELEASE)
     for _ in range(2):
-        apt_protection.unprotect(host)
+        apt_protection.unprotect_kernel_packages(host)
         assert list((host.root / FILE).parent.iterdir()) == []
 
 
@@ -69,32 +69,32 @@ def test_releasing_takes_the_file_away_and_may_be_done_twice(host: Host) -> None
         *("6.1(x)", "6.1{2}", "6.1[0]", "-6.1", ".6", "6.1é", "6.1\0", "a" * 101, "6.1;#"),
     ],
 )
-def test_a_release_that_could_mean_more_is_refused(host: Host, release: str) -> None:
-    apt_protection.protect(host, RELEASE)
+def test_release_with_unsafe_characters_is_rejected(host: Host, release: str) -> None:
+    apt_protection.protect_kernel_packages(host, RELEASE)
     before = (host.root / FILE).read_bytes()
     with pytest.raises(HostError, match="not a kernel release"):
-        apt_protection.protect(host, release)
+        apt_protection.protect_kernel_packages(host, release)
     assert (host.root / FILE).read_bytes() == before
 
 
-def test_a_folder_that_takes_no_file_is_told(host: Host) -> None:
+def test_unwritable_config_path_raises_host_error(host: Host) -> None:
     (host.root / FILE).mkdir()
     with pytest.raises(HostError, match="02trialboot-known-good"):
-        apt_protection.protect(host, RELEASE)
+        apt_protection.protect_kernel_packages(host, RELEASE)
     with pytest.raises(HostError, match="02trialboot-known-good"):
-        apt_protection.unprotect(host)
+        apt_protection.unprotect_kernel_packages(host)
 
 
 @pytest.mark.parametrize("effects", range(5))
 def test_a_power_cut_leaves_the_old_file_or_the_new_one(host: Host, effects: int) -> None:
-    apt_protection.protect(host, "6.1.0-56-amd64")
+    apt_protection.protect_kernel_packages(host, "6.1.0-56-amd64")
     old = (host.root / FILE).read_bytes()
     try:
         with power_for(effects, host.root):
-            apt_protection.protect(host, RELEASE)
+            apt_protection.protect_kernel_packages(host, RELEASE)
     except PowerCutError:
         assert (host.root / FILE).read_bytes() == old
-    apt_protection.protect(host, RELEASE)
+    apt_protection.protect_kernel_packages(host, RELEASE)
     assert [path.name for path in (host.root / FILE).parent.iterdir()] == [Path(FILE).name]
 
 
@@ -163,16 +163,16 @@ def removable(root: Path) -> set[str]:
 
 
 @needs_apt
-def test_autoremove_takes_the_known_good_only_where_it_is_not_protected(host: Host) -> None:
+def test_autoremove_keeps_known_good_only_while_protected(host: Host) -> None:
     install(host.root, {**KERNELS, **NEWER})
     doomed = {f"linux-{kind}-{r}" for r in KERNELS for kind in ("image", "modules-extra")}
     assert removable(host.root) == doomed
-    apt_protection.protect(host, RELEASE)
+    apt_protection.protect_kernel_packages(host, RELEASE)
     assert doomed - removable(host.root) == {
         f"linux-image-{RELEASE}",
         f"linux-modules-extra-{RELEASE}",
     }
-    apt_protection.unprotect(host)
+    apt_protection.unprotect_kernel_packages(host)
     assert removable(host.root) == doomed
 
 
@@ -190,18 +190,18 @@ NAMES = {
 
 
 @needs_apt
-def test_packages_of_the_release_stay_whatever_they_are_called(host: Host) -> None:
+def test_autoremove_keeps_all_package_name_variants_of_release(host: Host) -> None:
     names = {name.format(RELEASE): stays for name, stays in NAMES.items()}
     # Two newer ones, which apt keeps by itself.
     newer = {f"linux-image-{release}": version for release, version in NEWER.items()}
     install_packages(host.root, {**dict.fromkeys(names, "1"), **newer})
     assert removable(host.root) == set(names)
-    apt_protection.protect(host, RELEASE)
+    apt_protection.protect_kernel_packages(host, RELEASE)
     assert removable(host.root) == {name for name, stays in names.items() if not stays}
 
 
 @needs_apt
-def test_packages_that_have_modules_of_the_release_stay_too(host: Host) -> None:
+def test_autoremove_keeps_packages_that_own_files_of_release(host: Host) -> None:
     """Their names need not tell which kernel they are for: dpkg knows whose files these are."""
     lists = {
         "vendor-nic+x.1": f"/.\n/lib/modules/{RELEASE}/updates/nic.ko\n",
@@ -218,7 +218,7 @@ def test_packages_that_have_modules_of_the_release_stay_too(host: Host) -> None:
     (folder / "No package's name.list").write_text(f"/lib/modules/{RELEASE}/a.ko\n")
     names = [name.partition(":")[0] for name in lists]
     install_packages(host.root, dict.fromkeys(names, "1"))
-    apt_protection.protect(host, RELEASE)
+    apt_protection.protect_kernel_packages(host, RELEASE)
     assert removable(host.root) == {"other-kernel", "vendor-nicxx1"}
     text = (host.root / FILE).read_text()
     assert '{ "^vendor-nic[+]x[.]1$"; };' in text
@@ -226,9 +226,9 @@ def test_packages_that_have_modules_of_the_release_stay_too(host: Host) -> None:
 
 
 @needs_apt
-def test_a_plus_sign_and_a_dot_are_no_pattern(host: Host) -> None:
+def test_plus_sign_in_release_is_matched_literally(host: Host) -> None:
     install(host.root, {"6.1+x": "1-1", "6.11x": "1-2", "6a1+x": "1-3", **NEWER})
-    apt_protection.protect(host, "6.1+x")
+    apt_protection.protect_kernel_packages(host, "6.1+x")
     left = {"6.1+x", "6.11x", "6a1+x"} - {
         name.removeprefix("linux-image-") for name in removable(host.root)
     }
@@ -237,7 +237,7 @@ def test_a_plus_sign_and_a_dot_are_no_pattern(host: Host) -> None:
 
 
 @needs_apt
-def test_a_draft_that_a_power_cut_left_is_not_read(host: Host) -> None:
+def test_apt_ignores_temp_file_left_by_power_cut(host: Host) -> None:
     draft = host.root / f"etc/apt/apt.conf.d/.{Path(FILE).name}.draft"
     draft.write_text('APT::NeverAutoRemove { "^half')
     done = apt(host.root, "apt-config", "dump")
@@ -246,8 +246,8 @@ def test_a_draft_that_a_power_cut_left_is_not_read(host: Host) -> None:
 
 
 @needs_apt
-def test_apt_reads_the_pattern_as_it_was_meant(host: Host) -> None:
-    apt_protection.protect(host, RELEASE)
+def test_apt_config_dump_shows_pattern_unchanged(host: Host) -> None:
+    apt_protection.protect_kernel_packages(host, RELEASE)
     done = apt(host.root, "apt-config", "dump", "--format", "%f %v%n")
     assert (done.returncode, done.stderr) == (0, "")
     pattern = "-6[.]12[.]117[+]deb12-cloud-amd64(-(un)?signed)?$"
@@ -257,9 +257,11 @@ def test_apt_reads_the_pattern_as_it_was_meant(host: Host) -> None:
 @needs_apt
 @settings(deadline=None, max_examples=50)
 @given(release=st.from_regex(r"[A-Za-z0-9][A-Za-z0-9.+~_-]{0,40}", fullmatch=True))
-def test_no_release_breaks_apt(tmp_path_factory: pytest.TempPathFactory, release: str) -> None:
+def test_any_valid_release_yields_config_that_apt_parses(
+    tmp_path_factory: pytest.TempPathFactory, release: str
+) -> None:
     root = tmp_path_factory.mktemp("root")
-    apt_protection.protect(host_with_apt(root), release)
+    apt_protection.protect_kernel_packages(host_with_apt(root), release)
     done = apt(root, "apt-config", "dump")
     assert (done.returncode, done.stderr) == (0, "")
     assert "APT::NeverAutoRemove::" in done.stdout

@@ -9,10 +9,12 @@ from trialboot.writers.dropins import DROP_INS, MARK, DoctorSetting
 
 
 @pytest.mark.parametrize("setting", DoctorSetting)
-def test_a_setting_is_one_file_that_says_whose_it_is(host: Host, setting: DoctorSetting) -> None:
+def test_drop_in_has_trialboot_header_and_put_and_remove_are_idempotent(
+    host: Host, setting: DoctorSetting
+) -> None:
     assert not dropins.is_set(host, setting)
-    assert dropins.put(host, setting)
-    assert not dropins.put(host, setting), "twice is once"
+    assert dropins.write_drop_in(host, setting)
+    assert not dropins.write_drop_in(host, setting), "twice is once"
     text = host.read_text(DROP_INS[setting].path)
     assert text.startswith(f"{MARK} (doctor --set {setting}); ")
     assert text.endswith(DROP_INS[setting].lines)
@@ -23,25 +25,25 @@ def test_a_setting_is_one_file_that_says_whose_it_is(host: Host, setting: Doctor
     assert not any(path.is_file() for path in host.root.rglob("*"))
 
 
-def test_what_somebody_else_wrote_stays(host: Host) -> None:
+def test_foreign_file_is_neither_overwritten_nor_removed(host: Host) -> None:
     path = host.path(DROP_INS[DoctorSetting.WATCHDOG].path)
     path.parent.mkdir(parents=True)
     path.write_text("[Manager]\n")
-    for act in (dropins.put, dropins.remove):
+    for act in (dropins.write_drop_in, dropins.remove):
         with pytest.raises(HostError, match="was not written by trialboot"):
             act(host, DoctorSetting.WATCHDOG)
     assert path.read_text() == "[Manager]\n"
 
 
-def test_an_older_file_of_ours_is_renewed(host: Host) -> None:
+def test_outdated_trialboot_drop_in_is_rewritten(host: Host) -> None:
     path = host.path(DROP_INS[DoctorSetting.PANIC].path)
     path.parent.mkdir(parents=True)
     path.write_text(f"{MARK} once\n")
-    assert dropins.put(host, DoctorSetting.PANIC)
+    assert dropins.write_drop_in(host, DoctorSetting.PANIC)
     assert "panic=10" in path.read_text()
 
 
-def test_a_file_that_cannot_be_written_asks_for_root(host: Host) -> None:
+def test_write_error_suggests_running_as_root(host: Host) -> None:
     (host.root / "etc").write_text("not a folder")
     with pytest.raises(HostError, match="are you root"):
-        dropins.put(host, DoctorSetting.PANIC)
+        dropins.write_drop_in(host, DoctorSetting.PANIC)

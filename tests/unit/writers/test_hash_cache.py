@@ -11,14 +11,14 @@ from trialboot.writers import hash_cache
 FILE = "var/lib/trialboot/content-cache.json"
 
 
-def test_what_was_saved_is_loaded(host: Host) -> None:
+def test_cache_round_trips_with_mode_0600(host: Host) -> None:
     assert hash_cache.load(host) == {}
     hash_cache.save(host, {"1:2:3:4": "abc"})
     assert hash_cache.load(host) == {"1:2:3:4": "abc"}
     assert (host.root / FILE).stat().st_mode & 0o777 == 0o600
 
 
-def test_what_is_known_already_is_not_written_again(host: Host) -> None:
+def test_unchanged_cache_is_not_rewritten(host: Host) -> None:
     hash_cache.save(host, {"1:2:3:4": "abc"})
     before = (host.root / FILE).stat().st_ino
     hash_cache.save(host, {"1:2:3:4": "abc"})
@@ -27,7 +27,7 @@ def test_what_is_known_already_is_not_written_again(host: Host) -> None:
     assert hash_cache.load(host) == {"1:2:3:4": "xyz"}
 
 
-def test_files_that_are_gone_do_not_fill_the_disk(host: Host) -> None:
+def test_oldest_hashes_are_dropped_beyond_size_limit(host: Host) -> None:
     hash_cache.save(host, {str(number): "abc" for number in range(hash_cache.MAX_HASHES + 5)})
     found = hash_cache.load(host)
     assert len(found) == hash_cache.MAX_HASHES
@@ -39,7 +39,7 @@ def test_files_that_are_gone_do_not_fill_the_disk(host: Host) -> None:
     raw=st.one_of(st.binary(), st.sampled_from([b"[]", b"1", b"{", b'{"a": [1]}', b"[" * 9999]))
 )
 @settings(suppress_health_check=[HealthCheck.function_scoped_fixture], deadline=None)
-def test_what_cannot_be_understood_is_nothing(host: Host, raw: bytes) -> None:
+def test_corrupt_cache_file_loads_without_error(host: Host, raw: bytes) -> None:
     place = host.root / FILE
     place.parent.mkdir(parents=True, exist_ok=True)
     place.write_bytes(raw)
@@ -47,7 +47,7 @@ def test_what_cannot_be_understood_is_nothing(host: Host, raw: bytes) -> None:
     assert all(isinstance(word, str) for pair in found.items() for word in pair)
 
 
-def test_a_place_that_takes_no_file_is_told(host: Host) -> None:
+def test_unwritable_cache_path_raises_store_error(host: Host) -> None:
     (host.root / FILE / "x").mkdir(parents=True)
     with pytest.raises(StoreError, match="content-cache"):
         hash_cache.save(host, {})

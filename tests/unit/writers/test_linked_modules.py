@@ -13,10 +13,10 @@ from tests.unit.loaders.host_folder import Node, PowerCutError, make_node, power
 from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import VaultError
 from trialboot.core.file_tree import Tree, tree_identity
-from trialboot.host.hashes import MODULE_ENDINGS, read_tree
-from trialboot.host.module_links import with_linked
+from trialboot.host.hashes import MODULE_ENDINGS, hash_tree
+from trialboot.host.module_links import resolve_external_module_links
 from trialboot.writers.vault import boot_sets, layout, linked_modules, module_trees, remains
-from trialboot.writers.vault.boot_sets import Sources
+from trialboot.writers.vault.boot_sets import BootSetSources
 
 RELEASE, OTHER = "6.1.0-56-amd64", "6.1.0-50-amd64"
 TREE = f"/lib/modules/{RELEASE}"
@@ -33,8 +33,8 @@ class Host:
 
     def read(self) -> tuple[Tree, Tree]:
         """Return the module tree as it is on disk, and with the modules behind its links."""
-        tree = read_tree(self.node.root / TREE.lstrip("/"), endings=MODULE_ENDINGS)
-        return tree, with_linked(self.node.host, TREE, tree, {})
+        tree = hash_tree(self.node.root / TREE.lstrip("/"), endings=MODULE_ENDINGS)
+        return tree, resolve_external_module_links(self.node.host, TREE, tree, {})
 
     def boot_set(self) -> BootSet:
         return replace(self.node.boot_set(), modules=tree_identity(self.read()[1]))
@@ -43,11 +43,11 @@ class Host:
         """Return the boot set as earlier releases named it: by the text of the links."""
         return replace(self.node.boot_set(), modules=tree_identity(self.read()[0]))
 
-    def sources(self) -> Sources:
+    def sources(self) -> BootSetSources:
         return replace(self.node.sources(), modules=TREE)
 
     def kept(self, boot_set: BootSet, name: str = NIC) -> Path:
-        return self.node.root / layout.modules_of(boot_set).lstrip("/") / name
+        return self.node.root / layout.kept_modules_path(boot_set).lstrip("/") / name
 
     def replace_module(self, content: str) -> None:
         """Do as a package manager does with a file."""
@@ -56,12 +56,12 @@ class Host:
         new.replace(self.module)
 
     def identity(self) -> str:
-        kept = boot_sets.kept(self.node.host)
-        return linked_modules.identity_of(self.node.host, kept, RELEASE, *self.read())
+        kept = boot_sets.list_kept(self.node.host)
+        return linked_modules.module_tree_identity(self.node.host, kept, RELEASE, *self.read())
 
     def damage(self, boot_set: BootSet) -> str:
-        tree = read_tree(self.kept(boot_set, ""), endings=MODULE_ENDINGS)
-        return linked_modules.damage_of(self.node.host, boot_set, tree)
+        tree = hash_tree(self.kept(boot_set, ""), endings=MODULE_ENDINGS)
+        return linked_modules.why_kept_modules_damaged(self.node.host, boot_set, tree)
 
 
 @pytest.fixture
@@ -81,7 +81,7 @@ def host(tmp_path: Path) -> Host:
 def earlier(host: Host) -> BootSet:
     """A known-good that an earlier release has kept, with the bare link."""
     boot_set = host.earlier()
-    boot_sets.keep(host.node.host, boot_set, host.sources())
+    boot_sets.keep_boot_set(host.node.host, boot_set, host.sources())
     assert host.kept(boot_set).is_symlink()
     path = host.node.root / "boot/trialboot" / boot_set.fingerprint / "manifest.json"
     values = json.loads(path.read_text())
@@ -90,9 +90,9 @@ def earlier(host: Host) -> BootSet:
     return boot_set
 
 
-def test_the_module_itself_is_kept_and_no_link_that_leads_nowhere(host: Host) -> None:
+def test_vault_stores_symlink_target_and_omits_dangling_symlink(host: Host) -> None:
     boot_set = host.boot_set()
-    boot_sets.keep(host.node.host, boot_set, host.sources())
+    boot_sets.keep_boot_set(host.node.host, boot_set, host.sources())
     assert host.kept(boot_set).samefile(host.module)
     assert not host.kept(boot_set).is_symlink()
     assert not host.kept(boot_set, STALE).is_symlink()
@@ -110,20 +110,20 @@ def test_a_module_on_another_file_system_is_copied(host: Host) -> None:
         host.module.unlink()
         host.module.symlink_to(elsewhere)
         boot_set = host.boot_set()
-        boot_sets.keep(host.node.host, boot_set, host.sources())
+        boot_sets.keep_boot_set(host.node.host, boot_set, host.sources())
     assert host.kept(boot_set).read_text() == "module nic 1"
 
 
-def test_a_module_that_was_replaced_since_it_was_read_is_not_kept(host: Host) -> None:
+def test_linked_module_replaced_since_hashing_is_rejected(host: Host) -> None:
     boot_set = host.boot_set()
     host.replace_module("module nic 2")
     with pytest.raises(VaultError, match="module tree"):
-        boot_sets.keep(host.node.host, boot_set, host.sources())
+        boot_sets.keep_boot_set(host.node.host, boot_set, host.sources())
 
 
-def test_a_purged_tree_gets_the_module_back(host: Host) -> None:
+def test_restoring_purged_tree_includes_linked_module(host: Host) -> None:
     boot_set = host.boot_set()
-    boot_sets.keep(host.node.host, boot_set, host.sources())
+    boot_sets.keep_boot_set(host.node.host, boot_set, host.sources())
     shutil.rmtree(host.node.root / "lib/modules")
     (host.node.root / "lib/modules").mkdir()
     told = module_trees.restore_modules(host.node.host, boot_set)
@@ -133,23 +133,23 @@ def test_a_purged_tree_gets_the_module_back(host: Host) -> None:
 
 
 @pytest.mark.parametrize("lost", ["the vault's", "the host's"])
-def test_a_damaged_boot_set_is_made_anew_from_what_is_whole(host: Host, lost: str) -> None:
+def test_repair_uses_intact_module_tree_from_host_or_vault(host: Host, lost: str) -> None:
     boot_set = host.boot_set()
-    boot_sets.keep(host.node.host, boot_set, host.sources())
+    boot_sets.keep_boot_set(host.node.host, boot_set, host.sources())
     if lost == "the vault's":
         host.kept(boot_set).unlink()
     else:
         host.replace_module("module nic 2")
     places = (remains.kept_sources(host.node.host, boot_set), host.sources())
-    sources = remains.remaining(host.node.host, boot_set, places, {})
-    assert isinstance(sources, Sources)
+    sources = remains.find_intact_sources(host.node.host, boot_set, places, {})
+    assert isinstance(sources, BootSetSources)
     assert (sources.modules == TREE) == (lost == "the vault's")
 
 
 # --- what earlier releases have kept ------------------------------------------------------------
 
 
-def test_what_was_kept_with_a_link_is_valid_and_is_the_same_boot_set(
+def test_legacy_boot_set_with_symlink_verifies_and_keeps_identity(
     host: Host, earlier: BootSet
 ) -> None:
     boot_sets.verify(host.node.host, earlier.fingerprint)
@@ -159,10 +159,12 @@ def test_what_was_kept_with_a_link_is_valid_and_is_the_same_boot_set(
     assert host.identity() == earlier.modules
 
 
-def test_it_gets_its_module_and_keeps_its_name(host: Host, earlier: BootSet) -> None:
+def test_adding_linked_module_to_legacy_boot_set_keeps_fingerprint(
+    host: Host, earlier: BootSet
+) -> None:
     assert host.damage(earlier) == f"the kept {NIC} is only a link to a module of another kernel"
     for _ in range(2):
-        linked_modules.add_linked(host.node.host, earlier, {})
+        linked_modules.keep_linked_modules(host.node.host, earlier, {})
         assert host.kept(earlier).samefile(host.module)
         assert host.damage(earlier) == ""
         boot_sets.verify(host.node.host, earlier.fingerprint)
@@ -174,47 +176,51 @@ def test_it_gets_its_module_and_keeps_its_name(host: Host, earlier: BootSet) -> 
     boot_sets.verify(host.node.host, earlier.fingerprint)
 
 
-def test_it_is_made_anew_from_the_vault_or_from_the_same_module(
+def test_legacy_boot_set_is_repaired_from_vault_or_unchanged_host_module(
     host: Host, earlier: BootSet
 ) -> None:
-    linked_modules.add_linked(host.node.host, earlier, {})
+    linked_modules.keep_linked_modules(host.node.host, earlier, {})
     vault = remains.kept_sources(host.node.host, earlier)
 
-    def left(*places: Sources) -> object:
-        return remains.remaining(host.node.host, earlier, places, {})
+    def left(*places: BootSetSources) -> object:
+        return remains.find_intact_sources(host.node.host, earlier, places, {})
 
     assert left(host.sources()) == host.sources()
     host.replace_module("module nic 2")
-    assert not isinstance(left(host.sources()), Sources)
+    assert not isinstance(left(host.sources()), BootSetSources)
     sources = left(host.sources(), vault)
-    assert isinstance(sources, Sources)
+    assert isinstance(sources, BootSetSources)
     assert sources.modules == vault.modules
     (host.node.root / "boot/trialboot" / earlier.fingerprint / "vmlinuz").unlink()
-    boot_sets.keep(host.node.host, earlier, sources)
+    boot_sets.keep_boot_set(host.node.host, earlier, sources)
     boot_sets.verify(host.node.host, earlier.fingerprint)
     assert host.kept(earlier).read_text() == "module nic 1"
 
 
-def test_damage_to_the_module_that_was_added_is_found(host: Host, earlier: BootSet) -> None:
-    linked_modules.add_linked(host.node.host, earlier, {})
+def test_loss_of_added_linked_module_is_detected(host: Host, earlier: BootSet) -> None:
+    linked_modules.keep_linked_modules(host.node.host, earlier, {})
     host.kept(earlier).unlink()
     assert host.damage(earlier) == "the kept modules have changed since they were kept"
     with pytest.raises(VaultError, match="module tree"):
         boot_sets.verify(host.node.host, earlier.fingerprint)
 
 
-def test_where_no_module_is_behind_the_link_nothing_is_added(host: Host, earlier: BootSet) -> None:
+def test_dangling_symlink_in_legacy_boot_set_is_left_unchanged(
+    host: Host, earlier: BootSet
+) -> None:
     host.module.unlink()
     assert host.damage(earlier) == ""
-    linked_modules.add_linked(host.node.host, earlier, {})
+    linked_modules.keep_linked_modules(host.node.host, earlier, {})
     assert host.kept(earlier).is_symlink()
     boot_sets.verify(host.node.host, earlier.fingerprint)
 
 
-def test_what_is_not_kept_gets_nothing(host: Host, earlier: BootSet) -> None:
-    linked_modules.add_linked(host.node.host, host.boot_set(), {})
+def test_add_linked_skips_boot_set_or_tree_missing_from_vault(
+    host: Host, earlier: BootSet
+) -> None:
+    linked_modules.keep_linked_modules(host.node.host, host.boot_set(), {})
     shutil.rmtree(host.kept(earlier, ""))
-    linked_modules.add_linked(host.node.host, earlier, {})
+    linked_modules.keep_linked_modules(host.node.host, earlier, {})
     assert not host.kept(earlier, "").exists()
 
 
@@ -223,12 +229,12 @@ def test_a_power_cut_while_a_module_is_added_is_repaired(
     host: Host, earlier: BootSet, effects: int
 ) -> None:
     with suppress(PowerCutError), power_for(effects, host.node.root):
-        linked_modules.add_linked(host.node.host, earlier, {})
+        linked_modules.keep_linked_modules(host.node.host, earlier, {})
     try:
         boot_sets.verify(host.node.host, earlier.fingerprint)
     except VaultError:  # the stale link is gone, the other one is not: kept anew
-        boot_sets.keep(host.node.host, earlier, host.sources())
-    linked_modules.add_linked(host.node.host, earlier, {})
+        boot_sets.keep_boot_set(host.node.host, earlier, host.sources())
+    linked_modules.keep_linked_modules(host.node.host, earlier, {})
     assert host.damage(earlier) == ""
     assert host.kept(earlier).read_text() == "module nic 1"
     boot_sets.verify(host.node.host, earlier.fingerprint)

@@ -56,9 +56,7 @@ def test_without_kexec_tools_nothing_is_masked(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("refused", ["MaskUnitFiles", "Reload"])
-def test_no_reboot_is_requested_that_may_start_the_newest_kernel(
-    manager: Manager, refused: str
-) -> None:
+def test_reboot_is_aborted_if_masking_kexec_units_fails(manager: Manager, refused: str) -> None:
     manager.refuses = refused
     with pytest.raises(HostError, match=f"{refused}: Access denied"):
         reboot(manager.host)

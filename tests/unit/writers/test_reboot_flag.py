@@ -6,7 +6,13 @@ import pytest
 
 from trialboot.core.errors import HostError
 from trialboot.host.door import Host
-from trialboot.writers.reboot_flag import FLAG, PACKAGES, is_others, lower_flag, raise_flag
+from trialboot.writers.reboot_flag import (
+    FLAG,
+    PACKAGES,
+    clear_reboot_required,
+    is_set_by_others,
+    set_reboot_required,
+)
 
 THEIRS = "*** System restart required ***\n"
 
@@ -21,43 +27,43 @@ def files(host: Host) -> list[str]:
     return sorted(path.name for path in host.path("/run").iterdir())
 
 
-def test_a_wish_is_seen_by_those_who_look_for_it_and_taken_back(host: Host) -> None:
-    raise_flag(host)
+def test_reboot_required_files_are_created_and_removed_idempotently(host: Host) -> None:
+    set_reboot_required(host)
     assert files(host) == ["reboot-required", "reboot-required.pkgs"]
     assert host.path(FLAG).stat().st_mode & 0o777 == 0o644
-    assert not is_others(host)
-    raise_flag(host)
-    lower_flag(host)
+    assert not is_set_by_others(host)
+    set_reboot_required(host)
+    clear_reboot_required(host)
     assert files(host) == []
-    lower_flag(host)
+    clear_reboot_required(host)
 
 
-def test_what_packages_ask_for_is_left_alone(host: Host) -> None:
+def test_flag_created_by_package_is_left_unchanged(host: Host) -> None:
     host.path(FLAG).write_text(THEIRS)
-    assert is_others(host)
-    raise_flag(host)
-    lower_flag(host)
+    assert is_set_by_others(host)
+    set_reboot_required(host)
+    clear_reboot_required(host)
     assert host.read_text(FLAG) == THEIRS
     assert files(host) == ["reboot-required"]
 
 
-def test_packages_that_ask_later_keep_their_line(host: Host) -> None:
-    raise_flag(host)
+def test_lines_added_by_packages_to_pkgs_file_are_kept(host: Host) -> None:
+    set_reboot_required(host)
     with host.path(PACKAGES).open("a") as file:
         file.write("linux-image-6.12\n")
-    lower_flag(host)
+    clear_reboot_required(host)
     assert files(host) == ["reboot-required.pkgs"]
-    raise_flag(host)
+    set_reboot_required(host)
     assert host.read_text(PACKAGES) == "trialboot\nlinux-image-6.12\n"
 
 
-def test_a_link_that_leads_nowhere_is_somebody_elses(host: Host) -> None:
+def test_broken_symlink_as_flag_is_treated_as_foreign(host: Host) -> None:
     host.path(FLAG).symlink_to(FLAG.rpartition("/")[2])
-    assert is_others(host)
-    raise_flag(host)
+    assert is_set_by_others(host)
+    set_reboot_required(host)
     assert files(host) == ["reboot-required"]
 
 
-def test_without_a_place_for_it_the_error_names_the_file(tmp_path: Path) -> None:
+def test_missing_run_directory_raises_error_naming_flag_file(tmp_path: Path) -> None:
     with pytest.raises(HostError, match="/run/reboot-required cannot be written"):
-        raise_flag(Host(root=tmp_path / "nowhere"))
+        set_reboot_required(Host(root=tmp_path / "nowhere"))

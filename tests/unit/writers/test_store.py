@@ -66,24 +66,24 @@ FULL: Final = Decision(
 )
 
 
-def test_decision_wish_and_delivered_come_back_the_same(host: Host) -> None:
+def test_decision_desired_state_and_delivery_records_round_trip(host: Host) -> None:
     store.save_decision(host, FULL)
-    store.save_desired(host, wish_of("a", "b"))
-    store.save_delivered(host, delivered(wish_of("a", "b"), "a", "b"))
+    store.save_desired_state(host, wish_of("a", "b"))
+    store.save_delivered_state(host, delivered(wish_of("a", "b"), "a", "b"))
     assert store.load_decision(host) == FULL
-    assert store.load_desired(host) == wish_of("a", "b")
-    assert store.load_delivered(host) == delivered(wish_of("a", "b"), "a", "b")
+    assert store.load_desired_state(host) == wish_of("a", "b")
+    assert store.load_delivered_state(host) == delivered(wish_of("a", "b"), "a", "b")
 
 
-def test_nothing_on_disk_is_a_fresh_start(host: Host) -> None:
+def test_empty_store_loads_defaults_without_writing(host: Host) -> None:
     assert store.load_decision(host) == Decision(trial=Trial())
-    assert store.load_desired(host) is None
-    assert store.load_delivered(host) is None
-    assert store.is_delivered(host)
+    assert store.load_desired_state(host) is None
+    assert store.load_delivered_state(host) is None
+    assert store.is_desired_state_delivered(host)
     assert list(host.root.iterdir()) == []
 
 
-def test_what_the_disk_does_not_take_is_held_for_this_boot_until_it_takes_something(
+def test_volatile_decision_overrides_stored_decision_until_next_save(
     host: Host,
 ) -> None:
     first, held, last = (
@@ -99,14 +99,14 @@ def test_what_the_disk_does_not_take_is_held_for_this_boot_until_it_takes_someth
     assert store.load_decision(host) == last, "what is on disk still counts"
 
 
-def test_a_record_says_its_format_and_is_for_root_alone(host: Host) -> None:
+def test_record_has_format_version_and_mode_0600(host: Host) -> None:
     store.save_decision(host, FULL)
     file = host.root / DECISION
     assert json.loads(file.read_text())["format"] == 1
     assert file.stat().st_mode & 0o777 == 0o600
 
 
-def test_a_replaced_record_leaves_no_draft(host: Host) -> None:
+def test_replacing_record_leaves_no_temp_file(host: Host) -> None:
     store.save_decision(host, Decision(trial=Trial()))
     store.save_decision(host, FULL)
     folder = (host.root / DECISION).parent
@@ -141,7 +141,7 @@ UNREADABLE: Final = {
 }
 
 
-def test_the_record_that_is_spoiled_below_is_whole_before(host: Host) -> None:
+def test_uncorrupted_fixture_record_loads(host: Host) -> None:
     place(host.root, WHOLE)
     assert store.load_decision(host) == Decision(trial=Trial())
 
@@ -154,7 +154,7 @@ def place(root: Path, content: bytes) -> Path:
 
 
 @pytest.mark.parametrize("content", UNREADABLE.values(), ids=UNREADABLE)
-def test_an_unreadable_decision_is_set_aside_whole_and_only_reports_are_made(
+def test_unreadable_decision_is_set_aside_and_enables_report_only(
     host: Host, content: bytes
 ) -> None:
     file = place(host.root, content)
@@ -168,7 +168,7 @@ def test_an_unreadable_decision_is_set_aside_whole_and_only_reports_are_made(
     assert found == Decision(trial=Trial(report_only=why))
 
 
-def test_after_an_unreadable_decision_not_even_a_worse_verdict_touches_the_host(
+def test_worse_verdict_causes_no_action_after_unreadable_decision(
     host: Host,
 ) -> None:
     place(host.root, b"garbage")
@@ -178,7 +178,7 @@ def test_after_an_unreadable_decision_not_even_a_worse_verdict_touches_the_host(
     assert step(trial, event, Policy(armed=True)).todo == ()
 
 
-def test_a_full_disk_sets_an_unreadable_decision_aside_all_the_same(
+def test_unreadable_decision_is_set_aside_even_on_full_disk(
     host: Host, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     place(host.root, b"garbage")
@@ -190,7 +190,7 @@ def test_a_full_disk_sets_an_unreadable_decision_aside_all_the_same(
     assert "set aside" in store.load_decision(host).trial.report_only
 
 
-def test_a_disk_that_lets_nothing_be_set_aside_ends_no_daemon_and_loses_no_record(
+def test_failure_to_set_aside_decision_keeps_file_and_does_not_raise(
     host: Host,
 ) -> None:
     file = place(host.root, b"garbage")
@@ -199,7 +199,7 @@ def test_a_disk_that_lets_nothing_be_set_aside_ends_no_daemon_and_loses_no_recor
     assert file.read_bytes() == b"garbage"
 
 
-def test_who_is_not_the_daemon_sets_nothing_aside(host: Host) -> None:
+def test_read_trial_does_not_move_unreadable_decision(host: Host) -> None:
     assert store.read_trial(host) == Trial()
     file = place(host.root, b"garbage")
     assert DECISION in store.read_trial(host).report_only
@@ -208,40 +208,40 @@ def test_who_is_not_the_daemon_sets_nothing_aside(host: Host) -> None:
     assert store.read_trial(host) == Trial()
 
 
-def test_the_reason_is_remembered_with_the_next_decision(host: Host) -> None:
+def test_report_only_reason_survives_next_save(host: Host) -> None:
     place(host.root, b"garbage")
     found = store.load_decision(host)
     store.save_decision(host, found)
     assert store.load_decision(host) == found
 
 
-def test_what_cannot_be_set_aside_is_an_error_that_names_the_file(host: Host) -> None:
+def test_failed_set_aside_raises_error_naming_file(host: Host) -> None:
     with pytest.raises(StoreError, match=r"/var/lib/trialboot/wish\.json cannot be set aside: No"):
         store.set_aside(host, store.DESIRED)
 
 
-def test_an_unreadable_wish_is_unknown_and_stays_where_it_is(host: Host) -> None:
-    store.save_desired(host, wish_of("a"))
+def test_desired_state_is_unknown_only_if_file_and_copy_are_unreadable(host: Host) -> None:
+    store.save_desired_state(host, wish_of("a"))
     file = host.root / store.DESIRED.lstrip("/")
     file.write_text("{", encoding="utf-8")
-    assert store.load_desired(host) == wish_of("a"), "its copy can be read"
+    assert store.load_desired_state(host) == wish_of("a"), "its copy can be read"
     (file.parent / "copies/wish.json").write_text("{", encoding="utf-8")
-    found = store.load_desired(host)
+    found = store.load_desired_state(host)
     assert isinstance(found, Unknown)
     assert found.why.startswith("/var/lib/trialboot/wish.json: ")
     assert file.read_text(encoding="utf-8") == "{"
 
 
-def test_a_folder_where_a_record_belongs_is_unknown(host: Host) -> None:
+def test_directory_in_place_of_record_gives_unknown(host: Host) -> None:
     (host.root / "var/lib/trialboot/wish.json").mkdir(parents=True)
-    assert isinstance(store.load_desired(host), Unknown)
+    assert isinstance(store.load_desired_state(host), Unknown)
 
 
 # --- a decision that was lost, or that an older release could not read --------------------------
 
 
 @pytest.mark.parametrize("damage", [None, "", "{", WHOLE[:40].decode()])
-def test_a_damaged_decision_is_written_anew_from_its_copy(host: Host, damage: str | None) -> None:
+def test_damaged_decision_is_restored_from_copy(host: Host, damage: str | None) -> None:
     file = host.root / DECISION
     store.save_decision(host, FULL)
     file.unlink() if damage is None else file.write_text(damage)
@@ -250,7 +250,7 @@ def test_a_damaged_decision_is_written_anew_from_its_copy(host: Host, damage: st
     assert store.read_trial(host) == FULL.trial
 
 
-def test_on_a_disk_that_takes_nothing_the_daemon_goes_by_the_copy(host: Host) -> None:
+def test_decision_is_loaded_from_copy_when_it_cannot_be_restored(host: Host) -> None:
     file = host.root / DECISION
     store.save_decision(host, FULL)
     file.unlink()
@@ -276,7 +276,7 @@ def downgrade(host: Host, present: Trial | None = None) -> None:
     shutil.rmtree(host.root / "var/lib/trialboot/copies")
 
 
-def test_after_a_downgrade_and_an_upgrade_the_newer_releases_decision_counts(host: Host) -> None:
+def test_decision_set_aside_by_downgrade_is_restored_after_upgrade(host: Host) -> None:
     downgrade(host)
     found = store.load_decision(host).trial
     assert (found.phase, found.known_good, found.pinned) == (Phase.STEADY, boot_set("old"), True)
@@ -285,13 +285,13 @@ def test_after_a_downgrade_and_an_upgrade_the_newer_releases_decision_counts(hos
     assert (host.root / OLDER.lstrip("/")).exists(), "nothing that was set aside is deleted"
 
 
-def test_what_the_host_has_proven_since_wins_over_what_was_set_aside(host: Host) -> None:
+def test_newer_known_good_wins_over_decision_set_aside(host: Host) -> None:
     since = Trial(known_good=boot_set("new"), pinned=True)  # after «trialboot retry»
     downgrade(host, since)
     assert store.load_decision(host).trial == since
 
 
-def test_only_the_file_is_taken_back_that_the_record_stands_in_for(host: Host) -> None:
+def test_only_set_aside_file_named_in_record_is_restored(host: Host) -> None:
     downgrade(host)
     (host.root / OLDER.lstrip("/")).rename((host.root / OLDER.lstrip("/")).with_suffix(".mine"))
     store.save(host, OLDER.replace("2025", "2019"), FULL)
@@ -313,7 +313,7 @@ def files_no_larger_than(most: int) -> Iterator[None]:
 
 
 @pytest.mark.parametrize("room", [0, 1, 100])
-def test_a_full_disk_leaves_the_old_record_whole(host: Host, room: int) -> None:
+def test_full_disk_leaves_old_record_intact(host: Host, room: int) -> None:
     before = Decision(trial=Trial(boot=BootId("boot-0")))
     store.save_decision(host, before)
     with (
@@ -325,7 +325,7 @@ def test_a_full_disk_leaves_the_old_record_whole(host: Host, room: int) -> None:
     assert not list((host.root / DECISION).parent.glob(".*.draft"))
 
 
-def test_a_refused_record_says_that_nothing_was_done(host: Host) -> None:
+def test_failed_save_reports_that_nothing_was_done(host: Host) -> None:
     (host.root / "var").write_text("not a folder", encoding="utf-8")
     with pytest.raises(StoreError, match="nothing was decided or done: make room or repair"):
         store.save_decision(host, FULL)
@@ -338,60 +338,60 @@ def keys(host: Host) -> list[str]:
     return [pending.key for pending in store.pending_notices(host)]
 
 
-def test_events_are_carried_from_wish_to_wish_until_they_are_delivered(host: Host) -> None:
-    store.save_desired(host, wish_of("a"))
-    store.save_desired(host, wish_of(reason="Quiet"))
-    store.save_desired(host, wish_of("b"))
+def test_events_carry_over_to_next_desired_state_until_delivered(host: Host) -> None:
+    store.save_desired_state(host, wish_of("a"))
+    store.save_desired_state(host, wish_of(reason="Quiet"))
+    store.save_desired_state(host, wish_of("b"))
     assert keys(host) == ["a", "b"]
-    store.save_delivered(host, delivered(wish_of("a", "b"), "a"))
+    store.save_delivered_state(host, delivered(wish_of("a", "b"), "a"))
     assert keys(host) == ["b"]
-    store.save_desired(host, wish_of("c"))
+    store.save_desired_state(host, wish_of("c"))
     assert keys(host) == ["b", "c"]
-    found = store.load_desired(host)
+    found = store.load_desired_state(host)
     assert isinstance(found, DesiredState)
     assert [told.key for told in found.notices] == ["b", "c"]
 
 
-def test_an_event_that_is_wished_twice_is_not_doubled_and_the_newer_words_count(
+def test_duplicate_event_is_stored_once_with_newer_message(
     host: Host,
 ) -> None:
-    store.save_desired(host, wish_of("a", "b"))
+    store.save_desired_state(host, wish_of("a", "b"))
     newer = replace(wish_of(), notices=(notice("a", "told anew"),))
-    store.save_desired(host, newer)
+    store.save_desired_state(host, newer)
     assert [(n.key, n.message) for n in store.pending_notices(host)] == [
         ("a", "told anew"),
         ("b", "told"),
     ]
 
 
-def test_a_desired_state_is_delivered_only_as_a_whole(host: Host) -> None:
-    store.save_desired(host, wish_of("a"))
-    assert not store.is_delivered(host)
-    store.save_delivered(host, delivered(wish_of(reason="BootProven"), "a"))
-    assert not store.is_delivered(host)
-    store.save_delivered(host, delivered(wish_of("a"), "a"))
-    assert store.is_delivered(host)
+def test_desired_state_counts_as_delivered_only_on_full_match(host: Host) -> None:
+    store.save_desired_state(host, wish_of("a"))
+    assert not store.is_desired_state_delivered(host)
+    store.save_delivered_state(host, delivered(wish_of(reason="BootProven"), "a"))
+    assert not store.is_desired_state_delivered(host)
+    store.save_delivered_state(host, delivered(wish_of("a"), "a"))
+    assert store.is_desired_state_delivered(host)
 
 
-def test_what_was_taken_of_an_undelivered_wish_is_remembered(host: Host) -> None:
+def test_sent_events_of_undelivered_desired_state_are_recorded(host: Host) -> None:
     old = wish_of(reason="BootProven")
-    store.save_delivered(host, delivered(old))
-    store.save_desired(host, wish_of("a", "b"))
-    store.save_notices(host, ("a",))
+    store.save_delivered_state(host, delivered(old))
+    store.save_desired_state(host, wish_of("a", "b"))
+    store.save_delivered_notices(host, ("a",))
     assert keys(host) == ["b"]
-    assert not store.is_delivered(host)
-    found = store.load_delivered(host)
+    assert not store.is_desired_state_delivered(host)
+    found = store.load_delivered_state(host)
     assert isinstance(found, Delivered)
     assert found.desired == old
 
 
-def test_an_unreadable_delivery_delivers_again_instead_of_losing(host: Host) -> None:
-    store.save_desired(host, wish_of("a"))
-    store.save_delivered(host, delivered(wish_of("a"), "a"))
+def test_unreadable_delivery_record_causes_redelivery(host: Host) -> None:
+    store.save_desired_state(host, wish_of("a"))
+    store.save_delivered_state(host, delivered(wish_of("a"), "a"))
     for name in ("delivered.json", "copies/delivered.json"):
         (host.root / "var/lib/trialboot" / name).write_text("?", encoding="utf-8")
     assert keys(host) == ["a"]
-    assert not store.is_delivered(host)
+    assert not store.is_desired_state_delivered(host)
 
 
 some_keys = st.lists(st.sampled_from("abcdef"), max_size=4)
@@ -403,7 +403,7 @@ some_keys = st.lists(st.sampled_from("abcdef"), max_size=4)
     suppress_health_check=[HealthCheck.function_scoped_fixture],
 )
 @given(st.lists(st.one_of(st.tuples(st.just("wish"), some_keys), st.tuples(st.just("done")))))
-def test_whatever_order_events_come_in_none_is_lost_and_none_is_doubled(
+def test_events_are_neither_lost_nor_duplicated_in_any_order(
     tmp_path_factory: pytest.TempPathFactory, steps: list[tuple[Any, ...]]
 ) -> None:
     host = folder_host(tmp_path_factory.mktemp("order"))
@@ -411,16 +411,16 @@ def test_whatever_order_events_come_in_none_is_lost_and_none_is_doubled(
     taken: set[str] = set()
     for what in steps:
         if what[0] == "wish":
-            store.save_desired(host, wish_of(*what[1]))
+            store.save_desired_state(host, wish_of(*what[1]))
             waiting |= set(what[1]) - taken
-        elif isinstance(found := store.load_desired(host), DesiredState):
+        elif isinstance(found := store.load_desired_state(host), DesiredState):
             taken |= {told.key for told in found.notices}
             waiting.clear()
-            store.save_delivered(host, delivered(found, *sorted(taken)))
+            store.save_delivered_state(host, delivered(found, *sorted(taken)))
         assert sorted(keys(host)) == sorted(waiting)
 
 
-def test_what_is_no_utf_8_comes_back_as_it_was(host: Host) -> None:
+def test_non_utf8_string_is_stored_losslessly(host: Host) -> None:
     odd = b"Debi\xe1n".decode("utf-8", "surrogateescape")
     store.save(host, store.OUTLOOK, EntryId(odd))
     raw = (host.root / store.OUTLOOK.lstrip("/")).read_text(encoding="utf-8")
@@ -437,14 +437,14 @@ CLAIM = Claim(
 WAITING = Waiting(entry=EntryId("new"), fingerprint=Fingerprint("f"))
 
 
-def test_what_a_node_remembers_of_its_fleet_comes_back_the_same(host: Host) -> None:
+def test_fleet_membership_round_trips(host: Host) -> None:
     assert store.load_membership(host) == Membership()
     membership = Membership(seen=True, looked_at="t", claim=CLAIM)
     store.save(host, store.MEMBERSHIP, membership)
     assert store.load_membership(host) == membership
 
 
-def test_what_cannot_be_read_counts_as_a_board_that_was_seen(host: Host) -> None:
+def test_unreadable_membership_falls_back_to_copy_else_assumes_board_seen(host: Host) -> None:
     store.save(host, store.MEMBERSHIP, Membership(claim=CLAIM))
     place = host.path(store.MEMBERSHIP)
     place.unlink()
@@ -455,7 +455,7 @@ def test_what_cannot_be_read_counts_as_a_board_that_was_seen(host: Host) -> None
     assert store.load_membership(host) == Membership(seen=True)
 
 
-def test_what_is_deleted_need_not_be_there_and_a_disk_that_refuses_is_told(host: Host) -> None:
+def test_remove_ignores_missing_record_and_raises_on_read_only_disk(host: Host) -> None:
     with refused_below(host.root, 30):
         store.remove(host, store.WAITING)
     store.save(host, store.WAITING, WAITING)

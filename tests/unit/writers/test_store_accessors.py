@@ -11,15 +11,18 @@ from trialboot.writers import store
 
 def test_damaged_record_of_boot_ends_counts_as_none(host):
     store.ENDS.save(host, Ends(boot="a"))
-    assert store.load_ends(host) == Ends(boot="a")
+    assert store.load_boot_ends(host) == Ends(boot="a")
     write(host.root, store.ENDS, "half")
-    assert store.load_ends(host) is None
+    assert store.load_boot_ends(host) is None
 
 
 def test_downtime_is_returned_only_for_the_boot_in_which_it_ended(host):
-    assert store.load_away(host, "a") is None
+    assert store.load_downtime_seconds(host, "a") is None
     store.ABSENCE.save(host, Absence(boot="a", since=host.moment(), seconds=90.0))
-    assert (store.load_away(host, "a"), store.load_away(host, "b")) == (90.0, None)
+    assert (store.load_downtime_seconds(host, "a"), store.load_downtime_seconds(host, "b")) == (
+        90.0,
+        None,
+    )
 
 
 def test_trial_without_a_readable_record_has_no_known_good(host):
@@ -32,22 +35,22 @@ def test_seen_packages_are_accepted_durably_and_once(host, monkeypatch):
     disk = Disk(monkeypatch)
     store.PACKAGES_SEEN.save(host, ())
     for _ in range(2):
-        store.accept_packages(host)
+        store.commit_package_baseline(host)
         assert (store.PACKAGES.load(host), store.PACKAGES_SEEN.load(host)) == ((), None)
     assert disk.is_synced(host.path(store.STATE))
 
 
 def test_trouble_and_judgement_are_deleted(host):
-    files = [write(host.root, path) for path in (store.trouble_of("pin"), store.JUDGEMENT)]
+    files = [write(host.root, path) for path in (store.trouble_record("pin"), store.JUDGEMENT)]
     for _ in range(2):
-        store.forget_trouble(host, "pin")
-        store.forget_judgement(host)
+        store.clear_trouble(host, "pin")
+        store.delete_judgement(host)
     assert not any(file.exists() for file in files)
 
 
 def test_notices_are_not_recorded_before_a_first_delivery(host):
-    store.save_notices(host, ("a",))
-    assert store.load_delivered(host) is None
+    store.save_delivered_notices(host, ("a",))
+    assert store.load_delivered_state(host) is None
 
 
 def test_decision_that_only_reports_for_another_reason_is_kept(host):

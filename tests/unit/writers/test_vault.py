@@ -22,11 +22,11 @@ from tests.unit.loaders.host_folder import (
     power_for,
 )
 from trialboot.core.boot_set import BootSet, Fingerprint, initrd_identity
-from trialboot.core.command_line import plain_command_line
+from trialboot.core.command_line import normalize_command_line
 from trialboot.core.errors import VaultError, VaultRoomError
 from trialboot.core.facts import Unknown
 from trialboot.core.file_tree import Tree, tree_identity
-from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, read_tree
+from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
 from trialboot.writers.vault import (
     boot_sets,
     layout,
@@ -36,11 +36,11 @@ from trialboot.writers.vault import (
     remains,
     room,
 )
-from trialboot.writers.vault.boot_sets import Sources
+from trialboot.writers.vault.boot_sets import BootSetSources
 
 
 def kept(node: Node) -> Fingerprint:
-    boot_sets.keep(node.host, node.boot_set(), node.sources())
+    boot_sets.keep_boot_set(node.host, node.boot_set(), node.sources())
     return node.boot_set().fingerprint
 
 
@@ -52,22 +52,22 @@ def leftovers(node: Node) -> list[Path]:
     return list(node.root.rglob(".*.draft"))
 
 
-def test_a_boot_set_is_kept_as_links_and_read_back(node: Node) -> None:
+def test_boot_set_is_stored_as_hard_links_and_loads_back(node: Node) -> None:
     fingerprint = kept(node)
     folder = folder_of(node, fingerprint)
     assert (folder / "vmlinuz").samefile(node.root / "boot/vmlinuz-6.1.0-56-amd64")
     assert (folder / "initrd.img").samefile(node.root / "boot/initrd.img-6.1.0-56-amd64")
     assert gzip.decompress((folder / "firmware.cpio").read_bytes()).startswith(b"070701")
-    firmware = node.root / layout.firmware_of(fingerprint).lstrip("/")
+    firmware = node.root / layout.kept_firmware_path(fingerprint).lstrip("/")
     assert (firmware / "nic/fw.bin").samefile(node.root / "lib/firmware/nic/fw.bin")
     assert str((firmware / "nic/link.bin").readlink()) == "fw.bin"
-    assert boot_sets.kept(node.host) == (fingerprint,)
+    assert boot_sets.list_kept(node.host) == (fingerprint,)
     assert boot_sets.load(node.host, fingerprint) == node.boot_set()
     boot_sets.verify(node.host, fingerprint)
     assert leftovers(node) == []
 
 
-def test_the_hook_of_dracut_lies_where_each_release_looks_for_it(node: Node) -> None:
+def test_dracut_hook_is_packed_under_both_usr_lib_and_var_lib(node: Node) -> None:
     archive = gzip.decompress((folder_of(node, kept(node)) / "firmware.cpio").read_bytes())
     for top in (b"usr", b"var"):
         assert archive.count(top + b"/lib/dracut/hooks/pre-pivot/99-trialboot.sh\0") == 1
@@ -83,7 +83,7 @@ def run_dracut(root: Path, content: str = "the next initrd") -> None:
 
 
 @pytest.mark.parametrize("place", ["usr/bin/dracut", "usr/sbin/dracut", "sbin/dracut"])
-def test_where_dracut_is_a_kept_initrd_is_a_copy(node: Node, place: str) -> None:
+def test_initrd_is_copied_not_linked_on_dracut_host(node: Node, place: str) -> None:
     node.write(place, "")
     fingerprint = kept(node)
     run_dracut(node.root)
@@ -93,38 +93,38 @@ def test_where_dracut_is_a_kept_initrd_is_a_copy(node: Node, place: str) -> None
     assert (folder / "vmlinuz").samefile(node.root / "boot/vmlinuz-6.1.0-56-amd64")
 
 
-def test_an_initrd_that_was_kept_as_a_link_becomes_a_copy_when_it_is_kept_again(
+def test_linked_initrd_becomes_copy_on_next_keep_after_dracut_install(
     node: Node,
 ) -> None:
     fingerprint = kept(node)
     manifest = folder_of(node, fingerprint) / "manifest.json"
     before = manifest.stat().st_mtime_ns
-    assert own_files.shared_initrds(node.host, fingerprint) == ()
+    assert own_files.hard_linked_initrds(node.host, fingerprint) == ()
     node.write("usr/bin/dracut", "")
     initrd = folder_of(node, fingerprint) / "initrd.img"
-    assert own_files.shared_initrds(node.host, fingerprint) == (initrd,)
+    assert own_files.hard_linked_initrds(node.host, fingerprint) == (initrd,)
     cut_short = initrd.with_name(".initrd.img.package-hook")
     cut_short.write_text("half")
     kept(node)
     assert not cut_short.exists()
-    assert own_files.shared_initrds(node.host, fingerprint) == ()
+    assert own_files.hard_linked_initrds(node.host, fingerprint) == ()
     assert manifest.stat().st_mtime_ns == before  # not kept anew
     run_dracut(node.root)
     boot_sets.verify(node.host, fingerprint)
     assert leftovers(node) == []
 
 
-def test_an_initrd_that_dracut_has_written_over_is_not_copied(node: Node) -> None:
+def test_initrd_overwritten_by_dracut_is_not_copied(node: Node) -> None:
     fingerprint = kept(node)
     node.write("usr/bin/dracut", "")
     run_dracut(node.root)
     with pytest.raises(VaultError, match=r"initrd\.img is not what .* holds: it changed"):
-        own_files.own_initrds(node.host, fingerprint)
-    assert len(own_files.shared_initrds(node.host, fingerprint)) == 1
+        own_files.unshare_initrds(node.host, fingerprint)
+    assert len(own_files.hard_linked_initrds(node.host, fingerprint)) == 1
     assert leftovers(node) == []
 
 
-def test_room_is_looked_at_for_initrds_that_must_be_copies(
+def test_free_space_is_checked_before_copying_initrds(
     node: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     fingerprint = kept(node)
@@ -133,28 +133,28 @@ def test_room_is_looked_at_for_initrds_that_must_be_copies(
     os.truncate(node.root / "boot/initrd.img-6.12.117-amd64", free)
     status = os.statvfs_result((4096, 1, free, free, free, 0, 0, 0, 0, 255))
     monkeypatch.setattr(os, "statvfs", lambda _: status)
-    own_files.own_initrds(node.host, fingerprint)
+    own_files.unshare_initrds(node.host, fingerprint)
     new = node.boot_set("6.12.117-amd64")
     with pytest.raises(VaultRoomError, match="the vault needs 3 MiB, /boot has 2 MiB free"):
-        boot_sets.keep(node.host, new, node.sources("6.12.117-amd64"))
+        boot_sets.keep_boot_set(node.host, new, node.sources("6.12.117-amd64"))
     node.host.path("/usr/bin/dracut").unlink()
     monkeypatch.undo()
-    boot_sets.keep(node.host, new, node.sources("6.12.117-amd64"))
+    boot_sets.keep_boot_set(node.host, new, node.sources("6.12.117-amd64"))
     node.write("usr/bin/dracut", "")
     monkeypatch.setattr(os, "statvfs", lambda _: status)
     with pytest.raises(VaultRoomError, match="the vault needs 3 MiB"):
-        own_files.own_initrds(node.host, new.fingerprint)
+        own_files.unshare_initrds(node.host, new.fingerprint)
     boot_sets.verify(node.host, new.fingerprint)
 
 
-def test_keeping_again_touches_nothing(node: Node) -> None:
+def test_keeping_same_boot_set_again_does_not_rewrite_manifest(node: Node) -> None:
     fingerprint = kept(node)
     before = (folder_of(node, fingerprint) / "manifest.json").stat().st_mtime_ns
     kept(node)
     assert (folder_of(node, fingerprint) / "manifest.json").stat().st_mtime_ns == before
 
 
-def test_packages_may_replace_what_is_kept(node: Node) -> None:
+def test_kept_boot_set_survives_package_replacing_source_files(node: Node) -> None:
     fingerprint = kept(node)
     for path in ("boot/vmlinuz-6.1.0-56-amd64", "lib/firmware/nic/fw.bin"):
         new = node.write(f"{path}.dpkg-new", "new")
@@ -162,39 +162,41 @@ def test_packages_may_replace_what_is_kept(node: Node) -> None:
     boot_sets.verify(node.host, fingerprint)
 
 
-def test_a_kernel_named_by_a_link_is_kept_itself(node: Node) -> None:
+def test_symlinked_kernel_is_stored_as_regular_file(node: Node) -> None:
     (node.root / "boot/vmlinuz").symlink_to("vmlinuz-6.1.0-56-amd64")
-    boot_sets.keep(node.host, node.boot_set(), replace(node.sources(), kernel="/boot/vmlinuz"))
+    boot_sets.keep_boot_set(
+        node.host, node.boot_set(), replace(node.sources(), kernel="/boot/vmlinuz")
+    )
     assert not (folder_of(node, node.boot_set().fingerprint) / "vmlinuz").is_symlink()
 
 
 def test_a_boot_set_may_lack_initrd_and_firmware(node: Node) -> None:
     boot_set = replace(node.boot_set(), initrd="", firmware="")
-    sources = Sources(kernel="/boot/vmlinuz-6.1.0-56-amd64")
-    boot_sets.keep(node.host, boot_set, sources)
+    sources = BootSetSources(kernel="/boot/vmlinuz-6.1.0-56-amd64")
+    boot_sets.keep_boot_set(node.host, boot_set, sources)
     boot_sets.verify(node.host, boot_set.fingerprint)
     names = {path.name for path in folder_of(node, boot_set.fingerprint).iterdir()}
     assert names == {"vmlinuz", "manifest.json"}
 
 
-def test_that_a_host_has_no_firmware_is_kept_and_bound_too(node: Node) -> None:
+def test_empty_firmware_tree_is_kept_and_passed_on_cmdline(node: Node) -> None:
     none = replace(node.boot_set(), firmware=tree_identity(Tree(files=(), newest_change=0)))
     shutil.rmtree(node.root / "lib/firmware")
-    boot_sets.keep(node.host, none, node.sources())
+    boot_sets.keep_boot_set(node.host, none, node.sources())
     boot_sets.verify(node.host, none.fingerprint)
     files = parts.boot_files(node.host, none.fingerprint)
-    assert f"trialboot.firmware={layout.firmware_of(none.fingerprint)}" in files.words
+    assert f"trialboot.firmware={layout.kept_firmware_path(none.fingerprint)}" in files.words
 
 
 @pytest.mark.parametrize(
     ("part", "why"),
     [("kernel", "vmlinuz"), ("initrd", "initrd.img"), ("firmware", "firmware tree")],
 )
-def test_what_changed_since_it_was_read_is_not_kept(node: Node, part: str, why: str) -> None:
+def test_source_changed_since_hashing_is_rejected(node: Node, part: str, why: str) -> None:
     other = replace(node.boot_set(), **{part: "0" * 64})
     with pytest.raises(VaultError, match=why):
-        boot_sets.keep(node.host, other, node.sources())
-    assert boot_sets.kept(node.host) == ()
+        boot_sets.keep_boot_set(node.host, other, node.sources())
+    assert boot_sets.list_kept(node.host) == ()
     assert leftovers(node) == []
     assert not (node.root / "boot/trialboot").exists()
 
@@ -228,11 +230,11 @@ def test_damage_is_found_and_repaired(
         node.write("/boot/vmlinuz-6.1.0-56-amd64.new", content.decode()).replace(
             node.root / "boot/vmlinuz-6.1.0-56-amd64"
         )
-    boot_sets.keep(node.host, boot_set, node.sources())
+    boot_sets.keep_boot_set(node.host, boot_set, node.sources())
     boot_sets.verify(node.host, fingerprint)
 
 
-def test_a_single_error_of_the_disk_is_no_damage(node: Node) -> None:
+def test_transient_io_error_is_not_treated_as_damage(node: Node) -> None:
     fingerprint, seen = kept(node), set[object]()
     failed = []
     while not failed or failed[-1]:
@@ -258,27 +260,27 @@ def test_a_manifest_of_another_format_is_unknown(node: Node) -> None:
     assert isinstance(boot_sets.load(node.host, fingerprint), Unknown)
 
 
-def test_a_missing_source_is_told(node: Node) -> None:
+def test_missing_source_file_raises_vault_error(node: Node) -> None:
     with pytest.raises(VaultError, match="gone"):
-        boot_sets.keep(
+        boot_sets.keep_boot_set(
             node.host, node.boot_set(), replace(node.sources(), initrds=("/boot/gone",))
         )
     assert leftovers(node) == []
 
 
 @pytest.mark.skipif(not Path("/dev/shm").is_dir(), reason="no second file system at hand")
-def test_what_cannot_be_linked_is_copied_if_there_is_room(node: Node) -> None:
+def test_file_on_other_filesystem_is_copied_if_space_allows(node: Node) -> None:
     other = Path(f"/dev/shm/trialboot-test-{os.getpid()}")
     other.write_text("kernel 6.1.0-56-amd64", encoding="utf-8")
     try:
         (node.root / "boot/far").symlink_to(other)
         sources = replace(node.sources(), kernel="/boot/far")
-        boot_sets.keep(node.host, node.boot_set(), sources)
+        boot_sets.keep_boot_set(node.host, node.boot_set(), sources)
         boot_sets.verify(node.host, node.boot_set().fingerprint)
         os.truncate(other, 1 << 50)
         unlike = replace(node.boot_set(), modules="other")
         with pytest.raises(VaultError, match=r"the vault needs \d+ MiB, /boot has \d+ MiB free"):
-            boot_sets.keep(node.host, unlike, sources)
+            boot_sets.keep_boot_set(node.host, unlike, sources)
     except OSError as error:
         pytest.skip(f"a file so large cannot be made here: {error}")
     finally:
@@ -286,30 +288,30 @@ def test_what_cannot_be_linked_is_copied_if_there_is_room(node: Node) -> None:
     assert leftovers(node) == []
 
 
-def test_only_what_packages_no_longer_have_is_the_vaults_own(node: Node) -> None:
+def test_vault_size_counts_only_files_not_shared_with_host(node: Node) -> None:
     kept(node)
-    beside = room.own_size(node.host)  # the second initrd and the manifest
+    beside = room.vault_exclusive_bytes(node.host)  # the second initrd and the manifest
     new = node.write("lib/firmware/nic/fw.bin.dpkg-new", "new")
     new.replace(node.root / "lib/firmware/nic/fw.bin")
-    assert room.own_size(node.host) - beside == 4096
+    assert room.vault_exclusive_bytes(node.host) - beside == 4096
 
 
-def test_copies_beyond_what_the_vault_may_take_are_refused(tmp_path: Path) -> None:
+def test_copies_over_vault_size_limit_are_refused(tmp_path: Path) -> None:
     host = make_node(tmp_path).host
-    room.check_share(host, room.MAX_BYTES)
+    room.check_size_limit(host, room.MAX_BYTES)
     with pytest.raises(VaultRoomError, match=r"may take 4096 MiB: it has 0 MiB, and 4097 MiB"):
-        room.check_share(host, room.MAX_BYTES + 1)
+        room.check_size_limit(host, room.MAX_BYTES + 1)
 
 
-def test_what_the_menu_boots_is_not_dropped(node: Node) -> None:
+def test_boot_set_cannot_be_dropped_while_known_good_entry_uses_it(node: Node) -> None:
     fingerprint = kept(node)
     node.write("/boot/trialboot/known-good.sh", f"FINGERPRINT='{fingerprint}'\n")
     with pytest.raises(VaultError, match="known-good"):
-        boot_sets.drop(node.host, fingerprint)
+        boot_sets.delete_boot_set(node.host, fingerprint)
     (node.root / "boot/trialboot/known-good.sh").unlink()
     for _ in range(2):
-        boot_sets.drop(node.host, fingerprint)
-    assert boot_sets.kept(node.host) == ()
+        boot_sets.delete_boot_set(node.host, fingerprint)
+    assert boot_sets.list_kept(node.host) == ()
     assert not (node.root / "usr/lib/trialboot/kept").exists()
     assert not (node.root / "boot/trialboot").exists()
     assert (node.root / "lib/firmware/nic/fw.bin").exists()
@@ -328,19 +330,19 @@ MODULES = {
 }
 
 
-def with_modules(node: Node) -> tuple[BootSet, Sources]:
+def with_modules(node: Node) -> tuple[BootSet, BootSetSources]:
     for name, content in MODULES.items():
         node.write(f"{TREE}/{name}", content)
     (node.root / TREE / "build").symlink_to(f"/usr/src/linux-headers-{RELEASE}")
-    tree = read_tree(node.root / TREE, endings=MODULE_ENDINGS)
+    tree = hash_tree(node.root / TREE, endings=MODULE_ENDINGS)
     boot_set = replace(node.boot_set(), modules=tree_identity(tree))
     return boot_set, replace(node.sources(), modules=f"/{TREE}")
 
 
 def kept_with_modules(node: Node) -> tuple[BootSet, Path]:
     boot_set, sources = with_modules(node)
-    boot_sets.keep(node.host, boot_set, sources)
-    return boot_set, node.root / layout.modules_of(boot_set).lstrip("/")
+    boot_sets.keep_boot_set(node.host, boot_set, sources)
+    return boot_set, node.root / layout.kept_modules_path(boot_set).lstrip("/")
 
 
 def content_of(tree: Path) -> dict[str, str]:
@@ -349,27 +351,25 @@ def content_of(tree: Path) -> dict[str, str]:
 
 
 @pytest.mark.parametrize("name", ["boot/trialboot/{}", "usr/lib/trialboot/kept/{}"])
-def test_a_folder_that_can_never_be_listed_is_replaced_and_holds_nothing_up(
-    node: Node, name: str
-) -> None:
+def test_unlistable_vault_directory_is_replaced_and_blocks_nothing(node: Node, name: str) -> None:
     boot_set, sources = with_modules(node)
-    boot_sets.keep(node.host, boot_set, sources)
+    boot_sets.keep_boot_set(node.host, boot_set, sources)
     with never_listed(node.root / name.format(boot_set.fingerprint)):
         remains.kept_sources(node.host, boot_set)
-        boot_sets.keep(node.host, boot_set, sources)
+        boot_sets.keep_boot_set(node.host, boot_set, sources)
         boot_sets.verify(node.host, boot_set.fingerprint)
-        boot_sets.finish_interrupted(node.host)
+        boot_sets.clean_up_after_interruption(node.host)
         assert module_trees.restore_modules(node.host, boot_set) == ""
         other = replace(node.boot_set(), command_line="root=/dev/sda1")
-        boot_sets.keep(node.host, other, node.sources())
-        boot_sets.drop(node.host, other.fingerprint)
-        assert boot_sets.stored(node.host) == (boot_set.fingerprint,)
+        boot_sets.keep_boot_set(node.host, other, node.sources())
+        boot_sets.delete_boot_set(node.host, other.fingerprint)
+        assert boot_sets.list_including_partial(node.host) == (boot_set.fingerprint,)
     assert len(leftovers(node)) == 1
-    boot_sets.finish_interrupted(node.host)
+    boot_sets.clean_up_after_interruption(node.host)
     assert leftovers(node) == []
 
 
-def test_the_module_tree_is_kept_whole_as_links(node: Node) -> None:
+def test_entire_module_tree_is_stored_as_hard_links(node: Node) -> None:
     boot_set, tree = kept_with_modules(node)
     assert content_of(tree) == MODULES
     assert (tree / "kernel/net/toy.ko").samefile(node.root / TREE / "kernel/net/toy.ko")
@@ -384,19 +384,19 @@ def test_folders_are_kept_with_their_modes(node: Node) -> None:
     try:
         boot_set, sources = with_modules(node)
         (node.root / TREE / "kernel").chmod(0o755)
-        boot_sets.keep(node.host, boot_set, sources)
+        boot_sets.keep_boot_set(node.host, boot_set, sources)
     finally:
         os.umask(before)
-    kept_tree = node.root / layout.modules_of(boot_set).lstrip("/")
+    kept_tree = node.root / layout.kept_modules_path(boot_set).lstrip("/")
     assert (kept_tree / "kernel").stat().st_mode & 0o777 == 0o755
 
 
-def test_a_module_tree_that_changed_since_it_was_read_is_not_kept(node: Node) -> None:
+def test_module_tree_changed_since_hashing_is_rejected(node: Node) -> None:
     boot_set, sources = with_modules(node)
     node.write(f"{TREE}/kernel/net/new.ko", "not in the boot set")
     with pytest.raises(VaultError, match="module tree"):
-        boot_sets.keep(node.host, boot_set, sources)
-    assert boot_sets.kept(node.host) == ()
+        boot_sets.keep_boot_set(node.host, boot_set, sources)
+    assert boot_sets.list_kept(node.host) == ()
     assert leftovers(node) == []
 
 
@@ -408,46 +408,46 @@ def test_a_damaged_kept_module_is_found(node: Node, damage: Callable[[Path], Non
         boot_sets.verify(node.host, boot_set.fingerprint)
 
 
-def test_what_depmod_made_is_no_part_of_the_identity(node: Node) -> None:
+def test_changed_depmod_output_does_not_fail_verification(node: Node) -> None:
     boot_set, tree = kept_with_modules(node)
     overwrite(tree / "modules.dep")
     boot_sets.verify(node.host, boot_set.fingerprint)
 
 
-def test_a_boot_set_that_was_kept_before_modules_were_is_still_valid(node: Node) -> None:
+def test_legacy_manifest_without_modules_key_still_verifies(node: Node) -> None:
     fingerprint = kept(node)
     manifest = folder_of(node, fingerprint) / "manifest.json"
     old = json.loads(manifest.read_text())
     del old["modules"]
     manifest.write_text(json.dumps(old))
     boot_sets.verify(node.host, fingerprint)
-    boot_sets.keep(node.host, node.boot_set(), node.sources())
+    boot_sets.keep_boot_set(node.host, node.boot_set(), node.sources())
     assert boot_sets.load(node.host, fingerprint) == node.boot_set()
 
 
-def test_a_boot_set_without_firmware_has_its_modules_bound_all_the_same(node: Node) -> None:
+def test_boot_set_without_firmware_still_boots_with_kept_modules(node: Node) -> None:
     boot_set, sources = with_modules(node)
     boot_set = replace(boot_set, firmware="")
-    boot_sets.keep(node.host, boot_set, replace(sources, firmware=""))
+    boot_sets.keep_boot_set(node.host, boot_set, replace(sources, firmware=""))
     found = parts.boot_files(node.host, boot_set.fingerprint)
     assert [Path(path).name for path in found.initrds] == ["initrd.img", "firmware.cpio"]
     assert found.words == (
         f"trialboot.boot={boot_set.fingerprint}",
-        f"trialboot.modules={layout.modules_of(boot_set)}",
+        f"trialboot.modules={layout.kept_modules_path(boot_set)}",
     )
-    assert plain_command_line(found.command_line) == boot_set.command_line
+    assert normalize_command_line(found.command_line) == boot_set.command_line
     boot_sets.verify(node.host, boot_set.fingerprint)
 
 
-def test_without_an_initrd_nothing_is_bound(node: Node) -> None:
+def test_boot_set_without_initrd_gets_no_module_or_firmware_arguments(node: Node) -> None:
     boot_set, sources = with_modules(node)
     boot_set = replace(boot_set, initrd="")
-    boot_sets.keep(node.host, boot_set, replace(sources, initrds=()))
+    boot_sets.keep_boot_set(node.host, boot_set, replace(sources, initrds=()))
     found = parts.boot_files(node.host, boot_set.fingerprint)
     assert (found.initrds, found.words) == ((), (f"trialboot.boot={boot_set.fingerprint}",))
 
 
-def test_what_was_kept_before_several_initrds_were_is_still_valid(node: Node) -> None:
+def test_legacy_manifest_without_initrds_key_still_verifies(node: Node) -> None:
     fingerprint = kept(node)
     manifest = folder_of(node, fingerprint) / "manifest.json"
     now = json.loads(manifest.read_text())
@@ -465,11 +465,13 @@ def test_each_of_several_initrds_is_verified(node: Node, part: int) -> None:
     node.write(paths[0], "microcode")
     both = initrd_identity([file_sha256(node.root / path.lstrip("/")) for path in paths])
     boot_set = replace(node.boot_set(), initrd=both)
-    boot_sets.keep(node.host, boot_set, replace(node.sources(), initrds=paths))
+    boot_sets.keep_boot_set(node.host, boot_set, replace(node.sources(), initrds=paths))
     boot_sets.verify(node.host, boot_set.fingerprint)
     turned = replace(node.sources(), initrds=paths[::-1])
     with pytest.raises(VaultError, match=r"initrd-1.img \+ initrd-2.img is not what"):
-        boot_sets.keep(node.host, replace(boot_set, kernel=boot_set.kernel, modules="x"), turned)
+        boot_sets.keep_boot_set(
+            node.host, replace(boot_set, kernel=boot_set.kernel, modules="x"), turned
+        )
     overwrite(node.root / paths[part].lstrip("/"))
     with pytest.raises(VaultError, match=f"initrd-{part + 1}.img is not what"):
         boot_sets.verify(node.host, boot_set.fingerprint)
@@ -479,13 +481,13 @@ def test_each_of_several_initrds_is_verified(node: Node, part: int) -> None:
 def test_a_release_that_is_a_path_is_refused(node: Node, release: str) -> None:
     boot_set, sources = with_modules(node)
     with pytest.raises(VaultError, match="not the name of a module tree"):
-        boot_sets.keep(node.host, replace(boot_set, release=release), sources)
+        boot_sets.keep_boot_set(node.host, replace(boot_set, release=release), sources)
     assert leftovers(node) == []
 
 
-def test_dropping_forgets_the_modules_too(node: Node) -> None:
+def test_drop_removes_kept_modules_but_not_host_modules(node: Node) -> None:
     boot_set, tree = kept_with_modules(node)
-    boot_sets.drop(node.host, boot_set.fingerprint)
+    boot_sets.delete_boot_set(node.host, boot_set.fingerprint)
     assert not tree.exists()
     assert content_of(node.root / TREE) == MODULES
 
@@ -496,51 +498,51 @@ def test_dropping_forgets_the_modules_too(node: Node) -> None:
 def hashed(node: Node) -> dict[str, str]:
     """Give the cache as a snapshot leaves it."""
     cache: dict[str, str] = {}
-    read_tree(node.root / "lib/firmware", cache=cache)
-    read_tree(node.root / TREE, cache=cache, endings=MODULE_ENDINGS)
-    read_tree(node.root / "boot", cache=cache, endings=RELEASE)
+    hash_tree(node.root / "lib/firmware", cache=cache)
+    hash_tree(node.root / TREE, cache=cache, endings=MODULE_ENDINGS)
+    hash_tree(node.root / "boot", cache=cache, endings=RELEASE)
     return cache
 
 
-def test_what_the_cache_knows_stays_known_over_keep_and_drop(node: Node) -> None:
+def test_hash_cache_stays_valid_across_keep_and_drop(node: Node) -> None:
     boot_set, sources = with_modules(node)
     cache = hashed(node)
     contents = sorted(cache.values())
-    boot_sets.keep(node.host, boot_set, sources, cache)
+    boot_sets.keep_boot_set(node.host, boot_set, sources, cache)
     assert sorted(cache.values()) == contents
     assert hashed(node) == cache  # the same keys: a snapshot hashes nothing
-    boot_sets.drop(node.host, boot_set.fingerprint, cache)
+    boot_sets.delete_boot_set(node.host, boot_set.fingerprint, cache)
     assert sorted(cache.values()) == contents
     assert hashed(node) == cache
 
 
-def test_what_was_read_of_a_packed_module_stays_known_as_well(node: Node) -> None:
+def test_cached_module_metadata_stays_valid_across_keep(node: Node) -> None:
     boot_set, sources = with_modules(node)
     cache = {f"module:{key}": "{}" for key in hashed(node)}
-    boot_sets.keep(node.host, boot_set, sources, cache)
+    boot_sets.keep_boot_set(node.host, boot_set, sources, cache)
     assert {f"module:{key}" for key in hashed(node)} <= cache.keys()
 
 
-def test_nothing_is_kept_by_a_cache_that_lies(node: Node) -> None:
+def test_keep_fails_when_cached_hashes_are_wrong(node: Node) -> None:
     boot_set, sources = with_modules(node)
     cache = dict.fromkeys(hashed(node), "0" * 64)
     with pytest.raises(VaultError, match="firmware tree"):
-        boot_sets.keep(node.host, boot_set, sources, cache)
+        boot_sets.keep_boot_set(node.host, boot_set, sources, cache)
 
 
-def test_a_file_written_in_place_is_read_again_whatever_the_cache_says(node: Node) -> None:
+def test_file_modified_in_place_is_rehashed_despite_cache(node: Node) -> None:
     boot_set, sources = with_modules(node)
     cache = hashed(node)
     overwrite(node.root / TREE / "kernel/net/toy.ko")
     with pytest.raises(VaultError, match="module tree"):
-        boot_sets.keep(node.host, boot_set, sources, cache)
+        boot_sets.keep_boot_set(node.host, boot_set, sources, cache)
 
 
-def test_verifying_reads_every_byte(node: Node) -> None:
+def test_verify_detects_corruption_with_unchanged_size_and_mtime(node: Node) -> None:
     """A disk that returns other bytes changes no time stamp."""
     boot_set, sources = with_modules(node)
-    boot_sets.keep(node.host, boot_set, sources, hashed(node))
-    kept_module = node.root / layout.modules_of(boot_set).lstrip("/") / "kernel/net/toy.ko"
+    boot_sets.keep_boot_set(node.host, boot_set, sources, hashed(node))
+    kept_module = node.root / layout.kept_modules_path(boot_set).lstrip("/") / "kernel/net/toy.ko"
     status = kept_module.stat()
     kept_module.write_text("m0dule toy")
     os.utime(kept_module, ns=(status.st_atime_ns, status.st_mtime_ns))
@@ -556,7 +558,7 @@ def remove_kernel(root: Path) -> None:
     shutil.rmtree(root / TREE / "kernel")
 
 
-def test_where_nothing_is_missing_nothing_is_done(node: Node) -> None:
+def test_restore_does_nothing_when_no_module_is_missing(node: Node) -> None:
     boot_set, _ = kept_with_modules(node)
     (node.root / TREE / "build").unlink()  # the headers' package went: no boot needs it
     assert module_trees.missing_modules(node.host, boot_set) == ()
@@ -564,7 +566,7 @@ def test_where_nothing_is_missing_nothing_is_done(node: Node) -> None:
     assert node.mkconfig.ran == []
 
 
-def test_a_purged_tree_is_put_back_whole(node: Node) -> None:
+def test_purged_module_tree_is_fully_restored(node: Node) -> None:
     boot_set, tree = kept_with_modules(node)
     shutil.rmtree(node.root / TREE)
     assert set(module_trees.missing_modules(node.host, boot_set)) == set(MODULES)
@@ -577,7 +579,7 @@ def test_a_purged_tree_is_put_back_whole(node: Node) -> None:
     assert leftovers(node) == []
 
 
-def test_a_removed_tree_is_filled_up_around_what_is_there(node: Node) -> None:
+def test_partly_removed_module_tree_gets_missing_files_restored(node: Node) -> None:
     boot_set, _ = kept_with_modules(node)
     remove_kernel(node.root)
     told = module_trees.restore_modules(node.host, boot_set)
@@ -587,7 +589,7 @@ def test_a_removed_tree_is_filled_up_around_what_is_there(node: Node) -> None:
 
 
 @pytest.mark.skipif(not Path("/dev/shm").is_dir(), reason="no second file system at hand")
-def test_a_copy_that_was_cut_short_is_not_taken_for_the_module(node: Node) -> None:
+def test_interrupted_module_copy_is_redone_on_next_restore(node: Node) -> None:
     boot_set, _ = kept_with_modules(node)
     with TemporaryDirectory(dir="/dev/shm") as other:  # no link leads there
         folder = node.root / TREE / "kernel/net"
@@ -604,7 +606,7 @@ def test_a_copy_that_was_cut_short_is_not_taken_for_the_module(node: Node) -> No
         assert (folder / "toy.ko").read_text() == MODULES["kernel/net/toy.ko"]
 
 
-def test_a_module_that_was_built_for_an_installed_kernel_may_be_removed(node: Node) -> None:
+def test_removed_dkms_module_is_restored_only_if_kernel_was_uninstalled(node: Node) -> None:
     boot_set, _ = kept_with_modules(node)
     (node.root / TREE / "updates/dkms/own.ko.zst").unlink()
     assert module_trees.missing_modules(node.host, boot_set) == ()
@@ -614,7 +616,7 @@ def test_a_module_that_was_built_for_an_installed_kernel_may_be_removed(node: No
     assert content_of(node.root / TREE) == MODULES
 
 
-def test_an_index_that_was_made_without_the_modules_is_made_anew(node: Node) -> None:
+def test_restore_runs_depmod_if_modules_dep_has_changed(node: Node) -> None:
     boot_set, _ = kept_with_modules(node)
     (node.root / TREE / "kernel/net/toy.ko").unlink()
     index = node.root / TREE / "modules.dep.new"
@@ -625,7 +627,7 @@ def test_an_index_that_was_made_without_the_modules_is_made_anew(node: Node) -> 
     assert node.mkconfig.ran == ["depmod"]
 
 
-def test_depmod_that_fails_is_told(tmp_path: Path) -> None:
+def test_depmod_failure_raises_vault_error(tmp_path: Path) -> None:
     node = make_node(tmp_path, refuse="depmod")
     boot_set, _ = kept_with_modules(node)
     (tmp_path / TREE / "kernel/net/toy.ko").unlink()
@@ -635,7 +637,7 @@ def test_depmod_that_fails_is_told(tmp_path: Path) -> None:
         module_trees.restore_modules(node.host, boot_set)
 
 
-def test_what_a_package_brought_is_not_written_over(node: Node) -> None:
+def test_restore_does_not_overwrite_module_updated_by_package(node: Node) -> None:
     boot_set, tree = kept_with_modules(node)
     new = node.write(f"{TREE}/kernel/net/toy.ko.dpkg-new", "a newer build")
     new.replace(node.root / TREE / "kernel/net/toy.ko")
@@ -646,7 +648,7 @@ def test_what_a_package_brought_is_not_written_over(node: Node) -> None:
     assert (tree / "kernel/net/toy.ko").read_text() == "module toy"
 
 
-def test_a_damaged_kept_tree_is_not_put_back(node: Node) -> None:
+def test_damaged_kept_module_tree_is_not_restored(node: Node) -> None:
     boot_set, tree = kept_with_modules(node)
     shutil.rmtree(node.root / TREE)
     overwrite(tree / "kernel/net/toy.ko")
@@ -656,7 +658,7 @@ def test_a_damaged_kept_tree_is_not_put_back(node: Node) -> None:
     assert leftovers(node) == []
 
 
-def test_modules_that_were_not_kept_cannot_be_put_back(node: Node) -> None:
+def test_restore_without_kept_modules_advises_reinstalling_kernel(node: Node) -> None:
     boot_set = node.boot_set()
     kept(node)
     node.write(f"{TREE}/modules.dep", "")
@@ -683,7 +685,9 @@ def drafts(node: Node) -> list[str]:
 
 
 @pytest.mark.parametrize("missing", [True, False])
-def test_drafts_of_those_who_were_killed_are_swept(node: Node, *, missing: bool) -> None:
+def test_restore_removes_temp_directories_left_by_killed_processes(
+    node: Node, *, missing: bool
+) -> None:
     boot_set, _ = kept_with_modules(node)
     leave_drafts(node)
     if missing:
@@ -692,14 +696,14 @@ def test_drafts_of_those_who_were_killed_are_swept(node: Node, *, missing: bool)
     assert drafts(node) == [FOREIGN]
 
 
-def test_with_a_boot_set_the_drafts_of_its_modules_go(node: Node) -> None:
+def test_drop_removes_leftover_temp_module_directories(node: Node) -> None:
     boot_set, _ = kept_with_modules(node)
     leave_drafts(node)
-    boot_sets.drop(node.host, boot_set.fingerprint)
+    boot_sets.delete_boot_set(node.host, boot_set.fingerprint)
     assert drafts(node) == [FOREIGN]
 
 
-def test_a_draft_that_cannot_be_swept_is_told(node: Node) -> None:
+def test_undeletable_temp_directory_raises_vault_error(node: Node) -> None:
     boot_set, _ = kept_with_modules(node)
     (node.root / DRAFTS[0]).write_text("no folder")
     with pytest.raises(VaultError, match="Not a directory"):
@@ -719,19 +723,19 @@ def restored(node: Node) -> BootSet:
     return boot_set
 
 
-def test_a_tree_that_was_put_back_goes_with_its_boot_set(node: Node) -> None:
+def test_restored_module_tree_is_removed_when_boot_set_is_dropped(node: Node) -> None:
     boot_set = restored(node)
     node.write(LIST, "/.\n/lib\n/lib/modules\n")  # removed, and its configuration left
-    boot_sets.drop(node.host, boot_set.fingerprint)
+    boot_sets.delete_boot_set(node.host, boot_set.fingerprint)
     assert not (node.root / TREE).exists()
-    boot_sets.drop(node.host, boot_set.fingerprint)
+    boot_sets.delete_boot_set(node.host, boot_set.fingerprint)
 
 
-def test_a_tree_that_packages_brought_stays(node: Node) -> None:
+def test_drop_keeps_module_tree_installed_by_packages(node: Node) -> None:
     boot_set, _ = kept_with_modules(node)
     (node.root / f"boot/vmlinuz-{RELEASE}").unlink()
     node.write("/proc/sys/kernel/osrelease", "6.12.117-amd64\n")
-    boot_sets.drop(node.host, boot_set.fingerprint)
+    boot_sets.delete_boot_set(node.host, boot_set.fingerprint)
     assert content_of(node.root / TREE) == MODULES
 
 
@@ -748,14 +752,16 @@ def test_a_tree_that_packages_brought_stays(node: Node) -> None:
         (f"usr/lib/trialboot/kept/{'b' * 64}/modules/{RELEASE}/modules.dep", "another boot set"),
     ],
 )
-def test_a_tree_that_is_needed_still_stays(node: Node, path: str, content: str) -> None:
+def test_drop_keeps_restored_module_tree_that_is_still_needed(
+    node: Node, path: str, content: str
+) -> None:
     boot_set = restored(node)
     node.write(path, content)
-    boot_sets.drop(node.host, boot_set.fingerprint)
+    boot_sets.delete_boot_set(node.host, boot_set.fingerprint)
     assert content_of(node.root / TREE) == MODULES
 
 
-def test_the_modules_of_a_kernel_stay_that_only_a_boot_entry_names(node: Node) -> None:
+def test_drop_keeps_modules_of_kernel_referenced_only_by_boot_entry(node: Node) -> None:
     """kernel-install puts it into a folder of its own: BOOT/TOKEN/RELEASE/linux."""
     boot_set = restored(node)
     menu = node.host.read_text("/boot/grub/grub.cfg")
@@ -764,21 +770,21 @@ def test_the_modules_of_a_kernel_stay_that_only_a_boot_entry_names(node: Node) -
     node.write(f"/boot{place}", "installed again")
     (node.root / TREE / "updates/dkms/own.ko.zst").unlink()
     assert module_trees.missing_modules(node.host, boot_set) == ()
-    boot_sets.drop(node.host, boot_set.fingerprint)
+    boot_sets.delete_boot_set(node.host, boot_set.fingerprint)
     assert (node.root / TREE / "kernel/net/toy.ko").exists()
 
 
-def test_a_kernel_that_cannot_be_named_keeps_everything(node: Node) -> None:
+def test_drop_fails_and_keeps_modules_if_running_release_is_unreadable(node: Node) -> None:
     boot_set = restored(node)
     (node.root / "proc/sys/kernel/osrelease").unlink()
     with pytest.raises(VaultError, match="osrelease"):
-        boot_sets.drop(node.host, boot_set.fingerprint)
+        boot_sets.delete_boot_set(node.host, boot_set.fingerprint)
     assert content_of(node.root / TREE) == MODULES
 
 
 @pytest.mark.parametrize("effects", range(25))
 @pytest.mark.parametrize("remove", ["purge", "remove"])
-def test_a_power_cut_while_they_are_put_back_is_repaired_the_next_time(
+def test_module_restore_interrupted_by_power_cut_completes_on_retry(
     node: Node, effects: int, remove: str
 ) -> None:
     boot_set, _ = kept_with_modules(node)
@@ -792,13 +798,13 @@ def test_a_power_cut_while_they_are_put_back_is_repaired_the_next_time(
 
 
 @pytest.mark.parametrize("effects", range(0, 80, 2))
-def test_a_power_cut_leaves_a_whole_boot_set_or_none(node: Node, effects: int) -> None:
+def test_power_cut_leaves_intact_boot_set_or_none(node: Node, effects: int) -> None:
     boot_set, sources = with_modules(node)
     with suppress(PowerCutError), power_for(effects, node.root):
-        boot_sets.keep(node.host, boot_set, sources, hashed(node))
-        boot_sets.drop(node.host, boot_set.fingerprint)
-    for fingerprint in boot_sets.kept(node.host):
+        boot_sets.keep_boot_set(node.host, boot_set, sources, hashed(node))
+        boot_sets.delete_boot_set(node.host, boot_set.fingerprint)
+    for fingerprint in boot_sets.list_kept(node.host):
         boot_sets.verify(node.host, fingerprint)
-    boot_sets.keep(node.host, boot_set, sources)
+    boot_sets.keep_boot_set(node.host, boot_set, sources)
     boot_sets.verify(node.host, boot_set.fingerprint)
     assert leftovers(node) == []

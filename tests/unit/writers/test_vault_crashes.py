@@ -10,19 +10,19 @@ import pytest
 from tests.unit.loaders.host_folder import Node, every_cut, make_node
 from trialboot.core.boot_set import BootSet, initrd_identity
 from trialboot.core.file_tree import tree_identity
-from trialboot.core.loaders.menu import KNOWN_GOOD, Resolved, next_entry
+from trialboot.core.loaders.menu import KNOWN_GOOD, ResolvedEntry, next_entry
 from trialboot.core.trial.actions import Keep, PinKnownGood, Repair
-from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, read_tree
+from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
 from trialboot.loaders.grub import Grub
-from trialboot.loaders.menu_files import host_path
+from trialboot.loaders.menu_files import to_host_path
 from trialboot.workers import pin
 from trialboot.writers.vault import boot_sets, own_files
-from trialboot.writers.vault.boot_sets import Sources
+from trialboot.writers.vault.boot_sets import BootSetSources
 
 pytestmark = pytest.mark.deep
 
 RELEASE, NEW = "6.1.0-56-amd64", "6.12.117-amd64"
-Made = tuple[Node, BootSet, Sources]
+Made = tuple[Node, BootSet, BootSetSources]
 
 
 def make(root: Path, release: str = RELEASE) -> Made:
@@ -35,24 +35,24 @@ def make(root: Path, release: str = RELEASE) -> Made:
     boot_set = replace(
         node.boot_set(release),
         initrd=initrd_identity([file_sha256(root / path.lstrip("/")) for path in paths]),
-        modules=tree_identity(read_tree(root / f"lib/modules/{release}", endings=MODULE_ENDINGS)),
+        modules=tree_identity(hash_tree(root / f"lib/modules/{release}", endings=MODULE_ENDINGS)),
     )
     modules = f"/lib/modules/{release}"
     return node, boot_set, replace(node.sources(release), initrds=paths, modules=modules)
 
 
-def make_pinned(root: Path) -> tuple[Node, BootSet, Sources, Grub]:
+def make_pinned(root: Path) -> tuple[Node, BootSet, BootSetSources, Grub]:
     """Make such a host, with the boot set as its known-good."""
     node, good, sources = make(root)
     grub = Grub(node.host)
-    boot_sets.keep(node.host, good, sources)
-    pin.perform(node.host, grub, PinKnownGood(good), {})
+    boot_sets.keep_boot_set(node.host, good, sources)
+    pin.perform_action(node.host, grub, PinKnownGood(good), {})
     return node, good, sources, grub
 
 
 def assert_whole(node: Node) -> None:
     """Whatever is named must be whole, and nothing of the host may be lost."""
-    for fingerprint in boot_sets.kept(node.host):
+    for fingerprint in boot_sets.list_kept(node.host):
         boot_sets.verify(node.host, fingerprint)
     assert (node.root / "lib/firmware/nic/fw.bin").read_text() == "old firmware"
     assert (node.root / f"boot/vmlinuz-{RELEASE}").read_text() == f"kernel {RELEASE}"
@@ -75,7 +75,7 @@ def cut_everywhere(tmp_path: Path, act: Callable[[Made], None]) -> int:
 
 def keep(made: Made) -> None:
     node, boot_set, sources = made
-    boot_sets.keep(node.host, boot_set, sources)
+    boot_sets.keep_boot_set(node.host, boot_set, sources)
 
 
 def refuse_links(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -87,16 +87,18 @@ def refuse_links(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "link", refused)
 
 
-def test_keeping(tmp_path: Path) -> None:
+def test_power_cut_during_keep_leaves_vault_consistent(tmp_path: Path) -> None:
     assert cut_everywhere(tmp_path, keep) > 20
 
 
-def test_keeping_by_copies(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_power_cut_during_keep_without_hard_links_leaves_vault_consistent(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     refuse_links(monkeypatch)
     assert cut_everywhere(tmp_path, keep) > 20
 
 
-def test_keeping_with_dracut(tmp_path: Path) -> None:
+def test_power_cut_during_keep_on_dracut_host_leaves_vault_consistent(tmp_path: Path) -> None:
     def act(made: Made) -> None:
         made[0].write("/usr/bin/dracut", "")
         keep(made)
@@ -104,7 +106,7 @@ def test_keeping_with_dracut(tmp_path: Path) -> None:
     assert cut_everywhere(tmp_path, act) > 20
 
 
-def test_taking_kept_initrds_off_the_files_of_dracut(tmp_path: Path) -> None:
+def test_power_cut_while_unsharing_initrds_leaves_boot_set_intact(tmp_path: Path) -> None:
     """What is kept is whole at every instant: it is what the menu boots."""
     for cut in every_cut(tmp_path):
         made = make(cut.root)
@@ -112,16 +114,16 @@ def test_taking_kept_initrds_off_the_files_of_dracut(tmp_path: Path) -> None:
         keep(made)
         node.write("/usr/bin/dracut", "")
         with cut.power():
-            own_files.own_initrds(node.host, boot_set.fingerprint)
-        assert boot_sets.kept(node.host) == (boot_set.fingerprint,)
+            own_files.unshare_initrds(node.host, boot_set.fingerprint)
+        assert boot_sets.list_kept(node.host) == (boot_set.fingerprint,)
         assert_whole(node)
         keep(made)
-        assert own_files.shared_initrds(node.host, boot_set.fingerprint) == ()
+        assert own_files.hard_linked_initrds(node.host, boot_set.fingerprint) == ()
         assert not list(node.root.rglob(".*.draft"))
     assert cut.effects > 2
 
 
-def test_keeping_anew_what_was_damaged(tmp_path: Path) -> None:
+def test_damaged_boot_set_is_repaired_by_keep_after_power_cut(tmp_path: Path) -> None:
     for cut in every_cut(tmp_path):
         made = make(cut.root)
         node, boot_set, _ = made
@@ -148,7 +150,7 @@ def spoil_kernel(node: Node, good: BootSet) -> None:
 
 @pytest.mark.parametrize("spoil", [spoil_firmware, spoil_kernel])
 @pytest.mark.parametrize("by_copies", [False, True])
-def test_repairing_leaves_all_that_the_menu_boots_on_disk_at_every_instant(
+def test_power_cut_during_repair_leaves_default_entry_files_on_disk(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
     spoil: Callable[[Node, BootSet], None],
@@ -162,14 +164,14 @@ def test_repairing_leaves_all_that_the_menu_boots_on_disk_at_every_instant(
         node, good, _, grub = make_pinned(cut.root)
         spoil(node, good)
         with cut.power():
-            pin.perform(node.host, grub, Repair(good), {})
+            pin.perform_action(node.host, grub, Repair(good), {})
         if cut.happened:
             assert_default_is_on_disk(node, grub)
-            pin.perform(node.host, grub, Repair(good), {})
+            pin.perform_action(node.host, grub, Repair(good), {})
         assert_repaired(node, grub, good)
 
 
-def test_what_a_power_cut_left_beside_the_kept_files_goes_with_the_damage(tmp_path: Path) -> None:
+def test_repair_removes_temp_files_left_by_power_cut(tmp_path: Path) -> None:
     made = make(tmp_path)
     keep(made)
     spoil_kernel(*made[:2])
@@ -182,13 +184,13 @@ def test_what_a_power_cut_left_beside_the_kept_files_goes_with_the_damage(tmp_pa
 
 def assert_default_is_on_disk(node: Node, grub: Grub) -> None:
     default = next_entry(grub.state())
-    assert isinstance(default, Resolved)
+    assert isinstance(default, ResolvedEntry)
     assert default.entry.id == KNOWN_GOOD
     for file in (default.entry.kernel, *default.entry.initrds):
-        assert isinstance(host_path(node.host, file), str), file
+        assert isinstance(to_host_path(node.host, file), str), file
 
 
-def test_repairing_loses_nothing_that_is_in_the_vault_alone(tmp_path: Path) -> None:
+def test_power_cut_during_repair_keeps_files_that_exist_only_in_vault(tmp_path: Path) -> None:
     """The kernel is the host's, the initrds are kept and nowhere else."""
     for cut in every_cut(tmp_path):
         node, good, sources, grub = make_pinned(cut.root)
@@ -196,43 +198,43 @@ def test_repairing_loses_nothing_that_is_in_the_vault_alone(tmp_path: Path) -> N
         for path in sources.initrds:
             node.write(f"{path}.new", "rebuilt").replace(node.root / path.lstrip("/"))
         with cut.power():
-            pin.perform(node.host, grub, Repair(good), {})
+            pin.perform_action(node.host, grub, Repair(good), {})
         if cut.happened:
-            pin.perform(node.host, grub, Repair(good), {})
+            pin.perform_action(node.host, grub, Repair(good), {})
         assert_repaired(node, grub, good)
 
 
 def assert_repaired(node: Node, grub: Grub, good: BootSet) -> None:
-    assert boot_sets.kept(node.host) == (good.fingerprint,)
+    assert boot_sets.list_kept(node.host) == (good.fingerprint,)
     assert grub.state().known_good == good.fingerprint
     assert_whole(node)
     assert not list(node.root.rglob(".*.draft"))
 
 
-def test_dropping(tmp_path: Path) -> None:
+def test_power_cut_during_drop_leaves_vault_consistent(tmp_path: Path) -> None:
     def act(made: Made) -> None:
         keep(made)
-        boot_sets.drop(made[0].host, made[1].fingerprint)
+        boot_sets.delete_boot_set(made[0].host, made[1].fingerprint)
 
     assert cut_everywhere(tmp_path, act) > 40
 
 
-def test_giving_up_the_generation_before_for_room(
+def test_power_cut_while_evicting_old_boot_set_leaves_known_good_intact(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The oldest of three goes; the known-good of the menu is there at every instant."""
     for cut in every_cut(tmp_path, step=3):
         node, good, _, grub = make_pinned(cut.root)
         older = replace(node.boot_set(), modules="older")
-        boot_sets.keep(node.host, older, node.sources())
+        boot_sets.keep_boot_set(node.host, older, node.sources())
         entry = next(known.id for known in grub.state().entries if NEW in known.kernel)
         with monkeypatch.context() as patched, cut.power():
             patched.setattr(os, "statvfs", FullWhile(node, older))
-            pin.perform(node.host, grub, Keep(node.boot_set(NEW), entry), {})
+            pin.perform_action(node.host, grub, Keep(node.boot_set(NEW), entry), {})
         boot_sets.verify(node.host, good.fingerprint)
         assert grub.state().known_good == good.fingerprint
         assert_whole(node)
-    assert older.fingerprint not in boot_sets.kept(node.host)
+    assert older.fingerprint not in boot_sets.list_kept(node.host)
 
 
 class FullWhile:

@@ -13,7 +13,7 @@ from tests.unit.loaders.disk import make_unreadable
 from tests.unit.loaders.host_folder import failing_once, kept, never_listed
 from trialboot.core.errors import VaultError
 from trialboot.core.file_tree import tree_identity
-from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, read_tree
+from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
 from trialboot.writers.vault import (
     boot_sets,
     manifest,
@@ -40,7 +40,7 @@ def change_manifest(node, boot_set, **changes):
 
 def keep_in_fips_mode(node):
     boot_set = replace(node.boot_set(), command_line="ro fips=1")
-    boot_sets.keep(node.host, boot_set, node.sources())
+    boot_sets.keep_boot_set(node.host, boot_set, node.sources())
     return boot_set
 
 
@@ -48,9 +48,9 @@ def keep_with_modules(node):
     node.write(f"{TREE}/kernel/net/toy.ko", "toy")
     node.write(f"{TREE}/modules.dep", "")
     (node.host.path(TREE) / "alias").symlink_to("modules.dep")
-    tree = read_tree(node.host.path(TREE), endings=MODULE_ENDINGS)
+    tree = hash_tree(node.host.path(TREE), endings=MODULE_ENDINGS)
     boot_set = replace(node.boot_set(), modules=tree_identity(tree))
-    boot_sets.keep(node.host, boot_set, replace(node.sources(), modules=TREE))
+    boot_sets.keep_boot_set(node.host, boot_set, replace(node.sources(), modules=TREE))
     return boot_set
 
 
@@ -79,14 +79,14 @@ def test_boot_set_without_the_hmac_of_its_own_kernel_is_damaged(node):
 
 def test_parts_are_listed_with_their_hashes_if_the_manifest_is_complete(node):
     files, boot_set = kept(node), node.boot_set()
-    listed = dict(parts.boot_parts(node.host, boot_set.fingerprint))
+    listed = dict(parts.boot_file_hashes(node.host, boot_set.fingerprint))
     paths = (files.kernel, *files.initrds)
     assert listed == {path: file_sha256(node.host.path(path)) for path in paths}
-    assert parts.initrds_of(node.host, boot_set) == files.initrds[:1]
+    assert parts.kept_initrd_paths(node.host, boot_set) == files.initrds[:1]
     file = folder_of(node, boot_set) / manifest.NAME
     file.write_text(json.dumps({"format": json.loads(file.read_text())["format"]}))
-    assert "incomplete" in why_not(parts.boot_parts(node.host, boot_set.fingerprint))
-    assert "incomplete" in why_not(parts.initrds_of(node.host, boot_set))
+    assert "incomplete" in why_not(parts.boot_file_hashes(node.host, boot_set.fingerprint))
+    assert "incomplete" in why_not(parts.kept_initrd_paths(node.host, boot_set))
     with pytest.raises(VaultError, match="incomplete"):
         parts.boot_files(node.host, boot_set.fingerprint)
 
@@ -94,14 +94,14 @@ def test_parts_are_listed_with_their_hashes_if_the_manifest_is_complete(node):
 def test_plain_second_initrd_is_compressed_if_the_kernel_would_miss_it(node):
     node.write(f"/boot/initrd.img-{RELEASE}", "odd")
     boot_set = node.boot_set()
-    assert not second_initrd.is_misplaced(node.host, boot_set.fingerprint)
+    assert not second_initrd.is_second_initrd_misaligned(node.host, boot_set.fingerprint)
     kept(node)
     second = folder_of(node, boot_set) / parts.SECOND
     plain = gzip.decompress(second.read_bytes())
     second.write_bytes(plain)
     change_manifest(node, boot_set, second=file_sha256(second))
     for _ in range(2):
-        second_initrd.compress_misplaced(node.host, boot_set.fingerprint)
+        second_initrd.compress_if_misaligned(node.host, boot_set.fingerprint)
         assert gzip.decompress(second.read_bytes()) == plain
     boot_sets.verify(node.host, boot_set.fingerprint)
 
@@ -120,7 +120,7 @@ def test_trees_whose_replacement_was_interrupted_are_put_back(node):
     fingerprint = node.boot_set().fingerprint
     tree = parts.tree_folder(node.host, fingerprint)
     tree.rename(tree.with_name(f".{tree.name}.damaged.draft"))
-    boot_sets.finish_interrupted(node.host)
+    boot_sets.clean_up_after_interruption(node.host)
     boot_sets.verify(node.host, fingerprint)
 
 
@@ -134,8 +134,8 @@ def test_earlier_boot_set_is_in_the_way_if_it_is_large_and_room_is_short(
     before = node.write("/before/vmlinuz", "k" * (size << 20)).parent
     status = os.statvfs_result((4096, 1 << 20, 99, free, free, 0, 0, 0, 0, 255))
     monkeypatch.setattr(os, "statvfs", lambda _: status)
-    assert room.free_at(node.host, "/not/there") == free << 20
-    assert bool(room.against_packages(good, before)) is is_in_the_way
+    assert room.free_bytes(node.host, "/not/there") == free << 20
+    assert bool(room.why_no_space_for_updates(good, before)) is is_in_the_way
 
 
 def test_links_are_restored_and_marked_trees_stay_marked(node):
@@ -146,7 +146,7 @@ def test_links_are_restored_and_marked_trees_stay_marked(node):
     assert "2 files were gone" in module_trees.restore_modules(node.host, boot_set)
     assert str(node.host.path(f"{TREE}/alias").readlink()) == "modules.dep"
     (folder_of(node, boot_set) / parts.SECOND).write_text("damaged")
-    boot_sets.keep(node.host, boot_set, replace(node.sources(), modules=TREE))
+    boot_sets.keep_boot_set(node.host, boot_set, replace(node.sources(), modules=TREE))
     assert (parts.tree_folder(node.host, boot_set.fingerprint) / "modules-restored").exists()
 
 
@@ -155,7 +155,7 @@ def test_unreadable_parts_count_as_lost(node):
     sources = remains.kept_sources(node.host, boot_set)
 
     def lost():
-        return why_not(remains.remaining(node.host, boot_set, [sources], {}))
+        return why_not(remains.find_intact_sources(node.host, boot_set, [sources], {}))
 
     with failing_once(node.root, set(), at="vmlinuz"):
         assert lost() == "kernel"

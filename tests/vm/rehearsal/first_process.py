@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 
 from trialboot.core.record import plain
-from trialboot.features.rehearsal.network_needs import read_needs
+from trialboot.features.rehearsal.network_needs import read_network_needs
 from trialboot.host import pid1
 from trialboot.host.door import Host
 
@@ -22,11 +22,11 @@ def main() -> None:
         host = Host()
         ran = host.run_check(("sh", SCRIPT), seconds=120, most_bytes=1 << 12, environment={})
         trouble = "" if ran.code == 0 else ran.output.decode(errors="replace")
-        needs = read_needs(host, os.uname().release)
+        needs = read_network_needs(host, os.uname().release)
         Path(host.architecture.guest.result).write_text(
             f"{json.dumps([trouble, plain(needs)])}\n", encoding="utf-8"
         )
     except BaseException as error:  # noqa: BLE001  the machine has to end, and its console says why
         sys.stderr.write(f"the node was not made: {error!r}\n")
     finally:
-        pid1.end_machine()
+        pid1.power_off()

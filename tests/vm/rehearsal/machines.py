@@ -14,14 +14,14 @@ from tests.vm import command, packages
 from tests.vm.image import Image
 from tests.vm.rehearsal import first_process
 from tests.vm.rehearsing import kernel_of
-from trialboot.core.record import parse
-from trialboot.features.rehearsal.guest.files import Files
-from trialboot.features.rehearsal.guest.image import Contents, write_image
-from trialboot.features.rehearsal.guest.modules import GuestModules, put_modules
-from trialboot.features.rehearsal.guest.python import put_program
+from trialboot.core.record import parse_record
+from trialboot.features.rehearsal.guest.files import InitramfsBuilder
+from trialboot.features.rehearsal.guest.image import GuestContents, write_initramfs
+from trialboot.features.rehearsal.guest.modules import GuestModules, add_kernel_modules
+from trialboot.features.rehearsal.guest.python import add_python_program
 from trialboot.features.rehearsal.rules.guest import (
     Guest,
-    Needs,
+    NetworkNeeds,
     Plan,
     Report,
     parse_report,
@@ -83,22 +83,24 @@ def fetch_tools(folder: Path) -> dict[str, bytes]:
     return {f"/{path.relative_to(root)}": path.read_bytes() for path in files}
 
 
-def read_node(kernel: Kernel, folder: Path, tools: dict[str, bytes]) -> Needs:
+def read_node(kernel: Kernel, folder: Path, tools: dict[str, bytes]) -> NetworkNeeds:
     """Boot the node, and give what it needs by its own reading."""
     host = Host()
-    files = Files(host)
+    files = InitramfsBuilder(host)
     for place in ("dev", "proc", "sys", "run", "tmp", "root", "var"):
-        files.put_folder(place)
-    files.put_device("dev/console", 5, 1)
-    files.put_device("dev/urandom", 1, 9)
-    put_program(files, host, first_process.__name__)
-    files.take_library("libgcc_s.so.1")
+        files.add_folder(place)
+    files.add_device("dev/console", 5, 1)
+    files.add_device("dev/urandom", 1, 9)
+    add_python_program(files, host, first_process.__name__)
+    files.add_host_library("libgcc_s.so.1")
     files.put(first_process.SCRIPT, Path(__file__).with_name("node.sh").read_bytes())
     for path, content in tools.items():
         files.put(path, content, 0o755)
-    files.take_all(["/etc/protocols", *(find_program(host, name) for name in _PROGRAMS)])
-    files.take_all(map(str, Path("/usr/lib", host.architecture.libraries, "xtables").iterdir()))
-    put_modules(
+    files.add_host_files(["/etc/protocols", *(find_program(host, name) for name in _PROGRAMS)])
+    files.add_host_files(
+        map(str, Path("/usr/lib", host.architecture.libraries, "xtables").iterdir())
+    )
+    add_kernel_modules(
         files, host, GuestModules(release=kernel.release, folder=str(kernel.modules)), _MODULES
     )
     image = folder / "node.cpio"
@@ -107,16 +109,16 @@ def read_node(kernel: Kernel, folder: Path, tools: dict[str, bytes]) -> Needs:
     assert said.startswith("["), said
     trouble, needs = json.loads(said.splitlines()[0])
     assert not trouble, trouble
-    return parse(Needs, needs)
+    return parse_record(NetworkNeeds, needs)
 
 
-def replay(kernel: Kernel, folder: Path, tools: dict[str, bytes], needs: Needs) -> Report:
+def replay(kernel: Kernel, folder: Path, tools: dict[str, bytes], needs: NetworkNeeds) -> Report:
     """Make a node's network again under a kernel."""
     image = folder / "guest.cpio"
     plan = Plan(nonce="7", seconds=60, modules=needs.modules, steps=needs.steps)
     tree = GuestModules(release=kernel.release, folder=str(kernel.modules))
-    contents = Contents(plan=plan, files=tools, taken=needs.programs, modules=tree)
-    write_image(Host(), str(image), contents)
+    contents = GuestContents(plan=plan, files=tools, taken=needs.programs, modules=tree)
+    write_initramfs(Host(), str(image), contents)
     said = kernel.run(folder, image)
     report = parse_report(said, plan.nonce)
     assert isinstance(report, Report), said

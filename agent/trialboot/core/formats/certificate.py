@@ -35,11 +35,11 @@ def parse_certificate(text: bytes) -> Certificate:
     if found is None:
         raise ValueError("there is no certificate")
     try:
-        whole = next(_parts(binascii.a2b_base64(found[1])))[1]
-        signed = next(_parts(whole))[1]
-        fields = [part for part in _parts(signed) if part[0] != _VERSION]
+        whole = next(_iter_der_values(binascii.a2b_base64(found[1])))[1]
+        signed = next(_iter_der_values(whole))[1]
+        fields = [part for part in _iter_der_values(signed) if part[0] != _VERSION]
         _, _, _, (_, validity), (_, subject), *_ = fields
-        _, (kind, end) = _parts(validity)
+        _, (kind, end) = _iter_der_values(validity)
         until = datetime.strptime(end.decode("ascii"), _TIMES[kind]).replace(tzinfo=timezone.utc)
         return Certificate(common_name=_common_name(subject), until=until.timestamp())
     except (ValueError, IndexError, KeyError, StopIteration) as error:
@@ -47,15 +47,15 @@ def parse_certificate(text: bytes) -> Certificate:
 
 
 def _common_name(subject: bytes) -> str:
-    for _, names in _parts(subject):
-        for _, pair in _parts(names):
-            (_, kind), (_, value) = _parts(pair)
+    for _, names in _iter_der_values(subject):
+        for _, pair in _iter_der_values(names):
+            (_, kind), (_, value) = _iter_der_values(pair)
             if kind == _COMMON_NAME:
                 return value.decode()
     return ""
 
 
-def _parts(data: bytes) -> Iterator[tuple[int, bytes]]:
+def _iter_der_values(data: bytes) -> Iterator[tuple[int, bytes]]:
     """Yield tag and content of each value in DER. Raises `ValueError` or `IndexError`."""
     at = 0
     while at < len(data):

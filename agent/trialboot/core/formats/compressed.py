@@ -26,13 +26,13 @@ _GZIP_WINDOW: Final = 31
 """Makes zlib expect the gzip header and trailer."""
 
 
-def is_cut(piece: Piece, at: int, size: int) -> bool:
+def is_truncated(piece: Piece, at: int, size: int) -> bool:
     """Return whether the stream that begins at `at` extends past `size`; False if unknown."""
     head = piece(6, at)
     return any(head.startswith(magic) and cut(piece, at, size) for magic, cut in _FORMATS.items())
 
 
-def _zstd(piece: Piece, at: int, size: int) -> bool:
+def _is_zstd_truncated(piece: Piece, at: int, size: int) -> bool:
     """Follow the blocks of the first frame, each of which contains its length."""
     flags = int.from_bytes(piece(1, at + 4), "little")
     is_single, content = flags >> 5 & 1, _CONTENT_BYTES[flags >> 6]
@@ -45,7 +45,7 @@ def _zstd(piece: Piece, at: int, size: int) -> bool:
     return True
 
 
-def _lz4(piece: Piece, at: int, size: int) -> bool:
+def _is_lz4_truncated(piece: Piece, at: int, size: int) -> bool:
     """Follow the blocks. Truncation between two blocks cannot be detected."""
     at += 4
     while at + 4 <= size:
@@ -59,7 +59,7 @@ def _lz4(piece: Piece, at: int, size: int) -> bool:
     return at > size
 
 
-def _xz(piece: Piece, at: int, size: int) -> bool:
+def _is_xz_truncated(piece: Piece, at: int, size: int) -> bool:
     """Look for the footer, from the end of the file: zeros or another archive may follow it."""
     footer = re.compile(rb"(?s)(.{4})(.{4}%b)YZ" % re.escape(piece(2, at + 6)))
     end = size
@@ -73,7 +73,7 @@ def _xz(piece: Piece, at: int, size: int) -> bool:
     return True
 
 
-def _gzip(piece: Piece, at: int, size: int) -> bool:
+def _is_gzip_truncated(piece: Piece, at: int, size: int) -> bool:
     unpacker = zlib.decompressobj(_GZIP_WINDOW)
     try:
         while at < size and not unpacker.eof:
@@ -88,8 +88,8 @@ def _gzip(piece: Piece, at: int, size: int) -> bool:
 
 
 _FORMATS: Final[Mapping[bytes, Callable[[Piece, int, int], bool]]] = {
-    _ZSTD: _zstd,
-    _LZ4: _lz4,
-    _XZ: _xz,
-    _GZIP: _gzip,
+    _ZSTD: _is_zstd_truncated,
+    _LZ4: _is_lz4_truncated,
+    _XZ: _is_xz_truncated,
+    _GZIP: _is_gzip_truncated,
 }

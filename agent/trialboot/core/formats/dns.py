@@ -16,7 +16,7 @@ _PTR, _INTERNET = 12, 1
 _CODES: Final = {1: "FORMERR", 2: "SERVFAIL", 3: "NXDOMAIN", 4: "NOTIMP", 5: "REFUSED"}
 
 
-def reverse_query(address: str, number: int) -> bytes:
+def build_ptr_query(address: str, number: int) -> bytes:
     """Return a query with the id `number` for the PTR record of an address."""
     labels = ip_address(address).reverse_pointer.encode().split(b".")
     name = b"".join(bytes([len(label)]) + label for label in (*labels, b""))

@@ -23,7 +23,9 @@ _NEEDED: Final = 1  # DT_NEEDED
 _SECTION_LIMIT: Final = 1 << 22  # bytes: the largest table there can be, 65535 rows
 
 
-def read_table(piece: Piece, size: int) -> tuple[tuple[int, int], list[tuple[int, ...]], int]:
+def read_section_table(
+    piece: Piece, size: int
+) -> tuple[tuple[int, int], list[tuple[int, ...]], int]:
     """Return an ELF64 file's type and machine, its section table, and the name section's index.
 
     Raises `ValueError` for big-endian, 32-bit and damaged files.
@@ -34,7 +36,7 @@ def read_table(piece: Piece, size: int) -> tuple[tuple[int, int], list[tuple[int
     _, kind, machine, _, _, _, offset, _, _, _, _, width, count, names = HEADER.unpack(header)
     if width != SECTION.size:
         raise ValueError(f"its sections are described by {width} bytes, not {SECTION.size}")
-    table = _range(piece, size, offset, width * count, "the table of its sections is")
+    table = _read_range(piece, size, offset, width * count, "the table of its sections is")
     if names >= count:
         raise ValueError("its sections have no names")
     return (kind, machine), list(SECTION.iter_unpack(table)), names
@@ -48,14 +50,14 @@ def read_sections(piece: Piece, size: int, wanted: Collection[str]) -> dict[str,
     sections: dict[str, bytes] = {}
     ends = [(name, f"{name}\0".encode()) for name in wanted]
     try:
-        _, rows, names_row = read_table(piece, size)
+        _, rows, names_row = read_section_table(piece, size)
         _, _, _, _, offset, length, *_ = rows[names_row]
-        names = _range(piece, size, offset, length, "the names of its sections are")
+        names = _read_range(piece, size, offset, length, "the names of its sections are")
         for name_at, kind, _, _, offset, length, *_ in rows:
             # Names are compared in place: thousands of rows may share one huge string.
             name = next((name for name, end in ends if names.startswith(end, name_at)), "")
             if name and name not in sections and kind != NO_BITS:
-                sections[name] = _range(piece, size, offset, length, f"{name} is")
+                sections[name] = _read_range(piece, size, offset, length, f"{name} is")
     except ValueError as error:
         return Unknown(str(error))
     return sections
@@ -70,11 +72,11 @@ def parse_modinfo(section: bytes) -> dict[str, tuple[str, ...]]:
     for word in section.split(b"\0"):
         key, equals, value = word.partition(b"=")
         if equals:
-            values.setdefault(_text(key), []).append(_text(value))
+            values.setdefault(_decode(key), []).append(_decode(value))
     return {key: tuple(texts) for key, texts in values.items()}
 
 
-def parse_parameters(modinfo: Mapping[str, tuple[str, ...]]) -> tuple[str, ...]:
+def parse_module_parameters(modinfo: Mapping[str, tuple[str, ...]]) -> tuple[str, ...]:
     """Return the names of a module's parameters, sorted.
 
     They appear as `NAME:text` and `NAME:type` (linux/moduleparam.h).
@@ -102,16 +104,16 @@ def parse_build_id(notes: bytes) -> str | Unknown:
     return ""
 
 
-def parse_needed(dynamic: bytes, strings: bytes) -> tuple[str, ...]:
+def parse_needed_libraries(dynamic: bytes, strings: bytes) -> tuple[str, ...]:
     """Return the libraries that a program or library needs, from `.dynamic` and `.dynstr`."""
     whole = len(dynamic) - len(dynamic) % _ENTRY.size
     entries = _ENTRY.iter_unpack(dynamic[:whole])
     return tuple(
-        _text(strings[value:].partition(b"\0")[0]) for tag, value in entries if tag == _NEEDED
+        _decode(strings[value:].partition(b"\0")[0]) for tag, value in entries if tag == _NEEDED
     )
 
 
-def _range(piece: Piece, size: int, offset: int, length: int, what: str) -> bytes:
+def _read_range(piece: Piece, size: int, offset: int, length: int, what: str) -> bytes:
     """Return a range of the file, never reading past its end. Raises `ValueError` if truncated."""
     if length <= _SECTION_LIMIT and offset + length <= size:
         content = piece(length, offset)
@@ -120,5 +122,5 @@ def _range(piece: Piece, size: int, offset: int, length: int, what: str) -> byte
     raise ValueError(f"it is cut short: {what} not whole")
 
 
-def _text(raw: bytes) -> str:
+def _decode(raw: bytes) -> str:
     return raw.decode(errors="replace")

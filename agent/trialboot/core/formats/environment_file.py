@@ -27,7 +27,7 @@ def parse_environment_file(text: str) -> dict[str, str]:
     while at < len(text):
         setting = _SETTING.match(text, at)
         if setting:
-            value, at = _value(text, setting.end())
+            value, at = _parse_value(text, setting.end())
             found[setting[1]] = value
         else:
             at = _end_of_line(text, at)
@@ -35,7 +35,7 @@ def parse_environment_file(text: str) -> dict[str, str]:
     return found
 
 
-def _value(text: str, at: int) -> tuple[str, int]:
+def _parse_value(text: str, at: int) -> tuple[str, int]:
     """Return the value at offset `at` (quoted pieces, then plain text) and where it ends."""
     value = ""
     while quoted := _QUOTED.match(text, at):

@@ -28,7 +28,7 @@ _IMAGES: Final = frozenset({b"ARM\x64", b"RSC\x05"})
 """The magic of a plain image of arm64 and riscv64 (Documentation/arch/*/boot*.rst)."""
 
 
-class Packed(NamedTuple):
+class CompressedKernel(NamedTuple):
     """A packed kernel within an image file."""
 
     form: str
@@ -50,17 +50,19 @@ def kernel_offset(head: bytes) -> int:
     return sections[".linux"].offset if is_wrapped else 0
 
 
-def find_packed(head: bytes) -> Packed | None:
+def find_compressed_kernel(head: bytes) -> CompressedKernel | None:
     """Return the packed kernel of an image, by its first bytes; None if it is not packed.
 
     For EFI zboot see `zboot-header.S` in Linux, drivers/firmware/efi/libstub.
     """
     if head.startswith(_GZIP):
-        return Packed("gzip", 0, None)
+        return CompressedKernel("gzip", 0, None)
     if head[:2] != b"MZ" or head[4:8] != _ZBOOT:
         return None
     offset, size = (int.from_bytes(head[at : at + 4], "little") for at in (8, 12))
-    return Packed(head[24:56].partition(b"\0")[0].decode("ascii", "replace"), offset, size)
+    return CompressedKernel(
+        head[24:56].partition(b"\0")[0].decode("ascii", "replace"), offset, size
+    )
 
 
 def is_plain_image(head: bytes) -> bool:
@@ -68,7 +70,7 @@ def is_plain_image(head: bytes) -> bool:
     return head[_MAGIC_OF_IMAGE] in _IMAGES
 
 
-def banner_in(image: bytes | memoryview) -> str | Unknown:
+def find_version_banner(image: bytes | memoryview) -> str | Unknown:
     """Search an unpacked kernel for its version banner: `RELEASE (builder) #1 SMP ...`."""
     found = _IN_IMAGE.search(image)
     return found[1].decode(errors="replace") if found else _NO_BANNER

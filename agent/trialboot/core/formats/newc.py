@@ -26,7 +26,7 @@ _FOREIGN_TOPS: Final = ("usr", "var")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Member:
+class CpioMember:
     """The position of one archive member, in bytes from the start of the initrd."""
 
     name_at: int
@@ -36,12 +36,12 @@ class Member:
     size: int
 
     @property
-    def next_at(self) -> int:
+    def next_offset(self) -> int:
         """Offset of the next member, if there is one."""
-        return _aligned(self.content_at + self.size)
+        return _align_offset(self.content_at + self.size)
 
 
-def member_at(header: bytes, at: int) -> Member | Unknown | None:
+def parse_member_header(header: bytes, at: int) -> CpioMember | Unknown | None:
     """Parse the header found at offset `at`; None if it is not the header of a member."""
     if header[:6] not in _MAGICS:
         return None
@@ -51,16 +51,16 @@ def member_at(header: bytes, at: int) -> Member | Unknown | None:
     if not 0 < name_size <= NAME_LIMIT:
         return Unknown(f"the archive is damaged at byte {at}: a name of {name_size} bytes")
     name_at = at + HEADER
-    content_at = _aligned(name_at + name_size)
-    return Member(name_at=name_at, name_size=name_size, content_at=content_at, size=size)
+    content_at = _align_offset(name_at + name_size)
+    return CpioMember(name_at=name_at, name_size=name_size, content_at=content_at, size=size)
 
 
-def name_of(raw: bytes) -> str:
+def decode_member_name(raw: bytes) -> str:
     """Return a member's name from its bytes, which end with a NUL."""
     return raw.partition(b"\0")[0].decode("utf-8", "surrogateescape")
 
 
-def archive(files: Mapping[str, tuple[int, bytes]]) -> bytes:
+def build_archive(files: Mapping[str, tuple[int, bytes]]) -> bytes:
     """Pack files (path -> permissions, content) with their folders, reproducibly.
 
     Folders below usr/ and var/ are not packed: they belong to the initrd before this one. In
@@ -73,11 +73,11 @@ def archive(files: Mapping[str, tuple[int, bytes]]) -> bytes:
         for depth in range(1, len(parts) if parts[0] not in _FOREIGN_TOPS else 1):
             members.setdefault("/".join(parts[:depth]), (_FOLDER, b""))
         members[path] = (_FILE | permissions, content)
-    packed = [pack(n, path, *member) for n, (path, member) in enumerate(members.items(), 1)]
+    packed = [pack_member(n, path, *member) for n, (path, member) in enumerate(members.items(), 1)]
     return b"".join([*packed, END])
 
 
-def pack(
+def pack_member(
     inode: int, path: str, mode: int, content: bytes, device: tuple[int, int] = (0, 0)
 ) -> bytes:
     """Return one member; `mode` includes the file type, and `device` is major and minor."""
@@ -85,16 +85,16 @@ def pack(
     links = 2 if mode == _FOLDER else 1
     fields = (inode, mode, 0, 0, links, 0, len(content), 0, 0, *device, len(name), 0)
     header = b"070701" + b"".join(b"%08X" % field for field in fields)
-    return _padded(header + name) + _padded(content)
+    return _pad_to_alignment(header + name) + _pad_to_alignment(content)
 
 
-def _aligned(offset: int) -> int:
+def _align_offset(offset: int) -> int:
     return offset + -offset % 4
 
 
-def _padded(content: bytes) -> bytes:
+def _pad_to_alignment(content: bytes) -> bytes:
     return content + b"\0" * (-len(content) % 4)
 
 
-END: Final = pack(0, TRAILER, 0, b"")
+END: Final = pack_member(0, TRAILER, 0, b"")
 """The last member of an archive."""

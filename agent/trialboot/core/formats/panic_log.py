@@ -20,7 +20,9 @@ _ADDRESS: Final = regex(r"\bffff[0-9a-f]{12}\b")
 
 def panic_lines(log: str) -> tuple[str, ...]:
     """Return the lines that say what crashed. Kernel addresses are masked: anybody reads them."""
-    found = [line for line in _last_crash(log) if _HEADLINE.search(line) and "---[" not in line]
+    found = [
+        line for line in _lines_around_panic(log) if _HEADLINE.search(line) and "---[" not in line
+    ]
     first = list(dict.fromkeys(found))[:MAX_LINES]
     panic = next((line for line in found if PANIC in line), None)
     if panic and panic not in first:
@@ -28,13 +30,13 @@ def panic_lines(log: str) -> tuple[str, ...]:
     return tuple(_ADDRESS.sub("ffff…", line)[:_MAX_LENGTH] for line in first)
 
 
-def release_of(log: str) -> str:
+def crashed_kernel_release(log: str) -> str:
     """Return the release of the kernel that crashed; empty if the log does not name it."""
     found = _RELEASE.search(log)
     return found[1] if found else ""
 
 
-def _last_crash(log: str) -> list[str]:
+def _lines_around_panic(log: str) -> list[str]:
     """Return the lines from shortly before the panic on, or the end of a log without one."""
     lines = [_PREFIX.sub("", line) for line in log.splitlines()]
     panic = next((number for number, line in enumerate(lines) if PANIC in line), len(lines))

@@ -26,18 +26,18 @@ _SIGNATURES: Final = 4
 
 
 @dataclass(frozen=True, slots=True)
-class Part:
+class FileRange:
     """The position of a section in its file, in bytes."""
 
     offset: int
     size: int
 
 
-class Row(NamedTuple):
+class SectionHeader(NamedTuple):
     """An entry of the section table."""
 
     name: str
-    """A name of more than eight characters appears as `/NUMBER`: see `long_names`."""
+    """A name of more than eight characters appears as `/NUMBER`: see `resolve_long_names`."""
     memory: int
     """Its size in memory; its size in the file may be larger."""
     offset: int
@@ -52,17 +52,18 @@ class PeHeaders:
     """The architecture: see `core.architecture`."""
     count: int
     """How many sections there should be; the table may be truncated."""
-    rows: tuple[Row, ...]
+    rows: tuple[SectionHeader, ...]
     texts: int
     """The offset of the string table with long names; 0 if the file has none."""
-    signatures: Part
+    signatures: FileRange
     """The certificate table; its size is 0 if the file is unsigned."""
 
     @property
-    def sections(self) -> Mapping[str, Part]:
+    def sections(self) -> Mapping[str, FileRange]:
         """The sections by name."""
         return {
-            row.name: Part(row.offset, min(row.memory, row.size) or row.size) for row in self.rows
+            row.name: FileRange(row.offset, min(row.memory, row.size) or row.size)
+            for row in self.rows
         }
 
     @property
@@ -89,15 +90,15 @@ def parse_headers(head: bytes) -> PeHeaders | None:
         machine=machine,
         count=count,
         rows=tuple(
-            Row(name.rstrip(b"\0").decode("ascii", "replace"), memory, offset, size)
+            SectionHeader(name.rstrip(b"\0").decode("ascii", "replace"), memory, offset, size)
             for name, memory, _, size, offset, *_ in _SECTION.iter_unpack(whole)
         ),
         texts=symbols and symbols + number * _SYMBOL,
-        signatures=_signatures(head[at : at + optional]),
+        signatures=_certificate_table(head[at : at + optional]),
     )
 
 
-def long_names(sections: Mapping[str, Part], texts: bytes) -> Mapping[str, Part]:
+def resolve_long_names(sections: Mapping[str, FileRange], texts: bytes) -> Mapping[str, FileRange]:
     """Return sections by their full names; `texts` is the string table."""
 
     def name_of(name: str) -> str:
@@ -108,12 +109,12 @@ def long_names(sections: Mapping[str, Part], texts: bytes) -> Mapping[str, Part]
     return {name_of(name): part for name, part in sections.items()}
 
 
-def _signatures(optional: bytes) -> Part:
+def _certificate_table(optional: bytes) -> FileRange:
     """Return the certificate table; its size is 0 if there is none."""
     counted = _COUNTS.get(optional[:2], len(optional))
     first = counted + 4
     at = first + _SIGNATURES * _DIRECTORY.size
     count = int.from_bytes(optional[counted:first], "little")
     if count <= _SIGNATURES or len(optional) < at + _DIRECTORY.size:
-        return Part(0, 0)
-    return Part(*_DIRECTORY.unpack_from(optional, at))
+        return FileRange(0, 0)
+    return FileRange(*_DIRECTORY.unpack_from(optional, at))

@@ -30,7 +30,7 @@ def parse_header(raw: bytes) -> Package | Unknown:
     The version is `[EPOCH:]VERSION-RELEASE`, without an epoch of 0. The architecture is empty only
     for `gpg-pubkey`, a key that rpm keeps among its packages.
     """
-    tags = _wanted_tags(raw)
+    tags = _parse_package_tags(raw)
     if isinstance(tags, Unknown):
         return tags
     name, version, release = tags.get(_NAME, ""), tags.get(_VERSION, ""), tags.get(_RELEASE, "")
@@ -44,7 +44,7 @@ def parse_header(raw: bytes) -> Package | Unknown:
     )
 
 
-def _wanted_tags(raw: bytes) -> Mapping[int, str] | Unknown:
+def _parse_package_tags(raw: bytes) -> Mapping[int, str] | Unknown:
     if len(raw) < _COUNTS.size:
         return Unknown("an rpm header is cut off")
     entries, length = _COUNTS.unpack_from(raw)
@@ -55,14 +55,14 @@ def _wanted_tags(raw: bytes) -> Mapping[int, str] | Unknown:
     tags: dict[int, str] = {}
     for tag, kind, offset, count in _ENTRY.iter_unpack(raw[_COUNTS.size : start]):
         if tag in _WANTED:
-            value = _value(store, kind, offset, count)
+            value = _parse_tag_value(store, kind, offset, count)
             if value is None:
                 return Unknown(f"an rpm header's tag {tag} cannot be read")
             tags[tag] = value
     return tags
 
 
-def _value(store: memoryview, kind: int, offset: int, count: int) -> str | None:
+def _parse_tag_value(store: memoryview, kind: int, offset: int, count: int) -> str | None:
     """Return the value of an entry as text; None unless it is one number or one string."""
     if count != 1:
         return None

@@ -61,7 +61,7 @@ def newer_level(current: str, brought: str) -> str:
     return brought if now > then else current
 
 
-def revoked_by(level: str, generations: Generations) -> str:
+def why_revoked(level: str, generations: Generations) -> str:
     """Return why a level refuses a program: `grub 3, not 4`; empty if it accepts it."""
     lowest = dict(parse_generations(level))
     refused = (

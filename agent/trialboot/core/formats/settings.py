@@ -22,7 +22,7 @@ def read_settings(kind: Any, document: Document) -> tuple[dict[str, Any], list[M
     """Return the values that a file sets, such as `{"verify.units": (...)}`, and its mistakes."""
     values: dict[str, Any] = {}
     mistakes: list[Mistake] = []
-    hints = dict(_hints(kind))
+    hints = dict(_iter_type_hints(kind))
 
     def read(table: Mapping[str, Any], section: Key) -> None:
         for name, value in table.items():
@@ -31,13 +31,13 @@ def read_settings(kind: Any, document: Document) -> tuple[dict[str, Any], list[M
             if is_dataclass(hint) and isinstance(value, Mapping):
                 read(value, key)
             elif hint is None:
-                mistakes.append(Mistake(document.line_of(key), _unknown(key, hints)))
+                mistakes.append(Mistake(document.line_of(key), _describe_unknown_key(key, hints)))
             else:
                 read_value(hint, value, key)
 
     def read_value(hint: Any, value: Any, key: Key) -> None:
         try:
-            values[".".join(key)] = _value(hint, value, ".".join(key))
+            values[".".join(key)] = _convert_value(hint, value, ".".join(key))
         except ValueError as error:
             mistakes.append(Mistake(document.line_of(key), str(error)))
 
@@ -45,37 +45,37 @@ def read_settings(kind: Any, document: Document) -> tuple[dict[str, Any], list[M
     return values, mistakes
 
 
-def fill(kind: type[_T], values: Mapping[str, Any], section: str = "") -> _T:
+def build_settings(kind: type[_T], values: Mapping[str, Any], section: str = "") -> _T:
     """Return the dataclass with these values, and its own defaults for all others."""
     hints = get_type_hints(kind)
     found: dict[str, Any] = {}
     for name, hint in hints.items():
         if is_dataclass(hint):
-            found[name] = fill(hint, values, f"{section}{name}.")  # type: ignore[arg-type]  # is_dataclass narrows to an instance too
+            found[name] = build_settings(hint, values, f"{section}{name}.")  # type: ignore[arg-type]  # is_dataclass narrows to an instance too
         elif section + name in values:
             found[name] = values[section + name]
     return kind(**found)
 
 
-def flat(settings: Any, section: str = "") -> Iterator[tuple[str, Any]]:
+def flatten_settings(settings: Any, section: str = "") -> Iterator[tuple[str, Any]]:
     """Yield each key of a filled dataclass with its value."""
     for each in fields(settings):
         value = getattr(settings, each.name)
         if is_dataclass(value):
-            yield from flat(value, f"{section}{each.name}.")
+            yield from flatten_settings(value, f"{section}{each.name}.")
         else:
             yield section + each.name, value
 
 
-def _hints(kind: Any, section: str = "") -> Iterator[tuple[str, Any]]:
+def _iter_type_hints(kind: Any, section: str = "") -> Iterator[tuple[str, Any]]:
     """Yield each key and section with the type of its value."""
     for name, hint in get_type_hints(kind).items():
         yield section + name, hint
         if is_dataclass(hint):
-            yield from _hints(hint, f"{section}{name}.")
+            yield from _iter_type_hints(hint, f"{section}{name}.")
 
 
-def _unknown(key: Key, hints: Mapping[str, Any]) -> str:
+def _describe_unknown_key(key: Key, hints: Mapping[str, Any]) -> str:
     *section, name = key
     prefix = "".join(f"{each}." for each in section)
     here = {
@@ -84,7 +84,7 @@ def _unknown(key: Key, hints: Mapping[str, Any]) -> str:
         if each.startswith(prefix) and "." not in each.removeprefix(prefix)
     }
     elsewhere = [each for each in hints if each.rpartition(".")[2] == name]
-    meant = _right_form().nearest(name, here)
+    meant = _import_suggestions().nearest(name, here)
     if elsewhere:
         sections = (each.rpartition(".")[0] for each in elsewhere)
         places = (f"below [{each}]" if each else "above the first section" for each in sections)
@@ -97,18 +97,18 @@ def _unknown(key: Key, hints: Mapping[str, Any]) -> str:
     return f"unknown key: {shown}; {advice}"
 
 
-def _value(hint: Any, value: Any, name: str) -> Any:
+def _convert_value(hint: Any, value: Any, name: str) -> Any:
     """Convert a value to the field's type. Raises `ValueError` with a suggested correction."""
     if is_dataclass(hint):
         raise ValueError(f"{name} is a section: write [{name}]")
-    if not _fits(hint, value):
-        raise ValueError(f"{name} must be {_right_value(hint, value)}")
+    if not _is_valid_for_type(hint, value):
+        raise ValueError(f"{name} must be {_describe_expected_value(hint, value)}")
     if isinstance(value, list):
         return tuple(item.strip() for item in value)
     return value.strip() if hint is str else hint(value)
 
 
-def _fits(hint: Any, value: Any) -> bool:
+def _is_valid_for_type(hint: Any, value: Any) -> bool:
     if isinstance(hint, type) and issubclass(hint, Word):
         return value in list(hint)
     if hint is float:
@@ -118,9 +118,9 @@ def _fits(hint: Any, value: Any) -> bool:
     return isinstance(value, list) and all(isinstance(item, str) for item in value)
 
 
-def _right_value(hint: Any, value: Any) -> str:
+def _describe_expected_value(hint: Any, value: Any) -> str:
     """Return what a value must be, what it is instead, and what was probably meant."""
-    form = _right_form()
+    form = _import_suggestions()
     if isinstance(hint, type) and issubclass(hint, Word):
         wanted = " or ".join(f'"{word}"' for word in hint)
         meant = form.nearest_value(value, [str(word) for word in hint])
@@ -138,7 +138,7 @@ def _right_value(hint: Any, value: Any) -> str:
     return f"{wanted}, not {found}{proposal}"
 
 
-def _right_form() -> ModuleType:
+def _import_suggestions() -> ModuleType:
     """Import `rightform` lazily: its libraries are needed only after a mistake."""
     from trialboot.core.formats import suggestions  # noqa: PLC0415  as the docstring says
 

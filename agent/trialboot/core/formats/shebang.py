@@ -7,7 +7,7 @@ _UTF_16: Final = (b"\xff\xfe", b"\xfe\xff")
 _REPAIR: Final = r"sed -i '1s/^\xEF\xBB\xBF//; s/\r$//'"
 
 
-def against_start(head: bytes) -> str:
+def why_not_executable(head: bytes) -> str:
     """Return why the kernel cannot start a program with these first bytes; empty if it can."""
     if head.startswith(_UTF_16):
         return "it is in UTF-16: save it as UTF-8"

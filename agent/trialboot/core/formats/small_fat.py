@@ -35,7 +35,7 @@ def format_small_fat(fat: SmallFat) -> bytes:
     """Return the sectors of a file system whose file has exactly `FILE_SIZE` bytes."""
     if len(fat.content) != FILE_SIZE:
         raise ValueError(f"the file has {len(fat.content)} bytes, not {FILE_SIZE}")
-    head = _boot_sector(int(fat.serial.replace("-", ""), 16)) + _TABLE + _FOLDER
+    head = _build_boot_sector(int(fat.serial.replace("-", ""), 16)) + _TABLE + _FOLDER
     return (head + fat.content).ljust(SIZE, b"\0")
 
 
@@ -44,14 +44,14 @@ def parse_small_fat(sectors: bytes) -> SmallFat | None:
     if len(sectors) < SIZE:
         return None
     (number,) = struct.unpack_from("<I", sectors, _SERIAL_AT)
-    if sectors[:_SECTOR] != _boot_sector(number):
+    if sectors[:_SECTOR] != _build_boot_sector(number):
         return None
     is_whole = sectors[_SECTOR:_FILE_AT] == _TABLE + _FOLDER
     content = sectors[_FILE_AT : _FILE_AT + FILE_SIZE] if is_whole else b""
     return SmallFat(f"{number >> 16:04X}-{number & 0xFFFF:04X}", content)
 
 
-def _boot_sector(serial: int) -> bytes:
+def _build_boot_sector(serial: int) -> bytes:
     fields = struct.pack(
         "<3s8sHBHBHHBHHHIIBBBI11s8s",
         b"\xeb\x3c\x90",  # jump to the boot code

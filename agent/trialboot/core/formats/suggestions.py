@@ -33,16 +33,16 @@ def as_toml(value: Any) -> str:
         return f"[{', '.join(map(as_toml, value))}]"
     if isinstance(value, str | bool):
         return json.dumps(value, ensure_ascii=False)
-    return _text(value)
+    return _safe_str(value)
 
 
-def _text(value: Any) -> str:
+def _safe_str(value: Any) -> str:
     # Python refuses to write a number of thousands of digits, but not if it is hexadecimal.
     is_huge = isinstance(value, int) and value.bit_length() > _MAX_BITS
     return hex(value) if is_huge else str(value)
 
 
-def rows_meant(row: str) -> Iterator[str]:
+def suggest_lines(row: str) -> Iterator[str]:
     """Yield what a line such as `mode: armed` may mean, likeliest first; not all are valid."""
     if len(row) > _MAX_LINE_LENGTH:
         return
@@ -50,10 +50,10 @@ def rows_meant(row: str) -> Iterator[str]:
     if header := _HEADER.fullmatch(row):
         yield f"[{header[1]}]"
     elif setting := _SETTING.fullmatch(row):
-        yield from (f"{setting[1]} = {value}" for value in _values_meant(setting[2]))
+        yield from (f"{setting[1]} = {value}" for value in _suggest_values(setting[2]))
 
 
-def _values_meant(text: str) -> Iterator[str]:
+def _suggest_values(text: str) -> Iterator[str]:
     if not text:
         return
     yield text
@@ -67,24 +67,24 @@ def _values_meant(text: str) -> Iterator[str]:
 
 def nearest(word: str, known: Iterable[str]) -> str | None:
     """Return the known word that is most like this one; case and kind of dash do not matter."""
-    plain = {_plain(each): each for each in known}
-    found = get_close_matches(_plain(word), plain, n=1)
+    plain = {_normalize(each): each for each in known}
+    found = get_close_matches(_normalize(word), plain, n=1)
     return plain[found[0]] if found else None
 
 
 def nearest_value(value: Any, known: Iterable[str]) -> str | None:
     """Like `nearest`, but the first letter must match: «unarmed» is not «armed»."""
-    word = _text(value)
-    return nearest(word, [each for each in known if _plain(word)[:1] == each[:1]])
+    word = _safe_str(value)
+    return nearest(word, [each for each in known if _normalize(word)[:1] == each[:1]])
 
 
-def _plain(word: str) -> str:
+def _normalize(word: str) -> str:
     return unicodedata.normalize("NFKC", word).strip().casefold().replace("-", "_")
 
 
 def truth(value: Any) -> bool | None:
     """Return the boolean meant by a value such as `"yes"` or `1`; None if unclear."""
-    return _BOOLEANS.get(_text(value).strip().lower())
+    return _BOOLEANS.get(_safe_str(value).strip().lower())
 
 
 def seconds(value: Any) -> float | None:
@@ -100,7 +100,7 @@ def seconds(value: Any) -> float | None:
 def text(value: Any) -> str | None:
     """Return the string meant by an unquoted number; None for any other value."""
     is_number = isinstance(value, int | float) and not isinstance(value, bool)
-    return _text(value) if is_number else None
+    return _safe_str(value) if is_number else None
 
 
 def names(value: Any) -> list[str] | None:

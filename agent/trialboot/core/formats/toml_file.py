@@ -52,7 +52,7 @@ class Mistake:
     line: int
     why: str
 
-    def in_file(self, path: str) -> str:
+    def format_with_path(self, path: str) -> str:
         """Return the mistake in the format that compilers use, for people and editors."""
         return f"{path}:{self.line}: {self.why}"
 
@@ -79,7 +79,7 @@ class Document:
 
     def line_of(self, key: Key, item: str | None = None) -> int:
         """Return the line of a key, or of a string in its list."""
-        statement = self._statements[key]
+        statement = self._statements_by_key[key]
         if item is None:
             return statement.line
         rows = statement.text.split("\n")
@@ -88,12 +88,12 @@ class Document:
         return statement.line + next(lines, 0)
 
     @cached_property
-    def _statements(self) -> Mapping[Key, _Statement]:
+    def _statements_by_key(self) -> Mapping[Key, _Statement]:
         """The first statement of each key and section; only used to report a mistake."""
         found: dict[Key, _Statement] = {}
         section: Key = ()
-        for statement in _split(self.text):
-            keys = tuple(_keys(tomllib.loads(statement.text)))
+        for statement in _split_statements(self.text):
+            keys = tuple(_iter_nested_keys(tomllib.loads(statement.text)))
             if statement.is_header:
                 section = keys[-1]
                 keys = tuple(section[: n + 1] for n in range(len(section)))
@@ -121,12 +121,12 @@ def encode(text: str, before: bytes) -> bytes:
     return mark + text.encode("utf-8", "surrogateescape")
 
 
-def refuse(path: str, mistakes: Sequence[Mistake]) -> None:
+def raise_first_mistake(path: str, mistakes: Sequence[Mistake]) -> None:
     """Raise `ConfigError` with the first mistake of a file, if it has one."""
     if mistakes:
         more = len(mistakes) - 1
         others = f" ({more} more: «trialboot config --check»)" if more else ""
-        raise ConfigError(f"{mistakes[0].in_file(path)}{others}")
+        raise ConfigError(f"{mistakes[0].format_with_path(path)}{others}")
 
 
 def parse_document(raw: bytes) -> Document:
@@ -140,15 +140,15 @@ def parse_document(raw: bytes) -> Document:
     text = decode(raw)
     mistakes: list[Mistake] = []
     while len(mistakes) < _MAX_MISTAKES:
-        table = _load(text)
+        table = _try_parse_toml(text)
         if not isinstance(table, str):
             return Document(table, (*mistakes, *_encoding_mistakes(text)), text)
-        mistake, text = _leave_out(text, table)
+        mistake, text = _remove_first_mistake(text, table)
         mistakes.append(mistake)
     return Document(mistakes=tuple(mistakes))
 
 
-def _load(text: str) -> dict[str, Any] | str:
+def _try_parse_toml(text: str) -> dict[str, Any] | str:
     """Return the table of a text, or why it is not valid TOML."""
     try:
         table: dict[str, Any] = tomllib.loads(text)
@@ -157,23 +157,23 @@ def _load(text: str) -> dict[str, Any] | str:
     return table
 
 
-def _leave_out(text: str, error: str) -> tuple[Mistake, str]:
+def _remove_first_mistake(text: str, error: str) -> tuple[Mistake, str]:
     """Return the first mistake of a text, and the text without it."""
-    from trialboot.core.formats.suggestions import rows_meant  # noqa: PLC0415  only a mistake needs it
+    from trialboot.core.formats.suggestions import suggest_lines  # noqa: PLC0415  only a mistake needs it
 
-    statements = list(_split(text))
-    at = _first_wrong(statements)
+    statements = list(_split_statements(text))
+    at = _first_invalid_index(statements)
     wrong = statements[at]
-    alone = _load(wrong.text)
+    alone = _try_parse_toml(wrong.text)
     what, line, instead = _PLACE.sub("", error), wrong.line, ""
     if _has_invalid_byte(wrong.text):
-        what = _not_utf8(what)
+        what = _not_utf8_message(what)
     elif "\n" in wrong.text:
         place = _PLACE.search(error)
         line = int(place[1]) if place and place[1] else line
         what += f", in what begins in line {wrong.line}" if line != wrong.line else ""
     elif isinstance(alone, str):
-        instead = next((row for row in rows_meant(wrong.text) if not _is_wrong(row)), "")
+        instead = next((row for row in suggest_lines(wrong.text) if not _is_invalid_toml(row)), "")
         advice = instead or "KEY = VALUE, and # before a comment"
         what = f"{_PLACE.sub('', alone)}: write {advice}"
     else:
@@ -187,27 +187,27 @@ def _leave_out(text: str, error: str) -> tuple[Mistake, str]:
     return Mistake(line, what), "\n".join([*kept[:at], instead + "\n" * gap, *kept[end:]])
 
 
-def _first_wrong(statements: Sequence[_Statement]) -> int:
+def _first_invalid_index(statements: Sequence[_Statement]) -> int:
     """Return the index of the first statement that makes the text invalid TOML."""
 
     def is_wrong_until(last: int) -> bool:
-        return _is_wrong("\n".join(each.text for each in statements[: last + 1]))
+        return _is_invalid_toml("\n".join(each.text for each in statements[: last + 1]))
 
     return bisect_left(range(len(statements) - 1), x=True, key=is_wrong_until)
 
 
-def _is_wrong(text: str) -> bool:
-    return isinstance(_load(text), str)
+def _is_invalid_toml(text: str) -> bool:
+    return isinstance(_try_parse_toml(text), str)
 
 
 def _encoding_mistakes(text: str) -> Iterator[Mistake]:
     if _INVALID_BYTE.search(text):
-        for statement in _split(text):
+        for statement in _split_statements(text):
             if _has_invalid_byte(statement.text):
-                yield Mistake(statement.line, _not_utf8("a value is misread"))
+                yield Mistake(statement.line, _not_utf8_message("a value is misread"))
 
 
-def _not_utf8(what: str) -> str:
+def _not_utf8_message(what: str) -> str:
     return f"{what}: this is not in UTF-8; save the file as UTF-8"
 
 
@@ -217,7 +217,7 @@ def _has_invalid_byte(text: str) -> bool:
     return _INVALID_BYTE.search(without_comments) is not None
 
 
-def _split(text: str) -> Iterator[_Statement]:
+def _split_statements(text: str) -> Iterator[_Statement]:
     """Yield the statements of a text; joined with line feeds they are the text again."""
     line, start, depth, is_header = 1, 0, 0, False
     for token in _TOKEN.finditer(text):
@@ -233,9 +233,9 @@ def _split(text: str) -> Iterator[_Statement]:
     yield _Statement(line, text[start:])
 
 
-def _keys(table: Mapping[str, Any]) -> Iterator[Key]:
+def _iter_nested_keys(table: Mapping[str, Any]) -> Iterator[Key]:
     """Yield each key of a table and its nested tables, the innermost last."""
     for name, value in table.items():
         yield (name,)
         if isinstance(value, Mapping):
-            yield from ((name, *key) for key in _keys(value))
+            yield from ((name, *key) for key in _iter_nested_keys(value))

@@ -7,7 +7,7 @@ from trialboot.core.gate.board import Asked, Candidate, Membership, Waiting
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice, Decision, Trial, needs_no_permission
-from trialboot.core.words import Phase, shown
+from trialboot.core.words import Phase, short_fingerprint
 
 IN_VAIN: Final = (
     "two reboots had their turn and did not try it, so no further one is requested: "
@@ -15,13 +15,13 @@ IN_VAIN: Final = (
 )
 
 
-def armed_candidate(decision: Decision) -> Choice | None:
+def pinned_armed_candidate(decision: Decision) -> Choice | None:
     """Return the armed candidate; None if none is, or if the known-good is not pinned."""
     trial = decision.trial
     return trial.candidate if trial.phase is Phase.ARMED and trial.pinned else None
 
 
-def candidate_of(outlook: Outlook) -> Candidate | None:
+def to_fleet_candidate(outlook: Outlook) -> Candidate | None:
     """Return `Outlook.wanted` as named in the fleet; None if nothing changes, or if not known."""
     return Candidate(parts=outlook.parts, like=outlook.like) if outlook.parts else None
 
@@ -30,12 +30,12 @@ def armed_since(trial: Trial) -> Timestamp:
     """Return when the candidate was armed or, failing that, the oldest time in the story."""
     if trial.candidate is None or not trial.story:
         return NEVER
-    digits = shown(trial.candidate.boot_set.fingerprint)
+    digits = short_fingerprint(trial.candidate.boot_set.fingerprint)
     times = (moment.at for moment in reversed(trial.story) if digits in moment.text)
     return next(times, trial.story[0].at)
 
 
-def still_waits(
+def is_awaiting_permission(
     trial: Trial, waiting: Waiting | Unknown | None, membership: Membership, *, asks: bool
 ) -> bool:
     """Return whether the armed candidate waits for a reboot with permission.
@@ -52,7 +52,7 @@ def still_waits(
     return asks and (claim is None or claim.fingerprint != fingerprint)
 
 
-def armed(trial: Trial) -> Choice | None:
+def candidate_if_armed(trial: Trial) -> Choice | None:
     """Return the candidate that waits for a reboot; None if none does."""
     return trial.candidate if trial.phase is Phase.ARMED else None
 
@@ -64,21 +64,21 @@ def why_no_permission(trial: Trial, asked: Asked | None, *, seen: bool) -> str:
     node that wants a reboot without a trial, this is why it is not its turn.
     """
     if seen and trial.wants_reboot:
-        return _why_no_return(asked)
-    candidate = armed(trial)
+        return _why_no_reboot_turn(asked)
+    candidate = candidate_if_armed(trial)
     if candidate is None or not seen or needs_no_permission(trial):
         return ""
-    if asked is None or not is_answered(candidate, asked):
+    if asked is None or not has_answer_for(candidate, asked):
         return "the fleet has not been asked yet whether it may be tried"
-    return "" if asked.permission.is_given else asked.permission.why
+    return "" if asked.permission.is_granted else asked.permission.why
 
 
-def _why_no_return(asked: Asked | None) -> str:
+def _why_no_reboot_turn(asked: Asked | None) -> str:
     if asked is None or asked.return_turn is None:
         return "the fleet has not been asked yet whose turn it is to reboot"
-    return "" if asked.return_turn.is_given else asked.return_turn.why
+    return "" if asked.return_turn.is_granted else asked.return_turn.why
 
 
-def is_answered(candidate: Choice, asked: Asked | None) -> bool:
+def has_answer_for(candidate: Choice, asked: Asked | None) -> bool:
     """Return whether the last answer is about this candidate."""
     return asked is not None and asked.fingerprint == candidate.boot_set.fingerprint

@@ -131,7 +131,7 @@ class Board:
         entry = self.entry_of(node)
         return entry.all if entry else ()
 
-    def said_by_others(self, node: str) -> tuple[Entry, ...]:
+    def reports_by_others(self, node: str) -> tuple[Entry, ...]:
         """Return all reports of the other nodes as a flat tuple."""
         return tuple(said for e in self.entries if e.node != node for said in e.all)
 
@@ -148,7 +148,7 @@ class Permission:
     """This node must write its own `trying` entry before it may proceed."""
 
     @property
-    def is_given(self) -> bool:
+    def is_granted(self) -> bool:
         """Whether this node may try its candidate now."""
         return self.answer in {Answer.GO, Answer.OFF}
 
@@ -222,7 +222,7 @@ class Asked:
     """When the reservation was last renewed; empty without one."""
 
 
-def is_silent(entry: Entry, soak: float, now: Timestamp) -> bool:
+def is_confirmation_overdue(entry: Entry, soak: float, now: Timestamp) -> bool:
     """Return whether a node's soak is over, and it has neither confirmed it nor said why not."""
     is_due = seconds_since(entry.at, now) >= soak + CONFIRMATION_GRACE
     return entry.soaking and not entry.why and is_due

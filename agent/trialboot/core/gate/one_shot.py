@@ -3,9 +3,9 @@
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.gate.board import Membership, Waiting
-from trialboot.core.loaders.menu import Menu, Resolved, next_entry
+from trialboot.core.loaders.menu import Menu, ResolvedEntry, next_entry
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Choice, Trial, guard_of
+from trialboot.core.trial.values import Choice, Trial, guard_one_shot
 from trialboot.core.words import Phase
 
 
@@ -37,9 +37,9 @@ def new_foreign_one_shot(
     if not isinstance(outlook, Outlook) or isinstance(outlook.once, Unknown):
         return None
     once = next_entry(menu)
-    if not menu.once or not isinstance(once, Resolved):
+    if not menu.once or not isinstance(once, ResolvedEntry):
         return None
-    ours = (outlook.once, trial.candidate, trial.replaced, trial.drill, guard_of(trial))
+    ours = (outlook.once, trial.candidate, trial.replaced, trial.drill, guard_one_shot(trial))
     return None if once.entry.id in {each.entry for each in ours if each} else once.entry.id
 
 

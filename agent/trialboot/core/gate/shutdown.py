@@ -5,23 +5,29 @@ Whether the reboot tries the candidate is decided in `turn.py`.
 
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import BootId, EntryId, Unknown
-from trialboot.core.gate.armed import armed_candidate
+from trialboot.core.gate.armed import pinned_armed_candidate
 from trialboot.core.gate.board import Asked
-from trialboot.core.loaders.menu import Menu, MenuEntry, next_entry, once_of, without_once
-from trialboot.core.trial.marks import Foretold, missed_before
-from trialboot.core.trial.standstill import why_not_known_good
-from trialboot.core.trial.values import Choice, Decision, Trial, default_of, guard_of
+from trialboot.core.loaders.menu import (
+    Menu,
+    MenuEntry,
+    next_entry,
+    one_shot_entry,
+    without_one_shot,
+)
+from trialboot.core.trial.marks import Foretold, count_missed_default_boots
+from trialboot.core.trial.standstill import why_reset_may_miss_known_good
+from trialboot.core.trial.values import Choice, Decision, Trial, guard_one_shot, pinned_boot_set
 from trialboot.core.words import Phase
 
 
 def needs_loader(decision: Decision, *, asks: bool, waits: bool) -> bool:
     """Return whether an unreadable boot loader is an error: a candidate needs permission."""
-    return armed_candidate(decision) is not None and (asks or waits)
+    return pinned_armed_candidate(decision) is not None and (asks or waits)
 
 
 def why_wrong_default(menu: Menu, good: BootSet | None) -> str:
     """Return why this kept boot set may not boot after the one-shot; empty if it does."""
-    return why_not_known_good(without_once(menu), "", good)
+    return why_reset_may_miss_known_good(without_one_shot(menu), "", good)
 
 
 def must_restore_default(trial: Trial, menu: Menu, *, armed: bool | Unknown) -> bool:
@@ -31,13 +37,13 @@ def must_restore_default(trial: Trial, menu: Menu, *, armed: bool | Unknown) -> 
     has not proven itself and would boot again after each panic.
     """
     is_ours = armed is True and trial.pinned and trial.known_good is not None
-    return is_ours and bool(why_wrong_default(menu, default_of(trial)))
+    return is_ours and bool(why_wrong_default(menu, pinned_boot_set(trial)))
 
 
 def guard_entry(trial: Trial, menu: Menu) -> MenuEntry | None:
     """Return the entry that the one-shot of a probation boots; None if it is not set."""
-    guard = guard_of(trial)
-    return _entry(menu, guard.entry) if guard and once_of(menu) == guard.entry else None
+    guard = guard_one_shot(trial)
+    return _entry(menu, guard.entry) if guard and one_shot_entry(menu) == guard.entry else None
 
 
 def is_guard_intact(trial: Trial, loads: BootSet | Unknown) -> bool:
@@ -45,7 +51,7 @@ def is_guard_intact(trial: Trial, loads: BootSet | Unknown) -> bool:
 
     If not, the one-shot would boot a change that is not armed: without a trial or permission.
     """
-    guard = guard_of(trial)
+    guard = guard_one_shot(trial)
     return guard is not None and loads == guard.boot_set
 
 
@@ -54,7 +60,7 @@ def permitted_entry(menu: Menu, candidate: Choice, answer: Asked | None) -> Menu
     entry = _entry(menu, candidate.entry)
     if entry is None:
         return Unknown(f"the boot menu has no entry «{candidate.entry}» any more")
-    return entry if answer and answer.permission.is_given else Unknown("not looked at")
+    return entry if answer and answer.permission.is_granted else Unknown("not looked at")
 
 
 def _entry(menu: Menu, name: EntryId) -> MenuEntry | None:
@@ -75,7 +81,7 @@ def prediction(menu: Menu, trial: Trial, boot: BootId, before: Foretold | None) 
     following = next_entry(menu)
     if isinstance(following, Unknown):
         return None
-    missed = missed_before(before, _running(trial, boot))
+    missed = count_missed_default_boots(before, _running(trial, boot))
     return Foretold(boot=boot, entry=following.entry.id, once=bool(menu.once), missed=missed)
 
 

@@ -8,7 +8,7 @@ also waits if the next boot is needed for other work, such as an offline update.
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.gate.armed import armed_candidate
+from trialboot.core.gate.armed import pinned_armed_candidate
 from trialboot.core.gate.board import Asked
 from trialboot.core.language import Word
 from trialboot.core.trial.actions import PIN_ACTIONS
@@ -16,7 +16,7 @@ from trialboot.core.trial.values import Choice, Decision, Trial
 from trialboot.core.words import Phase
 
 
-class Move(Word):
+class OneShotAction(Word):
     """What becomes of the boot loader's one-shot when the machine goes down."""
 
     STAY = "stay"
@@ -28,7 +28,7 @@ class Move(Word):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class GoingDown:
+class ShutdownFacts:
     """The facts that decide whether this reboot tries the candidate."""
 
     armed: bool | Unknown
@@ -36,7 +36,7 @@ class GoingDown:
     asks: bool
     """This node asks others before it tries a candidate."""
     waits: bool
-    """See `still_waits`."""
+    """See `is_awaiting_permission`."""
     decision: Decision
     answer: Asked | None
     """The fleet's answer for this very reboot; None if there was none."""
@@ -53,22 +53,22 @@ class GoingDown:
 
 
 @dataclass(frozen=True, slots=True)
-class Turn:
+class ShutdownDecision:
     """What to do with the one-shot, and the message for the console, which may be empty."""
 
-    move: Move
+    move: OneShotAction
     words: str = ""
 
 
-def boots_ours(trial: Trial, once: EntryId) -> bool:
+def is_candidate_one_shot(trial: Trial, once: EntryId) -> bool:
     """Return whether a one-shot is for the armed candidate, or the one that it replaced."""
     armed = (trial.candidate, trial.replaced) if trial.phase is Phase.ARMED else ()
     return any(choice is not None and choice.entry == once for choice in armed)
 
 
-def take_turn(now: GoingDown) -> Turn:
+def decide_at_shutdown(now: ShutdownFacts) -> ShutdownDecision:
     """Decide what this reboot does with the candidate, given the fleet, a hold and other work."""
-    candidate, once = armed_candidate(now.decision), now.once
+    candidate, once = pinned_armed_candidate(now.decision), now.once
     needed = now.needed_by if now.armed is True and now.learned else ""
     # A hold disarms the candidate at the next snapshot, but this reboot may come first.
     held = "the operator holds it" if now.decision.trial.hold else ""
@@ -76,27 +76,34 @@ def take_turn(now: GoingDown) -> Turn:
     # A candidate that neither waits nor has a one-shot was already booted: the trial must see
     # that.
     if candidate is None or not (now.waits or needed or (has_say and once is not None)):
-        return Turn(Move.STAY)
+        return ShutdownDecision(OneShotAction.STAY)
     new = candidate.boot_set.release
     if isinstance(once, Unknown):
-        return Turn(Move.STAY, f"what the next boot is cannot be read: {once.why}")
-    if once is not None and not boots_ours(now.decision.trial, once):
-        return Turn(
-            Move.STAY, f"the next boot is «{once}», as somebody has set it, and {new} waits"
+        return ShutdownDecision(
+            OneShotAction.STAY, f"what the next boot is cannot be read: {once.why}"
         )
-    why = f"{needed} needs this boot" if needed else held or _why_not(now, candidate)
+    if once is not None and not is_candidate_one_shot(now.decision.trial, once):
+        return ShutdownDecision(
+            OneShotAction.STAY,
+            f"the next boot is «{once}», as somebody has set it, and {new} waits",
+        )
+    why = f"{needed} needs this boot" if needed else held or _why_not_try_candidate(now, candidate)
     if not why:
-        return Turn(Move.TAKE, f"this reboot tries {new}: {_told(now.answer)}")
+        return ShutdownDecision(
+            OneShotAction.TAKE, f"this reboot tries {new}: {_permission_reason(now.answer)}"
+        )
     words = f"{new} waits: {why}"
     if not now.against_default and (good := now.decision.trial.known_good):
         # Without an answer this may be a power-off rather than a reboot.
         head = "this reboot boots" if now.answer else "the next boot is"
         words = f"{head} the known-good {good.release}, and {words}"
     # The other work may have replaced the one-shot. The candidate must wait in that case too.
-    return Turn(Move.TAKE_BACK if once is not None or needed else Move.STAY, words)
+    return ShutdownDecision(
+        OneShotAction.TAKE_BACK if once is not None or needed else OneShotAction.STAY, words
+    )
 
 
-def _why_not(now: GoingDown, candidate: Choice) -> str:
+def _why_not_try_candidate(now: ShutdownFacts, candidate: Choice) -> str:
     """Return why this reboot must not try the candidate, or an empty string."""
     if isinstance(now.armed, Unknown):
         return now.armed.why
@@ -104,23 +111,27 @@ def _why_not(now: GoingDown, candidate: Choice) -> str:
         return "trialboot is not armed"
     if any(isinstance(action, PIN_ACTIONS) for action in now.decision.todo):
         return "the boot loader is not set as decided yet"
-    return _against_answer(now, candidate) or now.against_default or _other_files(now, candidate)
+    return (
+        _why_not_permitted(now, candidate)
+        or now.against_default
+        or _why_files_differ(now, candidate)
+    )
 
 
-def _against_answer(now: GoingDown, candidate: Choice) -> str:
+def _why_not_permitted(now: ShutdownFacts, candidate: Choice) -> str:
     if now.answer is None:
         return "nobody has given permission for it"
     if now.answer.fingerprint != candidate.boot_set.fingerprint:
         return "permission was asked for another one"
-    return "" if now.answer.permission.is_given else _told(now.answer)
+    return "" if now.answer.permission.is_granted else _permission_reason(now.answer)
 
 
-def _other_files(now: GoingDown, candidate: Choice) -> str:
+def _why_files_differ(now: ShutdownFacts, candidate: Choice) -> str:
     if isinstance(now.loads, Unknown):
         return f"whether its files are still the same is not known: {now.loads.why}"
     is_same = now.loads == candidate.boot_set.fingerprint
     return "" if is_same else "its files have changed since it was armed"
 
 
-def _told(answer: Asked | None) -> str:
+def _permission_reason(answer: Asked | None) -> str:
     return answer.permission.why if answer else ""

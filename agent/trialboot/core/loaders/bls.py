@@ -12,7 +12,7 @@ from typing import Final
 
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
-from trialboot.core.formats.quotes import unquoted
+from trialboot.core.formats.quotes import strip_quotes
 from trialboot.core.loaders.uki import UnifiedImage
 from trialboot.core.regex import regex
 
@@ -65,7 +65,7 @@ def parse_entry(file: EntryFile) -> BootEntry | Unknown | None:
     """Parse one entry, without unknown keys. Return None if no loader would show it."""
     if isinstance(file.text, Unknown):
         return file.text
-    pairs = list(keys_of(file.text))
+    pairs = list(parse_key_values(file.text))
     images = [(key, value) for key, value in pairs if key in _IMAGES]
     if len({key for key, _ in images}) != 1:
         return None  # no program to start, or programs of two kinds
@@ -87,7 +87,7 @@ def parse_entry(file: EntryFile) -> BootEntry | Unknown | None:
     )
 
 
-def keys_of(text: str) -> Iterator[tuple[str, str]]:
+def parse_key_values(text: str) -> Iterator[tuple[str, str]]:
     """Return key and value of each line, split and unquoted as systemd-boot does.
 
     As `line_get_key_value` in src/boot/efi-string.c of systemd: lines without a value are skipped.
@@ -97,61 +97,63 @@ def keys_of(text: str) -> Iterator[tuple[str, str]]:
         if len(words) == 1 or words[0].startswith("#"):
             continue
         key, value = words
-        yield key, unquoted(value)
+        yield key, strip_quotes(value)
 
 
-def is_bad(name: str) -> bool:
+def has_no_tries_left(name: str) -> bool:
     """Return whether an entry has no tries left: `NAME+LEFT-DONE.conf` with LEFT = 0."""
     counters = _COUNTERS.search(name)
     return counters is not None and int(counters[1]) == 0
 
 
-def without_tries(name: str) -> str:
+def strip_boot_counters(name: str) -> str:
     """Return the file name without its boot counters."""
     return _COUNTERS.sub("", name)
 
 
-def in_order(entries: Sequence[BootEntry], *, is_counted: bool = True) -> tuple[BootEntry, ...]:
+def sort_entries(
+    entries: Sequence[BootEntry], *, is_counted: bool = True
+) -> tuple[BootEntry, ...]:
     """Sort as the specification's section «Sorting» says: the default comes first.
 
     Names are compared with their suffix, as systemd-boot does, and with counters if its ids have
     them. Otherwise the counters only break ties between equal names.
     """
-    return tuple(sorted(entries, key=cmp_to_key(partial(_compare, is_counted=is_counted))))
+    return tuple(sorted(entries, key=cmp_to_key(partial(_compare_entries, is_counted=is_counted))))
 
 
-def _compare(left: BootEntry, right: BootEntry, *, is_counted: bool) -> int:
+def _compare_entries(left: BootEntry, right: BootEntry, *, is_counted: bool) -> int:
     """Compare two entries: entries without tries left come last, newer versions first."""
-    first, second = _rank(left), _rank(right)
+    first, second = _primary_sort_key(left), _primary_sort_key(right)
     if first != second:
         return 1 if first > second else -1
     by_version = compare_versions(right.version, left.version) if left.sort_key else 0
     names = right.name.lower(), left.name.lower()
-    by_id = 0 if is_counted else compare_versions(*map(without_tries, names))
+    by_id = 0 if is_counted else compare_versions(*map(strip_boot_counters, names))
     return by_version or by_id or compare_versions(*names)
 
 
-def _rank(entry: BootEntry) -> tuple[bool, bool, str, str]:
+def _primary_sort_key(entry: BootEntry) -> tuple[bool, bool, str, str]:
     key = entry.sort_key
-    return is_bad(entry.name), not key, key, entry.machine_id if key else ""
+    return has_no_tries_left(entry.name), not key, key, entry.machine_id if key else ""
 
 
 def compare_versions(left: str, right: str) -> int:
     """Compare by UAPI.10: return a number below, at or above 0 if left is older, same or newer."""
     one, two = _PIECES.findall(left)[::-1], _PIECES.findall(right)[::-1]
     while True:
-        order = _next_step(one, two)
+        order = _compare_next_segment(one, two)
         if order is not None:
             return order
 
 
-def _next_step(one: list[str], two: list[str]) -> int | None:
+def _compare_next_segment(one: list[str], two: list[str]) -> int | None:
     """Apply the eight steps of UAPI.10 once; return None if both are the same so far."""
     for pieces in (one, two):
-        if _SKIPPED.match(_head(pieces)):
+        if _SKIPPED.match(_peek_segment(pieces)):
             pieces.pop()
     for mark in _MARKS:
-        mine, other = _head(one) == mark, _head(two) == mark
+        mine, other = _peek_segment(one) == mark, _peek_segment(two) == mark
         if mine != other:
             return -1 if mine else 1
         if mine and not mark:
@@ -159,25 +161,29 @@ def _next_step(one: list[str], two: list[str]) -> int | None:
         if mine:
             one.pop()
             two.pop()
-    take = _number if _head(one).isdigit() or _head(two).isdigit() else _letters
+    take = (
+        _pop_number
+        if _peek_segment(one).isdigit() or _peek_segment(two).isdigit()
+        else _pop_letters
+    )
     first, second = take(one), take(two)
     return None if first == second else (1 if first > second else -1)
 
 
-def _head(pieces: list[str]) -> str:
+def _peek_segment(pieces: list[str]) -> str:
     return pieces[-1] if pieces else ""
 
 
-def _number(pieces: list[str]) -> tuple[int, str]:
+def _pop_number(pieces: list[str]) -> tuple[int, str]:
     """Pop a number of any length, and return its sort key.
 
     A missing number sorts below 0, as in systemd; in UAPI.10 they are equal.
     """
-    if not _head(pieces).isdigit():
+    if not _peek_segment(pieces).isdigit():
         return -1, ""
     digits = pieces.pop().lstrip("0")
     return len(digits), digits
 
 
-def _letters(pieces: list[str]) -> tuple[int, str]:
-    return 0, pieces.pop() if _head(pieces).isalpha() else ""
+def _pop_letters(pieces: list[str]) -> tuple[int, str]:
+    return 0, pieces.pop() if _peek_segment(pieces).isalpha() else ""

@@ -13,7 +13,7 @@ from typing import Final
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.bls import EntryFile
-from trialboot.core.loaders.grub_lexer import VARIABLE, as_command_line, commands_of
+from trialboot.core.loaders.grub_lexer import VARIABLE, split_commands, to_kernel_command_line
 from trialboot.core.loaders.menu import MenuEntry
 from trialboot.core.regex import regex
 
@@ -38,7 +38,9 @@ def blscfg_entries(
     """
     names = {name[1]: file for file in files if (name := _FILE.fullmatch(file.name))}
     entries: list[MenuEntry] = []
-    for _, same in groupby(sorted(names, key=version_of, reverse=True), key=version_of):
+    for _, same in groupby(
+        sorted(names, key=version_sort_key, reverse=True), key=version_sort_key
+    ):
         first, *others = same
         entry = _EntryParser(variables).parse(first, names[first].text, len(entries))
         if entry and others:
@@ -48,7 +50,7 @@ def blscfg_entries(
     return tuple(entries)
 
 
-def padded_options(kernel: str, options: str) -> str:
+def pad_options_for_grub_bug(kernel: str, options: str) -> str:
     """Return an entry's options, with one more blank if GRUB 2.14 would misread them.
 
     `bls_get_linux` of its commands/blsuki.c allocates one byte too few. If the command fills the
@@ -62,16 +64,18 @@ def padded_options(kernel: str, options: str) -> str:
     return f"{others}  {last}"
 
 
-def version_of(name: str) -> list[list[tuple[int, int, str]]]:
+def version_sort_key(name: str) -> list[list[tuple[int, int, str]]]:
     """Return the sort key of a name without `.conf`, read as NAME-VERSION-RELEASE.
 
     `vercmp` of blscfg.c is rpm's rpmvercmp, with `+` after a base version.
     """
     package = [*name.rsplit("-", 2), "", ""][:3]
-    return [[*map(_rank, _PIECES.findall(part)), _rank("")] for part in package]
+    return [
+        [*map(_segment_sort_key, _PIECES.findall(part)), _segment_sort_key("")] for part in package
+    ]
 
 
-def _rank(piece: str) -> tuple[int, int, str]:
+def _segment_sort_key(piece: str) -> tuple[int, int, str]:
     """Return the sort key of a piece: signs, then letters, then numbers by value."""
     if piece in _LOWEST_FIRST:
         return _LOWEST_FIRST.index(piece), 0, ""
@@ -81,7 +85,7 @@ def _rank(piece: str) -> tuple[int, int, str]:
     return len(_LOWEST_FIRST) + 1, len(digits), digits
 
 
-def pairs_of(text: str) -> list[tuple[str, str]]:
+def parse_entry_fields(text: str) -> list[tuple[str, str]]:
     """Return the keys and values of an entry's file, split as blscfg.c does.
 
     It stops at the first line without a value, which includes an empty line. The key ends at the
@@ -111,14 +115,18 @@ class _EntryParser:
         entry = EntryId(name.replace(">", ">>"))
         if isinstance(text, Unknown):
             return MenuEntry(id=entry, title=name, place=(place,), doubt=text.why)
-        pairs = pairs_of(text)
+        pairs = parse_entry_fields(text)
         first = dict(reversed(pairs))
         if "linux" not in first:
             return None
         options = first.get("options") or self.variables.get("default_kernelopts", "")
-        words = self._words(f"{first['linux']} {_REFERENCE.sub(self._value, options)}")
-        devicetree = "".join(self._words(first.get("devicetree", ""))[:1])
-        initrds = self._initrds(first["linux"], [value for key, value in pairs if key == "initrd"])
+        words = self._split_words(
+            f"{first['linux']} {_REFERENCE.sub(self._expand_reference, options)}"
+        )
+        devicetree = "".join(self._split_words(first.get("devicetree", ""))[:1])
+        initrds = self._initrd_paths(
+            first["linux"], [value for key, value in pairs if key == "initrd"]
+        )
         return MenuEntry(
             id=entry,
             title=first.get("title") or first["linux"],
@@ -126,7 +134,7 @@ class _EntryParser:
             kernel="".join(words[:1]),
             initrds=initrds,
             devicetree=devicetree,
-            arguments=as_command_line(tuple(words[1:])),
+            arguments=to_kernel_command_line(tuple(words[1:])),
             doubt="; ".join(self.doubts),
             unrestricted=self._is_unrestricted(first.get("grub_users", "")),
         )
@@ -138,39 +146,41 @@ class _EntryParser:
         """
         return not _REFERENCE.sub(lambda name: self.variables.get(name[2], ""), users)
 
-    def _value(self, reference: re.Match[str]) -> str:
+    def _expand_reference(self, reference: re.Match[str]) -> str:
         """Return the expansion of a `$name`: its value and a blank (`expand_val`)."""
         escaped, name = reference.groups()
         if escaped or not name:
-            self._doubt(f"versions of GRUB differ over «{reference[0].strip()}» in its options")
+            self._add_doubt(
+                f"versions of GRUB differ over «{reference[0].strip()}» in its options"
+            )
             return ""
-        value = self._variable(name)
+        value = self._lookup_variable(name)
         return f"{value} " if value else ""
 
-    def _variable(self, name: str) -> str:
+    def _lookup_variable(self, name: str) -> str:
         if name not in self.variables and name not in _MAY_BE_UNSET:
-            self._doubt(f"«${name}» is set nowhere that we can see")
+            self._add_doubt(f"«${name}» is set nowhere that we can see")
         return self.variables.get(name, "")
 
-    def _initrds(self, kernel: str, listed: list[str]) -> tuple[str, ...]:
+    def _initrd_paths(self, kernel: str, listed: list[str]) -> tuple[str, ...]:
         """Return the initrds in loading order; early ones are in the folder of the first."""
         folder = (listed[0] if listed else kernel).rpartition("/")[0]
         early = [f"{folder}/{name}" for name in self.variables.get("early_initrd", "").split()]
-        return tuple(self._words(" ".join([*early, *listed])))
+        return tuple(self._split_words(" ".join([*early, *listed])))
 
-    def _words(self, source: str) -> list[str]:
+    def _split_words(self, source: str) -> list[str]:
         """Split into words as GRUB's shell does when the entry is started."""
-        commands = commands_of(source) or [()]
+        commands = split_commands(source) or [()]
         if len(commands) > 1:
-            self._doubt(f"GRUB's shell takes «{source}» for several commands")
+            self._add_doubt(f"GRUB's shell takes «{source}» for several commands")
         words = []
         for word in commands[0]:
-            value = VARIABLE.sub(lambda name: self._variable(name[0][2:-1]), word)
+            value = VARIABLE.sub(lambda name: self._lookup_variable(name[0][2:-1]), word)
             if "$" in value.replace(_ROOT, ""):
-                self._doubt(f"«{word}» depends on the boot")
+                self._add_doubt(f"«{word}» depends on the boot")
             words.append(value.replace(_ROOT, ""))
         return [word for word in words if word]
 
-    def _doubt(self, why: str) -> None:
+    def _add_doubt(self, why: str) -> None:
         if why not in self.doubts:
             self.doubts.append(why)

@@ -5,7 +5,7 @@ from typing import NamedTuple
 from trialboot.core.dataclass import dataclass
 
 
-class Instead(NamedTuple):
+class MenuDiversion(NamedTuple):
     """What GRUB reads instead of the menu that the host's own tools write."""
 
     found: str

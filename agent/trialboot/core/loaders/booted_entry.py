@@ -3,7 +3,7 @@
 import re
 from typing import Final
 
-from trialboot.core.command_line import word_of
+from trialboot.core.command_line import argument_value
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.menu import (
     BOOT_WORD,
@@ -24,45 +24,45 @@ _OURS: Final = "trialboot."
 _ADDED_BY_GRUB: Final = (_IMAGE, "vt.handoff=", _OURS)
 
 
-def entry_of(menu: Menu, command_line: str) -> EntryId | Unknown:
+def find_booted_entry(menu: Menu, command_line: str) -> EntryId | Unknown:
     """Return the entry that a running kernel was booted from; the first if several match."""
-    entries = entries_of(menu, command_line)
+    entries = possible_booted_entries(menu, command_line)
     return entries if isinstance(entries, Unknown) else entries[0]
 
 
-def entries_of(menu: Menu, command_line: str) -> tuple[EntryId, ...] | Unknown:
+def possible_booted_entries(menu: Menu, command_line: str) -> tuple[EntryId, ...] | Unknown:
     """Return the entries that may have booted a running kernel: its initrd is not known."""
-    if is_own_start(command_line, menu.booted) is True:
-        kept = word_of(command_line, BOOT_WORD)
+    if is_booted_by_own_entry(command_line, menu.booted) is True:
+        kept = argument_value(command_line, BOOT_WORD)
         if kept == menu.known_good:
             return (KNOWN_GOOD,)
         return Unknown(f"no entry boots the kept boot set {kept} any more")
     if menu.loader == SYSTEMD_BOOT:
-        booted = _booted_by_systemd_boot(menu, command_line)
+        booted = _match_systemd_boot_entry(menu, command_line)
         return booted if isinstance(booted, Unknown) else (booted,)
     if menu.loader not in GRUBS:
-        return _booted_by_arguments(menu, command_line)
-    image = image_of(command_line)
-    return image if isinstance(image, Unknown) else _booted_by_grub(menu, image, command_line)
+        return _match_entries_by_arguments(menu, command_line)
+    image = boot_image_path(command_line)
+    return image if isinstance(image, Unknown) else _match_grub_entries(menu, image, command_line)
 
 
-def is_own_start(command_line: str, selected: str) -> bool | Unknown:
+def is_booted_by_own_entry(command_line: str, selected: str) -> bool | Unknown:
     """Return whether the known-good's own entry has started a kernel with this command line.
 
     The arguments alone prove nothing, because kernel-install and other tools copy the running
     command line into the next kernel's entry. Only the boot loader's own report counts:
     systemd-boot names the entry (`selected`), and GRUB puts the kernel's path first.
     """
-    kept = word_of(command_line, BOOT_WORD)
+    kept = argument_value(command_line, BOOT_WORD)
     if isinstance(kept, Unknown):
         return False
     if selected:
         return selected == KNOWN_GOOD
-    image = image_of(command_line)
+    image = boot_image_path(command_line)
     return image if isinstance(image, Unknown) else f"/trialboot/{kept}/" in image
 
 
-def image_of(command_line: str) -> str | Unknown:
+def boot_image_path(command_line: str) -> str | Unknown:
     """Return the path of the kernel that GRUB started: the first `BOOT_IMAGE=`, not a copy."""
     images = [word for word in command_line.split() if word.startswith(_IMAGE)]
     if not images:
@@ -70,36 +70,40 @@ def image_of(command_line: str) -> str | Unknown:
     return re.sub(r"^\([^)]*\)", "", images[0].removeprefix(_IMAGE))
 
 
-def _booted_by_grub(menu: Menu, kernel: str, command_line: str) -> tuple[EntryId, ...] | Unknown:
-    words = _words_for_grub(command_line)
+def _match_grub_entries(
+    menu: Menu, kernel: str, command_line: str
+) -> tuple[EntryId, ...] | Unknown:
+    words = _split_grub_arguments(command_line)
     of_kernel = [entry for entry in menu.entries if entry.kernel == kernel]
-    if any(entry.again and _words_for_grub(entry.again) == words for entry in of_kernel):
+    if any(entry.again and _split_grub_arguments(entry.again) == words for entry in of_kernel):
         return Unknown(NEEDS_INITRD)
-    fitting = [entry for entry in of_kernel if _words_for_grub(entry.arguments) == words]
+    fitting = [entry for entry in of_kernel if _split_grub_arguments(entry.arguments) == words]
     if not fitting:
         return Unknown(f"no entry of the menu boots {kernel} with these arguments")
     named = tuple(entry.id for entry in fitting if entry.doubt != TWICE)
     return named or Unknown(f"«{fitting[0].title}»: {TWICE}")
 
 
-def _words_for_grub(line: str) -> list[str]:
+def _split_grub_arguments(line: str) -> list[str]:
     """Split a command line, without our arguments and GRUB's (Ubuntu's comes from a variable)."""
     words = _DOUBLED.sub(r"\\", line).split()
     return [word for word in words if not word.startswith(_ADDED_BY_GRUB)]
 
 
-def _booted_by_systemd_boot(menu: Menu, command_line: str) -> EntryId | Unknown:
+def _match_systemd_boot_entry(menu: Menu, command_line: str) -> EntryId | Unknown:
     """Return the entry with these arguments; if several match, the one the loader reported.
 
     An entry may have inherited our arguments and lost them since the boot. If no entry matches
     exactly, the other arguments decide.
     """
-    words, linux = _words_for_systemd_boot(command_line), [e for e in menu.entries if e.kernel]
-    fitting = [e for e in linux if _words_for_systemd_boot(e.arguments) == words]
+    words, linux = _split_sd_boot_arguments(command_line), [e for e in menu.entries if e.kernel]
+    fitting = [e for e in linux if _split_sd_boot_arguments(e.arguments) == words]
     if not fitting:
-        plain, others = _without_ours(words), (e for e in linux if e.id != KNOWN_GOOD)
+        plain, others = _drop_own_arguments(words), (e for e in linux if e.id != KNOWN_GOOD)
         fitting = [
-            e for e in others if _without_ours(_words_for_systemd_boot(e.arguments)) == plain
+            e
+            for e in others
+            if _drop_own_arguments(_split_sd_boot_arguments(e.arguments)) == plain
         ]
     selected = [e for e in fitting if e.id == menu.booted]
     if selected or len(fitting) == 1:
@@ -108,11 +112,11 @@ def _booted_by_systemd_boot(menu: Menu, command_line: str) -> EntryId | Unknown:
     return Unknown(f"{many} of the menu boots a kernel with these arguments")
 
 
-def _booted_by_arguments(menu: Menu, command_line: str) -> tuple[EntryId, ...] | Unknown:
+def _match_entries_by_arguments(menu: Menu, command_line: str) -> tuple[EntryId, ...] | Unknown:
     """Return the entries with these arguments, starting with the one whose kernel is running."""
     if menu.booted and menu.booted not in {entry.id for entry in menu.entries}:
         return Unknown(f"this boot was started by {menu.booted}")
-    words = [w for w in _words_for_systemd_boot(command_line) if not w.startswith(_IMAGE)]
+    words = [w for w in _split_sd_boot_arguments(command_line) if not w.startswith(_IMAGE)]
     fitting = [
         entry.id
         for entry in sorted(menu.entries, key=lambda entry: entry.id != menu.booted)
@@ -122,10 +126,10 @@ def _booted_by_arguments(menu: Menu, command_line: str) -> tuple[EntryId, ...] |
     return tuple(fitting) or Unknown("no entry of the menu boots a kernel with these arguments")
 
 
-def _words_for_systemd_boot(line: str) -> list[str]:
+def _split_sd_boot_arguments(line: str) -> list[str]:
     """Split a command line without the `initrd=` that systemd-boot adds; it adds no BOOT_IMAGE."""
     return [word for word in line.split() if not word.startswith("initrd=")]
 
 
-def _without_ours(words: list[str]) -> list[str]:
+def _drop_own_arguments(words: list[str]) -> list[str]:
     return [word for word in words if not word.startswith(_OURS)]

@@ -40,7 +40,7 @@ _BOOT_SETTINGS: Final = frozenset({
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class PiBoot:
+class PiBootFiles:
     """The files that the firmware would load, named relative to its partition."""
 
     kernels: tuple[str, ...]
@@ -55,15 +55,15 @@ class PiBoot:
     doubt: str = ""
 
 
-def parse_config_txt(text: str, model: str) -> PiBoot:
+def parse_config_txt(text: str, model: str) -> PiBootFiles:
     """Return what a config.txt boots; `model` is the board's name in its device tree."""
-    settings, doubt = _settings(text, _sections_of(model))
-    numbers = ("_2712", "8") if "pi5" in _sections_of(model) else ("8",)
+    settings, doubt = _parse_boot_settings(text, _sections_for_model(model))
+    numbers = ("_2712", "8") if "pi5" in _sections_for_model(model) else ("8",)
     kernels = tuple(f"kernel{number}.img" for number in numbers)
     own = settings.get("initramfs", "").partition(" ")[0] or settings.get("ramfsfile", "")
     automatic = settings.get("auto_initramfs") == "1"
     names = own.split(",") if own else [f"initramfs{n}" for n in numbers if automatic]
-    return PiBoot(
+    return PiBootFiles(
         kernels=(settings["kernel"],) if "kernel" in settings else kernels,
         initramfs=tuple(names),
         has_own=bool(own),
@@ -73,14 +73,14 @@ def parse_config_txt(text: str, model: str) -> PiBoot:
     )
 
 
-def _sections_of(model: str) -> frozenset[str]:
+def _sections_for_model(model: str) -> frozenset[str]:
     """Return the sections for a board: the longest matching name wins."""
     name = model.removeprefix("Raspberry Pi ")
     fitting = [each for each in _MODELS if f"{name} ".startswith(f"{each} ")]
     return _MODELS[max(fitting, key=len)] if fitting else frozenset()
 
 
-def _settings(text: str, sections: frozenset[str]) -> tuple[dict[str, str], str]:
+def _parse_boot_settings(text: str, sections: frozenset[str]) -> tuple[dict[str, str], str]:
     """Return the settings that choose what boots, and why they are uncertain (or empty).
 
     A section replaces an earlier one of the same kind. Sections of different kinds must all apply.
@@ -90,7 +90,7 @@ def _settings(text: str, sections: frozenset[str]) -> tuple[dict[str, str], str]
     applies: dict[str, bool | None] = {}
     for line in text.splitlines():
         if section := re.fullmatch(r"\[(.*)\]\s*", line):
-            applies = _entered(applies, section[1], sections)
+            applies = _enter_section(applies, section[1], sections)
             continue
         key, value = re.split(r"[= ]", f"{line.strip()} ", maxsplit=1)
         if key not in _BOOT_SETTINGS or False in applies.values():
@@ -103,7 +103,7 @@ def _settings(text: str, sections: frozenset[str]) -> tuple[dict[str, str], str]
     return settings, doubt
 
 
-def _entered(
+def _enter_section(
     applies: Mapping[str, bool | None], name: str, sections: frozenset[str]
 ) -> dict[str, bool | None]:
     """Return whether each kind of section applies after a new heading; None means unknown."""

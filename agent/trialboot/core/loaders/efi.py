@@ -67,37 +67,37 @@ class LoadOption:
     """The firmware gets the file from a server."""
 
 
-def boot_number(name: str) -> int | None:
+def parse_boot_variable_name(name: str) -> int | None:
     """Return the number in the name of a `Boot####`; some firmware uses lower case."""
     match = _NAME.fullmatch(name)
     return int(match[1], 16) if match else None
 
 
-def parse_number(value: bytes) -> int | Unknown:
+def parse_boot_number(value: bytes) -> int | Unknown:
     """Parse the u16 of BootNext or BootCurrent, without the attributes before it."""
     return (
         _NUMBER.unpack(value)[0] if len(value) == _NUMBER.size else Unknown("not two bytes long")
     )
 
 
-def format_number(number: int) -> bytes:
+def format_boot_number(number: int) -> bytes:
     """Return the value of BootNext for a number."""
     return _NUMBER.pack(number)
 
 
-def parse_order(value: bytes) -> tuple[int, ...] | Unknown:
+def parse_boot_order(value: bytes) -> tuple[int, ...] | Unknown:
     """Parse BootOrder. A number may appear twice, and may have no entry."""
     if len(value) % _NUMBER.size:
         return Unknown("BootOrder is not made of pairs of bytes")
     return tuple(number for (number,) in _NUMBER.iter_unpack(value))
 
 
-def format_order(order: Iterable[int]) -> bytes:
+def format_boot_order(order: Iterable[int]) -> bytes:
     """Return the value of BootOrder for these numbers."""
     return b"".join(map(_NUMBER.pack, order))
 
 
-def option_after(
+def next_active_option(
     order: Sequence[int], options: Mapping[int, LoadOption | Unknown], loader: int | None
 ) -> LoadOption | Unknown | None:
     """Return the option that the firmware starts after a boot loader returns an error (3.1.1).
@@ -113,7 +113,7 @@ def option_after(
     return None
 
 
-def free_number(taken: Iterable[int]) -> int | Unknown:
+def lowest_free_boot_number(taken: Iterable[int]) -> int | Unknown:
     """Return the lowest number that is not taken, for the `Boot####` of our entry.
 
     The numbers in BootOrder are taken even without an entry: a new entry with such a number would
@@ -126,13 +126,13 @@ def free_number(taken: Iterable[int]) -> int | Unknown:
 
 def parse_description(option: bytes) -> str | Unknown:
     """Return the description of a load option, given without the attributes of its variable."""
-    described = _parse_start(option)
+    described = _split_description(option)
     return described if isinstance(described, Unknown) else described[0]
 
 
-def parse_option(option: bytes) -> LoadOption | Unknown:
+def parse_load_option(option: bytes) -> LoadOption | Unknown:
     """Parse a load option, given without the attributes of its variable."""
-    described = _parse_start(option)
+    described = _split_description(option)
     if isinstance(described, Unknown):
         return described
     description, at = described
@@ -140,31 +140,33 @@ def parse_option(option: bytes) -> LoadOption | Unknown:
     path = option[at : at + length]
     if len(path) < length:
         return Unknown("its device path is longer than the option")
-    nodes = _nodes(path)
+    nodes = _split_device_path(path)
     if isinstance(nodes, Unknown):
         return nodes
-    partitions = [_partition(node) for kind, node in nodes if kind == (_MEDIA, _HARD_DRIVE)]
-    files = [_file(node) for kind, node in nodes if kind == (_MEDIA, _FILE)]
+    partitions = [
+        _parse_partition_node(node) for kind, node in nodes if kind == (_MEDIA, _HARD_DRIVE)
+    ]
+    files = [_parse_file_node(node) for kind, node in nodes if kind == (_MEDIA, _FILE)]
     wrong = [part for part in (*partitions, *files) if isinstance(part, Unknown)]
     if wrong or len(partitions) > 1:
         return wrong[0] if wrong else Unknown("its device path names two partitions")
     return LoadOption(
         description=description,
         partition=next((part for part in partitions if isinstance(part, Partition)), None),
-        file=_joined(file for file in files if isinstance(file, str)),
+        file=_join_file_path(file for file in files if isinstance(file, str)),
         attributes=attributes,
         by_network=any(kind == _MESSAGING and sub in _NETWORK for (kind, sub), _ in nodes),
     )
 
 
-def format_option(option: LoadOption) -> bytes:
+def format_load_option(option: LoadOption) -> bytes:
     """Return the bytes of a load option that names a file on a partition; no optional data."""
-    path = b"".join(_path_of(option))
+    path = b"".join(_encode_device_path(option))
     text = f"{option.description}\0".encode("utf-16-le")
     return _OPTION.pack(option.attributes, len(path)) + text + path
 
 
-def is_ours(option: LoadOption | Unknown) -> bool:
+def is_own_load_option(option: LoadOption | Unknown) -> bool:
     """Return whether trialboot created an entry: both its description and its file are ours."""
     if isinstance(option, Unknown):
         return False
@@ -172,7 +174,7 @@ def is_ours(option: LoadOption | Unknown) -> bool:
     return option.description == TRIAL_ENTRY and in_folder
 
 
-def partition_name(partition: Partition) -> str:
+def format_partuuid(partition: Partition) -> str:
     """Return the id of a partition as Linux writes it, such as in /dev/disk/by-partuuid."""
     if partition.is_gpt:
         from uuid import UUID  # noqa: PLC0415  slow to import, and few commands get here
@@ -181,7 +183,7 @@ def partition_name(partition: Partition) -> str:
     return f"{int.from_bytes(partition.signature[:4], 'little'):08x}-{partition.number:02x}"
 
 
-def _parse_start(option: bytes) -> tuple[str, int] | Unknown:
+def _split_description(option: bytes) -> tuple[str, int] | Unknown:
     """Return the description, and the offset at which the device path begins."""
     text = option[_OPTION.size :]
     ends = (at for at in range(0, len(text) - 1, 2) if text[at : at + 2] == b"\0\0")
@@ -200,7 +202,7 @@ def _parse_start(option: bytes) -> tuple[str, int] | Unknown:
 _Node = tuple[tuple[int, int], bytes]
 
 
-def _nodes(path: bytes) -> list[_Node] | Unknown:
+def _split_device_path(path: bytes) -> list[_Node] | Unknown:
     """Split the first device path of a list into its nodes; those after it are alternatives."""
     nodes: list[_Node] = []
     at = 0
@@ -215,7 +217,7 @@ def _nodes(path: bytes) -> list[_Node] | Unknown:
     return Unknown("its device path has no end")
 
 
-def _partition(node: bytes) -> Partition | Unknown:
+def _parse_partition_node(node: bytes) -> Partition | Unknown:
     if len(node) != _DISK.size:
         return Unknown("its device path has an invalid partition node")
     number, start, size, signature, scheme, kind = _DISK.unpack(node)
@@ -225,7 +227,7 @@ def _partition(node: bytes) -> Partition | Unknown:
     return Partition(number=number, start=start, size=size, signature=signature, is_gpt=is_gpt)
 
 
-def _file(node: bytes) -> str | Unknown:
+def _parse_file_node(node: bytes) -> str | Unknown:
     try:
         text = node.decode("utf-16-le")
     except UnicodeDecodeError:
@@ -236,12 +238,12 @@ def _file(node: bytes) -> str | Unknown:
     return name
 
 
-def _joined(parts: Iterable[str]) -> str:
+def _join_file_path(parts: Iterable[str]) -> str:
     names = [name for part in parts for name in part.replace("\\", "/").split("/") if name]
     return "".join(f"/{name}" for name in names)
 
 
-def _path_of(option: LoadOption) -> Iterator[bytes]:
+def _encode_device_path(option: LoadOption) -> Iterator[bytes]:
     if option.partition:
         part, kind = option.partition, 2 if option.partition.is_gpt else 1
         disk = _DISK.pack(part.number, part.start, part.size, part.signature, kind, kind)

@@ -7,7 +7,7 @@ from typing import Final
 from trialboot.core.architecture import Architecture
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.efi import TRIAL_FOLDER, LoadOption, Partition, is_ours
+from trialboot.core.loaders.efi import TRIAL_FOLDER, LoadOption, Partition, is_own_load_option
 from trialboot.core.regex import regex
 
 _LOADERS: Final = ("shim", "grub", "boot")
@@ -21,20 +21,20 @@ _SECTOR: Final = 512
 
 
 @dataclass(frozen=True, slots=True)
-class Image:
+class LoaderImage:
     """An installed loader: its folder on the ESP, and its files; the first one is started."""
 
     folder: str
     files: tuple[str, ...]
 
 
-def image_of(
+def find_booted_grub_image(
     started: LoadOption | Unknown,
     order: Sequence[LoadOption | Unknown],
     partitions: Sequence[Partition],
     files: Sequence[str],
     architecture: Architecture,
-) -> Image | Unknown:
+) -> LoaderImage | Unknown:
     """Return the GRUB that started this boot, out of the programs of the ESP.
 
     `started` is the entry of this boot, `order` the entries of BootOrder, and `partitions` all
@@ -42,27 +42,31 @@ def image_of(
     starts the removable path for it.
     """
     if isinstance(started, LoadOption) and not started.file:
-        return _named(architecture.removable, files, architecture)
+        return _resolve_loader_image(architecture.removable, files, architecture)
     for option in (started, *order):
-        if isinstance(option, LoadOption) and option.file and not is_ours(option):
-            found = _among(option.partition, partitions)
+        if isinstance(option, LoadOption) and option.file and not is_own_load_option(option):
+            found = _find_partition(option.partition, partitions)
             if found:
-                return _named(option.file.lstrip("/"), files, architecture)
-    return _named(architecture.removable, files, architecture)
+                return _resolve_loader_image(option.file.lstrip("/"), files, architecture)
+    return _resolve_loader_image(architecture.removable, files, architecture)
 
 
-def image_in(folder: str, files: Sequence[str], architecture: Architecture) -> Image | Unknown:
+def find_grub_image_in(
+    folder: str, files: Sequence[str], architecture: Architecture
+) -> LoaderImage | Unknown:
     """Return the GRUB that is installed in a folder of the ESP, with its shim if it has one."""
     shim, grub = (f"{folder}/{architecture.program(name)}" for name in ("shim", "grub"))
-    return _named(shim if shim.lower() in map(str.lower, files) else grub, files, architecture)
+    return _resolve_loader_image(
+        shim if shim.lower() in map(str.lower, files) else grub, files, architecture
+    )
 
 
-def is_grub(file: str, architecture: Architecture) -> bool:
+def is_grub_or_shim(file: str, architecture: Architecture) -> bool:
     """Return whether a program of the ESP is GRUB or its shim, judging by its name."""
     return file.rpartition("/")[2].lower() in map(architecture.program, _LOADERS)
 
 
-def read_by_firmware(
+def find_firmware_partition(
     started: LoadOption | Unknown,
     order: Sequence[LoadOption | Unknown],
     partitions: Sequence[Partition],
@@ -72,11 +76,11 @@ def read_by_firmware(
     All partitions hold the same files, but the firmware may not see every disk.
     """
     options = (option for option in (started, *order) if isinstance(option, LoadOption))
-    found = (_among(option.partition, partitions) for option in options)
+    found = (_find_partition(option.partition, partitions) for option in options)
     return next(filter(None, found), partitions[0])
 
 
-def partition_of(words: Mapping[str, str], block: int) -> Partition | Unknown:
+def partition_from_udev(words: Mapping[str, str], block: int) -> Partition | Unknown:
     """Return the partition for a device path, from udev's properties (ID_PART_ENTRY_*).
 
     `block` is the size of the disk's blocks in bytes.
@@ -86,7 +90,7 @@ def partition_of(words: Mapping[str, str], block: int) -> Partition | Unknown:
     if not all(map(_NUMBER.fullmatch, numbers)):
         return Unknown("udev does not report which partition the ESP is")
     scheme, uuid = (words.get(f"ID_PART_ENTRY_{name}", "") for name in ("SCHEME", "UUID"))
-    signature = _signature(scheme, uuid.lower())
+    signature = _encode_partition_id(scheme, uuid.lower())
     if not signature:
         return Unknown(f"udev reports no valid partition id for the ESP: «{uuid}» in «{scheme}»")
     number, start, size = map(int, numbers)
@@ -99,31 +103,35 @@ def partition_of(words: Mapping[str, str], block: int) -> Partition | Unknown:
     )
 
 
-def _among(named: Partition | None, partitions: Sequence[Partition]) -> Partition | None:
+def _find_partition(named: Partition | None, partitions: Sequence[Partition]) -> Partition | None:
     """Find the partition that an entry names. Compare only ids: its size may have changed."""
     same = (each for each in partitions if named and named.signature == each.signature)
     return next(same, None)
 
 
-def _named(file: str, files: Sequence[str], architecture: Architecture) -> Image | Unknown:
+def _resolve_loader_image(
+    file: str, files: Sequence[str], architecture: Architecture
+) -> LoaderImage | Unknown:
     """Return the file and the files that belong to it, spelled as on the ESP."""
     known = {name.lower(): name for name in files}
     start = known.get(file.lower(), "")
     folder, _, name = start.rpartition("/")
     if not start:
         return Unknown(f"the ESP has no {file}, which the firmware starts")
-    if not is_grub(name, architecture) or folder.lower() == TRIAL_FOLDER.lower():
+    if not is_grub_or_shim(name, architecture) or folder.lower() == TRIAL_FOLDER.lower():
         return Unknown(f"what the firmware starts is not known to be GRUB: {start}")
     grub, *others = map(architecture.program, _STARTED_BY_SHIM)
     if name.lower() == grub:
-        return Image(folder, (name,))
+        return LoaderImage(folder, (name,))
     companions = [known.get(f"{folder}/{other}".lower(), "") for other in (grub, *others)]
     if name.lower() == architecture.program("shim") and not companions[0]:
         return Unknown(f"{start} has no {grub} beside it")
-    return Image(folder, (name, *(other.rpartition("/")[2] for other in companions if other)))
+    return LoaderImage(
+        folder, (name, *(other.rpartition("/")[2] for other in companions if other))
+    )
 
 
-def _signature(scheme: str, text: str) -> bytes:
+def _encode_partition_id(scheme: str, text: str) -> bytes:
     """Return a partition's id as in a device path; empty if `text` is not an id."""
     if scheme == "dos" and (mbr := _MBR_ID.fullmatch(text)):
         return bytes.fromhex(mbr[1])[::-1].ljust(16, b"\0")

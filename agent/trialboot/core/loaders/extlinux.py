@@ -21,7 +21,7 @@ def parse_extlinux(text: str, place: str) -> Menu | Unknown:
     """Return the menu of a file; `place` is its folder, where relative paths begin."""
     default, marked = "", ""
     labels: list[tuple[str, dict[str, str]]] = []
-    for key, value in _lines(text):
+    for key, value in _iter_key_values(text):
         if key == "include":
             return Unknown(f"it includes another file, which is not read yet: {value}")
         if key == "label":
@@ -31,8 +31,8 @@ def parse_extlinux(text: str, place: str) -> Menu | Unknown:
         elif labels and (key, value.lower()) == ("menu", "default"):
             marked = marked or labels[-1][0]
         elif labels:
-            labels[-1][1][_name(key, value)] = value
-    entries = (_entry(n, name, words, place) for n, (name, words) in enumerate(labels))
+            labels[-1][1][_canonical_key(key, value)] = value
+    entries = (_build_entry(n, name, words, place) for n, (name, words) in enumerate(labels))
     return Menu(
         entries=tuple(entries),
         default_spec=default or marked,
@@ -41,7 +41,7 @@ def parse_extlinux(text: str, place: str) -> Menu | Unknown:
     )
 
 
-def _lines(text: str) -> Iterator[tuple[str, str]]:
+def _iter_key_values(text: str) -> Iterator[tuple[str, str]]:
     """Yield the key of each line in lower case, and what follows it."""
     for line in text.splitlines():
         key, *rest = line.split(maxsplit=1) or ["#"]
@@ -49,7 +49,7 @@ def _lines(text: str) -> Iterator[tuple[str, str]]:
             yield key.lower(), "".join(rest).strip()
 
 
-def _name(key: str, value: str) -> str:
+def _canonical_key(key: str, value: str) -> str:
     """Return the canonical name of a key; `menu label` becomes `title`."""
     if key == "menu" and value.lower().startswith("label "):
         return "title"
@@ -58,20 +58,22 @@ def _name(key: str, value: str) -> str:
     return "fdt" if key in _DEVICETREES else key
 
 
-def _entry(number: int, name: str, words: dict[str, str], place: str) -> MenuEntry:
+def _build_entry(number: int, name: str, words: dict[str, str], place: str) -> MenuEntry:
     kernel, _, configuration = words.get("linux", "").partition("#")  # of a FIT image
     doubt = f"it starts a part of a FIT image, which is not read yet: {configuration}"
     return MenuEntry(
         id=EntryId(name),
         title=words.get("title", "").partition(" ")[2].strip() or name,
         place=(number,),
-        kernel=_path(kernel, place),
-        initrds=tuple(_path(file, place) for file in words.get("initrd", "").split(",") if file),
-        devicetree=_path(words.get("fdt", ""), place),
+        kernel=_resolve_path(kernel, place),
+        initrds=tuple(
+            _resolve_path(file, place) for file in words.get("initrd", "").split(",") if file
+        ),
+        devicetree=_resolve_path(words.get("fdt", ""), place),
         arguments=words.get("append", ""),
         doubt=doubt if configuration else "",
     )
 
 
-def _path(path: str, place: str) -> str:
+def _resolve_path(path: str, place: str) -> str:
     return posixpath.normpath(posixpath.join(place, path)) if path else ""

@@ -15,10 +15,10 @@ from trialboot.core.errors import LoaderError
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.bls import EntryFile
 from trialboot.core.loaders.grub_commands import COMMANDS
-from trialboot.core.loaders.grub_conditions import is_known
-from trialboot.core.loaders.grub_entries import RETRY, EntryMaker, in_doubt
-from trialboot.core.loaders.grub_interpreter import ParsedScript, Run, first_state
-from trialboot.core.loaders.grub_lexer import commands_of
+from trialboot.core.loaders.grub_conditions import is_known_before_boot
+from trialboot.core.loaders.grub_entries import RETRY, MenuEntryBuilder, flag_one_shot_differences
+from trialboot.core.loaders.grub_interpreter import ParsedScript, ScriptRun, initial_script_state
+from trialboot.core.loaders.grub_lexer import split_commands
 from trialboot.core.loaders.grub_script import parse_script
 from trialboot.core.loaders.menu import (
     ADMIN_SAVED,
@@ -31,9 +31,9 @@ from trialboot.core.loaders.menu import (
     SAVED,
     Carrier,
     Menu,
-    known_good_of,
+    known_good_fingerprint,
 )
-from trialboot.core.loaders.saved_entry import ONCE, with_once
+from trialboot.core.loaders.saved_entry import ONCE, with_one_shot
 from trialboot.core.regex import regex
 
 BLOCK_SIZE: Final = 1024
@@ -94,9 +94,9 @@ def format_variable(name: str, value: str) -> str:
     return f"{name}={escaped}\n"
 
 
-def names_boot_entries(text: str) -> bool:
+def uses_blscfg(text: str) -> bool:
     """Return whether a grub.cfg uses `loader/entries`, whose files `parse_menu` then needs."""
-    return "blscfg" in text and any(command[0] == "blscfg" for command in commands_of(text))
+    return "blscfg" in text and any(command[0] == "blscfg" for command in split_commands(text))
 
 
 def sourced_files(text: str) -> tuple[str, ...]:
@@ -139,88 +139,101 @@ def _parse_files(
     if environment.get("env_block"):
         return Unknown("GRUB keeps some of its environment in a second block: it is not read here")
     try:
-        main, *others = [_parsed(file) for file in files]
+        main, *others = [_parse_script_file(file) for file in files]
     except LoaderError as error:
         return Unknown(f"unevaluable {error}")
-    source = partial(_sourced, {script.name.partition(" ")[0]: script for script in others})
+    source = partial(
+        _find_sourced_script, {script.name.partition(" ")[0]: script for script in others}
+    )
 
-    def run(values: Mapping[str, str]) -> Run:
-        done = Run(first_state(values, platform), source, main.name, COMMANDS)
+    def run(values: Mapping[str, str]) -> ScriptRun:
+        done = ScriptRun(initial_script_state(values, platform), source, main.name, COMMANDS)
         done.run(main.block)
         return done
 
     now = run(environment)
     afterwards = {**now.state.block, ONCE: ""}
-    runs = _Runs(
+    runs = _SimulatedBoots(
         now=now,
         later=run(afterwards),
-        asked=run(with_once(environment, EntryId(_MARK))),
+        asked=run(with_one_shot(environment, EntryId(_MARK))),
         saved=run({**afterwards, _SAVED_ENTRY: _MARK}),
     )
-    maker, once = (EntryMaker(boot_entries, has_retries=RETRY in files[0].text) for _ in "ab")
+    maker, once = (
+        MenuEntryBuilder(boot_entries, has_retries=RETRY in files[0].text) for _ in "ab"
+    )
     for entries, done in (
         (maker, runs.later),
         (once, now if environment.get(ONCE) else runs.asked),
     ):
         done.state.variables[RETRY] = now.state.variables.get(RETRY, "")
         entries.add(done)
-    troubles = [*now.troubles, *runs.later.troubles, *maker.troubles, *_troubles(now, runs.later)]
+    troubles = [
+        *now.troubles,
+        *runs.later.troubles,
+        *maker.troubles,
+        *_unknown_setting_errors(now, runs.later),
+    ]
     if troubles:
         return Unknown(f"unevaluable {troubles[0]}")
-    menu = _menu(environment, runs, maker)
-    return replace(menu, entries=in_doubt(menu.entries, once.entries))
+    menu = _build_menu(environment, runs, maker)
+    return replace(menu, entries=flag_one_shot_differences(menu.entries, once.entries))
 
 
-def _parsed(file: Script) -> ParsedScript:
+def _parse_script_file(file: Script) -> ParsedScript:
     try:
         return ParsedScript(file.name, parse_script(file.text))
     except LoaderError as error:
         raise LoaderError(f"{file.name}, {error}") from error
 
 
-class _Runs(NamedTuple):
+class _SimulatedBoots(NamedTuple):
     """What the menu's script does at future boots."""
 
-    now: Run
+    now: ScriptRun
     """The next boot."""
-    later: Run
+    later: ScriptRun
     """The boot after the next, without a one-shot."""
-    asked: Run
+    asked: ScriptRun
     """The next boot, if the one-shot is `_MARK`."""
-    saved: Run
+    saved: ScriptRun
     """The boot after the next, if the saved default is `_MARK`."""
 
 
-def _menu(environment: Mapping[str, str], runs: _Runs, maker: EntryMaker) -> Menu:
+def _build_menu(
+    environment: Mapping[str, str], runs: _SimulatedBoots, maker: MenuEntryBuilder
+) -> Menu:
     now, later = runs.now, runs.later
     entries = tuple(maker.entries)
     saved = now.state.block.get(_SAVED_ENTRY, "")
-    default, boots, asked = _default(later), _default(now), environment.get(ONCE, "")
-    obeys = _default(runs.asked) == _MARK
+    default, boots, asked = _default_entry(later), _default_entry(now), environment.get(ONCE, "")
+    obeys = _default_entry(runs.asked) == _MARK
     # An empty default boots the first entry, and still counts as a one-shot.
     is_once = boots != default or (obeys and boots == asked != "")
     return Menu(
         entries=entries,
         submenus=tuple(maker.submenus),
-        default_spec=SAVED if _default(runs.saved) == _MARK and default == saved else default,
+        default_spec=SAVED
+        if _default_entry(runs.saved) == _MARK and default == saved
+        else default,
         saved=saved,
         once=(boots or "0") if is_once else "",
         host_default=later.state.variables.get("trialboot_host_default", ""),
         admin_saved=environment.get(ADMIN_SAVED, ""),
-        known_good=known_good_of(entries),
+        known_good=known_good_fingerprint(entries),
         loader=GRUB_BLS if maker.uses_boot_entries else GRUB,
-        carrier=_carrier(later),
+        carrier=_parse_carrier(later),
         asks_password=later.state.variables.get("superusers", "") != "",
         sets_default="" if obeys else runs.asked.places.get("default", later.script),
-        waits=_why_it_waits(later.values.get("timeout", ())),
+        waits=_why_menu_waits(later.values.get("timeout", ())),
     )
 
 
-def _default(run: Run) -> str:
+def _default_entry(run: ScriptRun) -> str:
     return run.state.variables.get("default", "0")
 
 
-def _sourced(scripts: Mapping[str, ParsedScript], path: str) -> ParsedScript | None:
+def _find_sourced_script(scripts: Mapping[str, ParsedScript], path: str) -> ParsedScript | None:
     """Return a sourced script; an empty one counts as missing.
 
     GRUB cannot find a file that is named without a folder.
@@ -234,18 +247,18 @@ def _sourced(scripts: Mapping[str, ParsedScript], path: str) -> ParsedScript | N
     return script if script and script.block else None
 
 
-def _troubles(now: Run, later: Run) -> Iterator[str]:
+def _unknown_setting_errors(now: ScriptRun, later: ScriptRun) -> Iterator[str]:
     """Yield the settings that are unknown, each with its file and line."""
     for run in (now, later):
-        if not is_known(_default(run)):
+        if not is_known_before_boot(_default_entry(run)):
             place = run.places.get("default", run.place)
-            yield f"{place}: what sets its default depends on the boot: «{_default(run)}»"
+            yield f"{place}: what sets its default depends on the boot: «{_default_entry(run)}»"
     value = later.state.variables.get(_CARRIER)
-    if value is not None and _carrier(later) is None:
+    if value is not None and _parse_carrier(later) is None:
         yield f"{later.places[_CARRIER]}: what carries its one-shots is not known: «{value}»"
 
 
-def _carrier(run: Run) -> Carrier | None:
+def _parse_carrier(run: ScriptRun) -> Carrier | None:
     kind, _, folder = run.state.variables.get(_CARRIER, "").partition(":")
     is_known = (
         folder.startswith("/") if kind in _FOLDER_CARRIERS else kind == RAID_MEMBER and folder
@@ -253,11 +266,11 @@ def _carrier(run: Run) -> Carrier | None:
     return Carrier(kind, folder) if is_known else None
 
 
-def _why_it_waits(timeouts: Sequence[str]) -> str:
+def _why_menu_waits(timeouts: Sequence[str]) -> str:
     """Return why the menu may wait for a key, as it does without a numeric timeout."""
     if not timeouts or timeouts == [""]:
         return "the menu sets no timeout: it waits for a key"
-    unknown = [value for value in timeouts if not is_known(value)]
+    unknown = [value for value in timeouts if not is_known_before_boot(value)]
     if unknown:
         return f"how long the menu waits is not known: timeout={unknown[0]}"
     odd = [value for value in timeouts if not _SECONDS.match(value)]

@@ -6,8 +6,8 @@ from itertools import pairwise
 from typing import Final
 
 from trialboot.core.errors import LoaderError
-from trialboot.core.loaders.grub_conditions import evaluate, is_known
-from trialboot.core.loaders.grub_interpreter import Command, ParsedScript, Run
+from trialboot.core.loaders.grub_conditions import evaluate_condition, is_known_before_boot
+from trialboot.core.loaders.grub_interpreter import Command, ParsedScript, ScriptRun
 from trialboot.core.loaders.grub_script import parse_script
 
 _BLOCK: Final = "/grubenv"
@@ -30,7 +30,7 @@ KERNEL, ARGUMENTS, INITRDS, DEVICETREE, DOUBT, DISK, ROOT_ID, HINT = (
 """Pseudo-variables for what an entry has loaded, so that branches merge it like any variable."""
 
 
-def _set_values(run: Run, arguments: Sequence[str]) -> bool:
+def _run_set(run: ScriptRun, arguments: Sequence[str]) -> bool:
     """Run `set name=value`; GRUB ignores further words."""
     name, equals, value = "".join(arguments[:1]).partition("=")
     if equals:
@@ -38,29 +38,29 @@ def _set_values(run: Run, arguments: Sequence[str]) -> bool:
     return True
 
 
-def _unset(run: Run, arguments: Sequence[str]) -> bool:
+def _run_unset(run: ScriptRun, arguments: Sequence[str]) -> bool:
     """Run `unset name`; GRUB ignores further words."""
     for name in arguments[:1]:
         run.assign(name, "")
     return True
 
 
-def _export(run: Run, arguments: Sequence[str]) -> bool:
+def _run_export(run: ScriptRun, arguments: Sequence[str]) -> bool:
     """Run `export name`: submenus see only exported variables."""
     run.state.exported |= set(arguments)
     return True
 
 
-def _load_environment(run: Run, arguments: Sequence[str]) -> bool:
+def _run_load_env(run: ScriptRun, arguments: Sequence[str]) -> bool:
     """Run `load_env`: load the named variables, or the whole environment block."""
-    file, names = _file_and_names(arguments)
+    file, names = _parse_env_arguments(arguments)
     if file.endswith(_BLOCK):
         wanted = names or tuple(run.state.block)
         for name in wanted:
             if name in run.state.block:
                 run.assign(name, run.state.block[name])
         return True
-    if not names and _file_check(run, "-f", file) is not False:
+    if not names and _evaluate_file_test(run, "-f", file) is not False:
         run.troubles.append(f"{run.place}: it loads all variables of another file: «{file}»")
     for name in names:
         # Our own one-shots: the caller of `parse_menu` reads them from their carrier.
@@ -69,9 +69,9 @@ def _load_environment(run: Run, arguments: Sequence[str]) -> bool:
     return True
 
 
-def _save_environment(run: Run, arguments: Sequence[str]) -> bool:
+def _run_save_env(run: ScriptRun, arguments: Sequence[str]) -> bool:
     """Run `save_env`: write the named variables to the environment block."""
-    file, names = _file_and_names(arguments)
+    file, names = _parse_env_arguments(arguments)
     if file.endswith(_BLOCK):
         known = run.state.variables
         run.state.block |= {name: known[name] for name in names if name in known}
@@ -81,13 +81,13 @@ def _save_environment(run: Run, arguments: Sequence[str]) -> bool:
     return True
 
 
-def _test(run: Run, arguments: Sequence[str]) -> bool | None:
+def _run_test(run: ScriptRun, arguments: Sequence[str]) -> bool | None:
     """Run `[` and `test`."""
     words = arguments[:-1] if arguments[-1:] == ["]"] else arguments
-    return evaluate(words, partial(_file_check, run))
+    return evaluate_condition(words, partial(_evaluate_file_test, run))
 
 
-def _file_check(run: Run, option: str, path: str) -> bool | None:
+def _evaluate_file_test(run: ScriptRun, option: str, path: str) -> bool | None:
     if path.endswith(_BLOCK):
         return option != "-d"
     if option == "-d":
@@ -98,7 +98,7 @@ def _file_check(run: Run, option: str, path: str) -> bool | None:
         return None
 
 
-def _follow_file(run: Run, arguments: Sequence[str]) -> bool | None:
+def _run_source(run: ScriptRun, arguments: Sequence[str]) -> bool | None:
     """Run `source`: execute another file inline."""
     name = "".join(arguments[:1])
     try:
@@ -111,15 +111,15 @@ def _follow_file(run: Run, arguments: Sequence[str]) -> bool | None:
     return True
 
 
-def _follow_menu(run: Run, arguments: Sequence[str]) -> bool:
+def _run_configfile(run: ScriptRun, arguments: Sequence[str]) -> bool:
     """Run `configfile`: if the file may exist, record that its menu replaces this one."""
     name = "".join(arguments[:1])
-    if _file_check(run, "-f", name) is not False:
+    if _evaluate_file_test(run, "-f", name) is not False:
         run.troubles.append(f"{run.place}: another file has the menu: «{name}»")
     return True
 
 
-def _run_text(run: Run, arguments: Sequence[str]) -> bool | None:
+def _run_eval(run: ScriptRun, arguments: Sequence[str]) -> bool | None:
     """Run `eval`: execute the arguments as a script."""
     try:
         _run_script(run, ParsedScript(run.script, parse_script(" ".join(arguments))))
@@ -128,65 +128,67 @@ def _run_text(run: Run, arguments: Sequence[str]) -> bool | None:
     return run.state.status
 
 
-def _run_script(run: Run, script: ParsedScript) -> None:
+def _run_script(run: ScriptRun, script: ParsedScript) -> None:
     here, run.script = (run.script, run.line), script.name
-    run.run_inner(script.block)
+    run.run_nested_block(script.block)
     run.script, run.line = here
 
 
-def _return(run: Run, arguments: Sequence[str]) -> bool | None:
+def _run_return(run: ScriptRun, arguments: Sequence[str]) -> bool | None:
     """Run `return`, if it is in a function."""
     if not run.functions:
         if run.state.words is not None:
             # GRUB skips only some of the commands that follow.
             run.troubles.append(f"{run.place}: what «return» does in an entry is not followed")
         return False
-    _doubt_if_undecided(run, "whether a function ends here")
+    _report_if_boot_dependent(run, "whether a function ends here")
     run.returns = True
     return arguments[0] == "0" if arguments else run.state.status
 
 
-def _shift(run: Run, arguments: Sequence[str]) -> bool:
+def _run_shift(run: ScriptRun, arguments: Sequence[str]) -> bool:
     """Run `shift`: drop the first arguments of a function or an entry."""
     words, count = run.state.words or (), "".join(arguments[:1]) or "1"
     if run.state.words is None:
         return True
     shifted = {str(number): words[number:] for number in range(len(words) + 1)}.get(count)
-    return shifted is not None and _set_words(run, shifted)
+    return shifted is not None and _run_setparams(run, shifted)
 
 
-def _set_words(run: Run, arguments: Sequence[str]) -> bool:
+def _run_setparams(run: ScriptRun, arguments: Sequence[str]) -> bool:
     """Run `setparams`: replace the arguments of a function or an entry."""
     if run.state.words is None:
         return False
-    _doubt_if_undecided(run, "which arguments a function has")
+    _report_if_boot_dependent(run, "which arguments a function has")
     run.state.words = tuple(arguments)
     return True
 
 
-def _doubt_if_undecided(run: Run, what: str) -> None:
+def _report_if_boot_dependent(run: ScriptRun, what: str) -> None:
     """Record a problem if it is only known at boot time whether the current command runs."""
     if run.undecided != run.called:
         run.troubles.append(f"{run.place}: {what} is decided by the boot")
 
 
-def _unsupported(name: str, run: Run, _: Sequence[str]) -> None:
+def _report_unsupported(name: str, run: ScriptRun, _: Sequence[str]) -> None:
     """Record a problem: this command changes the order or the arguments of other commands."""
     run.troubles.append(f"{run.place}: what «{name}» does is not followed")
 
 
-def _load_kernel(run: Run, arguments: Sequence[str]) -> bool:
+def _load_kernel(run: ScriptRun, arguments: Sequence[str]) -> bool:
     """Run `linux`: the last kernel that is loaded is booted, with the initrds after it."""
     if arguments:
         kernel, *words = arguments
         run.state.variables |= {KERNEL: kernel, ARGUMENTS: "\0".join(words), INITRDS: ""}
         root = run.state.variables[_ROOT]
         found = run.state.variables.get(ROOT_ID, "")
-        run.state.variables[DISK] = f"({root.strip('()')})" if is_known(root) else found
+        run.state.variables[DISK] = (
+            f"({root.strip('()')})" if is_known_before_boot(root) else found
+        )
     return True
 
 
-def _load_initrds(run: Run, arguments: Sequence[str]) -> bool:
+def _load_initrds(run: ScriptRun, arguments: Sequence[str]) -> bool:
     before, initrds = run.state.variables.get(INITRDS, ""), "\0".join(arguments)
     if before not in {"", initrds}:
         run.state.variables[DOUBT] = "it names more than one initrd"
@@ -194,18 +196,18 @@ def _load_initrds(run: Run, arguments: Sequence[str]) -> bool:
     return True
 
 
-def _load_devicetree(run: Run, arguments: Sequence[str]) -> bool:
+def _load_devicetree(run: ScriptRun, arguments: Sequence[str]) -> bool:
     """Run `devicetree`: the last one counts, for any kernel; without an argument it is reset."""
     run.state.variables[DEVICETREE] = "".join(arguments[:1])
     return True
 
 
-def _search(run: Run, arguments: Sequence[str]) -> bool | None:
+def _run_search(run: ScriptRun, arguments: Sequence[str]) -> bool | None:
     """Run `search`, which finds the file system of the following files by id, label or file."""
-    return _search_by(run, searched(arguments))
+    return _run_search_by_key(run, parse_search_arguments(arguments))
 
 
-def searched(arguments: Sequence[str]) -> tuple[str, str]:
+def parse_search_arguments(arguments: Sequence[str]) -> tuple[str, str]:
     """Return what `search` looks for, and the variable that it sets; empty if it only prints.
 
     The word after `--set` is the variable only if another word remains as the search key.
@@ -223,19 +225,19 @@ def searched(arguments: Sequence[str]) -> tuple[str, str]:
     return "".join(names[:1]), "".join(variables[:1])
 
 
-def _search_by(run: Run, arguments: Sequence[str]) -> bool | None:
+def _run_search_by_key(run: ScriptRun, arguments: Sequence[str]) -> bool | None:
     """Run `search.fs_uuid` and similar; the arguments are a name, a variable and hints."""
     name, variable = (*arguments, "", "")[:2]
     before = run.state.variables[_ROOT]
     run.assign(variable, f"${{{variable}}}")
     if variable == _ROOT:
         run.state.variables[ROOT_ID] = name
-        run.state.variables[HINT] = f"{before}\0{name}" if is_known(before) else ""
+        run.state.variables[HINT] = f"{before}\0{name}" if is_known_before_boot(before) else ""
         run.state.exported.add(ROOT_ID)  # as GRUB does with `root`
     return None
 
 
-def _file_and_names(arguments: Sequence[str]) -> tuple[str, tuple[str, ...]]:
+def _parse_env_arguments(arguments: Sequence[str]) -> tuple[str, tuple[str, ...]]:
     """Return the file of `load_env` or `save_env`, by default GRUB's block, and the names."""
     file, names = _BLOCK, []
     words = iter(arguments)
@@ -250,27 +252,27 @@ def _file_and_names(arguments: Sequence[str]) -> tuple[str, tuple[str, ...]]:
 
 
 COMMANDS: Final[Mapping[str, Command]] = {
-    "set": _set_values,
-    "unset": _unset,
-    "export": _export,
-    "load_env": _load_environment,
-    "save_env": _save_environment,
-    "[": _test,
-    "test": _test,
+    "set": _run_set,
+    "unset": _run_unset,
+    "export": _run_export,
+    "load_env": _run_load_env,
+    "save_env": _run_save_env,
+    "[": _run_test,
+    "test": _run_test,
     "true": lambda *_: True,
     "false": lambda *_: False,
     "echo": lambda *_: True,
     "insmod": lambda *_: True,
-    "return": _return,
-    "shift": _shift,
-    "setparams": _set_words,
-    "eval": _run_text,
+    "return": _run_return,
+    "shift": _run_shift,
+    "setparams": _run_setparams,
+    "eval": _run_eval,
     "devicetree": _load_devicetree,
-    "search": _search,
-    **dict.fromkeys(("search.fs_uuid", "search.fs_label", "search.file"), _search_by),
-    "configfile": _follow_menu,
-    **{name: partial(_unsupported, name) for name in ("break", "continue")},
-    **dict.fromkeys(("source", ".", "extract_entries_source"), _follow_file),
+    "search": _run_search,
+    **dict.fromkeys(("search.fs_uuid", "search.fs_label", "search.file"), _run_search_by_key),
+    "configfile": _run_configfile,
+    **{name: partial(_report_unsupported, name) for name in ("break", "continue")},
+    **dict.fromkeys(("source", ".", "extract_entries_source"), _run_source),
     **dict.fromkeys(("linux", "linuxefi", "linux16"), _load_kernel),
     **dict.fromkeys(("initrd", "initrdefi", "initrd16"), _load_initrds),
 }

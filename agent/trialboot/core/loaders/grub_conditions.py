@@ -44,37 +44,37 @@ _NEVER_EMPTY: Final = frozenset(
 _FILES: Final = frozenset({"-d", "-e", "-f", "-s"})
 
 
-def is_known(word: str) -> bool:
+def is_known_before_boot(word: str) -> bool:
     """Return whether the whole word is known before the boot."""
     return "$" not in word or VARIABLE.search(word) is None
 
 
-def evaluate(words: Sequence[str], file_check: FileCheck) -> bool | None:
+def evaluate_condition(words: Sequence[str], file_check: FileCheck) -> bool | None:
     """Evaluate the words between `[` and `]`."""
-    return _evaluate(list(words)[::-1], file_check)
+    return _evaluate_group(list(words)[::-1], file_check)
 
 
-def _evaluate(rest: list[str], file_check: FileCheck) -> bool | None:
+def _evaluate_group(rest: list[str], file_check: FileCheck) -> bool | None:
     """Evaluate words up to a closing parenthesis; the next word is the last one of `rest`."""
     alternative: bool | None = False
     both: bool | None = True
     negated = False
     while rest:
         word = rest.pop()
-        if word not in _SIGNS or _is_compared(rest):
-            holds = _term(word, rest, file_check)
-            both = _all(both, holds if holds is None or not negated else not holds)
+        if word not in _SIGNS or _is_operator_next(rest):
+            holds = _evaluate_term(word, rest, file_check)
+            both = _three_valued_and(both, holds if holds is None or not negated else not holds)
             negated = False
         elif word == ")":
             break
         elif word == "!":
             negated = not negated
         elif word == "-o":
-            alternative, both = _any(alternative, both), True
-    return _any(alternative, both)
+            alternative, both = _three_valued_or(alternative, both), True
+    return _three_valued_or(alternative, both)
 
 
-def _is_compared(rest: Sequence[str]) -> bool:
+def _is_operator_next(rest: Sequence[str]) -> bool:
     """Return whether an operator follows: GRUB then treats any word before it as a value.
 
     So `[ a = b -o $x = y ]` compares `-o` with `y` where `$x` is empty.
@@ -82,25 +82,29 @@ def _is_compared(rest: Sequence[str]) -> bool:
     return len(rest) > 1 and (rest[-1] in _OPERATORS or rest[-1].startswith(_FILE_TIMES))
 
 
-def _term(word: str, rest: list[str], file_check: FileCheck) -> bool | None:
-    if _is_compared(rest):
+def _evaluate_term(word: str, rest: list[str], file_check: FileCheck) -> bool | None:
+    if _is_operator_next(rest):
         return _compare(word, rest.pop(), rest.pop())
     if rest and word in {"-n", "-z"}:
-        return _is_text(rest.pop(), empty=word == "-z")
+        return _test_emptiness(rest.pop(), empty=word == "-z")
     if rest and word in _FILES:
         return file_check(word, rest.pop())
-    return _evaluate(rest, file_check) if word == "(" else _is_text(word, empty=False)
+    return _evaluate_group(rest, file_check) if word == "(" else _test_emptiness(word, empty=False)
 
 
 def _compare(one: str, operator: str, two: str) -> bool | None:
-    if not (is_known(one) and is_known(two)):
+    if not (is_known_before_boot(one) and is_known_before_boot(two)):
         return None
     if operator in _TEXT:
         return _TEXT[operator](one, two)
-    return _NUMBERS[operator](_number(one), _number(two)) if operator in _NUMBERS else None
+    return (
+        _NUMBERS[operator](_parse_leading_number(one), _parse_leading_number(two))
+        if operator in _NUMBERS
+        else None
+    )
 
 
-def _number(word: str) -> int:
+def _parse_leading_number(word: str) -> int:
     """Return the number at the start of a word, as C's strtoul with base 0; 0 without one."""
     match = _LEADING_NUMBER.match(word)
     if match is None:
@@ -110,17 +114,17 @@ def _number(word: str) -> int:
     return -value if sign else value
 
 
-def _is_text(word: str, *, empty: bool) -> bool | None:
+def _test_emptiness(word: str, *, empty: bool) -> bool | None:
     """Return whether a word is (not) empty; text around an unknown value makes it non-empty."""
-    if is_known(word):
+    if is_known_before_boot(word):
         return (word == "") == empty
     may_be_empty = VARIABLE.sub("", word) == "" and _NEVER_EMPTY.isdisjoint(VARIABLE.findall(word))
     return None if may_be_empty else not empty
 
 
-def _all(*values: bool | None) -> bool | None:
+def _three_valued_and(*values: bool | None) -> bool | None:
     return False if False in values else None if None in values else True
 
 
-def _any(*values: bool | None) -> bool | None:
+def _three_valued_or(*values: bool | None) -> bool | None:
     return True if True in values else None if None in values else False

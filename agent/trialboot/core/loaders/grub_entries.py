@@ -19,8 +19,13 @@ from trialboot.core.loaders.grub_commands import (
     INITRDS,
     KERNEL,
 )
-from trialboot.core.loaders.grub_interpreter import BOOT_ENTRIES, SUBMENU, Item, Run
-from trialboot.core.loaders.grub_lexer import VARIABLE, as_command_line
+from trialboot.core.loaders.grub_interpreter import (
+    BOOT_ENTRIES,
+    SUBMENU,
+    ScriptMenuItem,
+    ScriptRun,
+)
+from trialboot.core.loaders.grub_lexer import VARIABLE, to_kernel_command_line
 from trialboot.core.loaders.menu import KNOWN_GOOD, TWICE, MenuEntry
 from trialboot.core.regex import regex
 
@@ -43,11 +48,11 @@ It is 1 after a failed start, 2 while a one-shot is repeated; userspace deletes 
 """
 
 
-_Start: TypeAlias = Callable[[Mapping[str, str]], Run]
+_Start: TypeAlias = Callable[[Mapping[str, str]], ScriptRun]
 """Runs an entry with the variables that GRUB sets for it."""
 
 
-class _Heading(NamedTuple):
+class _EntryHeader(NamedTuple):
     """The arguments and options that precede the block of an entry or a submenu."""
 
     words: tuple[str, ...]
@@ -57,7 +62,7 @@ class _Heading(NamedTuple):
 
 
 @dataclass(slots=True)
-class EntryMaker:
+class MenuEntryBuilder:
     """Builds entries and submenus, and records what is not understood."""
 
     boot_entries: Sequence[EntryFile] | None
@@ -70,27 +75,27 @@ class EntryMaker:
     names: set[EntryId] = field(default_factory=set)
     """The ids of entries and submenus so far."""
 
-    def add(self, run: Run, parent: MenuEntry | None = None) -> None:
+    def add(self, run: ScriptRun, parent: MenuEntry | None = None) -> None:
         """Add the items of a run, in the menu itself or in a submenu."""
         above = parent.place if parent else ()
         count = 0
         for item in run.items:
             if item.kind == BOOT_ENTRIES:
-                found = self._boot_entries(item)
+                found = self._expand_blscfg(item)
                 for count, entry in enumerate(found, count):  # noqa: B020  keeps counting
                     name = f"{parent.id}>{entry.id}" if parent else entry.id
                     self.entries.append(replace(entry, id=EntryId(name), place=(*above, count)))
                 count += bool(found)
                 continue
-            heading = _heading(item.words)
+            heading = _parse_entry_header(item.words)
             if heading is None:
                 continue
-            node = self._node(item, heading, parent, (*above, count))
+            node = self._new_entry(item, heading, parent, (*above, count))
             count += 1
             given = {"chosen": node.id, "default": _REST}
             if item.kind != SUBMENU:
                 start = partial(run.inside, item, heading.words)
-                self.entries.append(self._loaded(node, start, given, run))
+                self.entries.append(self._simulate_entry(node, start, given, run))
                 continue
             inner = run.inside(item, heading.words, {**given, "timeout": "0"})
             if not _SECONDS.match(inner.state.variables["timeout"]):
@@ -100,8 +105,12 @@ class EntryMaker:
             default = inner.state.variables["default"]
             self.submenus.append(replace(node, default="" if default == _REST else default or "0"))
 
-    def _node(
-        self, item: Item, heading: _Heading, parent: MenuEntry | None, place: tuple[int, ...]
+    def _new_entry(
+        self,
+        item: ScriptMenuItem,
+        heading: _EntryHeader,
+        parent: MenuEntry | None,
+        place: tuple[int, ...],
     ) -> MenuEntry:
         own = heading.id.replace(">", ">>")
         name = EntryId(f"{parent.id}>{own}" if parent else own)
@@ -116,16 +125,16 @@ class EntryMaker:
             perhaps=item.perhaps or (parent is not None and parent.perhaps),
         )
 
-    def _loaded(
-        self, entry: MenuEntry, start: _Start, given: Mapping[str, str], run: Run
+    def _simulate_entry(
+        self, entry: MenuEntry, start: _Start, given: Mapping[str, str], run: ScriptRun
     ) -> MenuEntry:
         """Add what an entry loads, and its arguments after a failed boot if they differ."""
-        loaded = _with_files(entry, start(given))
+        loaded = _with_loaded_files(entry, start(given))
         # In a submenu GRUB does not see the variable, unless it is exported.
         if not self.has_retries or loaded.doubt or RETRY not in run.state.variables:
             return loaded
         first, again, once = (
-            _with_files(entry, start({**given, RETRY: value})) for value in ("", "1", "2")
+            _with_loaded_files(entry, start({**given, RETRY: value})) for value in ("", "1", "2")
         )
         if again == first == once:
             return loaded
@@ -134,7 +143,7 @@ class EntryMaker:
             return replace(loaded, doubt=doubt)
         return replace(loaded, again=again.arguments)
 
-    def _boot_entries(self, item: Item) -> Sequence[MenuEntry]:
+    def _expand_blscfg(self, item: ScriptMenuItem) -> Sequence[MenuEntry]:
         if self.boot_entries is None:
             self.troubles.append(f"{item.place}: it goes on in another file: «{BOOT_ENTRIES}»")
             return ()
@@ -150,29 +159,31 @@ class EntryMaker:
         return blscfg_entries(self.boot_entries, item.variables)
 
 
-def in_doubt(entries: Sequence[MenuEntry], once: Sequence[MenuEntry]) -> tuple[MenuEntry, ...]:
+def flag_one_shot_differences(
+    entries: Sequence[MenuEntry], once: Sequence[MenuEntry]
+) -> tuple[MenuEntry, ...]:
     """Put entries in doubt that load something different when they are booted as a one-shot.
 
     The known-good entry is exempt: its arguments deliberately record how it was reached.
     """
-    others = {(entry.place, entry.id): _loads(entry) for entry in once}
+    others = {(entry.place, entry.id): _boot_comparison_key(entry) for entry in once}
     why = "it loads something else when it is booted once"
     return tuple(
         entry
         if entry.doubt
         or entry.id == KNOWN_GOOD
-        or others.get((entry.place, entry.id)) == _loads(entry)
+        or others.get((entry.place, entry.id)) == _boot_comparison_key(entry)
         else replace(entry, doubt=why)
         for entry in entries
     )
 
 
-def _loads(entry: MenuEntry) -> tuple[object, ...]:
+def _boot_comparison_key(entry: MenuEntry) -> tuple[object, ...]:
     files = entry.kernel, entry.initrds, entry.devicetree
     return *files, entry.arguments, entry.again, entry.disk, entry.doubt
 
 
-def _with_files(entry: MenuEntry, run: Run) -> MenuEntry:
+def _with_loaded_files(entry: MenuEntry, run: ScriptRun) -> MenuEntry:
     """Add what an entry loads: the last kernel, and the initrds after it."""
     loaded: Mapping[str, str] = run.state.variables
     kernel = loaded.get(KERNEL, "").removeprefix(_ON_ROOT)
@@ -183,14 +194,16 @@ def _with_files(entry: MenuEntry, run: Run) -> MenuEntry:
         kernel=kernel,
         initrds=tuple(initrds),
         devicetree=loaded.get(DEVICETREE, "").removeprefix(_ON_ROOT),
-        arguments=as_command_line(tuple(words)),
+        arguments=to_kernel_command_line(tuple(words)),
         disk=loaded.get(DISK, ""),
         hint=loaded.get(HINT, "").partition("\0")[::2],
-        doubt=entry.doubt or next(_doubts(kernel, words, initrds, run), ""),
+        doubt=entry.doubt or next(_iter_load_doubts(kernel, words, initrds, run), ""),
     )
 
 
-def _doubts(kernel: str, words: Sequence[str], initrds: Sequence[str], run: Run) -> Iterator[str]:
+def _iter_load_doubts(
+    kernel: str, words: Sequence[str], initrds: Sequence[str], run: ScriptRun
+) -> Iterator[str]:
     """Yield why it is not known what an entry loads."""
     if VARIABLE.search(kernel):
         yield f"the boot decides which kernel it starts: {kernel}"
@@ -206,16 +219,16 @@ def _doubts(kernel: str, words: Sequence[str], initrds: Sequence[str], run: Run)
     yield from run.troubles
 
 
-def _heading(words: Sequence[str]) -> _Heading | None:
+def _parse_entry_header(words: Sequence[str]) -> _EntryHeader | None:
     """Parse the words before a block; None if GRUB rejects them and adds no entry."""
-    arguments, options = _arguments(words)
+    arguments, options = _parse_arguments(words)
     if not arguments or None in options.values():
         return None
     is_open = _UNRESTRICTED in options and _USERS not in options
-    return _Heading(tuple(arguments), options.get("--id") or arguments[0], is_open)
+    return _EntryHeader(tuple(arguments), options.get("--id") or arguments[0], is_open)
 
 
-def _arguments(words: Sequence[str]) -> tuple[list[str], dict[str, str | None]]:
+def _parse_arguments(words: Sequence[str]) -> tuple[list[str], dict[str, str | None]]:
     """Return arguments and options as grub_arg_parse does; a bad option has the value None.
 
     A word that is not a known option is an argument, even if it begins with a dash.
@@ -235,11 +248,11 @@ def _arguments(words: Sequence[str]) -> tuple[list[str], dict[str, str | None]]:
             arguments.append(word)
         else:
             has_value = equals or option == _UNRESTRICTED
-            options[option] = value if has_value else _value_of(option, rest)
+            options[option] = value if has_value else _pop_option_value(option, rest)
     return arguments, options
 
 
-def _value_of(option: str, rest: list[str]) -> str | None:
+def _pop_option_value(option: str, rest: list[str]) -> str | None:
     """Remove the value that follows an option, and return it; None if it is missing."""
     if rest and not rest[-1].startswith("-"):
         return rest.pop()

@@ -21,7 +21,7 @@ from trialboot.core.loaders.saved_entry import (
     PREVIOUS,
     REPEATED,
     SAVED,
-    without_ours,
+    without_own_settings,
 )
 from trialboot.core.regex import regex
 
@@ -33,7 +33,7 @@ _LINE: Final = regex(r"(?:\\[\s\S]|[^\\\n])*\n")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class BlockBefore:
+class EnvironmentBackup:
     """The environment block as it was before our default replaced the host's."""
 
     boot: str
@@ -42,32 +42,32 @@ class BlockBefore:
     """None if there was no file."""
 
 
-def parse_block_before(text: str) -> BlockBefore | Unknown:
-    """Parse the output of `format_block_before`."""
+def parse_environment_backup(text: str) -> EnvironmentBackup | Unknown:
+    """Parse the output of `format_environment_backup`."""
     try:
         record = json.loads(text)
         block = record["block"]
         if block is not None:
             block = block.encode("utf-8", "surrogateescape")
-        return BlockBefore(boot=str(record["boot"]), block=block)
+        return EnvironmentBackup(boot=str(record["boot"]), block=block)
     except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
         return Unknown("it is not what trialboot wrote")
 
 
-def format_block_before(before: BlockBefore) -> str:
+def format_environment_backup(before: EnvironmentBackup) -> str:
     """Return the block as JSON."""
     block = before.block
     text = None if block is None else block.decode("utf-8", "surrogateescape")
     return json.dumps({"boot": before.boot, "block": text}) + "\n"
 
 
-def variables_of(block: bytes) -> dict[str, str]:
+def parse_variables_or_empty(block: bytes) -> dict[str, str]:
     """Return the variables that GRUB sees in a block: none if the block is invalid."""
     values = parse_environment(block)
     return {} if isinstance(values, Unknown) else values
 
 
-def sectors_of(block_list: str) -> tuple[int, int] | Unknown:
+def parse_block_list(block_list: str) -> tuple[int, int] | Unknown:
     """Return the offset and size, in bytes, of a GRUB block list such as `512+1`."""
     match = _SECTORS.fullmatch(block_list)
     if not match:
@@ -86,7 +86,7 @@ def edit_environment(block: bytes, values: Mapping[str, str]) -> bytes:
     A block that is damaged or too small is rebuilt. Raises `LoaderError` if the variables still do
     not fit.
     """
-    present = variables_of(block)
+    present = parse_variables_or_empty(block)
     if present == dict(values):
         return block
     text = block.decode("utf-8", "surrogateescape").rstrip("#")
@@ -107,16 +107,20 @@ def edit_environment(block: bytes, values: Mapping[str, str]) -> bytes:
     return content.ljust(size, b"#") if len(content) <= size else format_environment(values)
 
 
-def given_back(block: bytes, before: BlockBefore | None, boot: str) -> bytes | None:
+def restore_host_environment(
+    block: bytes, before: EnvironmentBackup | None, boot: str
+) -> bytes | None:
     """Return the host's original block plus its later changes; None if no file should exist.
 
     Without `before`, which older versions did not save, only our variables are removed.
     """
-    present = variables_of(block)
+    present = parse_variables_or_empty(block)
     if before is None or not has_our_default(present):
-        return edit_environment(block, without_ours(present))
+        return edit_environment(block, without_own_settings(present))
     own = before.block or b""
-    values = _restored_values(present, variables_of(own), is_same_boot=before.boot == boot)
+    values = _restored_values(
+        present, parse_variables_or_empty(own), is_same_boot=before.boot == boot
+    )
     return None if before.block is None and not values else edit_environment(own, values)
 
 
@@ -127,7 +131,7 @@ def _restored_values(
 
     Variables that apply to the next boot only are restored only if the host has not rebooted.
     """
-    values = without_ours(present)
+    values = without_own_settings(present)
     if is_same_boot:
         defaults = (present.get(SAVED), present.get(ADMIN_SAVED))
         if own.get(PREVIOUS) and defaults == (KNOWN_GOOD, own[PREVIOUS]):

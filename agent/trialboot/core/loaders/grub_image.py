@@ -61,7 +61,7 @@ Read: TypeAlias = Callable[[int, int], bytes]
 """Offset and size in a file -> its bytes there, fewer at its end."""
 
 
-class BuiltIn(NamedTuple):
+class EmbeddedConfig(NamedTuple):
     """The configuration that is built into a GRUB image."""
 
     prefix: str
@@ -70,18 +70,18 @@ class BuiltIn(NamedTuple):
     """Commands that it runs before it reads a menu; empty without any."""
 
 
-def built_in(read: Read, section: ImageSection) -> BuiltIn | Unknown:
+def read_efi_embedded_config(read: Read, section: ImageSection) -> EmbeddedConfig | Unknown:
     """Read the prefix and script of an EFI image, skipping the modules between them."""
     info = read(section.offset, _INFO.size)
     magic, start, size = _INFO.unpack(info) if len(info) == _INFO.size else (b"", 0, 0)
     if magic != _MAGIC or size > section.size:
         return Unknown("it was not made by grub-mkimage")
-    return _objects(read, section.offset + start, section.offset + size, _ALIGNMENT)
+    return _parse_embedded_objects(read, section.offset + start, section.offset + size, _ALIGNMENT)
 
 
-def built_in_packed(image: bytes) -> BuiltIn | Unknown:
+def read_bios_embedded_config(image: bytes) -> EmbeddedConfig | Unknown:
     """Read the prefix and script of a BIOS image, as it is on disk or in `core.img`."""
-    content = _unpacked(image)
+    content = _decompress_bios_image(image)
     at = content.rfind(_MODULES)
     if at < 0 or len(content) < at + _SHORT_INFO.size:
         return Unknown("it was not made by grub-mkimage")
@@ -90,10 +90,10 @@ def built_in_packed(image: bytes) -> BuiltIn | Unknown:
     def read(offset: int, length: int) -> bytes:
         return content[offset : offset + length]
 
-    return _objects(read, at + start, at + size, _SHORT_ALIGNMENT)
+    return _parse_embedded_objects(read, at + start, at + size, _SHORT_ALIGNMENT)
 
 
-def _unpacked(image: bytes) -> bytes:
+def _decompress_bios_image(image: bytes) -> bytes:
     """Decompress a BIOS image, without its decompressor; empty if that fails."""
     if len(image) < _SIZES_AT + _SIZES.size:
         return b""
@@ -108,11 +108,13 @@ def _unpacked(image: bytes) -> bytes:
         return b""
 
 
-def _objects(read: Read, at: int, end: int, alignment: int) -> BuiltIn | Unknown:
+def _parse_embedded_objects(
+    read: Read, at: int, end: int, alignment: int
+) -> EmbeddedConfig | Unknown:
     texts = {_SCRIPT: "", _PREFIX: ""}
     for _ in range(_MAX_OBJECTS):
         if at >= end:
-            return BuiltIn(texts[_PREFIX], texts[_SCRIPT])
+            return EmbeddedConfig(texts[_PREFIX], texts[_SCRIPT])
         header = read(at, _HEADER.size)
         kind, length = _HEADER.unpack(header) if len(header) == _HEADER.size else (0, 0)
         if length < _HEADER.size:
@@ -124,7 +126,7 @@ def _objects(read: Read, at: int, end: int, alignment: int) -> BuiltIn | Unknown
     return Unknown("its list of built-in modules is damaged")
 
 
-def core_sector(boot_sector: bytes) -> int:
+def core_image_start_sector(boot_sector: bytes) -> int:
     """Return the first sector of the image that a boot sector loads; 0 if it is not GRUB's."""
     if not (boot_sector.startswith(_JUMP) and b"GRUB " in boot_sector[:CODE]):
         return 0
@@ -132,7 +134,7 @@ def core_sector(boot_sector: bytes) -> int:
     return sector if sector < _MAX_SECTOR else 0
 
 
-def following_sectors(first: bytes, sector: int) -> Sequence[tuple[int, int]]:
+def remaining_sector_ranges(first: bytes, sector: int) -> Sequence[tuple[int, int]]:
     """Return the rest of an image as (start, count) pairs, from the list in its first sector.
 
     There may be several pieces, because GRUB skips sectors that other programs use. Without a
@@ -147,17 +149,17 @@ def following_sectors(first: bytes, sector: int) -> Sequence[tuple[int, int]]:
     return pieces or [(sector + 1, _NOT_PATCHED.stop // SECTOR)]
 
 
-def build_of(image: bytes) -> str:
+def bios_image_build_hash(image: bytes) -> str:
     """Return a digest of GRUB's kernel in a BIOS image, as it is on disk or in `core.img`.
 
     If the image cannot be decompressed, hash a range that is the same on disk and in the file.
     """
-    content = _unpacked(image)
+    content = _decompress_bios_image(image)
     kernel = content[: max(0, content.rfind(_MODULES))]
     return hashlib.sha256(kernel or image[_NOT_PATCHED]).hexdigest()
 
 
-def build_of_program(image: bytes) -> str:
+def efi_image_build_hash(image: bytes) -> str:
     """Return a digest of GRUB's kernel in a UEFI program; empty for any other file."""
     headers = pe.parse_headers(image[: pe.HEAD])
     code = headers.sections.get(".text") if headers else None

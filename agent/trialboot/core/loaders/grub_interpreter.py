@@ -10,9 +10,9 @@ from dataclasses import field, replace
 from typing import Final, NamedTuple, TypeAlias
 
 from trialboot.core.dataclass import dataclass
-from trialboot.core.loaders.grub_conditions import is_known
-from trialboot.core.loaders.grub_lexer import Pattern, Variable, Words
-from trialboot.core.loaders.grub_script import Block, If, ScriptLoop, Simple
+from trialboot.core.loaders.grub_conditions import is_known_before_boot
+from trialboot.core.loaders.grub_lexer import GlobText, Variable, Words
+from trialboot.core.loaders.grub_script import Block, IfStatement, ScriptLoop, SimpleCommand
 from trialboot.core.regex import regex
 
 BOOT_ENTRIES: Final = "blscfg"
@@ -45,7 +45,7 @@ _IS_PATTERN: Final = regex(r"[/(].*[*?]", re.DOTALL)
 _STATUS: Final[Mapping[bool | None, str]] = {True: "0", False: "1", None: "${status}"}
 
 
-class Item(NamedTuple):
+class ScriptMenuItem(NamedTuple):
     """A `menuentry`, a `submenu` or a `blscfg` of the menu, with its words and its block."""
 
     kind: str
@@ -83,7 +83,7 @@ class ScriptState:
         )
 
 
-def first_state(environment: Mapping[str, str], platform: str = "") -> ScriptState:
+def initial_script_state(environment: Mapping[str, str], platform: str = "") -> ScriptState:
     """Return the state in which GRUB begins its menu: the script loads the environment block."""
     variables = {name: f"${{{name}}}" for name in _DECIDED_BY_BOOT}
     variables |= {f"feature_{name}": "y" for name in _FEATURES}
@@ -106,7 +106,7 @@ Source: TypeAlias = Callable[[str], ParsedScript | None]
 
 
 @dataclass(slots=True)
-class Run:
+class ScriptRun:
     """One run of a script, and what it has collected so far."""
 
     state: ScriptState
@@ -115,7 +115,7 @@ class Run:
     """The name of the file that is being run."""
     commands: "Mapping[str, Command]"
     """The simulated commands. The result of any other command is unknown."""
-    items: list[Item] = field(default_factory=list)
+    items: list[ScriptMenuItem] = field(default_factory=list)
     values: dict[str, list[str]] = field(default_factory=dict)
     """All values that a variable may have at the end."""
     places: dict[str, str] = field(default_factory=dict)
@@ -136,18 +136,18 @@ class Run:
     def run(self, block: Block) -> None:
         """Run a block of commands."""
         for node in block:
-            if self.returns or self._is_endless():
+            if self.returns or self._check_step_limit():
                 return
-            if isinstance(node, Simple):
-                self._command(node)
-            elif isinstance(node, If):
-                self._if(node.branches)
+            if isinstance(node, SimpleCommand):
+                self._run_command(node)
+            elif isinstance(node, IfStatement):
+                self._run_if(node.branches)
             elif isinstance(node, ScriptLoop):
-                self._loop(node)
+                self._run_loop(node)
             else:
                 self.state.functions[node.name] = node.block
 
-    def _is_endless(self) -> bool:
+    def _check_step_limit(self) -> bool:
         if self.steps > _MAX_STEPS and not self.troubles:
             self.troubles.append(f"{self.place}: its loops do not end")
         return self.steps > _MAX_STEPS
@@ -157,7 +157,9 @@ class Run:
         """The current file and line."""
         return f"{self.script}, line {self.line}"
 
-    def inside(self, item: Item, words: Sequence[str], variables: Mapping[str, str]) -> "Run":
+    def inside(
+        self, item: ScriptMenuItem, words: Sequence[str], variables: Mapping[str, str]
+    ) -> "ScriptRun":
         """Run the block of a menu entry or a submenu, as GRUB does when it is chosen.
 
         `words` are its arguments, and `variables` those that GRUB sets for it.
@@ -168,55 +170,55 @@ class Run:
             state.variables = {name: state.variables[name] for name in names}
         state.variables |= variables
         state.words = tuple(words)
-        inner = Run(state, self.source, item.script, self.commands)
+        inner = ScriptRun(state, self.source, item.script, self.commands)
         inner.run(item.block)
         return inner
 
     # --- conditions and loops ---------------------------------------------------------------
 
-    def _if(self, branches: Sequence[tuple[Block, Block]]) -> None:
+    def _run_if(self, branches: Sequence[tuple[Block, Block]]) -> None:
         """Run the branch whose condition holds; from an unknown one on, all possible ones."""
         for number, (condition, block) in enumerate(branches):
-            holds = self._holds(condition)
+            holds = self._run_condition(condition)
             if holds is None:
-                self._either(block, branches[number + 1 :])
+                self._run_both_branches(block, branches[number + 1 :])
                 return
             if holds:
                 self.run(block)
                 return
         self.state.status = True
 
-    def _holds(self, condition: Block) -> bool | None:
+    def _run_condition(self, condition: Block) -> bool | None:
         """Run a condition. Its last command decides; an empty condition is true."""
         self.run(condition)
         return self.state.status if condition else True
 
-    def _either(self, block: Block, others: Sequence[tuple[Block, Block]]) -> None:
+    def _run_both_branches(self, block: Block, others: Sequence[tuple[Block, Block]]) -> None:
         before = self.state
         self.undecided += 1
         self.state = before.copy()
         self.run(block)
         taken, self.state = self.state, before.copy()
-        self._if(others)
+        self._run_if(others)
         self.undecided -= 1
-        self.state = _joined(taken, self.state)
+        self.state = _merge_states(taken, self.state)
 
-    def _loop(self, loop: ScriptLoop) -> None:
+    def _run_loop(self, loop: ScriptLoop) -> None:
         if loop.kind == "for":
             values = self.expand(loop.words)
-            if all(is_known(value) for value in values):
+            if all(is_known_before_boot(value) for value in values):
                 for value in values:
                     if not self.returns:
                         self.assign(loop.name, value)
                         self.run(loop.block)
                 return
             self.assign(loop.name, f"${{{loop.name}}}")
-            self._either(loop.block, ())
+            self._run_both_branches(loop.block, ())
             return
-        while not self.returns and not self._is_endless():
-            holds = self._holds(loop.condition)
+        while not self.returns and not self._check_step_limit():
+            holds = self._run_condition(loop.condition)
             if holds is None:
-                self._either(loop.block, ())
+                self._run_both_branches(loop.block, ())
                 return
             if holds is (loop.kind == "until"):
                 return
@@ -225,7 +227,7 @@ class Run:
 
     # --- commands ---------------------------------------------------------------------------
 
-    def _command(self, command: Simple) -> None:
+    def _run_command(self, command: SimpleCommand) -> None:
         self.steps += 1
         words = self.expand(command.words)
         if not words:
@@ -240,22 +242,22 @@ class Run:
         """Run a GRUB command, a function or an assignment, in this order of precedence."""
         verb, *arguments = words
         if verb in MENU_ITEMS:
-            self._add(verb, arguments, block)
+            self._add_menu_item(verb, arguments, block)
             return
         if block is not None:
             arguments = [*arguments, _BLOCK]
         if verb in self.commands:
             self.state.status = self.commands[verb](self, arguments)
         elif verb in self.state.functions:
-            self._call(verb, arguments)
+            self._call_function(verb, arguments)
         elif "=" in verb:
             name, _, value = verb.partition("=")
             self.assign(name, value)
             self.state.status = True
         else:
-            self.leave_to_boot(arguments)
+            self.mark_result_unknown(arguments)
 
-    def _add(self, kind: str, arguments: list[str], block: Block | None) -> None:
+    def _add_menu_item(self, kind: str, arguments: list[str], block: Block | None) -> None:
         if kind != BOOT_ENTRIES and block is None:
             if any(word.startswith("--source") for word in arguments):
                 self.troubles.append(f"{self.place}: an entry from a text is not followed")
@@ -264,28 +266,28 @@ class Run:
         variables = dict(self.state.variables) if kind == BOOT_ENTRIES else {}
         perhaps = self.undecided > 0
         words, place = tuple(arguments), self.place
-        item = Item(kind, words, block or (), perhaps, self.script, place, variables)
+        item = ScriptMenuItem(kind, words, block or (), perhaps, self.script, place, variables)
         self.items.append(item)
         self.state.status = True
 
-    def run_inner(self, block: Block) -> None:
+    def run_nested_block(self, block: Block) -> None:
         """Run the block of a function or a sourced file, unless the recursion is too deep."""
         self.calls += 1
         if self.calls <= _MAX_CALL_DEPTH:
             self.run(block)
         self.calls -= 1
 
-    def _call(self, name: str, arguments: list[str]) -> None:
+    def _call_function(self, name: str, arguments: list[str]) -> None:
         before, self.state.words = self.state.words, tuple(arguments)
         self.state.status = True
         caller, self.called = self.called, self.undecided
         self.functions += 1
-        self.run_inner(self.state.functions[name])
+        self.run_nested_block(self.state.functions[name])
         self.functions -= 1
         self.returns, self.called = False, caller
         self.state.words = before
 
-    def leave_to_boot(self, arguments: Sequence[str]) -> None:
+    def mark_result_unknown(self, arguments: Sequence[str]) -> None:
         """Mark the status and the `--set` variables of a command as unknown before the boot."""
         self.state.status = None
         words = iter(arguments)
@@ -311,18 +313,18 @@ class Run:
             if isinstance(word, str):
                 expanded.append(word)
             else:
-                expanded += self._expand(word)
+                expanded += self._expand_word(word)
         return expanded
 
-    def _expand(self, parts: tuple[str | Variable, ...]) -> Iterator[str]:
+    def _expand_word(self, parts: tuple[str | Variable, ...]) -> Iterator[str]:
         current: str | None = None
         for part in parts:
             if isinstance(part, str):
                 current = (current or "") + part
-                if isinstance(part, Pattern) and _IS_PATTERN.match(current):
+                if isinstance(part, GlobText) and _IS_PATTERN.match(current):
                     current = _FILES
                 continue
-            for number, piece in enumerate(self._pieces(part)):
+            for number, piece in enumerate(self._expand_variable(part)):
                 if number:
                     yield current or ""
                     current = None
@@ -332,15 +334,17 @@ class Run:
         if current is not None:
             yield current
 
-    def _pieces(self, variable: Variable) -> list[str]:
+    def _expand_variable(self, variable: Variable) -> list[str]:
         """Return the words that a variable expands to; the first joins the surrounding word."""
         words = self.state.words or ()
-        values = list(words) if variable.name in {"@", "*"} else [self._value(variable.name)]
+        values = (
+            list(words) if variable.name in {"@", "*"} else [self._variable_value(variable.name)]
+        )
         if not variable.is_quoted:
             return [piece for value in values for piece in _NO_BLANKS.findall(value)]
         return [" ".join(values)] if variable.name == "*" else values
 
-    def _value(self, name: str) -> str:
+    def _variable_value(self, name: str) -> str:
         words = self.state.words or ()
         if name == "?":
             return _STATUS[self.state.status]
@@ -351,17 +355,17 @@ class Run:
         return self.state.variables.get(name, "")
 
 
-Command: TypeAlias = Callable[[Run, Sequence[str]], bool | None]
+Command: TypeAlias = Callable[[ScriptRun, Sequence[str]], bool | None]
 """Runs one command with its arguments -> whether it succeeds; None if unknown before the boot."""
 
 
-def _joined(one: ScriptState, other: ScriptState) -> ScriptState:
+def _merge_states(one: ScriptState, other: ScriptState) -> ScriptState:
     """Merge the states of two branches; values that differ become unknown."""
     names = one.variables.keys() | other.variables.keys()
     keys = one.block.keys() | other.block.keys()
     return ScriptState(
-        variables={n: _either(n, one.variables, other.variables) for n in names},
-        block={n: _either(n, one.block, other.block) for n in keys},
+        variables={n: _merge_value(n, one.variables, other.variables) for n in names},
+        block={n: _merge_value(n, one.block, other.block) for n in keys},
         functions={**other.functions, **one.functions},
         exported=one.exported | other.exported,
         status=one.status if one.status is other.status else None,
@@ -369,6 +373,6 @@ def _joined(one: ScriptState, other: ScriptState) -> ScriptState:
     )
 
 
-def _either(name: str, one: Mapping[str, str], other: Mapping[str, str]) -> str:
+def _merge_value(name: str, one: Mapping[str, str], other: Mapping[str, str]) -> str:
     value = one.get(name, "")
     return value if value == other.get(name, "") else f"${{{name}}}"

@@ -23,7 +23,7 @@ class Variable(NamedTuple):
     is_quoted: bool
 
 
-class Pattern(str):
+class GlobText(str):
     """Unquoted text with `*` or `?`, which GRUB may expand to file names."""
 
     __slots__ = ()
@@ -75,25 +75,25 @@ _PASSED_WORD: Final = regex(r'"(?:\\.|[^"\\])*"|(?:\\[^ ]|[^ "\\])+')
 _UNESCAPED: Final = regex(r"\\([\\'\"])")
 
 
-def commands_of(text: str) -> list[Command]:
+def split_commands(text: str) -> list[Command]:
     """Split text into commands, and each command into words without quotes."""
     commands: list[Command] = [()]
-    for token in tokens_of(text):
+    for token in tokenize(text):
         if not token.sign:
-            commands[-1] += (shown(token.word),) if token.word != () else ()
+            commands[-1] += (format_word(token.word),) if token.word != () else ()
         else:
             commands += [()] if token.sign in _ENDS else [(token.sign,), ()]
     return [command for command in commands if command]
 
 
-def shown(word: Word) -> str:
+def format_word(word: Word) -> str:
     """Return the text of a word, with its variables as `${name}`."""
     if isinstance(word, str):
         return word
     return "".join(p if isinstance(p, str) else f"${{{p.name}}}" for p in word)
 
 
-def tokens_of(text: str) -> Iterator[Token]:
+def tokenize(text: str) -> Iterator[Token]:
     """Yield the words of a script and the signs between them."""
     line = 1
     for token in _TOKEN.finditer(text.replace("\r", "") + "\n"):
@@ -101,14 +101,14 @@ def tokens_of(text: str) -> Iterator[Token]:
         if token["sign"]:
             yield Token(line, token["sign"])
         elif written:
-            parts = [*_parts(written)]
+            parts = [*_parse_word_parts(written)]
             is_text = all(type(part) is str for part in parts)
             word = "".join(map(str, parts)) if is_text else tuple(parts)
             yield Token(line, "", word, is_plain=word == written)
         line += token[0].count("\n")
 
 
-def as_command_line(arguments: Command) -> str:
+def to_kernel_command_line(arguments: Command) -> str:
     r"""Return the command line that GRUB 2.06 passes to a kernel (grub_create_loader_cmdline).
 
     Newer versions do not double the backslash of `\xHH`: `entry_of` accepts both. Variables are
@@ -119,38 +119,40 @@ def as_command_line(arguments: Command) -> str:
     return " ".join(f'"{word}"' if " " in word else word for word in escaped)
 
 
-def as_script(command_line: str) -> str | Unknown:
+def quote_command_line(command_line: str) -> str | Unknown:
     """Quote a kernel command line so that GRUB passes on exactly the same one.
 
     Return Unknown for a command line that GRUB cannot pass to a kernel.
     """
-    script = " ".join(_quoted(word) for word in _PASSED_WORD.findall(command_line))
-    if [as_command_line(words[1:]) for words in commands_of(f"linux {script}")] != [command_line]:
+    script = " ".join(_quote_argument(word) for word in _PASSED_WORD.findall(command_line))
+    if [to_kernel_command_line(words[1:]) for words in split_commands(f"linux {script}")] != [
+        command_line
+    ]:
         return Unknown(f"GRUB cannot hand over this command line: {command_line}")
     return script
 
 
-def _quoted(passed: str) -> str:
+def _quote_argument(passed: str) -> str:
     word = _UNESCAPED.sub(r"\1", passed[1:-1] if passed.startswith('"') else passed)
     if " " in word:
         return '"' + _UNSAFE_IN_DOUBLE.sub(r"\\\g<0>", word) + '"'
     return _UNSAFE.sub(r"\\\g<0>", word)
 
 
-def _parts(written: str) -> Iterator[str | Variable]:
+def _parse_word_parts(written: str) -> Iterator[str | Variable]:
     """Yield the parts of a word: text, and variables that are expanded when the script runs."""
     for part in _PART.finditer(written):
         kind = str(part.lastgroup)
         if kind == "name":
             yield Variable(part["name"], is_quoted=False)
         elif kind == "double":
-            yield from _in_double(part["double"])
+            yield from _parse_double_quoted(part["double"])
         elif part[0] != "\\\n":  # a line continuation does not end the word
             is_pattern = kind == "plain" and _WILD.search(part[kind])
-            yield Pattern(part[kind]) if is_pattern else part[kind]  # an empty text makes a word
+            yield GlobText(part[kind]) if is_pattern else part[kind]  # an empty text makes a word
 
 
-def _in_double(text: str) -> Iterator[str | Variable]:
+def _parse_double_quoted(text: str) -> Iterator[str | Variable]:
     begin = 0
     for match in _IN_DOUBLE.finditer(text):
         escaped, braced, name = match.groups()

@@ -10,7 +10,7 @@ from typing import Final, NamedTuple, TypeAlias
 
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import LoaderError
-from trialboot.core.loaders.grub_lexer import Token, Words, shown, tokens_of
+from trialboot.core.loaders.grub_lexer import Token, Words, format_word, tokenize
 from trialboot.core.regex import regex
 
 DEEPEST: Final = 60
@@ -28,7 +28,7 @@ _SHOWN: Final = {"\n": "the end of the line", _END: "the end of the file"}
 _NAME: Final = regex(r"[A-Za-z_]\w*", re.ASCII)
 
 
-class Simple(NamedTuple):
+class SimpleCommand(NamedTuple):
     """A command with its words; `menuentry` and `submenu` have a block, which runs later."""
 
     line: int
@@ -36,7 +36,7 @@ class Simple(NamedTuple):
     block: "Block | None" = None
 
 
-class If(NamedTuple):
+class IfStatement(NamedTuple):
     """Conditions, each with the block that it guards; `else` is a block without a condition."""
 
     branches: tuple[tuple["Block", "Block"], ...]
@@ -52,14 +52,14 @@ class ScriptLoop(NamedTuple):
     words: Words = ()
 
 
-class Function(NamedTuple):
+class FunctionDefinition(NamedTuple):
     """The definition of a function: it runs when its name is a command."""
 
     name: str
     block: "Block"
 
 
-Node: TypeAlias = Simple | If | ScriptLoop | Function
+Node: TypeAlias = SimpleCommand | IfStatement | ScriptLoop | FunctionDefinition
 Block: TypeAlias = tuple[Node, ...]
 
 
@@ -70,7 +70,7 @@ def parse_script(text: str) -> Block:
     Raises `LoaderError` with the line number if blocks are nested too deeply, or if GRUB would
     find a syntax error. GRUB then skips the whole enclosing block, but may run the lines after it.
     """
-    tokens = [*tokens_of(text)]
+    tokens = [*tokenize(text)]
     return _Parser([Token(tokens[-1].line, _END), *tokens[::-1]]).script()
 
 
@@ -85,133 +85,133 @@ class _Parser:
         """Parse all remaining tokens. Functions can only be defined here, not inside a block."""
         nodes: list[Node] = []
         begin = 0
-        self._skip_lines()
-        while self._next() != _END:
-            if self._next() == "function":
+        self._skip_newlines()
+        while self._peek() != _END:
+            if self._peek() == "function":
                 # GRUB parses a whole line, and defines its functions, before it runs it.
-                nodes.insert(begin, self._function())
+                nodes.insert(begin, self._parse_function())
                 begin += 1
             else:
-                nodes.append(self._command())
-            ends = self._take(";", "\n")
-            if self._skip_lines() or ends == "\n":
+                nodes.append(self._parse_command())
+            ends = self._expect(";", "\n")
+            if self._skip_newlines() or ends == "\n":
                 begin = len(nodes)
         return tuple(nodes)
 
-    def _function(self) -> Function:
-        self._take("function")
-        name = self._name()
-        self._skip_lines()
-        self._take("{")
-        block = self._commands("}")
-        self._take("}")
-        return Function(name, block)
+    def _parse_function(self) -> FunctionDefinition:
+        self._expect("function")
+        name = self._parse_name()
+        self._skip_newlines()
+        self._expect("{")
+        block = self._parse_commands("}")
+        self._expect("}")
+        return FunctionDefinition(name, block)
 
-    def _commands(self, *ends: str, may_run_on: bool = False) -> Block:
+    def _parse_commands(self, *ends: str, may_run_on: bool = False) -> Block:
         """Parse one or more commands up to a word of `ends`, which is not consumed.
 
         With `may_run_on`, that word may follow the last command without a separator.
         """
-        self._skip_lines()
+        self._skip_newlines()
         self.depth += 1
         if self.depth > DEEPEST:
             line = self.rest[-1].line
             raise LoaderError(f"line {line}: more than {DEEPEST} blocks are nested")
-        nodes = [self._command()]
-        while not (may_run_on and self._next() in ends):
-            self._take(";", "\n")
-            self._skip_lines()
-            if self._next() in ends:
+        nodes = [self._parse_command()]
+        while not (may_run_on and self._peek() in ends):
+            self._expect(";", "\n")
+            self._skip_newlines()
+            if self._peek() in ends:
                 break
-            nodes.append(self._command())
+            nodes.append(self._parse_command())
         self.depth -= 1
         return tuple(nodes)
 
-    def _command(self) -> Node:
-        verb = self._next()
+    def _parse_command(self) -> Node:
+        verb = self._peek()
         if verb == "if":
-            return self._if()
+            return self._parse_if()
         if verb == "for":
-            return self._for()
+            return self._parse_for()
         if verb in {"while", "until"}:
-            self._take(verb)
-            condition = self._commands("do")
-            return ScriptLoop(verb, condition, self._loop_body())
+            self._expect(verb)
+            condition = self._parse_commands("do")
+            return ScriptLoop(verb, condition, self._parse_loop_body())
         if self.rest[-1].sign or verb in _KEYWORDS:
-            raise self._error()
-        line, words = self.rest[-1].line, self._words()
-        if self._next() != "{":
-            return Simple(line, words)
-        self._take("{")
-        block = self._commands("}", may_run_on=True)
-        self._take("}")
-        return Simple(line, words, block)
+            raise self._syntax_error()
+        line, words = self.rest[-1].line, self._parse_words()
+        if self._peek() != "{":
+            return SimpleCommand(line, words)
+        self._expect("{")
+        block = self._parse_commands("}", may_run_on=True)
+        self._expect("}")
+        return SimpleCommand(line, words, block)
 
-    def _if(self) -> If:
+    def _parse_if(self) -> IfStatement:
         branches: list[tuple[Block, Block]] = []
-        while self._take("if", "elif", "fi") in {"if", "elif"}:
-            condition = self._commands("then")
-            self._take("then")
-            branches.append((condition, self._commands("elif", "else", "fi")))
-            if self._next() == "else":
-                self._take("else")
-                branches.append(((), self._commands("fi")))
-        return If(tuple(branches))
+        while self._expect("if", "elif", "fi") in {"if", "elif"}:
+            condition = self._parse_commands("then")
+            self._expect("then")
+            branches.append((condition, self._parse_commands("elif", "else", "fi")))
+            if self._peek() == "else":
+                self._expect("else")
+                branches.append(((), self._parse_commands("fi")))
+        return IfStatement(tuple(branches))
 
-    def _for(self) -> ScriptLoop:
-        self._take("for")
-        name = self._name()
-        self._take("in")
-        words = self._words()
-        self._take(";", "\n")
-        self._skip_lines()
-        return ScriptLoop("for", (), self._loop_body(), name, words)
+    def _parse_for(self) -> ScriptLoop:
+        self._expect("for")
+        name = self._parse_name()
+        self._expect("in")
+        words = self._parse_words()
+        self._expect(";", "\n")
+        self._skip_newlines()
+        return ScriptLoop("for", (), self._parse_loop_body(), name, words)
 
-    def _loop_body(self) -> Block:
+    def _parse_loop_body(self) -> Block:
         """Parse the body of a loop."""
-        self._take("do")
-        block = self._commands("done")
-        self._take("done")
+        self._expect("do")
+        block = self._parse_commands("done")
+        self._expect("done")
         return block
 
-    def _words(self) -> Words:
+    def _parse_words(self) -> Words:
         """Parse the words up to the next sign; after the first, keywords are ordinary words."""
         words = []
         while not self.rest[-1].sign:
-            if self._next() in _SIGNS:
-                raise self._error()
+            if self._peek() in _SIGNS:
+                raise self._syntax_error()
             words.append(self.rest.pop().word)
         return tuple(words)
 
-    def _name(self) -> str:
-        name = self._next()
+    def _parse_name(self) -> str:
+        name = self._peek()
         if name in _KEYWORDS or not _NAME.fullmatch(name):
-            raise self._error()
-        return self._take(name)
+            raise self._syntax_error()
+        return self._expect(name)
 
-    def _next(self) -> str:
+    def _peek(self) -> str:
         """Return the next sign or plain word; empty for a word with quotes or variables."""
         token = self.rest[-1]
         return token.sign or (str(token.word) if token.is_plain else "")
 
-    def _take(self, *expected: str) -> str:
+    def _expect(self, *expected: str) -> str:
         """Remove the next sign or word, which must be one of these, and return it."""
-        found = self._next()
+        found = self._peek()
         if found not in expected:
-            raise self._error()
+            raise self._syntax_error()
         self.rest.pop()
         return found
 
-    def _skip_lines(self) -> bool:
+    def _skip_newlines(self) -> bool:
         """Skip newlines; return whether there were any."""
         before = len(self.rest)
-        while self._next() == "\n":
+        while self._peek() == "\n":
             self.rest.pop()
         return len(self.rest) < before
 
-    def _error(self) -> LoaderError:
+    def _syntax_error(self) -> LoaderError:
         token = self.rest[-1]
         if token.sign == '$"':
             return LoaderError(f"line {token.line}: a translated text is not followed")
-        found = _SHOWN.get(token.sign) or f"«{token.sign or shown(token.word)}»"
+        found = _SHOWN.get(token.sign) or f"«{token.sign or format_word(token.word)}»"
         return LoaderError(f"line {token.line}: {found} is a syntax error to GRUB there")

@@ -13,10 +13,15 @@ from typing import Final, NamedTuple, TypeAlias
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.grub_commands import COMMANDS, searched
-from trialboot.core.loaders.grub_conditions import is_known
-from trialboot.core.loaders.grub_image import BuiltIn
-from trialboot.core.loaders.grub_interpreter import Command, ParsedScript, Run, first_state
+from trialboot.core.loaders.grub_commands import COMMANDS, parse_search_arguments
+from trialboot.core.loaders.grub_conditions import is_known_before_boot
+from trialboot.core.loaders.grub_image import EmbeddedConfig
+from trialboot.core.loaders.grub_interpreter import (
+    Command,
+    ParsedScript,
+    ScriptRun,
+    initial_script_state,
+)
 from trialboot.core.loaders.grub_script import parse_script
 from trialboot.core.regex import regex
 
@@ -49,7 +54,7 @@ _COMMANDS_BY: Final[Mapping[str, str]] = {
 _ROOT: Final = "root"
 
 
-class MenuPlace(NamedTuple):
+class MenuLocation(NamedTuple):
     """A file that GRUB reads, and how it finds the file system."""
 
     by: str
@@ -63,7 +68,7 @@ class MenuPlace(NamedTuple):
 class MenuStep(NamedTuple):
     """A file that GRUB may read next."""
 
-    place: MenuPlace
+    place: MenuLocation
     perhaps: bool = False
     """Whether GRUB tries it is only known at boot time."""
 
@@ -73,7 +78,7 @@ Files: TypeAlias = Callable[[str], str | None]
 
 
 @dataclass(frozen=True, slots=True)
-class Followed:
+class ScriptTrace:
     """What a script of GRUB does until it hands over, or shows a menu."""
 
     steps: tuple[MenuStep, ...]
@@ -82,20 +87,20 @@ class Followed:
     """It has menu entries of its own."""
 
 
-def first_steps(
-    image: BuiltIn | Unknown, folder: str, files: Files
+def initial_menu_steps(
+    image: EmbeddedConfig | Unknown, folder: str, files: Files
 ) -> tuple[MenuStep, ...] | Unknown:
     """Return the files in which an image of GRUB looks for its menu, in this order.
 
     `folder` is the image's folder on the ESP. An unreadable image is assumed to read the file next
     to it, as the signed images of all distributions do.
     """
-    beside = MenuPlace(STARTED_FROM, "", f"{folder}/{MENU}")
+    beside = MenuLocation(STARTED_FROM, "", f"{folder}/{MENU}")
     if isinstance(image, Unknown):
         return (MenuStep(beside),)
     if image.prefix.startswith(_MEMDISK):
         return Unknown("the image of GRUB has its menu built in")
-    follower = _Follower(files, folder, image.prefix)
+    follower = _ScriptTracer(files, folder, image.prefix)
     if image.script and not image.script.startswith(_MEMDISK_SCRIPT):
         found = follower.follow(image.script)
         return found if isinstance(found, Unknown) else (*found.steps, MenuStep(follower.menu))
@@ -108,13 +113,13 @@ def first_steps(
     return MenuStep(beside, perhaps=True), MenuStep(own)
 
 
-def follow(text: str, folder: str, files: Files) -> Followed | Unknown:
+def trace_script(text: str, folder: str, files: Files) -> ScriptTrace | Unknown:
     """Run a script from a folder of the ESP until it hands over to another file."""
-    return _Follower(files, folder, folder).follow(text)
+    return _ScriptTracer(files, folder, folder).follow(text)
 
 
 @dataclass(slots=True)
-class _Follower:
+class _ScriptTracer:
     """The path of one GRUB through its scripts."""
 
     files: Files
@@ -126,21 +131,21 @@ class _Follower:
     searches: list[tuple[str, str]] = field(default_factory=list)
 
     def __post_init__(self) -> None:
-        device, path = _split(self.prefix)
+        device, path = _split_device_and_path(self.prefix)
         same = _SAME_DISK.fullmatch(device)
         if same:
-            device = self._found(PARTITION, same[1])
+            device = self._search_placeholder(PARTITION, same[1])
         self.prefix = f"({device or STARTED_FROM}){path or self.folder}"
 
     @property
-    def menu(self) -> MenuPlace:
+    def menu(self) -> MenuLocation:
         """The menu that GRUB reads unless a script names another one."""
-        return self._place(f"{self.prefix}/{MENU}", "")
+        return self._locate_file(f"{self.prefix}/{MENU}", "")
 
-    def follow(self, text: str) -> Followed | Unknown:
+    def follow(self, text: str) -> ScriptTrace | Unknown:
         """Run a script."""
         here = f"({STARTED_FROM}){self.folder}"
-        state = first_state({}, "efi")
+        state = initial_script_state({}, "efi")
         state.variables |= {
             _ROOT: STARTED_FROM,
             "prefix": self.prefix,
@@ -148,79 +153,83 @@ class _Follower:
             "fw_path": here,
             "config_directory": here,
         }
-        run = Run(state, self._script, MENU, self._commands())
+        run = ScriptRun(state, self._load_esp_script, MENU, self._command_table())
         try:
             run.run(parse_script(text))
         except LoaderError as error:
             return Unknown(str(error))
         self.prefix = run.state.variables["prefix"]
-        return Followed(tuple(self.steps), has_menu=bool(run.items))
+        return ScriptTrace(tuple(self.steps), has_menu=bool(run.items))
 
-    def _commands(self) -> dict[str, Command]:
-        searches = {name: partial(self._search_by, by) for name, by in _COMMANDS_BY.items()}
+    def _command_table(self) -> dict[str, Command]:
+        searches = {
+            name: partial(self._run_search_by_key, by) for name, by in _COMMANDS_BY.items()
+        }
         return {
             **COMMANDS,
             **searches,
-            "search": self._search,
-            **dict.fromkeys(("configfile", "normal"), self._hand_over),
-            **dict.fromkeys(("source", "."), self._source),
+            "search": self._run_search,
+            **dict.fromkeys(("configfile", "normal"), self._run_configfile),
+            **dict.fromkeys(("source", "."), self._run_source),
         }
 
     # --- files ------------------------------------------------------------------------------
 
-    def _place(self, path: str, root: str) -> MenuPlace:
-        if not is_known(path):
-            return MenuPlace("", "", path)
-        device, rest = _split(path)
+    def _locate_file(self, path: str, root: str) -> MenuLocation:
+        if not is_known_before_boot(path):
+            return MenuLocation("", "", path)
+        device, rest = _split_device_and_path(path)
         found = _FOUND.fullmatch(device or root)
         if found:
-            return MenuPlace(*self.searches[int(found[1])], rest)
-        return MenuPlace(STARTED_FROM if (device or root) == STARTED_FROM else "", "", rest)
+            return MenuLocation(*self.searches[int(found[1])], rest)
+        return MenuLocation(STARTED_FROM if (device or root) == STARTED_FROM else "", "", rest)
 
-    def _script(self, path: str) -> ParsedScript | None:
+    def _load_esp_script(self, path: str) -> ParsedScript | None:
         """Return a script on the ESP. Raises `LookupError` for one on another file system."""
-        place = self._place(path, "")
+        place = self._locate_file(path, "")
         if place.by != STARTED_FROM:
             raise LookupError(path)
         text = self.files(place.path)
         return None if text is None else ParsedScript(place.path, parse_script(text))
 
-    def _hand_over(self, run: Run, arguments: Sequence[str]) -> bool | None:
+    def _run_configfile(self, run: ScriptRun, arguments: Sequence[str]) -> bool | None:
         """Run `configfile`: GRUB does not return from a menu."""
         for path in arguments[:1]:
-            place = self._place(path, run.state.variables[_ROOT])
+            place = self._locate_file(path, run.state.variables[_ROOT])
             self.steps.append(MenuStep(place, perhaps=run.undecided > 0))
         return None
 
-    def _source(self, run: Run, arguments: Sequence[str]) -> bool | None:
+    def _run_source(self, run: ScriptRun, arguments: Sequence[str]) -> bool | None:
         """Run `source`: a file on the ESP runs inline; a file elsewhere counts as the menu."""
-        place = self._place("".join(arguments[:1]), run.state.variables[_ROOT])
+        place = self._locate_file("".join(arguments[:1]), run.state.variables[_ROOT])
         if place.by != STARTED_FROM:
-            return self._hand_over(run, arguments)
+            return self._run_configfile(run, arguments)
         return COMMANDS["source"](run, (f"({STARTED_FROM}){place.path}",))
 
     # --- searches ---------------------------------------------------------------------------
 
-    def _search(self, run: Run, arguments: Sequence[str]) -> bool | None:
+    def _run_search(self, run: ScriptRun, arguments: Sequence[str]) -> bool | None:
         """Run `search`, which finds a file system by UUID, label or file."""
         by = next((_KINDS[word] for word in arguments if word in _KINDS), "")
-        return self._search_by(by, run, searched(arguments))
+        return self._run_search_by_key(by, run, parse_search_arguments(arguments))
 
-    def _search_by(self, by: str, run: Run, arguments: Sequence[str]) -> bool | None:
+    def _run_search_by_key(self, by: str, run: ScriptRun, arguments: Sequence[str]) -> bool | None:
         """Run `search.fs_uuid` and similar; the arguments are a name, a variable and hints."""
         name, variable = (*arguments, "", "")[:2]
-        is_named = by and name and is_known(name)
-        run.assign(variable, self._found(by, name) if is_named else f"${{{variable}}}")
+        is_named = by and name and is_known_before_boot(name)
+        run.assign(
+            variable, self._search_placeholder(by, name) if is_named else f"${{{variable}}}"
+        )
         return None
 
-    def _found(self, by: str, name: str) -> str:
+    def _search_placeholder(self, by: str, name: str) -> str:
         """Return the placeholder for the result of a search; equal searches share one."""
         if (by, name) not in self.searches:
             self.searches.append((by, name))
         return f"found{self.searches.index((by, name))}"
 
 
-def _split(path: str) -> tuple[str, str]:
+def _split_device_and_path(path: str) -> tuple[str, str]:
     """Split `(device)/path`; the device is empty if none is named."""
     on_device = _ON_DEVICE.fullmatch(path)
     return (on_device[1], on_device[2]) if on_device else ("", path)

@@ -36,11 +36,11 @@ def parse_pattern(pattern: str) -> Pattern | None:
         if token["star"]:
             segments.append([])
         else:
-            segments[-1].append(_ranges(token))
+            segments[-1].append(_character_ranges(token))
     return segments
 
 
-def _ranges(token: re.Match[str]) -> _Ranges:
+def _character_ranges(token: re.Match[str]) -> _Ranges:
     if token["any"]:
         return _ANY
     if token["set"] is None:
@@ -49,26 +49,26 @@ def _ranges(token: re.Match[str]) -> _Ranges:
     return tuple((match[1], match[2] or match[1]) for match in _RANGE.finditer(token["set"]))
 
 
-def fits(pattern: Pattern, name: str) -> bool:
+def matches_pattern(pattern: Pattern, name: str) -> bool:
     """Return whether a name matches a pattern."""
     first, *others = pattern
     if not others:
-        return len(first) == len(name) and _fits_at(first, name, 0)
-    if not _fits_at(first, name, 0):
+        return len(first) == len(name) and _segment_matches_at(first, name, 0)
+    if not _segment_matches_at(first, name, 0):
         return False
     *middle, last = others
     at = len(first)
     for segment in middle:  # the leftmost match is always the best
         places = range(at, len(name) - len(segment) + 1)
-        place = next((p for p in places if _fits_at(segment, name, p)), None)
+        place = next((p for p in places if _segment_matches_at(segment, name, p)), None)
         if place is None:
             return False
         at = place + len(segment)
     end = len(name) - len(last)
-    return at <= end and _fits_at(last, name, end)
+    return at <= end and _segment_matches_at(last, name, end)
 
 
-def _fits_at(segment: list[_Ranges], name: str, at: int) -> bool:
+def _segment_matches_at(segment: list[_Ranges], name: str, at: int) -> bool:
     part = name[at : at + len(segment)]
     return len(part) == len(segment) and all(
         any(low <= character <= high for low, high in ranges)

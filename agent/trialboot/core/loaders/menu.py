@@ -11,7 +11,7 @@ from typing import Final
 
 from trialboot.core import words
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.command_line import word_of
+from trialboot.core.command_line import argument_value
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.uki import UnifiedImage
@@ -169,7 +169,7 @@ class Menu:
 
 
 @dataclass(frozen=True, slots=True)
-class Resolved:
+class ResolvedEntry:
     """The entry that a default leads to, and how."""
 
     entry: MenuEntry
@@ -180,23 +180,23 @@ class Resolved:
     """The name in the setting; empty if it is not set, which means the first entry too."""
 
 
-def next_entry(menu: Menu) -> Resolved | Unknown:
+def next_entry(menu: Menu) -> ResolvedEntry | Unknown:
     """Return the entry that the loader would boot now."""
     if menu.once_doubt not in {"", NOT_STARTED}:
         return Unknown(menu.once_doubt)
     if menu.once:
-        return _resolve(menu, menu.once, "one-shot")
+        return _resolve_default(menu, menu.once, "one-shot")
     if menu.default_spec == SAVED:
-        return _resolve(menu, menu.saved, "saved default")
-    return _resolve(menu, menu.default_spec, "default")
+        return _resolve_default(menu, menu.saved, "saved default")
+    return _resolve_default(menu, menu.default_spec, "default")
 
 
-def has_once(menu: Menu) -> bool:
+def may_have_one_shot(menu: Menu) -> bool:
     """Return whether a one-shot is set, or may be set."""
     return bool(menu.once) or menu.once_doubt not in {"", NOT_STARTED}
 
 
-def once_of(menu: Menu) -> EntryId | Unknown | None:
+def one_shot_entry(menu: Menu) -> EntryId | Unknown | None:
     """Return the entry that the loader boots once; None without a one-shot.
 
     A name that does not resolve with certainty is returned unchanged, because our one-shot is
@@ -212,14 +212,14 @@ def once_of(menu: Menu) -> EntryId | Unknown | None:
     return found.entry.id
 
 
-def without_once(menu: Menu) -> Menu:
+def without_one_shot(menu: Menu) -> Menu:
     """Return the menu without its one-shot."""
     return replace(menu, once="", once_doubt="")
 
 
-def against_default(menu: Menu) -> str | Unknown:
+def why_default_not_pinned(menu: Menu) -> str | Unknown:
     """Return what is wrong with the default, apart from a one-shot; empty if it is our entry."""
-    default = next_entry(without_once(menu))
+    default = next_entry(without_one_shot(menu))
     if isinstance(default, Unknown):
         return default
     if default.entry.id != KNOWN_GOOD:
@@ -229,7 +229,7 @@ def against_default(menu: Menu) -> str | Unknown:
     return "the boot loader has no default, and takes the first of its menu" if by_chance else ""
 
 
-def obstacles(menu: Menu, entry: MenuEntry) -> Iterator[str]:
+def unattended_boot_obstacles(menu: Menu, entry: MenuEntry) -> Iterator[str]:
     """Yield why GRUB would wait at the console instead of starting an entry."""
     if entry.again and entry.arguments == entry.again:
         yield NEEDS_INITRD
@@ -244,13 +244,13 @@ def obstacles(menu: Menu, entry: MenuEntry) -> Iterator[str]:
             )
 
 
-def known_good_of(entries: Sequence[MenuEntry]) -> str:
+def known_good_fingerprint(entries: Sequence[MenuEntry]) -> str:
     """Return the fingerprint that our own entry boots; empty without one."""
-    words = (word_of(e.arguments, BOOT_WORD) for e in entries if e.id == KNOWN_GOOD)
+    words = (argument_value(e.arguments, BOOT_WORD) for e in entries if e.id == KNOWN_GOOD)
     return next((word for word in words if isinstance(word, str)), "")
 
 
-def wanted_entry(menu: Menu) -> Resolved | Unknown:
+def wanted_entry(menu: Menu) -> ResolvedEntry | Unknown:
     """Return the entry that the host's own configuration boots by default, without us.
 
     A one-shot does not count. If the host's default is `saved`, the result is the entry that an
@@ -260,7 +260,7 @@ def wanted_entry(menu: Menu) -> Resolved | Unknown:
     if spec == SAVED:
         spec = menu.admin_saved if menu.saved == KNOWN_GOOD else menu.saved
         setting = "the host's own saved default"
-    return _resolve(_without_known_good(menu), spec, setting)
+    return _resolve_default(_without_known_good(menu), spec, setting)
 
 
 def _without_known_good(menu: Menu) -> Menu:
@@ -270,17 +270,17 @@ def _without_known_good(menu: Menu) -> Menu:
         return menu
     return replace(
         menu,
-        entries=tuple(_moved(e, ours[0]) for e in menu.entries if e.id != KNOWN_GOOD),
-        submenus=tuple(_moved(submenu, ours[0]) for submenu in menu.submenus),
+        entries=tuple(_renumber_entry(e, ours[0]) for e in menu.entries if e.id != KNOWN_GOOD),
+        submenus=tuple(_renumber_entry(submenu, ours[0]) for submenu in menu.submenus),
     )
 
 
-def _moved(entry: MenuEntry, removed: int) -> MenuEntry:
+def _renumber_entry(entry: MenuEntry, removed: int) -> MenuEntry:
     first, *rest = entry.place
     return replace(entry, place=(first - (first > removed), *rest))
 
 
-def _resolve(menu: Menu, spec: str, setting: str) -> Resolved | Unknown:
+def _resolve_default(menu: Menu, spec: str, setting: str) -> ResolvedEntry | Unknown:
     """Follow a default through the submenus as GRUB does: number, id or title, else the first.
 
     Other loaders have no submenus and no numbers.
@@ -288,12 +288,12 @@ def _resolve(menu: Menu, spec: str, setting: str) -> Resolved | Unknown:
     rest = spec
     place: tuple[int, ...] = ()
     fell_back = not spec
-    while level := _level(menu, place):
-        part, rest = _cut(rest) if menu.loader in GRUBS else (spec, "")
+    while level := _entries_at_level(menu, place):
+        part, rest = _split_first_level(rest) if menu.loader in GRUBS else (spec, "")
         if menu.loader in {GRUB, GRUB2} and _ODD_NUMBER.match(part):
             why = "GRUB versions differ over names that start with a digit"
             return Unknown(f"{setting} «{spec}»: {why}")
-        named = GRUBS.get(menu.loader, _exactly)(level, part)
+        named = GRUBS.get(menu.loader, _find_by_id)(level, part)
         fell_back = fell_back or (named is None and bool(part))
         node = named or level[0]
         counted = level[: level.index(node) + 1] if _is_number(part) else [node]
@@ -302,7 +302,7 @@ def _resolve(menu: Menu, spec: str, setting: str) -> Resolved | Unknown:
             why = f"whether the menu has «{unsure.title}» is decided by the boot"
             return Unknown(f"{setting} «{spec}»: {why}")
         if node not in menu.submenus:
-            return _resolved(node, spec, setting, fell_back=fell_back)
+            return _build_resolved_entry(node, spec, setting, fell_back=fell_back)
         if "$" in node.default:
             why = f"the boot decides which entry of «{node.title}» is its default"
             return Unknown(f"{setting} «{spec}»: {why}")
@@ -313,52 +313,54 @@ def _resolve(menu: Menu, spec: str, setting: str) -> Resolved | Unknown:
     return Unknown(f"{setting} «{spec}» leads to an empty menu")
 
 
-def _cut(spec: str) -> tuple[str, str]:
+def _split_first_level(spec: str) -> tuple[str, str]:
     """Split a default into the name for the current level and the rest for its submenu."""
     match = _FIRST_PART.match(spec)
     end = match.end() if match else 0
     return spec[:end], spec[end + 1 :]
 
 
-def _resolved(entry: MenuEntry, spec: str, setting: str, *, fell_back: bool) -> Resolved | Unknown:
+def _build_resolved_entry(
+    entry: MenuEntry, spec: str, setting: str, *, fell_back: bool
+) -> ResolvedEntry | Unknown:
     if entry.doubt:
         return Unknown(f"{setting} «{spec}» leads to «{entry.id}»: {entry.doubt}")
     why = f"{setting} «{spec}»"
     if fell_back:
         why += " names nothing: the first entry"
-    return Resolved(entry, why, fell_back, spec)
+    return ResolvedEntry(entry, why, fell_back, spec)
 
 
-def _level(menu: Menu, place: tuple[int, ...]) -> list[MenuEntry]:
+def _entries_at_level(menu: Menu, place: tuple[int, ...]) -> list[MenuEntry]:
     depth = len(place)
     nodes = (*menu.entries, *menu.submenus)
     here = [n for n in nodes if len(n.place) == depth + 1 and n.place[:depth] == place]
     return sorted(here, key=lambda node: node.place)
 
 
-def _numbered_first(level: list[MenuEntry], part: str) -> MenuEntry | None:
-    return _numbered(level, part) if _is_number(part) else _named(level, part)
+def _find_by_index_else_name(level: list[MenuEntry], part: str) -> MenuEntry | None:
+    return _find_by_index(level, part) if _is_number(part) else _find_by_id_or_title(level, part)
 
 
-def _named_first(level: list[MenuEntry], part: str) -> MenuEntry | None:
+def _find_by_name_else_index(level: list[MenuEntry], part: str) -> MenuEntry | None:
     """Return the entry that GRUB of Fedora and RHEL finds (`get_entry_number_helper`).
 
     This GRUB treats an id that begins with digits, such as a machine id, as a name and not as an
     invalid number.
     """
-    return _named(level, part) or _numbered(level, part)
+    return _find_by_id_or_title(level, part) or _find_by_index(level, part)
 
 
-def _exactly(level: list[MenuEntry], part: str) -> MenuEntry | None:
+def _find_by_id(level: list[MenuEntry], part: str) -> MenuEntry | None:
     return next((node for node in level if node.id == part), None)
 
 
-def _numbered(level: list[MenuEntry], part: str) -> MenuEntry | None:
+def _find_by_index(level: list[MenuEntry], part: str) -> MenuEntry | None:
     index = int(part) if _is_number(part) and len(part) < _TOO_MANY_DIGITS else len(level)
     return level[index] if index < len(level) else None
 
 
-def _named(level: list[MenuEntry], part: str) -> MenuEntry | None:
+def _find_by_id_or_title(level: list[MenuEntry], part: str) -> MenuEntry | None:
     """Return the first entry with this id or title."""
     names = [(node, (_PARTS.findall(node.id) or [""])[-1]) for node in level]
     wanted = part.replace(">>", ">")
@@ -369,7 +371,11 @@ def _is_number(part: str) -> bool:
     return part.isascii() and part.isdigit()
 
 
-GRUBS: Final = {GRUB: _numbered_first, GRUB2: _numbered_first, GRUB_BLS: _named_first}
+GRUBS: Final = {
+    GRUB: _find_by_index_else_name,
+    GRUB2: _find_by_index_else_name,
+    GRUB_BLS: _find_by_name_else_index,
+}
 """How each GRUB finds the entry that a default names: by number, id or title.
 
 A GRUB has submenus, and puts the kernel's path on the command line. With other loaders the

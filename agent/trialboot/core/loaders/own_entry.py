@@ -9,11 +9,17 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from trialboot.core.command_line import lost_words, plain_command_line
-from trialboot.core.loaders.bls import keys_of
-from trialboot.core.loaders.blscfg import pairs_of
-from trialboot.core.loaders.grub_lexer import shown
-from trialboot.core.loaders.grub_script import Block, If, ScriptLoop, Simple, parse_script
+from trialboot.core.command_line import normalize_command_line, removed_arguments
+from trialboot.core.loaders.bls import parse_key_values
+from trialboot.core.loaders.blscfg import parse_entry_fields
+from trialboot.core.loaders.grub_lexer import format_word
+from trialboot.core.loaders.grub_script import (
+    Block,
+    IfStatement,
+    ScriptLoop,
+    SimpleCommand,
+    parse_script,
+)
 from trialboot.core.loaders.menu import GRUB_BLS, KNOWN_GOOD
 from trialboot.core.regex import regex
 
@@ -34,64 +40,64 @@ _KEPT_KERNEL: Final = regex(r"^[ \t]*linux[ \t].*/trialboot/", re.MULTILINE)
 _NOTE: Final = regex(r"^[ \t]*#.*", re.MULTILINE)
 
 
-def other_arguments(found: str, written: str) -> str:
+def describe_argument_changes(found: str, written: str) -> str:
     """Return how a command line differs from the one that was written; empty if it does not.
 
     Whitespace is ignored, as the kernel ignores it. So are the arguments that the boot loader and
     trialboot add.
     """
-    found, written = plain_command_line(found), plain_command_line(written)
+    found, written = normalize_command_line(found), normalize_command_line(written)
     if found == written:
         return ""
     changes = [
         f"{verb} «{' '.join(words)}»"
         for verb, words in (
-            ("adds", lost_words(found, written)),
-            ("lacks", lost_words(written, found)),
+            ("adds", removed_arguments(found, written)),
+            ("lacks", removed_arguments(written, found)),
         )
         if words
     ]
     return " and ".join(changes) or f"has its arguments in another way: «{found}»"
 
 
-def other_commands(text: str) -> tuple[str, ...]:
+def find_foreign_commands(text: str) -> tuple[str, ...]:
     """Return the commands of our entry in a grub.cfg that 09_trialboot does not write.
 
     If several entries have our id, GRUB uses the first. Raises `LoaderError`.
     """
     entries = (
         node.block
-        for node in _simple(parse_script(text))
-        if node.block is not None and KNOWN_GOOD in map(shown, node.words)
+        for node in _iter_simple_commands(parse_script(text))
+        if node.block is not None and KNOWN_GOOD in map(format_word, node.words)
     )
-    inside = _simple(next(entries, ()))
+    inside = _iter_simple_commands(next(entries, ()))
     return tuple(
-        " ".join(map(shown, node.words))
+        " ".join(map(format_word, node.words))
         for node in inside
-        if shown(node.words[0]) not in _COMMANDS
+        if format_word(node.words[0]) not in _COMMANDS
     )
 
 
-def _simple(block: Block) -> Iterator[Simple]:
+def _iter_simple_commands(block: Block) -> Iterator[SimpleCommand]:
     """Yield the commands of a block, including those in its conditions and loops."""
     for node in block:
-        if isinstance(node, Simple):
+        if isinstance(node, SimpleCommand):
             yield node
-        elif isinstance(node, If):
+        elif isinstance(node, IfStatement):
             for condition, inner in node.branches:
-                yield from _simple((*condition, *inner))
+                yield from _iter_simple_commands((*condition, *inner))
         elif isinstance(node, ScriptLoop):
-            yield from _simple((*node.condition, *node.block))
+            yield from _iter_simple_commands((*node.condition, *node.block))
 
 
-def other_lines(text: str, loader: str) -> tuple[str, ...]:
+def describe_changed_keys(text: str, loader: str) -> tuple[str, ...]:
     """Return other changes to our file in `loader/entries` that affect its boot loader.
 
     The title is ignored because it is only displayed, and so are keys that the loader does not
     use.
     """
     is_grub = loader == GRUB_BLS
-    found = dict(reversed(pairs_of(text))) if is_grub else dict(keys_of(text))
+    found = dict(reversed(parse_entry_fields(text))) if is_grub else dict(parse_key_values(text))
     return tuple(
         f"has «{key} {found[key]}»" if key in found else f"lacks «{key} {written}»"
         for key, written in (_FOR_GRUB if is_grub else _FOR_SYSTEMD_BOOT).items()
@@ -99,22 +105,22 @@ def other_lines(text: str, loader: str) -> tuple[str, ...]:
     )
 
 
-def copied_word(text: str) -> str:
+def find_copied_argument(text: str) -> str:
     """Return the first known-good argument in a command line or settings file, without value."""
     found = _ANYWHERE.search(_NOTE.sub("", text))
     return found[0] if found else ""
 
 
-def without_copied_words(entry: str) -> str:
+def strip_copied_arguments(entry: str) -> str:
     """Return a file of `loader/entries` without known-good arguments in its options.
 
     An entry that starts a kept kernel is returned unchanged: it needs them, and somebody created
     it on purpose.
     """
-    return entry if _KEPT_KERNEL.search(entry) else _OPTIONS.sub(_cleaned, entry)
+    return entry if _KEPT_KERNEL.search(entry) else _OPTIONS.sub(_strip_options_line, entry)
 
 
-def _cleaned(line: re.Match[str]) -> str:
+def _strip_options_line(line: re.Match[str]) -> str:
     """Remove the arguments from a line; drop a line left without a value, as GRUB stops there."""
     left = _COPIED.sub("", line[0])
     return left if left == line[0] or left.split()[1:] else ""

@@ -35,7 +35,7 @@ def with_default(values: Mapping[str, str], default: EntryId) -> dict[str, str]:
     return {**others, **kept, SAVED: default}
 
 
-def with_once(values: Mapping[str, str], once: EntryId) -> dict[str, str]:
+def with_one_shot(values: Mapping[str, str], once: EntryId) -> dict[str, str]:
     """Return the values with this one-shot, and without one that GRUB would repeat instead."""
     others = {name: value for name, value in values.items() if name not in {REPEATED, FAILED}}
     return {**others, ONCE: once}
@@ -61,12 +61,12 @@ def without_fallback(values: Mapping[str, str]) -> dict[str, str]:
     return {**rest, FALLBACK: others} if others else rest
 
 
-def without_any_once(values: Mapping[str, str]) -> dict[str, str]:
+def without_any_one_shot(values: Mapping[str, str]) -> dict[str, str]:
     """Return the values without any one-shot, including one that GRUB would repeat."""
     return {name: value for name, value in values.items() if name not in {ONCE, REPEATED}}
 
 
-def without_ours(values: Mapping[str, str]) -> dict[str, str]:
+def without_own_settings(values: Mapping[str, str]) -> dict[str, str]:
     """Return the values without our entry, with the default that was saved before ours.
 
     A one-shot for another entry is kept, because it may be the operator's. `forget_once` deletes

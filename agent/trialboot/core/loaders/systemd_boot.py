@@ -17,14 +17,20 @@ from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.bls import (
     BootEntry,
     EntryFile,
-    in_order,
-    is_bad,
-    keys_of,
+    has_no_tries_left,
     parse_entry,
-    without_tries,
+    parse_key_values,
+    sort_entries,
+    strip_boot_counters,
 )
-from trialboot.core.loaders.id_patterns import escape, fits, parse_pattern
-from trialboot.core.loaders.menu import KNOWN_GOOD, SYSTEMD_BOOT, Menu, MenuEntry, known_good_of
+from trialboot.core.loaders.id_patterns import escape, matches_pattern, parse_pattern
+from trialboot.core.loaders.menu import (
+    KNOWN_GOOD,
+    SYSTEMD_BOOT,
+    Menu,
+    MenuEntry,
+    known_good_fingerprint,
+)
 from trialboot.core.loaders.uki import ImageFile
 from trialboot.core.regex import regex
 
@@ -66,7 +72,7 @@ _FEATURES_SIZE: Final = 12
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Before:
+class OriginalLoaderSettings:
     """The host's original settings, which `remove` restores. Each is empty if it was not set."""
 
     default: str = ""
@@ -77,11 +83,11 @@ class Before:
     """LoaderEntryPreferred."""
 
 
-NOTHING_BEFORE: Final = Before()
+NOTHING_BEFORE: Final = OriginalLoaderSettings()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Choices:
+class EntrySelectionSettings:
     """The settings that choose an entry: ids or patterns; empty if not set."""
 
     file: str = ""
@@ -100,7 +106,7 @@ class Choices:
     """`preferred` of loader.conf."""
     is_counted: bool | None = None
     """Whether the loader's ids contain boot counters; None if that is not known."""
-    before: Before = NOTHING_BEFORE
+    before: OriginalLoaderSettings = NOTHING_BEFORE
     """Replaces `default`, `last` and `preferred` while those are ours."""
     waits: str = ""
     """Why the loader waits at its menu instead of booting by itself; empty if it does not."""
@@ -108,11 +114,11 @@ class Choices:
     """The EFI architecture name. The loader hides entries for other architectures."""
 
 
-_EITHER: Final = Choices()
+_EITHER: Final = EntrySelectionSettings()
 """Settings for a loader whose ids may or may not contain boot counters."""
 
 
-def parse_variable(raw: bytes) -> str | Unknown:
+def parse_string_variable(raw: bytes) -> str | Unknown:
     """Parse an EFI variable that holds a string, as efivarfs shows it.
 
     Four bytes of attributes, then UTF-16LE up to the first NUL
@@ -126,23 +132,23 @@ def parse_variable(raw: bytes) -> str | Unknown:
         return Unknown("it is not UTF-16")
 
 
-def format_text(value: str) -> bytes:
+def encode_string_variable(value: str) -> bytes:
     """Encode a string variable, without attributes. Raises `UnicodeEncodeError`."""
     return value.encode("utf-16-le") + b"\0\0"
 
 
-def parse_names(raw: bytes) -> tuple[str, ...]:
+def parse_entry_ids(raw: bytes) -> tuple[str, ...]:
     """Parse LoaderEntries: the ids of all entries, each terminated by a NUL."""
     return tuple(filter(None, raw[_ATTRIBUTES_SIZE:].decode("utf-16-le", "replace").split("\0")))
 
 
-def has_counted_ids(info: str, names: Sequence[str]) -> bool | None:
+def ids_have_boot_counters(info: str, names: Sequence[str]) -> bool | None:
     """Return whether a loader's ids contain boot counters; None if that is not known.
 
     `info` is LoaderInfo, `names` are the ids of LoaderEntries.
     """
     version = _VERSION.match(info)
-    if any(name != without_tries(name) for name in names):
+    if any(name != strip_boot_counters(name) for name in names):
         return True
     if version is None or _COUNTED_UNTIL < int(version[1]) < _PLAIN_SINCE:
         return None
@@ -156,22 +162,24 @@ def parse_features(raw: bytes) -> int | Unknown:
     return int.from_bytes(raw[_ATTRIBUTES_SIZE:], "little")
 
 
-def parse_before(text: str) -> Before | Unknown:
-    """Parse the output of `format_before`."""
+def parse_original_settings(text: str) -> OriginalLoaderSettings | Unknown:
+    """Parse the output of `format_original_settings`."""
     try:
         record = json.loads(text)
         default, last = str(record["default"]), str(record["last"])
-        return Before(default=default, last=last, preferred=str(record.get("preferred", "")))
+        return OriginalLoaderSettings(
+            default=default, last=last, preferred=str(record.get("preferred", ""))
+        )
     except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
         return Unknown("it is not what trialboot wrote")
 
 
-def format_before(before: Before) -> str:
+def format_original_settings(before: OriginalLoaderSettings) -> str:
     """Return the host's own settings as JSON."""
     return json.dumps(asdict(before)) + "\n"
 
 
-def known_good_file(release: str, files: Sequence[tuple[str, str]], options: str) -> str:
+def format_known_good_entry(release: str, files: Sequence[tuple[str, str]], options: str) -> str:
     """Return the text of our entry. It sorts first, so it boots if the variables are lost.
 
     `files` are the keys and paths of the files that it loads; paths are relative to the boot
@@ -186,24 +194,24 @@ def known_good_file(release: str, files: Sequence[tuple[str, str]], options: str
     ]
     text = "# Written by trialboot; it is written again when it is changed.\n"
     text += "".join(f"{key} {value}\n" for key, value in lines)
-    if list(keys_of(text)) != lines:
+    if list(parse_key_values(text)) != lines:
         raise ValueError(f"no boot entry can say: {options}")
     return text
 
 
-def parse_default(text: str, setting: str = "default") -> str:
+def parse_default_setting(text: str, setting: str = "default") -> str:
     """Return the last value of a setting in loader.conf, ignoring an unknown `@name`."""
-    values = [value for key, value in keys_of(text) if key == setting]
+    values = [value for key, value in parse_key_values(text) if key == setting]
     known = [v for v in values if not v.startswith("@") or v.lower() == _SAVED]
     return known[-1] if known else ""
 
 
-def why_it_waits(settings: str, variable: str) -> str:
+def why_menu_waits(settings: str, variable: str) -> str:
     """Return why the loader waits at its menu for a key; empty if it boots by itself.
 
     `settings` is loader.conf, `variable` is LoaderConfigTimeout, which takes precedence.
     """
-    written = [value for key, value in keys_of(settings) if key == "timeout"]
+    written = [value for key, value in parse_key_values(settings) if key == "timeout"]
     timeouts = [("loader.conf", value) for value in written if _TIMEOUT.fullmatch(value)]
     if _TIMEOUT.fullmatch(variable):
         timeouts.append(("LoaderConfigTimeout", variable))
@@ -226,12 +234,14 @@ def reboots_on_error(settings: str) -> bool:
 
     Without that setting, the reboot depends on the tries that the entry has left.
     """
-    written = [value.lower() for key, value in keys_of(settings) if key == "reboot-on-error"]
+    written = [
+        value.lower() for key, value in parse_key_values(settings) if key == "reboot-on-error"
+    ]
     known = [value for value in written if value in _YES | _NOT_YES]
     return bool(known) and known[-1] in _YES
 
 
-def image_of(file: EntryFile) -> str:
+def entry_image_path(file: EntryFile) -> str:
     """Return the file that an entry starts, as a path of the host; empty if that is not known.
 
     systemd-boot hides an entry whose image is missing, so the caller omits such entries.
@@ -239,32 +249,44 @@ def image_of(file: EntryFile) -> str:
     entry = parse_entry(file)
     if not isinstance(entry, BootEntry) or entry.kind == "uki-url":
         return ""
-    return _on_host(entry, entry.image)
+    return _host_path(entry, entry.image)
 
 
-def menu_of(files: Sequence[EntryFile], images: Sequence[ImageFile], choices: Choices) -> Menu:
+def build_menu(
+    files: Sequence[EntryFile], images: Sequence[ImageFile], choices: EntrySelectionSettings
+) -> Menu:
     """Return the menu of the files in `loader/entries` and `EFI/Linux`.
 
     The position of an unreadable file is unknown, so it is listed first. A setting that may select
     it is then in doubt, but a setting that names another entry is not.
     """
     parsed = [
-        *((file.name, parse_entry(file)) for file in files if _is_shown(file.name, ".conf")),
-        *((file.name, _as_entry(file)) for file in images if _is_shown(file.name, ".efi")),
+        *(
+            (file.name, parse_entry(file))
+            for file in files
+            if _is_entry_file_name(file.name, ".conf")
+        ),
+        *(
+            (file.name, _entry_from_uki(file))
+            for file in images
+            if _is_entry_file_name(file.name, ".efi")
+        ),
     ]
     known = [entry for _, entry in parsed if isinstance(entry, BootEntry)]
-    placed = in_order(known, is_counted=choices.is_counted is not False)
-    unread = [_unread(name, entry.why) for name, entry in parsed if isinstance(entry, Unknown)]
+    placed = sort_entries(known, is_counted=choices.is_counted is not False)
+    unread = [
+        _placeholder_entry(name, entry.why) for name, entry in parsed if isinstance(entry, Unknown)
+    ]
     own = {"", choices.architecture}
     entries = [
-        *(entry for entry in unread if not is_bad(entry.name)),
-        *(_menu_entry(entry) for entry in placed if entry.architecture.lower() in own),
-        *(entry for entry in unread if is_bad(entry.name)),
-        *_automatic(choices),
+        *(entry for entry in unread if not has_no_tries_left(entry.name)),
+        *(_to_menu_entry(entry) for entry in placed if entry.architecture.lower() in own),
+        *(entry for entry in unread if has_no_tries_left(entry.name)),
+        *_auto_detected_entries(choices),
     ]
-    single = _with_doubts(_without_duplicates(entries))
+    single = _flag_ambiguous_ids(_without_duplicates(entries))
     numbered = [replace(e, place=(n,)) for n, e in enumerate(single)]
-    return _with_choices(numbered, choices)
+    return _apply_settings(numbered, choices)
 
 
 def _without_duplicates(entries: Sequence[MenuEntry]) -> list[MenuEntry]:
@@ -280,14 +302,14 @@ def _without_duplicates(entries: Sequence[MenuEntry]) -> list[MenuEntry]:
     return list(first.values())
 
 
-def _with_doubts(entries: Sequence[MenuEntry]) -> list[MenuEntry]:
+def _flag_ambiguous_ids(entries: Sequence[MenuEntry]) -> list[MenuEntry]:
     """Put entries in doubt that differ only in their counters: blessing one may affect another."""
     times = Counter(entry.id for entry in entries)
     doubt = "two boot entries have this name but for the counter of tries: remove one"
     return [replace(e, doubt=e.doubt or doubt) if times[e.id] > 1 else e for e in entries]
 
 
-def _as_entry(file: ImageFile) -> BootEntry | Unknown:
+def _entry_from_uki(file: ImageFile) -> BootEntry | Unknown:
     """Return the entry that systemd-boot makes from a unified image (`boot_entry_add_type2`)."""
     image = file.image
     if isinstance(image, Unknown):
@@ -305,83 +327,88 @@ def _as_entry(file: ImageFile) -> BootEntry | Unknown:
     )
 
 
-def _is_shown(name: str, ending: str) -> bool:
+def _is_entry_file_name(name: str, ending: str) -> bool:
     lower = name.lower()
     return lower.endswith(ending) and not lower.startswith((".", _AUTOMATIC))
 
 
-def _unread(name: str, doubt: str) -> MenuEntry:
-    return MenuEntry(id=_id_of(name), name=name.lower(), title=name, place=(), doubt=doubt)
+def _placeholder_entry(name: str, doubt: str) -> MenuEntry:
+    return MenuEntry(
+        id=_id_from_file_name(name), name=name.lower(), title=name, place=(), doubt=doubt
+    )
 
 
-def _id_of(name: str) -> EntryId:
+def _id_from_file_name(name: str) -> EntryId:
     """Return an entry's id: its file name without boot counters."""
-    lower = without_tries(name.lower())
+    lower = strip_boot_counters(name.lower())
     return KNOWN_GOOD if lower == OURS else EntryId(lower)
 
 
-def _automatic(choices: Choices) -> list[MenuEntry]:
+def _auto_detected_entries(choices: EntrySelectionSettings) -> list[MenuEntry]:
     before = choices.before
     asked = (
         *(choices.once, choices.default, choices.file, choices.preferred, choices.file_preferred),
         *(before.default, before.preferred),
     )
     named = sorted({name.lower() for name in asked if name.lower().startswith(_AUTOMATIC)})
-    return [_unread(name, "only systemd-boot knows whether it finds this entry") for name in named]
+    return [
+        _placeholder_entry(name, "only systemd-boot knows whether it finds this entry")
+        for name in named
+    ]
 
 
-def _menu_entry(entry: BootEntry) -> MenuEntry:
+def _to_menu_entry(entry: BootEntry) -> MenuEntry:
     understood = entry.kind == "linux" or entry.unified is not None
     return MenuEntry(
-        id=_id_of(entry.name),
+        id=_id_from_file_name(entry.name),
         name=entry.name.lower(),
         title=entry.title or entry.name,
         place=(),
-        kernel=_on_host(entry, entry.image) if understood else "",
-        initrds=tuple(_on_host(entry, path) for path in entry.initrds),
-        devicetree=_on_host(entry, entry.devicetree) if entry.devicetree else "",
+        kernel=_host_path(entry, entry.image) if understood else "",
+        initrds=tuple(_host_path(entry, path) for path in entry.initrds),
+        devicetree=_host_path(entry, entry.devicetree) if entry.devicetree else "",
         arguments=entry.options,
         image=entry.unified,
         doubt="" if understood else f"what it starts is not understood yet: {entry.image}",
     )
 
 
-def _on_host(entry: BootEntry, path: str) -> str:
+def _host_path(entry: BootEntry, path: str) -> str:
     """Return the host's path of a file that an entry names with slashes or backslashes."""
     return "/".join((entry.folder, path.replace("\\", "/").lstrip("/")))
 
 
-def _with_choices(entries: Sequence[MenuEntry], choices: Choices) -> Menu:
+def _apply_settings(entries: Sequence[MenuEntry], choices: EntrySelectionSettings) -> Menu:
     """Return the menu, with the settings applied as in `config_select_default_entry`."""
-    booted = [entry.id for entry in entries if entry.id == _id_of(choices.booted)]
+    booted = [entry.id for entry in entries if entry.id == _id_from_file_name(choices.booted)]
     return Menu(
         entries=tuple(entries),
-        default_spec=_by_settings(entries, choices),
+        default_spec=_select_default_entry(entries, choices),
         saved=choices.last.lower(),
-        once=_find(entries, choices.once, choices),
+        once=_find_matching_id(entries, choices.once, choices),
         host_default=_host_default(entries, choices),
-        known_good=known_good_of(entries),
+        known_good=known_good_fingerprint(entries),
         loader=SYSTEMD_BOOT,
         booted="".join(booted[:1]),
         waits=choices.waits,
     )
 
 
-def _by_settings(entries: Sequence[MenuEntry], choices: Choices) -> str:
+def _select_default_entry(entries: Sequence[MenuEntry], choices: EntrySelectionSettings) -> str:
     """Return the entry that the settings select. A preferred entry is skipped if it is bad."""
-    good = [entry for entry in entries if not is_bad(entry.name)]
+    good = [entry for entry in entries if not has_no_tries_left(entry.name)]
     settings = (
         *((good, value) for value in (choices.preferred, choices.file_preferred)),
         *((entries, value) for value in (choices.default, choices.file)),
     )
     found = (
-        _find(among, choices.last if value.lower() == _SAVED else value, choices)
+        _find_matching_id(among, choices.last if value.lower() == _SAVED else value, choices)
         for among, value in settings
     )
     return next(filter(None, found), "")
 
 
-def _host_default(entries: Sequence[MenuEntry], choices: Choices) -> str:
+def _host_default(entries: Sequence[MenuEntry], choices: EntrySelectionSettings) -> str:
     """Return the host's own default; empty if neither an entry nor the default is ours."""
     others = [entry for entry in entries if entry.id != KNOWN_GOOD]
     is_ours = choices.default.lower() == OURS
@@ -393,31 +420,36 @@ def _host_default(entries: Sequence[MenuEntry], choices: Choices) -> str:
     if choices.preferred.lower() == OURS:
         own = replace(own, preferred=choices.before.preferred)
     first = others[0].id if others else ""
-    return _by_settings(others, own) or first
+    return _select_default_entry(others, own) or first
 
 
-def pattern_of(entries: Sequence[MenuEntry], entry: MenuEntry, info: str = "") -> str:
+def pattern_for_entry(entries: Sequence[MenuEntry], entry: MenuEntry, info: str = "") -> str:
     """Return a pattern that matches an entry whether or not the loader's ids have counters.
 
     Return the file name instead if the pattern would also match another entry, or if the loader
     (`info` is LoaderInfo) does not support patterns.
     """
-    plain, version = without_tries(entry.name), _VERSION.match(info)
+    plain, version = strip_boot_counters(entry.name), _VERSION.match(info)
     if plain == entry.name or (version and int(version[1]) < _PATTERNS_SINCE):
         return entry.name
     stem, _, ending = plain.rpartition(".")
     pattern = f"{escape(stem)}*.{ending}"
-    fitting = [known for known in entries if _find([known], pattern, _EITHER)]
+    fitting = [known for known in entries if _find_matching_id([known], pattern, _EITHER)]
     return pattern if fitting == [entry] else entry.name
 
 
-def _find(entries: Sequence[MenuEntry], pattern: str, choices: Choices) -> str:
+def _find_matching_id(
+    entries: Sequence[MenuEntry], pattern: str, choices: EntrySelectionSettings
+) -> str:
     """Return the first entry whose systemd-boot id matches a pattern; empty if none does."""
     wanted = parse_pattern(pattern.lower()) if pattern else None
     if wanted is None:
         return ""
     for entry in entries:
-        by_name = choices.is_counted is not False and fits(wanted, entry.name)
-        if by_name or (choices.is_counted is not True and fits(wanted, without_tries(entry.name))):
+        by_name = choices.is_counted is not False and matches_pattern(wanted, entry.name)
+        if by_name or (
+            choices.is_counted is not True
+            and matches_pattern(wanted, strip_boot_counters(entry.name))
+        ):
             return entry.id
     return ""

@@ -13,8 +13,8 @@ from typing import Final, NamedTuple
 from trialboot.core.architecture import Architecture
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
-from trialboot.core.formats.pe import Row, parse_headers
-from trialboot.core.formats.quotes import unquoted
+from trialboot.core.formats.pe import SectionHeader, parse_headers
+from trialboot.core.formats.quotes import strip_quotes
 from trialboot.core.regex import regex
 
 TEXT_LIMIT: Final = 64 * 1024
@@ -88,7 +88,7 @@ def parse_sections(
     if headers is None or headers.machine != architecture.pe:
         return {}
     is_whole = 0 < headers.count <= _MAX_SECTIONS and len(headers.rows) == headers.count
-    return _found(headers.rows, size, names) if is_whole else {}
+    return _collect_sections(headers.rows, size, names) if is_whole else {}
 
 
 def parse_image(
@@ -98,16 +98,16 @@ def parse_image(
 
     None if systemd-boot does not show it.
     """
-    names = _os_release(os_release)
+    names = _parse_os_release(os_release)
     if isinstance(names, Unknown):
         return names
-    title = _first(names, "PRETTY_NAME", "IMAGE_ID", "NAME", "ID")
+    title = _first_set_value(names, "PRETTY_NAME", "IMAGE_ID", "NAME", "ID")
     if not title:
         return None
     unsupported = next((why for name, why in _UNSUPPORTED.items() if name in sections), "")
     if unsupported or ".linux" not in sections:
         return Unknown(unsupported or "it holds no kernel")
-    line, release = _text(command_line), _text(uname)
+    line, release = _decode_text_section(command_line), _decode_text_section(uname)
     for part in (line, release):
         if isinstance(part, Unknown):
             return part
@@ -119,13 +119,13 @@ def parse_image(
         command_line=str(line),
         release=str(release),
         title=title,
-        version=_first(names, "IMAGE_VERSION", "VERSION", "VERSION_ID", "BUILD_ID"),
-        sort_key=_first(names, "IMAGE_ID", "ID"),
+        version=_first_set_value(names, "IMAGE_VERSION", "VERSION", "VERSION_ID", "BUILD_ID"),
+        sort_key=_first_set_value(names, "IMAGE_ID", "ID"),
     )
 
 
-def _found(
-    rows: Sequence[Row], size: int, names: Collection[str]
+def _collect_sections(
+    rows: Sequence[SectionHeader], size: int, names: Collection[str]
 ) -> dict[str, ImageSection] | Unknown:
     sections: dict[str, ImageSection] = {}
     for name, memory, offset, raw in rows:
@@ -140,7 +140,7 @@ def _found(
     return sections
 
 
-def _text(raw: bytes) -> str | Unknown:
+def _decode_text_section(raw: bytes) -> str | Unknown:
     """Decode a line of text as systemd-stub does: up to a NUL, without blanks around it."""
     try:
         text = raw.partition(b"\0")[0].decode("utf-8").strip()
@@ -149,7 +149,7 @@ def _text(raw: bytes) -> str | Unknown:
     return Unknown("a text in it has control characters") if _CONTROL.search(text) else text
 
 
-def _os_release(raw: bytes) -> dict[str, str] | Unknown:
+def _parse_os_release(raw: bytes) -> dict[str, str] | Unknown:
     """Parse os-release as systemd-boot does (`line_get_key_value`): without a shell's escapes."""
     try:
         text = raw.partition(b"\0")[0].decode("utf-8")
@@ -159,10 +159,10 @@ def _os_release(raw: bytes) -> dict[str, str] | Unknown:
     for line in re.split(r"[\r\n]", text):
         key, _, value = line.strip(_BLANKS).partition("=")
         if value and _OS_KEY.fullmatch(key):
-            values[key] = unquoted(value)
+            values[key] = strip_quotes(value)
     return values
 
 
-def _first(values: Mapping[str, str], *names: str) -> str:
+def _first_set_value(values: Mapping[str, str], *names: str) -> str:
     """Return the first value that is set (`bootspec_pick_name_version_sort_key`)."""
     return next((values[name] for name in names if name in values), "")

@@ -23,7 +23,7 @@ class BootProgram:
     """The SBAT level that shim sets when it starts."""
 
     @property
-    def is_on_disk(self) -> bool:
+    def is_in_boot_sectors(self) -> bool:
         """Whether it is stored in boot sectors, where a BIOS starts it, instead of a file."""
         return self.place.startswith("/dev/")
 

@@ -101,7 +101,7 @@ class Change:
     """The module that the change is about; or empty."""
 
 
-def change(  # noqa: PLR0917  a table of rows: the columns have one order
+def make_change(  # noqa: PLR0917  a table of rows: the columns have one order
     kind: Kind,
     subject: str,
     before: str,
@@ -127,12 +127,12 @@ _RISKS = list(Risk)
 _AREAS = list(Area)
 
 
-def ordered(rows: tuple[Change, ...]) -> tuple[Change, ...]:
+def sort_by_risk(rows: tuple[Change, ...]) -> tuple[Change, ...]:
     """Return changes by risk, the most dangerous first, then by area."""
     return tuple(sorted(rows, key=lambda row: (_RISKS.index(row.risk), _AREAS.index(row.area))))
 
 
-def shortened(rows: tuple[Change, ...]) -> tuple[Change, ...]:
+def truncate_changes(rows: tuple[Change, ...]) -> tuple[Change, ...]:
     """Return the changes with one row for all that are beyond `MAX_OF_A_KIND`."""
     seen: Counter[tuple[Kind, Risk]] = Counter()
     kept = []
@@ -141,8 +141,10 @@ def shortened(rows: tuple[Change, ...]) -> tuple[Change, ...]:
         if seen[row.kind, row.risk] <= MAX_OF_A_KIND:
             kept.append(row)
     rest = (
-        change(kind, f"{number - MAX_OF_A_KIND} more", "as now", "changed", risk, "not listed")
+        make_change(
+            kind, f"{number - MAX_OF_A_KIND} more", "as now", "changed", risk, "not listed"
+        )
         for (kind, risk), number in seen.items()
         if number > MAX_OF_A_KIND
     )
-    return ordered((*kept, *rest)) if len(kept) < len(rows) else rows
+    return sort_by_risk((*kept, *rest)) if len(kept) < len(rows) else rows

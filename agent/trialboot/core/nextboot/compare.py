@@ -5,9 +5,9 @@ from typing import Final
 
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
-from trialboot.core.nextboot.change import Change, Kind, change, ordered
+from trialboot.core.nextboot.change import Change, Kind, make_change, sort_by_risk
 from trialboot.core.nextboot.facts import Module, Setting
-from trialboot.core.nextboot.firmware_changes import firmware_asked, firmware_changes
+from trialboot.core.nextboot.firmware_changes import firmware_changes, missing_firmware_changes
 from trialboot.core.nextboot.kernel_config import CNI_OPTIONS
 from trialboot.core.nextboot.module_changes import (
     BUILT_APART,
@@ -15,9 +15,9 @@ from trialboot.core.nextboot.module_changes import (
     driver_changes,
     module_changes,
 )
-from trialboot.core.nextboot.objection import objection_of
-from trialboot.core.nextboot.program_changes import kernel_refused, program_changes
-from trialboot.core.nextboot.snapshot import BootDetail, OtherChanges, Snapshot
+from trialboot.core.nextboot.objection import objection_for_change
+from trialboot.core.nextboot.program_changes import program_changes, unsigned_kernel_changes
+from trialboot.core.nextboot.snapshot import BootDetail, FactsOutsideBootSet, Snapshot
 from trialboot.core.words import Risk
 
 # These options only control how modules are checked on loading: they affect no CNI program.
@@ -30,7 +30,7 @@ _NETWORK_SETTINGS: Final = ("net.", "kernel.unprivileged_bpf", "kernel.panic")
 _PACKAGE_HINT: Final = "is a package such as linux-modules-extra missing?"
 _BUILD_HINT: Final = "has DKMS built it? «dkms status» shows that; it needs the kernel's headers"
 
-_NO_OTHERS: Final = OtherChanges()
+_NO_OTHERS: Final = FactsOutsideBootSet()
 
 # Files that the boot itself does not read. The files of GRUB and of initrds are input to
 # generators, whose output is compared. A CNI's files are read for each pod, and Calico renews a
@@ -47,24 +47,24 @@ _NEWER_FOLDERS: Final = (
 """Releases before 0.4.0 did not read these. Their files are not new after an upgrade of ours."""
 
 
-def changes(
-    before: BootDetail, after: BootDetail, taken: Snapshot, ahead: OtherChanges = _NO_OTHERS
+def list_boot_changes(
+    before: BootDetail, after: BootDetail, taken: Snapshot, ahead: FactsOutsideBootSet = _NO_OTHERS
 ) -> tuple[Change, ...]:
     """List what booting `after` instead of `before` changes, most dangerous first.
 
     The risk of a change depends on what this host uses now, as `taken` shows it.
     """
     rows = [
-        *_kernel(before, after),
+        *_kernel_changes(before, after),
         *module_changes(before, after, taken, ahead.used_modules),
         *driver_changes(before, after, taken),
         *firmware_changes(before, after, taken.modules),
-        *firmware_asked(before, after, taken.modules),
-        *_device_tree(before, after),
-        *_initrd(before, after),
-        *_microcode(before, after),
-        *_command_line(before, after),
-        *_options(before, after),
+        *missing_firmware_changes(before, after, taken.modules),
+        *_device_tree_changes(before, after),
+        *_initrd_changes(before, after),
+        *_microcode_changes(before, after),
+        *_command_line_changes(before, after),
+        *_kernel_config_changes(before, after),
         *dkms_changes(before, after, taken),
     ]
     if rows:
@@ -72,17 +72,17 @@ def changes(
         if ahead.stale and not isinstance(ahead.stale, Unknown):
             older = f"older than {', '.join(ahead.stale)}"
             subject = f"{_INITRD_OF}{after.boot_set.release}"
-            rows.append(change(Kind.INITRD_STALE, subject, "up to date", older))
+            rows.append(make_change(Kind.INITRD_STALE, subject, "up to date", older))
         if ahead.fell_back:
             what = ("default", "an entry by name", "the first one")
-            rows.append(change(Kind.FIRST_ENTRY, *what, why=ahead.fell_back))
-    rows += kernel_refused(ahead.signed, after.boot_set.release)
+            rows.append(make_change(Kind.FIRST_ENTRY, *what, why=ahead.fell_back))
+    rows += unsigned_kernel_changes(ahead.signed, after.boot_set.release)
     rows += program_changes(ahead.programs_then, taken.programs)
-    rows += _other_changes(ahead, taken)
-    return ordered(tuple(rows))
+    rows += _changes_outside_boot_set(ahead, taken)
+    return sort_by_risk(tuple(rows))
 
 
-def objections(rows: Iterable[Change]) -> tuple[str, ...]:
+def list_objections(rows: Iterable[Change]) -> tuple[str, ...]:
     """Return why a boot set must not be tried: the pre-checks that failed.
 
     Only certain failures count: a module that this node's network, storage or accelerators use
@@ -102,7 +102,7 @@ def objections(rows: Iterable[Change]) -> tuple[str, ...]:
                 f"the {row.subject} is {row.after}: rebuild it (update-initramfs -u -k "
                 f"{release}, or dracut -f --kver {release}), and then the boot menu (update-grub)"
             )
-        elif why := objection_of(row):
+        elif why := objection_for_change(row):
             found.append(why)
     return tuple(found)
 
@@ -110,58 +110,60 @@ def objections(rows: Iterable[Change]) -> tuple[str, ...]:
 # --- kernel, initrd, command line -------------------------------------------------------------
 
 
-def _kernel(before: BootDetail, after: BootDetail) -> Iterator[Change]:
+def _kernel_changes(before: BootDetail, after: BootDetail) -> Iterator[Change]:
     old, new = before.boot_set, after.boot_set
     if old.release != new.release:
-        yield change(Kind.KERNEL_SWITCHED, "release", old.release, new.release)
+        yield make_change(Kind.KERNEL_SWITCHED, "release", old.release, new.release)
     elif old.kernel != new.kernel:
         builds = (before.build, after.build)
         known = all(builds) and builds[0] != builds[1]
         before_after = builds if known else ("as before", "rebuilt")
-        yield change(Kind.KERNEL_REBUILT, f"image of {new.release}", *before_after)
+        yield make_change(Kind.KERNEL_REBUILT, f"image of {new.release}", *before_after)
 
 
-def _device_tree(before: BootDetail, after: BootDetail) -> Iterator[Change]:
+def _device_tree_changes(before: BootDetail, after: BootDetail) -> Iterator[Change]:
     old, new = before.boot_set.devicetree, after.boot_set.devicetree
     if old != new:
         then, now = (each[:12] or "the firmware's" for each in (old, new))
         why = "it tells the kernel which hardware there is"
-        yield change(Kind.DEVICE_TREE, "device tree", then, now, why=why)
+        yield make_change(Kind.DEVICE_TREE, "device tree", then, now, why=why)
 
 
-def _initrd(before: BootDetail, after: BootDetail) -> Iterator[Change]:
+def _initrd_changes(before: BootDetail, after: BootDetail) -> Iterator[Change]:
     old, new = before.boot_set, after.boot_set
     subject = f"{_INITRD_OF}{new.release}"
     if old.initrd and not new.initrd:
         why = "the host boots with one now"
         if after.has_second_start:
-            yield change(Kind.INITRD_LEFT_OUT, subject, "there", "left out", Risk.DANGER, why)
+            yield make_change(Kind.INITRD_LEFT_OUT, subject, "there", "left out", Risk.DANGER, why)
         else:
-            yield change(Kind.INITRD_MISSING, subject, "there", "missing", Risk.DANGER, why)
+            yield make_change(Kind.INITRD_MISSING, subject, "there", "missing", Risk.DANGER, why)
     elif after.initrd_damage and old.initrd != new.initrd:
         why = "was /boot full when it was made?"
-        yield change(Kind.INITRD_DAMAGED, subject, "whole", after.initrd_damage, Risk.DANGER, why)
+        yield make_change(
+            Kind.INITRD_DAMAGED, subject, "whole", after.initrd_damage, Risk.DANGER, why
+        )
     elif old.release == new.release and old.initrd != new.initrd:
-        yield change(Kind.INITRD_REBUILT, subject, "as before", "rebuilt")
+        yield make_change(Kind.INITRD_REBUILT, subject, "as before", "rebuilt")
 
 
-def _microcode(before: BootDetail, after: BootDetail) -> Iterator[Change]:
+def _microcode_changes(before: BootDetail, after: BootDetail) -> Iterator[Change]:
     if isinstance(before.microcode, Unknown) or isinstance(after.microcode, Unknown):
         return
     old, new = dict(before.microcode), dict(after.microcode)
     for name in sorted({*old, *new}):
         if old.get(name) != new.get(name):
             hashes = (old.get(name, "absent")[:12], new.get(name, "absent")[:12])
-            yield change(Kind.MICROCODE, name.rpartition("/")[2], *hashes)
+            yield make_change(Kind.MICROCODE, name.rpartition("/")[2], *hashes)
 
 
-def _command_line(before: BootDetail, after: BootDetail) -> Iterator[Change]:
+def _command_line_changes(before: BootDetail, after: BootDetail) -> Iterator[Change]:
     old, new = before.boot_set.command_line, after.boot_set.command_line
     if old != new:
-        yield change(Kind.COMMAND_LINE, "command line", old, new)
+        yield make_change(Kind.COMMAND_LINE, "command line", old, new)
 
 
-def _options(before: BootDetail, after: BootDetail) -> Iterator[Change]:
+def _kernel_config_changes(before: BootDetail, after: BootDetail) -> Iterator[Change]:
     if before.boot_set.kernel == after.boot_set.kernel:
         return
     if isinstance(before.options, Unknown) or isinstance(after.options, Unknown):
@@ -171,34 +173,36 @@ def _options(before: BootDetail, after: BootDetail) -> Iterator[Change]:
         then, now = old.get(name, "n"), new.get(name, "n")
         if then != now:
             if then in {"y", "m"} and now == "n" and name not in _MODULE_CHECK_OPTIONS:
-                yield change(Kind.OPTION_LOST, name, then, now, Risk.CAUTION, "a CNI may need it")
+                yield make_change(
+                    Kind.OPTION_LOST, name, then, now, Risk.CAUTION, "a CNI may need it"
+                )
             else:
-                yield change(Kind.OPTION_CHANGED, name, then, now, Risk.NOTICE)
+                yield make_change(Kind.OPTION_CHANGED, name, then, now, Risk.NOTICE)
 
 
 # --- changes outside the boot set ---------------------------------------------------------------
 
 
-def _other_changes(ahead: OtherChanges, taken: Snapshot) -> Iterator[Change]:
+def _changes_outside_boot_set(ahead: FactsOutsideBootSet, taken: Snapshot) -> Iterator[Change]:
     if isinstance(taken.kernel, Kernel) and taken.kernel.kexec_staged:
         why = "«systemctl reboot» may start that kernel; which one it is is not known"
         what = ("kexec", "nothing staged", "a kernel is staged")
-        yield change(Kind.KEXEC_STAGED, *what, Risk.DANGER, why)
+        yield make_change(Kind.KEXEC_STAGED, *what, Risk.DANGER, why)
     if ahead.once:
         why = "it boots once, and was not compared"
-        yield change(Kind.ONE_SHOT, "one-shot", "none", f"«{ahead.once}»", Risk.DANGER, why)
+        yield make_change(Kind.ONE_SHOT, "one-shot", "none", f"«{ahead.once}»", Risk.DANGER, why)
     if taken.boot_next and isinstance(taken.boot_next, str):
         why = "UEFI starts it once, instead of this loader"
         what = ("UEFI BootNext", "this loader", taken.boot_next)
-        yield change(Kind.BOOT_NEXT, *what, Risk.DANGER, why)
+        yield make_change(Kind.BOOT_NEXT, *what, Risk.DANGER, why)
     for device in taken.equipment.devices:
         if device.stored:
             what = (f"{device.kind} {device.name}", device.running, device.stored)
-            yield change(Kind.DEVICE_FIRMWARE, *what, why="trialboot cannot undo it")
-    yield from _settings(ahead.settings_then, taken.settings, taken.modules)
+            yield make_change(Kind.DEVICE_FIRMWARE, *what, why="trialboot cannot undo it")
+    yield from _setting_changes(ahead.settings_then, taken.settings, taken.modules)
 
 
-def _settings(
+def _setting_changes(
     then: tuple[Setting, ...] | Unknown,
     now: tuple[Setting, ...] | Unknown,
     loaded: tuple[Module, ...] | Unknown,
@@ -222,16 +226,24 @@ def _settings(
         )
         risk = Risk.CAUTION if matters else Risk.NOTICE
         source = is_now.source if is_now else ""
-        yield change(Kind.SETTING, f"{kind} {subject}", *_values(kind, was, is_now), risk, source)
+        yield make_change(
+            Kind.SETTING,
+            f"{kind} {subject}",
+            *_format_before_and_after(kind, was, is_now),
+            risk,
+            source,
+        )
 
 
-def _values(kind: str, was: Setting | None, now: Setting | None) -> tuple[str, str]:
+def _format_before_and_after(
+    kind: str, was: Setting | None, now: Setting | None
+) -> tuple[str, str]:
     if kind != "file":
-        return _value(was), _value(now)
+        return _format_setting_value(was), _format_setting_value(now)
     if was is None or now is None:
         return ("there", "gone") if was else ("absent", "new")
     return was.value[:12], now.value[:12]
 
 
-def _value(setting: Setting | None) -> str:
+def _format_setting_value(setting: Setting | None) -> str:
     return "not set" if setting is None else setting.value or "set"

@@ -3,12 +3,12 @@
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from trialboot.core.command_line import word_of
+from trialboot.core.command_line import argument_value
 from trialboot.core.facts import Unknown
-from trialboot.core.nextboot.change import Change, Kind, change
+from trialboot.core.nextboot.change import Change, Kind, make_change
 from trialboot.core.nextboot.facts import Module
 from trialboot.core.nextboot.firmware_files import FirmwareFiles, has_wildcard
-from trialboot.core.nextboot.kernel_config import firmware_endings
+from trialboot.core.nextboot.kernel_config import firmware_suffixes
 from trialboot.core.nextboot.snapshot import BootDetail
 from trialboot.core.words import Risk
 
@@ -24,11 +24,19 @@ def firmware_changes(
     differing = sorted({path for path, _ in old.items() ^ new.items()})
     if not differing:
         return
-    read_now, read_next = _files_read(before, loaded), _files_read(after, loaded)
+    read_now, read_next = (
+        _resolve_requested_firmware(before, loaded),
+        _resolve_requested_firmware(after, loaded),
+    )
     if isinstance(read_now, Unknown) or isinstance(read_next, Unknown):
         why = "whether this host uses it is not known"
         for path in differing:
-            yield change(Kind.FIRMWARE_NOT_KNOWN, path, *_contents(path, old, new, ""), why=why)
+            yield make_change(
+                Kind.FIRMWARE_NOT_KNOWN,
+                path,
+                *_format_before_and_after(path, old, new, ""),
+                why=why,
+            )
         return
     # Exact names come last, so that they override wildcard matches.
     asked_for = sorted(read_now, key=has_wildcard, reverse=True)
@@ -37,15 +45,15 @@ def firmware_changes(
     for path in differing:
         asked = names.get(path, "")
         instead = read_next[asked][-1] if asked in read_next and not has_wildcard(asked) else ""
-        contents = _contents(path, old, new, instead)
+        contents = _format_before_and_after(path, old, new, instead)
         if asked or path in used_next:
             risk = Risk.DANGER if asked and asked not in read_next else Risk.CAUTION
-            yield change(Kind.FIRMWARE_USED, path, *contents, risk, "this host uses it")
+            yield make_change(Kind.FIRMWARE_USED, path, *contents, risk, "this host uses it")
         else:
-            yield change(Kind.FIRMWARE_UNUSED, path, *contents, Risk.NOTICE)
+            yield make_change(Kind.FIRMWARE_UNUSED, path, *contents, Risk.NOTICE)
 
 
-def firmware_asked(
+def missing_firmware_changes(
     before: BootDetail, after: BootDetail, loaded: tuple[Module, ...] | Unknown
 ) -> Iterator[Change]:
     """Yield a change for each loaded module that finds firmware now but none in the next boot.
@@ -55,7 +63,7 @@ def firmware_asked(
     if isinstance(loaded, Unknown):
         return
     following = {file.name: file.firmware for file in after.modules.used}
-    endings_differ = _endings(before) != _endings(after)
+    endings_differ = _readable_suffixes(before) != _readable_suffixes(after)
     asking = [
         (module, module.firmware, asked)
         for module in loaded
@@ -63,23 +71,27 @@ def firmware_asked(
     ]
     if not asking:
         return
-    old, new, unpacked = _files(before), _files(after), _files(after, _endings(before))
+    old, new, unpacked = (
+        _firmware_files(before),
+        _firmware_files(after),
+        _firmware_files(after, _readable_suffixes(before)),
+    )
     for module, names, asked in asking:
-        if isinstance(names, Unknown) or not any(map(old.read_for, names)):
+        if isinstance(names, Unknown) or not any(map(old.resolve_request, names)):
             continue
-        if any(map(new.read_for, asked)):
+        if any(map(new.resolve_request, asked)):
             continue
         why = f"{module.name} of the next kernel asks for it"
         kind, name, then = Kind.FIRMWARE_MISSING, asked[-1], "missing"
-        if packed := next(filter(unpacked.read_for, asked), ""):
+        if packed := next(filter(unpacked.resolve_request, asked), ""):
             name, then = packed, "not readable"
             why += ", and cannot read the compressed file that is there"
-        if _has_path_option(after):
+        if _has_firmware_path_option(after):
             kind, why = Kind.FIRMWARE_NOT_KNOWN, f"{why}; the folder of {_PATH_OPTION} may have it"
-        yield change(kind, name, "read now" if name in names else "not needed", then, why=why)
+        yield make_change(kind, name, "read now" if name in names else "not needed", then, why=why)
 
 
-def _contents(
+def _format_before_and_after(
     path: str, old: Mapping[str, str], new: Mapping[str, str], instead: str
 ) -> tuple[str, str]:
     """Return what a file was and will be; `instead` is the file that the next kernel loads."""
@@ -90,33 +102,33 @@ def _contents(
     return "there", f"gone, {instead} is taken" if instead else "gone"
 
 
-def _files_read(
+def _resolve_requested_firmware(
     boot: BootDetail, loaded: tuple[Module, ...] | Unknown
 ) -> dict[str, tuple[str, ...]] | Unknown:
     """Map each name that a loaded module may ask for to the links and the file that are read."""
     if isinstance(loaded, Unknown):
         return loaded
-    if _has_path_option(boot):
+    if _has_firmware_path_option(boot):
         return Unknown(f"{_PATH_OPTION} on the command line names another folder")
     found: dict[str, tuple[str, ...]] = {}
-    files = _files(boot)
+    files = _firmware_files(boot)
     for module in loaded:
         if isinstance(module.firmware, Unknown):
             return Unknown(f"{module.name}: {module.firmware.why}")
         for asked in module.firmware:
-            if paths := files.read_for(asked):
+            if paths := files.resolve_request(asked):
                 found[asked] = paths
     return found
 
 
-def _has_path_option(boot: BootDetail) -> bool:
-    return isinstance(word_of(boot.boot_set.command_line, _PATH_OPTION), str)
+def _has_firmware_path_option(boot: BootDetail) -> bool:
+    return isinstance(argument_value(boot.boot_set.command_line, _PATH_OPTION), str)
 
 
-def _files(boot: BootDetail, endings: tuple[str, ...] = ()) -> FirmwareFiles:
-    return FirmwareFiles(boot.firmware, boot.boot_set.release, endings or _endings(boot))
+def _firmware_files(boot: BootDetail, endings: tuple[str, ...] = ()) -> FirmwareFiles:
+    return FirmwareFiles(boot.firmware, boot.boot_set.release, endings or _readable_suffixes(boot))
 
 
-def _endings(boot: BootDetail) -> tuple[str, ...]:
+def _readable_suffixes(boot: BootDetail) -> tuple[str, ...]:
     """Return the firmware file suffixes that a kernel can read."""
-    return firmware_endings({} if isinstance(boot.options, Unknown) else dict(boot.options))
+    return firmware_suffixes({} if isinstance(boot.options, Unknown) else dict(boot.options))

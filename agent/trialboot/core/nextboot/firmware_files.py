@@ -35,38 +35,38 @@ class FirmwareFiles:
         self._links = dict(tree.links)
         self._linked_folders: dict[str, str] = {}
 
-    def read_for(self, name: str) -> tuple[str, ...]:
+    def resolve_request(self, name: str) -> tuple[str, ...]:
         """Return the links that lead to a name's file, then the file; empty if there is none.
 
         A link that leads out of the tree counts as a file. A name with wildcards returns the paths
         of all matching files, because the driver picks one at run time.
         """
         if not has_wildcard(name):
-            return self._read_for_one(name)
-        found = map(self._read_for_one, self._names(name))
+            return self._resolve_exact_name(name)
+        found = map(self._resolve_exact_name, self._expand_wildcard(name))
         return tuple(dict.fromkeys(path for paths in found for path in paths))
 
-    def _read_for_one(self, name: str) -> tuple[str, ...]:
+    def _resolve_exact_name(self, name: str) -> tuple[str, ...]:
         paths = (f"{folder}{name}{ending}" for folder, ending in self._places)
-        return next(filter(None, map(self._follow, paths)), ())
+        return next(filter(None, map(self._symlink_chain_to_file, paths)), ())
 
-    def _names(self, pattern: str) -> list[str]:
+    def _expand_wildcard(self, pattern: str) -> list[str]:
         """Return the names that match a pattern, whichever folder and suffix their files have."""
         found = {
             path.removeprefix(folder).removesuffix(ending)
             for folder, ending in self._places
-            for path in self._matching(f"{folder}{pattern}{ending}")
+            for path in self._glob(f"{folder}{pattern}{ending}")
         }
         # `mrvl/*` matches compressed files too, and no driver asks for them by that name.
         return sorted(name for name in found if not name.endswith(_PACKED))
 
-    def _matching(self, pattern: str) -> list[str]:
+    def _glob(self, pattern: str) -> list[str]:
         """Return the files that match a pattern, as in glob(7): no wildcard matches a `/`.
 
         Files below a link that leaves the tree are unknown, so the pattern itself is returned.
         """
         folder = _WILDCARD.split(pattern, maxsplit=1)[0].rpartition("/")[0]
-        _, real = self._walk(folder)
+        _, real = self._resolve_symlinks(folder)
         if real is None:
             return [pattern]
         rest = f"{real}{pattern[len(folder) :]}"
@@ -75,34 +75,34 @@ class FirmwareFiles:
             f"{folder}{path[len(real) :]}" for path in paths if path.count("/") == rest.count("/")
         ]
 
-    def _follow(self, path: str) -> tuple[str, ...]:
-        passed, end = self._walk(path)
+    def _symlink_chain_to_file(self, path: str) -> tuple[str, ...]:
+        passed, end = self._resolve_symlinks(path)
         if end is None:
             return passed
         return (*passed, end) if end in self._files and len(passed) <= _MAX_LINKS else ()
 
-    def _walk(self, path: str) -> tuple[tuple[str, ...], str | None]:
+    def _resolve_symlinks(self, path: str) -> tuple[tuple[str, ...], str | None]:
         """Return the links along a path, and the resolved path (None if it leaves the tree)."""
         passed: list[str] = []
-        while len(passed) <= _MAX_LINKS and (link := self._linked(path)):
+        while len(passed) <= _MAX_LINKS and (link := self._find_symlink_in_path(path)):
             passed.append(link)
-            target = _target_of(link, self._links[link])
+            target = _symlink_target(link, self._links[link])
             if not target:
                 return tuple(passed), None
             path = f"{target}{path[len(link) :]}"
         return tuple(passed), path
 
-    def _linked(self, path: str) -> str:
+    def _find_symlink_in_path(self, path: str) -> str:
         """Return the path or the parent folder that is a link; empty if there is none."""
         if path in self._links:
             return path
         folder = path.rpartition("/")[0]
         if folder not in self._linked_folders:
-            self._linked_folders[folder] = self._linked(folder) if folder else ""
+            self._linked_folders[folder] = self._find_symlink_in_path(folder) if folder else ""
         return self._linked_folders[folder]
 
 
-def _target_of(link: str, text: str) -> str:
+def _symlink_target(link: str, text: str) -> str:
     """Return a link's target as a path in the tree; empty if it is outside."""
     top = next((top for top in _ROOTS if text.startswith(top)), "")
     path = text.removeprefix(top) if top else posixpath.join(posixpath.dirname(link), text)

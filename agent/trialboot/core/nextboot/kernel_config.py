@@ -42,7 +42,7 @@ def parse_options(text: str) -> dict[str, str]:
     return {name: options[name] for name in _NAMES if name in options}
 
 
-def firmware_endings(options: Mapping[str, str]) -> tuple[str, ...]:
+def firmware_suffixes(options: Mapping[str, str]) -> tuple[str, ...]:
     """Return the firmware file suffixes that a kernel can read, in the order that it tries them.
 
     Linux 5.3 added .xz with one option; 5.19 added .zst, and an option for each form

@@ -4,12 +4,17 @@ from collections.abc import Collection, Iterator, Mapping
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.nextboot.change import Change, Kind, change
+from trialboot.core.nextboot.change import Change, Kind, make_change
 from trialboot.core.nextboot.facts import Driver, Interface, Module, ModuleFile, ModuleTree
-from trialboot.core.nextboot.network_modules import MERGED, carriers
-from trialboot.core.nextboot.sentence import USED_LATELY, listed
+from trialboot.core.nextboot.network_modules import MERGED, find_network_modules
+from trialboot.core.nextboot.sentence import USED_LATELY, format_first_names
 from trialboot.core.nextboot.snapshot import BootDetail, Snapshot
-from trialboot.core.nextboot.used_modules import IN_TREE, KEPT_DAYS, file_name, names_in_use
+from trialboot.core.nextboot.used_modules import (
+    IN_TREE,
+    KEPT_DAYS,
+    module_name_in_tree,
+    module_names_in_use,
+)
 from trialboot.core.words import Risk
 
 BUILT_APART: Final = "and built apart from the kernel"
@@ -28,17 +33,19 @@ def module_changes(
         return
     if isinstance(taken.modules, Unknown):
         why = f"not known: {taken.modules.why}"
-        yield change(Kind.MODULES_NOT_KNOWN, "modules in use", "loaded", why)
+        yield make_change(Kind.MODULES_NOT_KNOWN, "modules in use", "loaded", why)
         return
-    needed = _needed_for_work(before.modules, after.modules, taken.modules, used_lately)
-    gone = _gone(after, taken.modules, taken.equipment.interfaces, needed)
-    other = [*gone, *_other_files(before, after, taken.modules)]
+    needed = _modules_needed_by_workloads(
+        before.modules, after.modules, taken.modules, used_lately
+    )
+    gone = _missing_module_changes(after, taken.modules, taken.equipment.interfaces, needed)
+    other = [*gone, *_loaded_module_changes(before, after, taken.modules)]
     yield from other
     if not other and before.boot_set.release == after.boot_set.release:
-        yield change(Kind.MODULE_FILES, "module tree", "as before", "other files")
+        yield make_change(Kind.MODULE_FILES, "module tree", "as before", "other files")
 
 
-def _needed_for_work(
+def _modules_needed_by_workloads(
     before: ModuleTree, after: ModuleTree, loaded: tuple[Module, ...], used_lately: Collection[str]
 ) -> dict[str, str]:
     """Return why this node's work needs a module, by the name of its file.
@@ -47,61 +54,67 @@ def _needed_for_work(
     hold for others: nouveau matches the same cards as nvidia, and cannot do its work.
     """
     paths = {file.name: file.path for file in before.used}
-    paths |= {file_name(module): module.path for module in loaded if module.path}
-    now = names_in_use(loaded)
+    paths |= {module_name_in_tree(module): module.path for module in loaded if module.path}
+    now = module_names_in_use(loaded)
     needed = {}
     for name in now | {*used_lately}.intersection(before.names):
         why = "in use" if name in now else f"used in the last {KEPT_DAYS} days"
         if not paths.get(name, IN_TREE).startswith(IN_TREE):
             needed[name] = f"{why}, {BUILT_APART}"
-        elif not _is_taken_over(name, before, after):
+        elif not _has_replacement_driver(name, before, after):
             needed[name] = why
     return needed
 
 
-def _is_taken_over(name: str, before: ModuleTree, after: ModuleTree) -> bool:
+def _has_replacement_driver(name: str, before: ModuleTree, after: ModuleTree) -> bool:
     """Return whether a module drives devices, and each has a new driver in the next kernel."""
     old, new = _modules_by_alias(before.drivers), _modules_by_alias(after.drivers)
     devices = [alias for alias, modules in old.items() if name in modules and ":" in alias]
     return bool(devices) and all({*new.get(alias, ())} - {*old[alias]} for alias in devices)
 
 
-def _gone(
+def _missing_module_changes(
     after: BootDetail,
     loaded: tuple[Module, ...],
     interfaces: tuple[Interface, ...] | Unknown,
     for_work: Mapping[str, str],
 ) -> list[Change]:
     there = {*after.modules.names, *after.modules.builtin}
-    carrying = carriers(loaded, () if isinstance(interfaces, Unknown) else interfaces)
+    carrying = find_network_modules(loaded, () if isinstance(interfaces, Unknown) else interfaces)
     answers = _modules_by_alias(after.modules.drivers)
-    unloaded = [Module(name=name) for name in sorted({*for_work} - {*map(file_name, loaded)})]
-    missing = [one for one in (*loaded, *unloaded) if there.isdisjoint({one.name, file_name(one)})]
+    unloaded = [
+        Module(name=name) for name in sorted({*for_work} - {*map(module_name_in_tree, loaded)})
+    ]
+    missing = [
+        one
+        for one in (*loaded, *unloaded)
+        if there.isdisjoint({one.name, module_name_in_tree(one)})
+    ]
     missing = [one for one in missing if not one.name.startswith(_LIVE_PATCHES)]
     merged_into = {module.name for module in missing if MERGED.get(module.name) in there}
-    libraries = _libraries(missing, there | merged_into)
+    libraries = _obsolete_library_modules(missing, there | merged_into)
     rows = []
     for module in missing:
         state = USED_LATELY if module in unloaded else "loaded"
         merged = MERGED.get(module.name)
-        others = _replacements(module, answers)
+        others = _replacement_modules(module, answers)
         instead = others or ((merged,) if merged in there else ())
         if instead:
             after_it = f"is {' or '.join(map(str, instead))} now"
             risk = Risk.CAUTION if {*others} - {*after.modules.builtin} else Risk.NOTICE
-            rows.append(change(Kind.MODULE_RENAMED, module.name, state, after_it, risk))
+            rows.append(make_change(Kind.MODULE_RENAMED, module.name, state, after_it, risk))
             continue
         why, needed = carrying.get(module.name, ("", False))
-        if not needed and file_name(module) in for_work:
-            why, needed = for_work[file_name(module)], True
+        if not needed and module_name_in_tree(module) in for_work:
+            why, needed = for_work[module_name_in_tree(module)], True
         if module.name in libraries and not needed:
-            why = f"its users no longer need it: {listed(sorted(module.users))}"
+            why = f"its users no longer need it: {format_first_names(sorted(module.users))}"
             what = (module.name, "loaded", "not needed any more")
-            rows.append(change(Kind.MODULE_RENAMED, *what, Risk.NOTICE, why))
+            rows.append(make_change(Kind.MODULE_RENAMED, *what, Risk.NOTICE, why))
             continue
         risk = Risk.DANGER if needed else Risk.CAUTION
         rows.append(
-            change(Kind.MODULE_MISSING, module.name, state, "missing", risk, why, module.name)
+            make_change(Kind.MODULE_MISSING, module.name, state, "missing", risk, why, module.name)
         )
     # Modules that something depends on come first: they are what an admin must read.
     return sorted(
@@ -110,7 +123,9 @@ def _gone(
     )
 
 
-def _replacements(module: Module, answers: Mapping[str, tuple[str, ...]]) -> tuple[str, ...]:
+def _replacement_modules(
+    module: Module, answers: Mapping[str, tuple[str, ...]]
+) -> tuple[str, ...]:
     """Return the other modules that match this module's name, or each of its protocols."""
     for asked in ((module.name,), module.protocols):
         # depmod's list may still name a module whose file is gone.
@@ -120,7 +135,7 @@ def _replacements(module: Module, answers: Mapping[str, tuple[str, ...]]) -> tup
     return ()
 
 
-def _libraries(missing: list[Module], there: set[str]) -> set[str]:
+def _obsolete_library_modules(missing: list[Module], there: set[str]) -> set[str]:
     """Return the missing modules whose users all exist in the next kernel or are obsolete too.
 
     Libraries are merged and split from one kernel to the next (t10_pi, libcrc32c), and each module
@@ -143,7 +158,7 @@ def _modules_by_alias(drivers: tuple[Driver, ...] | Unknown) -> Mapping[str, tup
     return {driver.alias: driver.modules for driver in drivers}
 
 
-def _other_files(
+def _loaded_module_changes(
     before: BootDetail, after: BootDetail, loaded: tuple[Module, ...]
 ) -> Iterator[Change]:
     old = {file.name: file for file in before.modules.used}
@@ -153,31 +168,33 @@ def _other_files(
     for module in loaded:
         if module.name in new:
             was = old.get(module.name)
-            yield from _other_file(module, was, new[module.name], same_release=same_release)
-            yield from _signature(was, new[module.name], forced=forced)
+            yield from _module_file_changes(
+                module, was, new[module.name], same_release=same_release
+            )
+            yield from _signature_changes(was, new[module.name], forced=forced)
 
 
-def _other_file(
+def _module_file_changes(
     module: Module, old: ModuleFile | None, new: ModuleFile, *, same_release: bool
 ) -> Iterator[Change]:
     version = module.version or (old.version if old else "")
     if version and new.version and version != new.version:
-        yield change(
+        yield make_change(
             Kind.MODULE_VERSION,
             f"{module.name} version",
             version,
             new.version,
             module=module.name,
         )
-    elif same_release and _is_another_build(module, old, new):
-        yield change(Kind.MODULE_REBUILT, module.name, "as loaded", "rebuilt")
+    elif same_release and _is_different_build(module, old, new):
+        yield make_change(Kind.MODULE_REBUILT, module.name, "as loaded", "rebuilt")
     if old:
         for name in sorted({*old.parameters} - {*new.parameters}):
             subject = f"{module.name} parameter {name}"
-            yield change(Kind.MODULE_PARAMETER, subject, "there", "gone", Risk.NOTICE)
+            yield make_change(Kind.MODULE_PARAMETER, subject, "there", "gone", Risk.NOTICE)
 
 
-def _is_another_build(module: Module, old: ModuleFile | None, new: ModuleFile) -> bool:
+def _is_different_build(module: Module, old: ModuleFile | None, new: ModuleFile) -> bool:
     """Return whether build-id or srcversion prove that the file is not what is loaded."""
     pairs = (
         (module.build_id or (old.build_id if old else ""), new.build_id),
@@ -186,7 +203,9 @@ def _is_another_build(module: Module, old: ModuleFile | None, new: ModuleFile) -
     return any(then and now and then != now for then, now in pairs)
 
 
-def _signature(old: ModuleFile | None, new: ModuleFile, *, forced: bool) -> Iterator[Change]:
+def _signature_changes(
+    old: ModuleFile | None, new: ModuleFile, *, forced: bool
+) -> Iterator[Change]:
     signed = bool(old and old.signed)
     if new.signed or not (signed or forced):
         return
@@ -196,7 +215,7 @@ def _signature(old: ModuleFile | None, new: ModuleFile, *, forced: bool) -> Iter
         else (Kind.MODULE_UNSIGNED, Risk.NOTICE, "")
     )
     then = "signed" if signed else "not signed"
-    yield change(kind, f"{new.name} signature", then, "not signed", risk, why, new.name)
+    yield make_change(kind, f"{new.name} signature", then, "not signed", risk, why, new.name)
 
 
 def driver_changes(before: BootDetail, after: BootDetail, taken: Snapshot) -> Iterator[Change]:
@@ -213,14 +232,14 @@ def driver_changes(before: BootDetail, after: BootDetail, taken: Snapshot) -> It
     for alias in sorted({*old} & {*new}):
         driving = [name for name in old[alias] if name in loaded]
         lost = [name for name in driving if name not in new[alias] and name not in builtin]
-        # An alias without a colon is a module's name: `_gone` reports those.
+        # An alias without a colon is a module's name: `_missing_module_changes` reports those.
         if not lost or ":" not in alias or alias.startswith(_CPU):
             continue
         now = ", ".join(driving)
         if new[alias]:
-            yield change(Kind.DRIVER_SWITCHED, alias, now, ", ".join(new[alias]))
+            yield make_change(Kind.DRIVER_SWITCHED, alias, now, ", ".join(new[alias]))
         else:
-            yield change(Kind.DRIVER_MISSING, alias, now, "no driver", Risk.DANGER)
+            yield make_change(Kind.DRIVER_MISSING, alias, now, "no driver", Risk.DANGER)
 
 
 def dkms_changes(before: BootDetail, after: BootDetail, taken: Snapshot) -> Iterator[Change]:
@@ -233,6 +252,6 @@ def dkms_changes(before: BootDetail, after: BootDetail, taken: Snapshot) -> Iter
         then, now = built.get((name, old)), built.get((name, new))
         if then and not now:
             why = f"dkms has not built it for {new}"
-            yield change(Kind.DKMS_NOT_BUILT, name, then, "not built", why=why)
+            yield make_change(Kind.DKMS_NOT_BUILT, name, then, "not built", why=why)
         elif then and now and then != now:
-            yield change(Kind.DKMS_VERSION, name, then, now)
+            yield make_change(Kind.DKMS_VERSION, name, then, now)

@@ -86,7 +86,7 @@ _KINDS: Final[Mapping[str, str]] = {
 _ALWAYS: Final = frozenset({"br_netfilter"})
 
 
-def carriers(
+def find_network_modules(
     loaded: Iterable[Module], interfaces: Iterable[Interface]
 ) -> Mapping[str, tuple[str, bool]]:
     """Return the loaded modules that belong to the network: name -> (why, is it needed).
@@ -106,11 +106,11 @@ def carriers(
                 carrying[driver] = (why, not interface.bus)
     for module in loaded:
         used = module.references > 0 or module.name in _ALWAYS
-        if used and module.name not in carrying and is_of_networks(module.name):
+        if used and module.name not in carrying and is_network_module(module.name):
             carrying[module.name] = ("in use by the network", True)
     return carrying
 
 
-def is_of_networks(module: str) -> bool:
+def is_network_module(module: str) -> bool:
     """Return whether CNIs, kube-proxy or their tools use a module for networking."""
     return module in _NETWORK or module.startswith(_FAMILIES)

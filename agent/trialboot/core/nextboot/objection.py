@@ -14,7 +14,7 @@ _UNBOOTABLE: Final = frozenset(
 )
 
 
-def objection_of(row: Change) -> str:
+def objection_for_change(row: Change) -> str:
     """Return the objection that a change raises; empty if it raises none."""
     match row.kind:
         case kind if kind in _UNBOOTABLE and row.risk is Risk.DANGER:

@@ -4,14 +4,14 @@ from collections.abc import Iterator
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.formats.sbat import newer_level, revoked_by
+from trialboot.core.formats.sbat import newer_level, why_revoked
 from trialboot.core.nextboot.boot_programs import (
     BootProgram,
     BootPrograms,
     GrubModules,
     SignedKernels,
 )
-from trialboot.core.nextboot.change import Change, Kind, change
+from trialboot.core.nextboot.change import Change, Kind, make_change
 from trialboot.core.words import Risk
 
 _NO_WAY_BACK: Final = "the known-good needs it too"
@@ -25,37 +25,42 @@ def program_changes(then: BootPrograms | Unknown, now: BootPrograms | Unknown) -
     if isinstance(now, Unknown) or then == now:
         return
     before = {} if isinstance(then, Unknown) else {each.place: each for each in then.programs}
-    broken = [*_gone(then, now), *_damaged(now), *_revoked(now), *_misfits(then, now)]
+    broken = [
+        *_missing_program_changes(then, now),
+        *_damaged_program_changes(now),
+        *_revoked_program_changes(now),
+        *_grub_mismatch_changes(then, now),
+    ]
     yield from broken
     reported = {row.subject for row in broken}
     for program in now.programs:
-        old, name = before.get(program.place), _name_of(program)
+        old, name = before.get(program.place), _display_name(program)
         if old and old.content != program.content and name not in reported:
-            yield _replaced(old, program)
+            yield _replaced_program_change(old, program)
 
 
-def kernel_refused(kernels: SignedKernels | None, release: str) -> Iterator[Change]:
+def unsigned_kernel_changes(kernels: SignedKernels | None, release: str) -> Iterator[Change]:
     """Yield a danger if the next kernel has no signature, unless none is required (None)."""
     if kernels and kernels.running and not kernels.following:
         why = "Secure Boot does not start it: install the signed package of this kernel"
         what = (f"image of {release}", "signed", "not signed")
-        yield change(Kind.KERNEL_UNSIGNED, *what, Risk.DANGER, why)
+        yield make_change(Kind.KERNEL_UNSIGNED, *what, Risk.DANGER, why)
 
 
-def _name_of(program: BootProgram) -> str:
+def _display_name(program: BootProgram) -> str:
     """Return a program's display name: `GRUB on DISK`, or the path of its file."""
-    return f"GRUB on {program.place}" if program.is_on_disk else program.place
+    return f"GRUB on {program.place}" if program.is_in_boot_sectors else program.place
 
 
-def _replaced(old: BootProgram, new: BootProgram) -> Change:
+def _replaced_program_change(old: BootProgram, new: BootProgram) -> Change:
     versions = (old.version, new.version)
     has_versions = all(versions) and old.version != new.version
     why = "it starts before any trial: trialboot cannot undo it"
     what = versions if has_versions else ("as before", "replaced")
-    return change(Kind.LOADER_REPLACED, _name_of(new), *what, why=why)
+    return make_change(Kind.LOADER_REPLACED, _display_name(new), *what, why=why)
 
 
-def _gone(then: BootPrograms | Unknown, now: BootPrograms) -> Iterator[Change]:
+def _missing_program_changes(then: BootPrograms | Unknown, now: BootPrograms) -> Iterator[Change]:
     """Yield each GRUB that is gone: a boot sector was overwritten, or a file removed.
 
     If no file is left, the ESP may only be unmounted. If GRUB's modules are gone, the host may
@@ -66,43 +71,45 @@ def _gone(then: BootPrograms | Unknown, now: BootPrograms) -> Iterator[Change]:
     left = {program.place for program in now.programs}
     for program in then.programs:
         # A missing file counts only if the first program remains: otherwise the chain is unknown.
-        is_certain = not left if program.is_on_disk else then.programs[0].place in left
-        if program.place not in left and (is_certain or program.is_on_disk):
-            why = f"{_NO_WAY_BACK}: run «{_installer(program, now.modules)}»"
+        is_certain = not left if program.is_in_boot_sectors else then.programs[0].place in left
+        if program.place not in left and (is_certain or program.is_in_boot_sectors):
+            why = f"{_NO_WAY_BACK}: run «{_grub_install_command(program, now.modules)}»"
             risk = Risk.DANGER if is_certain else Risk.CAUTION
-            yield change(Kind.LOADER_DAMAGED, _name_of(program), "there", "gone", risk, why)
+            yield make_change(
+                Kind.LOADER_DAMAGED, _display_name(program), "there", "gone", risk, why
+            )
 
 
-def _damaged(now: BootPrograms) -> Iterator[Change]:
+def _damaged_program_changes(now: BootPrograms) -> Iterator[Change]:
     for program in now.programs:
         if program.damage:
-            installer = _installer(program, now.modules)
+            installer = _grub_install_command(program, now.modules)
             why = f"{_NO_WAY_BACK}: make room on its partition, and run «{installer}»"
             what = (program.place, "whole", program.damage)
-            yield change(Kind.LOADER_DAMAGED, *what, Risk.DANGER, why)
+            yield make_change(Kind.LOADER_DAMAGED, *what, Risk.DANGER, why)
 
 
-def _revoked(now: BootPrograms) -> Iterator[Change]:
+def _revoked_program_changes(now: BootPrograms) -> Iterator[Change]:
     """Yield each program that shim will refuse, by the level that applies when it starts."""
     if not now.is_verified:
         return
     level = now.revoked
     for program in now.programs:
         # shim does not set a level that would revoke itself.
-        if program.revokes and not revoked_by(program.revokes, program.generations):
+        if program.revokes and not why_revoked(program.revokes, program.generations):
             level = newer_level(level, program.revokes)
     for program in now.programs:
-        if refused := revoked_by(level, program.generations):
-            installer = _installer(program, now.modules)
+        if refused := why_revoked(level, program.generations):
+            installer = _grub_install_command(program, now.modules)
             why = f"{_NO_WAY_BACK}: update the signed GRUB and shim, and run «{installer}»"
             what = (program.place, "accepted", f"revoked ({refused})")
-            yield change(Kind.LOADER_REVOKED, *what, Risk.DANGER, why)
+            yield make_change(Kind.LOADER_REVOKED, *what, Risk.DANGER, why)
 
 
 # --- GRUB and its modules -----------------------------------------------------------------------
 
 
-def _misfits(then: BootPrograms | Unknown, now: BootPrograms) -> Iterator[Change]:
+def _grub_mismatch_changes(then: BootPrograms | Unknown, now: BootPrograms) -> Iterator[Change]:
     """Yield each GRUB from a different build than its modules: most such pairs show no menu.
 
     It is unknown which disk a BIOS starts, so failure is certain only if no GRUB matches.
@@ -111,20 +118,25 @@ def _misfits(then: BootPrograms | Unknown, now: BootPrograms) -> Iterator[Change
     if modules is None:
         return
     loading = [program for program in now.programs if program.build]
-    misfits = [program for program in loading if not _fits(program, modules, then)]
+    misfits = [program for program in loading if not _matches_grub_modules(program, modules, then)]
     is_certain = len(misfits) == len(loading)
     for program in misfits:
-        why = f"most such pairs stop before the menu: run «{_installer(program, modules)}»"
+        why = (
+            "most such pairs stop before the menu: run "
+            f"«{_grub_install_command(program, modules)}»"
+        )
         what = (
-            _name_of(program),
+            _display_name(program),
             "of the build of its modules",
             "of another build than its modules",
         )
         risk = Risk.DANGER if is_certain else Risk.CAUTION
-        yield change(Kind.GRUB_MISFIT, *what, risk, why)
+        yield make_change(Kind.GRUB_MISFIT, *what, risk, why)
 
 
-def _fits(program: BootProgram, modules: GrubModules, then: BootPrograms | Unknown) -> bool:
+def _matches_grub_modules(
+    program: BootProgram, modules: GrubModules, then: BootPrograms | Unknown
+) -> bool:
     if program.build == modules.build:
         return True
     if isinstance(then, Unknown) or then.modules is None:
@@ -136,8 +148,8 @@ def _fits(program: BootProgram, modules: GrubModules, then: BootPrograms | Unkno
     return is_proven if modules.build else is_proven or not had_it
 
 
-def _installer(program: BootProgram, modules: GrubModules | None) -> str:
+def _grub_install_command(program: BootProgram, modules: GrubModules | None) -> str:
     """Return the command that reinstalls GRUB: some distributions call it grub2-install."""
     is_grub2 = modules is not None and modules.folder.startswith("/boot/grub2/")
     name = "grub2-install" if is_grub2 else "grub-install"
-    return f"{name} {program.place}" if program.is_on_disk else name
+    return f"{name} {program.place}" if program.is_in_boot_sectors else name

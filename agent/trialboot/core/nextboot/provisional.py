@@ -4,7 +4,7 @@ On a host that was updated since its boot, what runs is no longer on disk. If a 
 the running kernel with the present firmware, modules and initrd is the only way back from it.
 """
 
-from trialboot.core.nextboot.compare import changes, objections
+from trialboot.core.nextboot.compare import list_boot_changes, list_objections
 from trialboot.core.nextboot.snapshot import BootDetail, Snapshot
 
 
@@ -18,4 +18,4 @@ def can_be_provisional(
     is_running_kernel = present.boot_set.release == release and present.build.startswith(build)
     if not build or not is_running_kernel or wanted.boot_set.release == release:
         return False
-    return not objections(changes(wanted, present, taken))
+    return not list_objections(list_boot_changes(wanted, present, taken))

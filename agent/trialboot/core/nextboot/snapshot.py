@@ -56,7 +56,7 @@ class BootDetail:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class OtherChanges:
+class FactsOutsideBootSet:
     """The facts outside the boot set and the snapshot that show changes of the next boot."""
 
     settings_then: tuple[Setting, ...] | Unknown = ()

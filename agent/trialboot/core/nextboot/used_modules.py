@@ -41,19 +41,19 @@ class UsedModule:
     """The date as `date.toordinal` counts it."""
 
 
-def file_name(module: Module) -> str:
+def module_name_in_tree(module: Module) -> str:
     """Return the name by which a module tree lists a loaded module."""
-    return name_of_module(module.path) or module.name
+    return module_name_from_path(module.path) or module.name
 
 
-def names_in_use(loaded: Iterable[Module]) -> frozenset[str]:
+def module_names_in_use(loaded: Iterable[Module]) -> frozenset[str]:
     """Return the modules that a mount, a device or a process holds, and the next boot must bring.
 
     One that only other modules hold is their library. One without a file was loaded by a pod,
     which builds it again for each kernel. A live patch is made for one kernel.
     """
     return frozenset(
-        file_name(module)
+        module_name_in_tree(module)
         for module in loaded
         if module.references > len(module.users)
         and module.path
@@ -62,17 +62,17 @@ def names_in_use(loaded: Iterable[Module]) -> frozenset[str]:
     )
 
 
-def updated(
+def update_used_modules(
     known: Iterable[UsedModule], loaded: Iterable[Module], today: date
 ) -> tuple[UsedModule, ...]:
     """Return the modules in use today, and those used in the `KEPT_DAYS` before."""
     day = today.toordinal()
     # A day in the future was written by a wrong clock, or is read by one: it counts from now.
     days = {one.name: min(one.day, day) for one in known if day - one.day <= KEPT_DAYS}
-    days |= dict.fromkeys(names_in_use(loaded), day)
+    days |= dict.fromkeys(module_names_in_use(loaded), day)
     return tuple(UsedModule(name=name, day=days[name]) for name in sorted(days))
 
 
-def name_of_module(path: str) -> str:
+def module_name_from_path(path: str) -> str:
     """Return a module's name from the path of its file, which may be compressed."""
     return path.rpartition("/")[2].partition(".ko")[0].replace("-", "_")

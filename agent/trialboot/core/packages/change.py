@@ -22,7 +22,7 @@ Place = tuple[str, str]
 Version = tuple[Place, str]
 
 
-def difference(
+def diff_packages(
     before: tuple[Package, ...], after: tuple[Package, ...]
 ) -> tuple[PackageChange, ...]:
     """Return what changed between two states of the package database, sorted by name.
@@ -31,10 +31,10 @@ def difference(
     or added (dnf installs several kernels), each of them is a change.
     """
     old, new = ({((p.name, p.architecture), p.version) for p in side} for side in (before, after))
-    return _paired(old - new, new - old)
+    return _pair_into_changes(old - new, new - old)
 
 
-def combined(
+def merge_package_changes(
     first: tuple[PackageChange, ...] | Unknown, second: tuple[PackageChange, ...] | Unknown
 ) -> tuple[PackageChange, ...] | Unknown:
     """Merge two consecutive differences into one."""
@@ -42,41 +42,41 @@ def combined(
         return first
     if isinstance(second, Unknown):
         return second
-    gone, came = sides(first)
-    then_gone, then_came = sides(second)
-    return _paired(
+    gone, came = removed_and_added(first)
+    then_gone, then_came = removed_and_added(second)
+    return _pair_into_changes(
         (gone - then_came) | (then_gone - came), (came - then_gone) | (then_came - gone)
     )
 
 
-def sides(changes: tuple[PackageChange, ...]) -> tuple[set[Version], set[Version]]:
+def removed_and_added(changes: tuple[PackageChange, ...]) -> tuple[set[Version], set[Version]]:
     """Return the removed and the added versions."""
     gone = {((each.name, each.architecture), each.before) for each in changes if each.before}
     came = {((each.name, each.architecture), each.after) for each in changes if each.after}
     return gone, came
 
 
-def _paired(gone: set[Version], came: set[Version]) -> tuple[PackageChange, ...]:
-    before, after = _by_place(gone), _by_place(came)
+def _pair_into_changes(gone: set[Version], came: set[Version]) -> tuple[PackageChange, ...]:
+    before, after = _group_by_package(gone), _group_by_package(came)
     rows: list[PackageChange] = []
     for place in before.keys() | after.keys():
         old, new = before.get(place, ()), after.get(place, ())
         if len(old) == len(new) == 1:
-            rows.append(_change(place, old[0], new[0]))
+            rows.append(_make_change(place, old[0], new[0]))
         else:
-            rows += [_change(place, version, "") for version in old]
-            rows += [_change(place, "", version) for version in new]
+            rows += [_make_change(place, version, "") for version in old]
+            rows += [_make_change(place, "", version) for version in new]
     return tuple(sorted(rows))
 
 
-def _by_place(versions: set[Version]) -> dict[Place, tuple[str, ...]]:
+def _group_by_package(versions: set[Version]) -> dict[Place, tuple[str, ...]]:
     by_place: dict[Place, tuple[str, ...]] = {}
     for place, version in versions:
         by_place[place] = (*by_place.get(place, ()), version)
     return by_place
 
 
-def _change(place: Place, before: str, after: str) -> PackageChange:
+def _make_change(place: Place, before: str, after: str) -> PackageChange:
     return PackageChange(name=place[0], architecture=place[1], before=before, after=after)
 
 
@@ -99,7 +99,7 @@ with the same meaning in Python and POSIX awk: `make renew` copies them to the h
 _BOOT_PACKAGES: Final = regex(f"^({'|'.join(BOOT_PACKAGES)})$")
 
 
-def touches_boot(names: Iterable[str]) -> bool:
+def has_boot_package(names: Iterable[str]) -> bool:
     """Return whether any of these packages is one of the `BOOT_PACKAGES`.
 
     An architecture after a name (`linux-image-amd64:amd64`) is ignored.
@@ -107,7 +107,9 @@ def touches_boot(names: Iterable[str]) -> bool:
     return any(_BOOT_PACKAGES.match(name.partition(":")[0]) for name in names)
 
 
-def most_relevant(changes: tuple[PackageChange, ...], most: int) -> tuple[PackageChange, ...]:
+def most_relevant_changes(
+    changes: tuple[PackageChange, ...], most: int
+) -> tuple[PackageChange, ...]:
     """Return up to `most` changes, sorted by name. Changes to boot packages are preferred."""
-    by_relevance = sorted(changes, key=lambda each: (not touches_boot((each.name,)), each))
+    by_relevance = sorted(changes, key=lambda each: (not has_boot_package((each.name,)), each))
     return tuple(sorted(by_relevance[:most]))

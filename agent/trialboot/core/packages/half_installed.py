@@ -21,19 +21,19 @@ class HalfInstalled:
     """The command that completes their installation."""
 
 
-def half_installed(condition: Condition) -> tuple[HalfInstalled, ...]:
+def list_half_installed(condition: Condition) -> tuple[HalfInstalled, ...]:
     """Return what is only half installed: a row for each command that is needed.
 
     A part of the condition that could not be read is ignored.
     """
-    return tuple(_rows(condition))
+    return tuple(_iter_half_installed(condition))
 
 
-def _rows(condition: Condition) -> Iterator[HalfInstalled]:
+def _iter_half_installed(condition: Condition) -> Iterator[HalfInstalled]:
     packages = condition.half_done if isinstance(condition.half_done, tuple) else ()
     cut_short = [each for each in packages if each.state == _CUT_SHORT]
     others = [each for each in packages if each.state != _CUT_SHORT]
-    to_configure = [_describe(others)] if others else []
+    to_configure = [_describe_states(others)] if others else []
     if isinstance(condition.updates, tuple) and condition.updates:
         # apt installs nothing until this is fixed.
         to_configure.append("dpkg was interrupted while updating its database")
@@ -42,14 +42,14 @@ def _rows(condition: Condition) -> Iterator[HalfInstalled]:
     if cut_short:
         names = " ".join(each.name for each in cut_short)
         command = f"apt-get install --reinstall {names}"
-        yield HalfInstalled(what=_describe(cut_short), command=command)
+        yield HalfInstalled(what=_describe_states(cut_short), command=command)
     if isinstance(condition.unfinished, tuple):
         for run in condition.unfinished:
             # «history redo» does nothing if the files exist, and scripts may not have run.
             yield HalfInstalled(what=run, command="dnf reinstall PACKAGE")
 
 
-def _describe(packages: Iterable[HalfDone]) -> str:
+def _describe_states(packages: Iterable[HalfDone]) -> str:
     states = [f"{each.name} is {each.state}" for each in packages]
     more = len(states) - _MAX_NAMES
     return ", ".join(states[:_MAX_NAMES]) + (f" and {more} more" if more > 0 else "")

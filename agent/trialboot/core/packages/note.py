@@ -22,7 +22,7 @@ NOBODY: Final = Leader(pid=0, name="")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Note:
+class HookNote:
     """The note of one hook. The event is `begin` or `end`, prefixed by `dpkg-` for bare dpkg."""
 
     event: str
@@ -71,7 +71,7 @@ _MANAGERS: Final[Mapping[str, str]] = {
 _SHELLS: Final = frozenset({"sh", "dash", "bash", "busybox"})
 
 
-def leader_of(note: Note) -> Leader:
+def find_leader_process(note: HookNote) -> Leader:
     """Return the leader of the run that a note belongs to.
 
     It is the topmost ancestor with the name of a package manager. A program that uses a package
@@ -86,8 +86,8 @@ def leader_of(note: Note) -> Leader:
     return [NOBODY, *forks][-1]
 
 
-def manager_of(note: Note) -> str:
+def package_manager_name(note: HookNote) -> str:
     """Return the name by which people know the package manager of a run."""
-    leader = leader_of(note)
+    leader = find_leader_process(note)
     by_event = "dpkg" if note.event.startswith("dpkg-") else "apt"
     return _MANAGERS.get(leader.name, leader.name or by_event)

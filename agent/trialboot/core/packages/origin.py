@@ -10,7 +10,7 @@ from typing import Final
 
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
-from trialboot.core.packages.change import PackageChange, combined, touches_boot
+from trialboot.core.packages.change import PackageChange, has_boot_package, merge_package_changes
 from trialboot.core.packages.transaction import Journal, Transaction
 from trialboot.core.regex import regex
 from trialboot.core.timestamp import Timestamp
@@ -38,7 +38,7 @@ _WAIT: Final = "nothing: the next kernel is tried when it is installed"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Brought:
+class BootSetOrigin:
     """The run of a package manager that brought a boot set."""
 
     run: Transaction
@@ -50,9 +50,9 @@ class Brought:
     """The command that prevents the update from being installed again; empty if there is none."""
 
 
-def brought_by(
+def find_boot_set_origin(
     journal: Journal, release: str, until: Timestamp, *, new_kernel: bool
-) -> Brought | None:
+) -> BootSetOrigin | None:
     """Return the last run before `until` that changed what boots; None if none is known.
 
     With a new kernel it is the run that installed the kernel, regardless of later runs. A
@@ -67,26 +67,32 @@ def brought_by(
         return None
     if new_kernel:
         for run, rows in runs:
-            if kernels := [row for row in rows if row.after and _is_kernel(row, release)]:
-                return _for_kernel(run, kernels, release)
+            if kernels := [
+                row for row in rows if row.after and _is_package_of_kernel(row, release)
+            ]:
+                return _origin_with_kernel_advice(run, kernels, release)
     run, rows = runs[0]
     parts = [row for row in rows if _KERNEL_PART.fullmatch(row.name)]
     if parts and all(row.before and row.after for row in parts):
-        return Brought(run=run)  # replaced in place: a rebuild, or a board's only kernel package
-    return None if new_kernel else _for_others(run, rows)
+        return BootSetOrigin(
+            run=run
+        )  # replaced in place: a rebuild, or a board's only kernel package
+    return None if new_kernel else _origin_with_generic_advice(run, rows)
 
 
-def others_changed(
+def non_boot_package_changes(
     journal: Journal, since: Timestamp, until: Timestamp
 ) -> tuple[PackageChange, ...] | Unknown:
     """Return a period's package changes that a rollback leaves, the likeliest causes first."""
     rows: tuple[PackageChange, ...] | Unknown = ()
     for run in journal:
         if since <= run.time <= until:
-            rows = combined(rows, run.changes)
+            rows = merge_package_changes(rows, run.changes)
     if isinstance(rows, Unknown):
         return rows
-    others = (r for r in rows if not touches_boot((r.name,)) and not _WITH_KERNEL.match(r.name))
+    others = (
+        r for r in rows if not has_boot_package((r.name,)) and not _WITH_KERNEL.match(r.name)
+    )
     return tuple(sorted(others, key=lambda row: not _NODE_PACKAGES.match(row.name)))
 
 
@@ -95,15 +101,15 @@ def is_metapackage(name: str) -> bool:
     return bool(_METAPACKAGE.fullmatch(name))
 
 
-def _changes(run: Transaction) -> tuple[PackageChange, ...]:
+def _known_changes(run: Transaction) -> tuple[PackageChange, ...]:
     return run.changes if isinstance(run.changes, tuple) else ()
 
 
 def _boot_changes(run: Transaction) -> list[PackageChange]:
-    return [row for row in _changes(run) if touches_boot((row.name,))]
+    return [row for row in _known_changes(run) if has_boot_package((row.name,))]
 
 
-def _is_kernel(row: PackageChange, release: str) -> bool:
+def _is_package_of_kernel(row: PackageChange, release: str) -> bool:
     if not _KERNEL_PART.fullmatch(row.name):
         return False
     if row.architecture in _RPM_ARCHITECTURES:
@@ -112,35 +118,37 @@ def _is_kernel(row: PackageChange, release: str) -> bool:
     return release in row.name
 
 
-def _for_kernel(run: Transaction, kernels: Sequence[PackageChange], release: str) -> Brought:
+def _origin_with_kernel_advice(
+    run: Transaction, kernels: Sequence[PackageChange], release: str
+) -> BootSetOrigin:
     """Return the advice for a new kernel, which `kernels` have installed."""
     if kernels[0].architecture in _RPM_ARCHITECTURES:
         # `before` is the oldest kernel, which installonly_limit has removed: it stays removed.
-        return Brought(run=run, undo=_remove_by_dnf(kernels))
-    changes = _changes(run)
+        return BootSetOrigin(run=run, undo=_dnf_remove_command(kernels))
+    changes = _known_changes(run)
     if any(r.after and is_metapackage(r.name) and r not in kernels for r in changes):
-        return Brought(run=run)
+        return BootSetOrigin(run=run)
     # It may sort above all later kernels. Unlike apt, dpkg never removes more than it is told.
     undo = f"dpkg --remove {' '.join(r.name for r in changes if r.after and release in r.name)}"
     advice = f"«{undo}» removes this kernel, which came without a metapackage"
-    return Brought(run=run, advice=advice, undo=undo)
+    return BootSetOrigin(run=run, advice=advice, undo=undo)
 
 
-def _for_others(run: Transaction, rows: Sequence[PackageChange]) -> Brought:
+def _origin_with_generic_advice(run: Transaction, rows: Sequence[PackageChange]) -> BootSetOrigin:
     """Return the advice for firmware, microcode and the like, which later kernels boot with."""
     if any(_KERNEL_PART.fullmatch(row.name) for row in rows):
         # A kernel of the same run may need the new versions, and would be removed without them.
-        return Brought(run=run, advice="install a newer version of what failed")
+        return BootSetOrigin(run=run, advice="install a newer version of what failed")
     if rows[0].architecture in _RPM_ARCHITECTURES:
-        undo, hold = _undo_by_dnf(rows), ""
+        undo, hold = _dnf_undo_command(rows), ""
     else:
         upgraded = " ".join(row.name for row in rows if row.before and row.after)
-        undo, hold = _undo_by_apt(rows), upgraded and f"apt-mark hold {upgraded}"
+        undo, hold = _apt_undo_command(rows), upgraded and f"apt-mark hold {upgraded}"
     advice = f"«{undo}» undoes the update, or wait for a newer one"
-    return Brought(run=run, advice=advice, undo=undo, hold=hold)
+    return BootSetOrigin(run=run, advice=advice, undo=undo, hold=hold)
 
 
-def _undo_by_apt(rows: Sequence[PackageChange]) -> str:
+def _apt_undo_command(rows: Sequence[PackageChange]) -> str:
     new = [row.name for row in rows if not row.before]
     if len(new) == len(rows):
         return f"apt-get remove {' '.join(new)}"
@@ -148,11 +156,11 @@ def _undo_by_apt(rows: Sequence[PackageChange]) -> str:
     return f"apt-get install --allow-downgrades {' '.join([*old, *(f'{name}-' for name in new)])}"
 
 
-def _undo_by_dnf(rows: Sequence[PackageChange]) -> str:
+def _dnf_undo_command(rows: Sequence[PackageChange]) -> str:
     # «install» also downgrades, and unlike «downgrade» it restores a removed package.
     old = " ".join(f"{row.name}-{row.before}" for row in rows if row.before)
-    return f"dnf install {old}" if old else _remove_by_dnf(rows)
+    return f"dnf install {old}" if old else _dnf_remove_command(rows)
 
 
-def _remove_by_dnf(rows: Sequence[PackageChange]) -> str:
+def _dnf_remove_command(rows: Sequence[PackageChange]) -> str:
     return f"dnf remove {' '.join(f'{row.name}-{row.after}' for row in rows)}"

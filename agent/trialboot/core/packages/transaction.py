@@ -111,7 +111,7 @@ Journal = tuple[Transaction, ...]
 """All transactions that are remembered, the newest last."""
 
 
-def under_way(journal: Journal) -> Transaction | None:
+def find_open_transaction(journal: Journal) -> Transaction | None:
     """Return the open transaction, if there is one."""
     return next((each for each in journal if each.state is State.OPEN), None)
 
@@ -129,7 +129,7 @@ def changed_count(transaction: Transaction) -> int | None:
 _MAX_COMMAND_LENGTH: Final = 120
 
 
-def describe(transaction: Transaction) -> str:
+def describe_transaction(transaction: Transaction) -> str:
     """Return one line: manager, command, user, number of packages, how it ended and why."""
     command, user = transaction.command, transaction.user
     if len(command) > _MAX_COMMAND_LENGTH:
@@ -137,18 +137,18 @@ def describe(transaction: Transaction) -> str:
     origin = ", ".join(part for part in (command, f"by {user}" if user else "") if part)
     manager = f"{transaction.manager} ({origin})" if origin else transaction.manager
     why = f": {transaction.why}" if transaction.why else ""
-    line = f"{manager}: {_amount(transaction)}, {transaction.state}{why}"
+    line = f"{manager}: {_describe_package_count(transaction)}, {transaction.state}{why}"
     return "".join(letter if letter.isprintable() else " " for letter in line)
 
 
-def _amount(transaction: Transaction) -> str:
+def _describe_package_count(transaction: Transaction) -> str:
     changes = transaction.changes
     if isinstance(changes, Unknown):
         return f"what it changed is not known ({changes.why})"
     if transaction.state is State.OPEN:
-        return f"{_packages(len(transaction.planned))} planned"
-    return f"{_packages(changed_count(transaction) or 0)} changed"
+        return f"{_format_package_count(len(transaction.planned))} planned"
+    return f"{_format_package_count(changed_count(transaction) or 0)} changed"
 
 
-def _packages(number: int) -> str:
+def _format_package_count(number: int) -> str:
     return "1 package" if number == 1 else f"{number} packages"

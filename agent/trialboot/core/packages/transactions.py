@@ -11,9 +11,19 @@ from itertools import count
 from typing import Final
 
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.packages.change import PackageChange, combined, most_relevant, sides
-from trialboot.core.packages.half_installed import half_installed
-from trialboot.core.packages.note import NOBODY, Note, leader_of, manager_of
+from trialboot.core.packages.change import (
+    PackageChange,
+    merge_package_changes,
+    most_relevant_changes,
+    removed_and_added,
+)
+from trialboot.core.packages.half_installed import list_half_installed
+from trialboot.core.packages.note import (
+    NOBODY,
+    HookNote,
+    find_leader_process,
+    package_manager_name,
+)
 from trialboot.core.packages.transaction import (
     NO_REPORT,
     ClockReading,
@@ -41,11 +51,13 @@ MAX_TEXT: Final = 1000
 
 
 def leaders_to_check(
-    journal: Journal, notes: Iterable[Note] = ()
+    journal: Journal, notes: Iterable[HookNote] = ()
 ) -> tuple[tuple[int, float], ...]:
     """Return the leaders that may have died: the pid, and the uptime at which each was seen."""
     seen = {each.leader.pid: each.heard[0] for each in journal if each.state is State.OPEN}
-    seen |= {leader_of(note).pid: note.at for note in notes if _is_about_a_run(note)}
+    seen |= {
+        find_leader_process(note).pid: note.at for note in notes if _is_begin_or_end_note(note)
+    }
     return tuple(sorted((pid, at) for pid, at in seen.items() if pid))
 
 
@@ -57,7 +69,7 @@ _ENDS: Final = frozenset({"end", "dpkg-end"})
 
 def add_notes(
     journal: Journal,
-    notes: Sequence[Note],
+    notes: Sequence[HookNote],
     *,
     boot: BootId,
     uptime: float,
@@ -72,54 +84,58 @@ def add_notes(
     from kernel hooks and triggers, change nothing; they only show when to take a snapshot.
     """
     for note in notes:
-        if _is_about_a_run(note) and not _is_known(journal, note):
+        if _is_begin_or_end_note(note) and not _is_note_already_added(journal, note):
             begins = note.event in _BEGINS
-            journal = _begin(journal, note, alive) if begins else _end(journal, note)
-    return _bounded(_checked(journal, boot, uptime, alive, locked=locked))
+            journal = (
+                _apply_begin_note(journal, note, alive)
+                if begins
+                else _apply_end_note(journal, note)
+            )
+    return _trim_journal(_interrupt_dead_transactions(journal, boot, uptime, alive, locked=locked))
 
 
-def _is_about_a_run(note: Note) -> bool:
+def _is_begin_or_end_note(note: HookNote) -> bool:
     is_inside = note.action == "trigger" or note.action.startswith("kernel:")
     return note.whole and not is_inside and note.event in _BEGINS | _ENDS
 
 
-def _is_known(journal: Journal, note: Note) -> bool:
+def _is_note_already_added(journal: Journal, note: HookNote) -> bool:
     """Return whether a note was added before: the daemon may have died before it deleted it."""
-    last = _last_of(journal, note)
+    last = _last_transaction_for(journal, note)
     return last is not None and note.pid > 0 and (note.at, note.pid) <= last.heard
 
 
-def _last_of(journal: Journal, note: Note) -> Transaction | None:
-    leader = leader_of(note)
+def _last_transaction_for(journal: Journal, note: HookNote) -> Transaction | None:
+    leader = find_leader_process(note)
     own = (each for each in reversed(journal) if (each.boot, each.leader) == (note.boot, leader))
     return next(own, None)
 
 
-def _begin(journal: Journal, note: Note, alive: frozenset[int]) -> Journal:
-    last = _last_of(journal, note)
-    if last is not None and last.state is State.OPEN and _is_the_same_step(last, note):
-        return _replaced(journal, last, _with_note(last, note))
-    if journal and _continues(journal[-1], note):
-        before, newest = journal[:-1], _reopened(journal[-1], note)
+def _apply_begin_note(journal: Journal, note: HookNote, alive: frozenset[int]) -> Journal:
+    last = _last_transaction_for(journal, note)
+    if last is not None and last.state is State.OPEN and _is_duplicate_begin(last, note):
+        return _replace_transaction(journal, last, _mark_note_seen(last, note))
+    if journal and _continues_transaction(journal[-1], note):
+        before, newest = journal[:-1], _reopen_transaction(journal[-1], note)
     else:
-        before, newest = journal, _opened(journal, note)
+        before, newest = journal, _open_transaction(journal, note)
     # Even if the newest transaction continues, an earlier one without an end note may be open.
-    return (*(_superseded(each, note, alive) for each in before), newest)
+    return (*(_supersede_if_open(each, note, alive) for each in before), newest)
 
 
-def _reopened(last: Transaction, note: Note) -> Transaction:
+def _reopen_transaction(last: Transaction, note: HookNote) -> Transaction:
     return replace(
-        _with_note(last, note),
+        _mark_note_seen(last, note),
         state=State.OPEN,
         why="",
         cycles=last.cycles + 1,
-        planned=_planned(last.planned, note),
+        planned=_add_planned_packages(last.planned, note),
         frontend=not note.event.startswith("dpkg-"),
         settled=False,
     )
 
 
-def _is_the_same_step(last: Transaction, note: Note) -> bool:
+def _is_duplicate_begin(last: Transaction, note: HookNote) -> bool:
     """Return whether a note repeats the beginning of the last one.
 
     aptitude releases its lock, so each of its dpkg runs reports itself as a bare dpkg.
@@ -128,74 +144,76 @@ def _is_the_same_step(last: Transaction, note: Note) -> bool:
     """
     if note.event == "dpkg-begin":
         return last.frontend
-    names = _planned((), note)
+    names = _add_planned_packages((), note)
     return bool(names) and set(names) <= set(last.planned) and note.at - last.heard[0] <= QUIET
 
 
-def _continues(last: Transaction, note: Note) -> bool:
+def _continues_transaction(last: Transaction, note: HookNote) -> bool:
     """Return whether a beginning is another cycle of the newest transaction, and not a new one."""
-    if (last.boot, last.leader) != (note.boot, leader_of(note)):
+    if (last.boot, last.leader) != (note.boot, find_leader_process(note)):
         return False
     if last.state is State.OPEN:
         return last.cycles > 1  # an aborted first step is superseded, a later one goes on
     return last.closed_at is not None and note.at - last.closed_at <= QUIET
 
 
-def _with_note(each: Transaction, note: Note) -> Transaction:
+def _mark_note_seen(each: Transaction, note: HookNote) -> Transaction:
     return replace(each, heard=(note.at, note.pid))
 
 
-def _replaced(journal: Journal, old: Transaction, new: Transaction) -> Journal:
+def _replace_transaction(journal: Journal, old: Transaction, new: Transaction) -> Journal:
     return tuple(new if each is old else each for each in journal)
 
 
-def _superseded(each: Transaction, note: Note, alive: frozenset[int]) -> Transaction:
+def _supersede_if_open(each: Transaction, note: HookNote, alive: frozenset[int]) -> Transaction:
     """End an open transaction when another one begins: the databases have only one writer."""
     if each.state is not State.OPEN:
         return each
-    if (each.boot, each.leader) == (note.boot, leader_of(note)):
+    if (each.boot, each.leader) == (note.boot, find_leader_process(note)):
         why = "it was stopped before it began to change anything, and restarted"
-    elif lost := _why_cut_off(each, note.boot, alive):
+    elif lost := _why_interrupted(each, note.boot, alive):
         return replace(each, state=State.INTERRUPTED, why=lost)
     else:
-        why = f"{manager_of(note)} began before it reported its end"
+        why = f"{package_manager_name(note)} began before it reported its end"
     return replace(each, state=State.SUPERSEDED, why=why)
 
 
-def _end(journal: Journal, note: Note) -> Journal:
-    last = _last_of(journal, note)
-    if last is None or not _may_end(last, note):
-        lone = _closed(_opened(journal, note), note)
+def _apply_end_note(journal: Journal, note: HookNote) -> Journal:
+    last = _last_transaction_for(journal, note)
+    if last is None or not _accepts_end_note(last, note):
+        lone = _close_transaction(_open_transaction(journal, note), note)
         return (*journal, replace(lone, why="its start was not reported"))
     is_inside = last.frontend and note.event == "dpkg-end" and last.state is State.OPEN
-    return _replaced(journal, last, _with_note(last, note) if is_inside else _closed(last, note))
+    return _replace_transaction(
+        journal, last, _mark_note_seen(last, note) if is_inside else _close_transaction(last, note)
+    )
 
 
-def _may_end(last: Transaction, note: Note) -> bool:
+def _accepts_end_note(last: Transaction, note: HookNote) -> bool:
     """Return whether an end note can be about a transaction, even if that has ended already."""
     if last.state is State.OPEN or last.closed_at is None:
         return True
     return note.at - last.closed_at <= QUIET
 
 
-def _closed(each: Transaction, note: Note) -> Transaction:
+def _close_transaction(each: Transaction, note: HookNote) -> Transaction:
     return replace(
-        _with_note(each, note), state=State.CLOSED, why="", closed_at=note.at, settled=False
+        _mark_note_seen(each, note), state=State.CLOSED, why="", closed_at=note.at, settled=False
     )
 
 
-def _opened(journal: Journal, note: Note) -> Transaction:
-    leader = leader_of(note)
+def _open_transaction(journal: Journal, note: HookNote) -> Transaction:
+    leader = find_leader_process(note)
     return Transaction(
         key=_new_key(journal, note.boot, note.at, leader.pid),
-        manager=manager_of(note),
+        manager=package_manager_name(note),
         boot=note.boot,
         leader=leader,
         opened_at=note.at,
         time=note.time,
         command=note.command,
         user=note.user,
-        planned=_planned((), note),
+        planned=_add_planned_packages((), note),
         frontend=not note.event.startswith("dpkg-"),
         heard=(note.at, note.pid),
     )
@@ -207,7 +225,7 @@ def _new_key(journal: Journal, boot: str, at: float, pid: int) -> str:
     return next(key for key in (f"{base}-{n}" for n in count(1)) if key not in taken)
 
 
-def _planned(before: tuple[str, ...], note: Note) -> tuple[str, ...]:
+def _add_planned_packages(before: tuple[str, ...], note: HookNote) -> tuple[str, ...]:
     """Add the names of a plan. Packages that are only configured belong to an earlier run."""
     steps = (line.split(maxsplit=8) for line in note.packages)
     names = [step[0] for step in steps if step and step[-1] != "**CONFIGURE**"]
@@ -217,7 +235,7 @@ def _planned(before: tuple[str, ...], note: Note) -> tuple[str, ...]:
 # --- transactions without an end note -----------------------------------------------------------
 
 
-def _checked(
+def _interrupt_dead_transactions(
     journal: Journal, boot: BootId, uptime: float, alive: frozenset[int], *, locked: bool
 ) -> Journal:
     """End transactions that are over without an end note, unless a database is still locked."""
@@ -225,7 +243,7 @@ def _checked(
     def checked(each: Transaction) -> Transaction:
         if each.state is not State.OPEN or (locked and each.boot == boot):
             return each
-        why = _why_cut_off(each, boot, alive)
+        why = _why_interrupted(each, boot, alive)
         if not why and uptime - each.heard[0] > SILENT:
             # The leader is unknown, or goes on running, such as aptitude or a management agent.
             why = "it never reported its end"
@@ -234,7 +252,7 @@ def _checked(
     return tuple(map(checked, journal))
 
 
-def _why_cut_off(each: Transaction, boot: str, alive: frozenset[int]) -> str:
+def _why_interrupted(each: Transaction, boot: str, alive: frozenset[int]) -> str:
     """Return what ended a transaction that has no end note; empty if it may still be running."""
     if each.boot != boot:
         return "power loss or reset"
@@ -262,19 +280,19 @@ def reconcile(
     their own, with the manager `NO_REPORT`. The same changes are added only once, so the journal
     may be stored before the package list that the next difference is computed from.
     """
-    journal = _checked(journal, now.boot, now.uptime, alive, locked=locked)
+    journal = _interrupt_dead_transactions(journal, now.boot, now.uptime, alive, locked=locked)
     if not journal or journal[-1].settled:
-        if isinstance(changes, Unknown) or not changes or _has_changes(journal, changes):
+        if isinstance(changes, Unknown) or not changes or _has_recorded_changes(journal, changes):
             return journal
-        journal = (*journal, _without_notes(journal, now))
+        journal = (*journal, _new_unreported_transaction(journal, now))
     last = _with_changes(journal[-1], changes)
     if last.state is not State.OPEN:
-        last = _settled(last, condition)
-    return _bounded((*journal[:-1], last))
+        last = _finalize_transaction(last, condition)
+    return _trim_journal((*journal[:-1], last))
 
 
 def _with_changes(last: Transaction, changes: tuple[PackageChange, ...] | Unknown) -> Transaction:
-    whole, changed = combined(last.changes, changes), last.changed
+    whole, changed = merge_package_changes(last.changes, changes), last.changed
     if isinstance(whole, Unknown) or isinstance(last.changes, Unknown):
         changed = None
     elif changed is not None:
@@ -282,7 +300,7 @@ def _with_changes(last: Transaction, changes: tuple[PackageChange, ...] | Unknow
     return replace(last, changes=whole, changed=changed)
 
 
-def _has_changes(journal: Journal, changes: tuple[PackageChange, ...]) -> bool:
+def _has_recorded_changes(journal: Journal, changes: tuple[PackageChange, ...]) -> bool:
     """Return whether changes were added before: the daemon died before it stored the new list.
 
     If a package was installed and removed again in between, it has left no trace: then the changes
@@ -292,13 +310,13 @@ def _has_changes(journal: Journal, changes: tuple[PackageChange, ...]) -> bool:
     if isinstance(known, Unknown):
         return False
     if journal and journal[-1].changed is not None:
-        return bool(known) and most_relevant(changes, len(known)) == known
-    (known_gone, known_came), (gone, came) = sides(known), sides(changes)
+        return bool(known) and most_relevant_changes(changes, len(known)) == known
+    (known_gone, known_came), (gone, came) = removed_and_added(known), removed_and_added(changes)
     replaced = {place for place, _ in came}
     return came <= known_came and {row for row in gone if row[0] not in replaced} <= known_gone
 
 
-def _without_notes(journal: Journal, now: ClockReading) -> Transaction:
+def _new_unreported_transaction(journal: Journal, now: ClockReading) -> Transaction:
     return Transaction(
         key=_new_key(journal, now.boot, now.uptime, 0),
         manager=NO_REPORT,
@@ -310,9 +328,9 @@ def _without_notes(journal: Journal, now: ClockReading) -> Transaction:
     )
 
 
-def _settled(last: Transaction, condition: Condition) -> Transaction:
+def _finalize_transaction(last: Transaction, condition: Condition) -> Transaction:
     """Set the final state of a transaction that is over, with what apt has written about it."""
-    record = _record_of(last, condition)
+    record = _matching_apt_history(last, condition)
     if record is not None:
         command, user = record.command or last.command, record.user or last.user
         last = replace(last, command=command, user=user)
@@ -321,7 +339,7 @@ def _settled(last: Transaction, condition: Condition) -> Transaction:
         return last
     if record is not None and not record.end:
         return replace(last, state=State.INTERRUPTED, why="apt never logged its end")
-    broken = [row.what for row in half_installed(condition)]
+    broken = [row.what for row in list_half_installed(condition)]
     if record is not None and record.error:
         broken.append(f"apt says: {record.error}")
     if broken:
@@ -337,7 +355,7 @@ _WITH_HISTORY: Final = frozenset(
 )
 
 
-def _record_of(last: Transaction, condition: Condition) -> HistoryRecord | None:
+def _matching_apt_history(last: Transaction, condition: Condition) -> HistoryRecord | None:
     """Return apt's last record if it is about this transaction: not older, and not bare dpkg."""
     record = condition.history
     if not isinstance(record, HistoryRecord) or last.manager not in _WITH_HISTORY:
@@ -348,7 +366,7 @@ def _record_of(last: Transaction, condition: Condition) -> HistoryRecord | None:
 # --- limits -------------------------------------------------------------------------------------
 
 
-def _bounded(journal: Iterable[Transaction]) -> Journal:
+def _trim_journal(journal: Iterable[Transaction]) -> Journal:
     """Return the newest transactions. Beyond `ROWS`, older ones keep only a count of changes."""
     kept: list[Transaction] = []
     room = ROWS
@@ -360,22 +378,22 @@ def _bounded(journal: Iterable[Transaction]) -> Journal:
             why=each.why[:MAX_TEXT],
         )
         if not kept:
-            short = _with_fewer_changes(short, ROWS - len(short.planned))
-        if _rows(short) > room:
-            short, room = _with_fewer_changes(replace(short, planned=()), 0), 0
-        room -= _rows(short)
+            short = _truncate_changes(short, ROWS - len(short.planned))
+        if _count_rows(short) > room:
+            short, room = _truncate_changes(replace(short, planned=()), 0), 0
+        room -= _count_rows(short)
         kept.append(short)
     return tuple(reversed(kept))
 
 
-def _rows(each: Transaction) -> int:
+def _count_rows(each: Transaction) -> int:
     changes = 0 if isinstance(each.changes, Unknown) else len(each.changes)
     return len(each.planned) + changes
 
 
-def _with_fewer_changes(each: Transaction, most: int) -> Transaction:
+def _truncate_changes(each: Transaction, most: int) -> Transaction:
     """Keep the most relevant changes, and how many there were."""
     if isinstance(each.changes, Unknown) or len(each.changes) <= most:
         return each
-    relevant = most_relevant(each.changes, most)
+    relevant = most_relevant_changes(each.changes, most)
     return replace(each, changes=relevant, changed=changed_count(each))

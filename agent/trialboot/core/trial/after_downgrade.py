@@ -4,21 +4,15 @@ from dataclasses import replace
 
 from trialboot.core.facts import BootId
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.values import (
-    NO_BOOT,
-    Decision,
-    Trial,
-    with_story,
-    without_candidate,
-)
+from trialboot.core.trial.values import NO_BOOT, Decision, Trial, with_log_entry, without_candidate
 
 
-def only_reports(trial: Trial) -> bool:
+def is_placeholder_record(trial: Trial) -> bool:
     """Return whether a record is only a placeholder for one that could not be read."""
     return bool(trial.report_only) and trial.known_good is None
 
 
-def recalled(older: Decision, at: Timestamp, boot: BootId) -> Decision:
+def restore_decision(older: Decision, at: Timestamp, boot: BootId) -> Decision:
     """Return the valid part of a decision that was set aside; `boot` is the running boot.
 
     In the boot in which it was made, all of it is valid, because trialboot has only reported
@@ -39,4 +33,4 @@ def recalled(older: Decision, at: Timestamp, boot: BootId) -> Decision:
         drill=None,
     )
     words = "restored the record that an older release could not read"
-    return Decision(trial=with_story(trial, at, words))
+    return Decision(trial=with_log_entry(trial, at, words))

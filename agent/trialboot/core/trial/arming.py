@@ -8,43 +8,43 @@ from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial import drill, guard
 from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce, Keep, PinKnownGood, Unpin
 from trialboot.core.trial.events import Seen, UnknownForLong
-from trialboot.core.trial.hold_expiry import without_ended_hold
+from trialboot.core.trial.hold_expiry import without_expired_hold
 from trialboot.core.trial.values import (
     Choice,
     Decision,
     Policy,
     Refused,
     Trial,
-    against_trial,
-    is_condemned,
-    is_cut_off,
-    is_ours,
+    is_failed_boot_set,
+    is_network_drill_active,
+    is_own_one_shot,
     is_same_choice,
-    obstacles_to,
-    standing_objections,
-    tell_cluster,
-    with_story,
+    make_node_update,
+    obstacles_and_objections,
+    remaining_objections,
+    trial_obstacles,
+    with_log_entry,
     without_candidate,
 )
-from trialboot.core.words import Phase, shown
+from trialboot.core.words import Phase, short_fingerprint
 
 
-def seen(trial: Trial, event: Seen, policy: Policy) -> Decision:
+def on_snapshot(trial: Trial, event: Seen, policy: Policy) -> Decision:
     """Decide what follows from what the host would boot next."""
     unknown = event.wanted.why if isinstance(event.wanted, Unknown) and policy.armed else ""
     trial = replace(trial, next_unknown=unknown)
-    trial = without_ended_hold(trial, event.at, clock_is_right=event.clock_is_right)
+    trial = without_expired_hold(trial, event.at, clock_is_right=event.clock_is_right)
     if not policy.armed:
-        return _given_back(_with_refusal(trial, event), event)
-    first = guard.lowered(trial, event, policy)
+        return _unpin_and_uncordon(_record_objections(trial, event), event)
+    first = guard.end_guard_or_probation(trial, event, policy)
     trial, good = first.trial, first.trial.known_good
     if good is None or not trial.pinned or first.todo:
-        return first  # after a guard's end the same snapshot counts again (`guard.seen_again`)
-    rest = _with_right_once(_seen_pinned(trial, event, good), event, good)
-    return rest if rest.todo else guard.raised(rest.trial, event)
+        return first  # the same snapshot then counts again: `guard.snapshot_after_guard_end`
+    rest = _reconcile_one_shot(_on_snapshot_pinned(trial, event, good), event, good)
+    return rest if rest.todo else guard.set_guard(rest.trial, event)
 
 
-def unknown_for_long(trial: Trial, event: UnknownForLong) -> Decision:
+def on_unknown_for_long(trial: Trial, event: UnknownForLong) -> Decision:
     """Unpin the boot loader of a host at rest that would otherwise stay on the known-good forever.
 
     It is pinned again after a sound verdict, once the wanted boot set is known.
@@ -57,38 +57,44 @@ def unknown_for_long(trial: Trial, event: UnknownForLong) -> Decision:
         f"for a day it was not known what this host itself boots next ({trial.next_unknown}): the "
         f"boot loader is its own again, and {good.release} is not the default any more"
     )
-    tell = tell_cluster(trial, event.at, "NextBootUnknown", words)
+    tell = make_node_update(trial, event.at, "NextBootUnknown", words)
     # The record says pinned until `Unpin` has been performed (see `giving_back`).
     return Decision(trial=replace(trial, drill=None), todo=(*forget, Unpin(), tell))
 
 
-def _seen_pinned(trial: Trial, event: Seen, good: BootSet) -> Decision:
-    if isinstance(event.wanted, Unknown) or trial.running is None or is_cut_off(trial):
+def _on_snapshot_pinned(trial: Trial, event: Seen, good: BootSet) -> Decision:
+    if (
+        isinstance(event.wanted, Unknown)
+        or trial.running is None
+        or is_network_drill_active(trial)
+    ):
         # A candidate may be running, or a drill: nothing is armed or disarmed meanwhile.
         return Decision(trial=trial)
     if trial.drill:
-        return _seen_before_drill(trial, event, event.wanted, good)
+        return _on_snapshot_before_drill(trial, event, event.wanted, good)
     match trial.phase:
         case Phase.STEADY | Phase.RECOVERED:
-            return _seen_at_rest(trial, event, event.wanted, good)
+            return _on_snapshot_at_rest(trial, event, event.wanted, good)
         case Phase.ARMED:
-            return _seen_armed(trial, event, event.wanted, good)
+            return _on_snapshot_armed(trial, event, event.wanted, good)
         case Phase.TRIAL | Phase.CONDEMNED | Phase.STRANDED:
             return Decision(trial=trial)
 
 
-def _seen_before_drill(trial: Trial, event: Seen, wanted: Choice, good: BootSet) -> Decision:
+def _on_snapshot_before_drill(
+    trial: Trial, event: Seen, wanted: Choice, good: BootSet
+) -> Decision:
     """Prepare a drill, or call it off and decide as if there were none."""
     if once := _foreign_one_shot(trial, event):
         trial = replace(trial, drill=None)
-        words = f"the drill is called off: {_describe_foreign(once)}"
-        return _seen_at_rest(with_story(trial, event.at, words), event, wanted, good)
-    why = drill.why_call_off(trial, wanted, good)
+        words = f"the drill is called off: {_describe_foreign_one_shot(once)}"
+        return _on_snapshot_at_rest(with_log_entry(trial, event.at, words), event, wanted, good)
+    why = drill.why_cancel_drill(trial, wanted, good)
     if not why:
-        return drill.seen(trial, event, wanted, good)
-    off = drill.call_off(trial, event.at, why)
+        return drill.on_snapshot(trial, event, wanted, good)
+    off = drill.cancel_drill(trial, event.at, why)
     # The current one-shot belongs to the drill, and is deleted or replaced in any case.
-    after = _seen_at_rest(off.trial, replace(event, once=None), wanted, good)
+    after = _on_snapshot_at_rest(off.trial, replace(event, once=None), wanted, good)
     is_replaced = any(isinstance(action, BootOnce) for action in after.todo)
     return after if is_replaced else replace(after, todo=(*off.todo, *after.todo))
 
@@ -100,11 +106,11 @@ def _foreign_one_shot(trial: Trial, event: Seen | UnknownForLong) -> Choice | No
         return None
     as_wanted = isinstance(wanted, Choice) and is_same_choice(once, wanted)
     as_wanted |= trial.drill is not None and once.entry == trial.drill.entry
-    ours = as_wanted or is_ours(trial, once) or is_condemned(trial, once.boot_set)
+    ours = as_wanted or is_own_one_shot(trial, once) or is_failed_boot_set(trial, once.boot_set)
     return None if ours else once
 
 
-def _with_right_once(decision: Decision, event: Seen, good: BootSet) -> Decision:
+def _reconcile_one_shot(decision: Decision, event: Seen, good: BootSet) -> Decision:
     """Correct a one-shot that does not fit the decision; an operator's own one-shot stays.
 
     Without its one-shot a candidate is not booted, and would count as failed without a trial.
@@ -115,7 +121,7 @@ def _with_right_once(decision: Decision, event: Seen, good: BootSet) -> Decision
     candidate = trial.candidate if trial.phase is Phase.ARMED else None
     if candidate and trial.running is None:
         return decision  # the candidate may be running, and have consumed its one-shot
-    if isinstance(once, Choice) and is_condemned(trial, once.boot_set):
+    if isinstance(once, Choice) and is_failed_boot_set(trial, once.boot_set):
         words = (
             f"a one-shot led to {once.boot_set.release}, which has failed here: deleted "
             "(«trialboot retry» first)"
@@ -124,111 +130,118 @@ def _with_right_once(decision: Decision, event: Seen, good: BootSet) -> Decision
         words = f"the one-shot for {candidate.boot_set.release} was gone: set again"
     else:
         return decision
-    todo = _trial_actions(good, candidate) if candidate else (ForgetOnce(), *decision.todo)
-    return Decision(trial=with_story(trial, event.at, words), todo=todo)
+    todo = _arming_actions(good, candidate) if candidate else (ForgetOnce(), *decision.todo)
+    return Decision(trial=with_log_entry(trial, event.at, words), todo=todo)
 
 
-def _given_back(trial: Trial, event: Seen) -> Decision:
+def _unpin_and_uncordon(trial: Trial, event: Seen) -> Decision:
     """Undo the pin and the cordon in observe mode, in any phase."""
     if not trial.pinned and not trial.cordon:
         return Decision(trial=trial)
     forget = () if _foreign_one_shot(trial, event) else (ForgetOnce(),)
     unpinned = replace(without_candidate(trial), hold=None, drill=None)
     words = "observe mode: boot loader and cordon are the host's own again"
-    tell = tell_cluster(trial, event.at, "Observing", words)
+    tell = make_node_update(trial, event.at, "Observing", words)
     if trial.pinned:  # the record says so until `Unpin` has been performed (see `giving_back`)
         return Decision(trial=unpinned, todo=(*forget, Unpin(), tell))
-    return Decision(trial=with_story(unpinned, event.at, words), todo=(tell,))
+    return Decision(trial=with_log_entry(unpinned, event.at, words), todo=(tell,))
 
 
-def _with_refusal(trial: Trial, event: Seen) -> Trial:
+def _record_objections(trial: Trial, event: Seen) -> Trial:
     """Record the objections to the wanted boot set in observe mode, where it boots anyway."""
     if isinstance(event.wanted, Unknown):
         return trial
     # Obstacles only prevent trials, and there are none in observe mode.
     wanted = replace(event.wanted, obstacles=())
     if _is_refused(trial, wanted):
-        return _refuse(trial, event.at, wanted).trial
+        return _refuse_boot_set(trial, event.at, wanted).trial
     return replace(trial, refused=None)
 
 
-def _seen_at_rest(trial: Trial, event: Seen, wanted: Choice, good: BootSet) -> Decision:
+def _on_snapshot_at_rest(trial: Trial, event: Seen, wanted: Choice, good: BootSet) -> Decision:
     if wanted.boot_set.fingerprint == good.fingerprint:
         trial = replace(trial, refused=None)
         if trial.phase is Phase.RECOVERED:
             words = "the change that failed is gone from this host"
-            trial = with_story(without_candidate(trial), event.at, words)
+            trial = with_log_entry(without_candidate(trial), event.at, words)
         return Decision(trial=trial)
-    if trial.hold or is_condemned(trial, wanted.boot_set):
+    if trial.hold or is_failed_boot_set(trial, wanted.boot_set):
         return Decision(trial=replace(trial, refused=None))
     if _is_refused(trial, wanted):
-        return _refuse(trial, event.at, wanted)
+        return _refuse_boot_set(trial, event.at, wanted)
     if once := _foreign_one_shot(trial, event):
         # Arm nothing now: the first snapshot after that boot arms the change.
-        why = f"{_describe_foreign(once)}; the change is tried after that"
-        return _refuse(trial, event.at, replace(wanted, obstacles=(why,)), head="not armed yet")
+        why = f"{_describe_foreign_one_shot(once)}; the change is tried after that"
+        return _refuse_boot_set(
+            trial, event.at, replace(wanted, obstacles=(why,)), head="not armed yet"
+        )
     return _arm(replace(trial, story=()), event.at, wanted, good)
 
 
-def _seen_armed(trial: Trial, event: Seen, wanted: Choice, good: BootSet) -> Decision:
+def _on_snapshot_armed(trial: Trial, event: Seen, wanted: Choice, good: BootSet) -> Decision:
     at, armed, disarmed = event.at, trial.candidate, without_candidate(trial)
     fingerprint = wanted.boot_set.fingerprint
     if once := _foreign_one_shot(trial, event):
         # It has replaced our one-shot. A failure of its boot must not count against our candidate.
-        disarmed = with_story(disarmed, at, f"no longer armed: {_describe_foreign(once)}")
-        return _seen_at_rest(disarmed, event, wanted, good)
+        disarmed = with_log_entry(
+            disarmed, at, f"no longer armed: {_describe_foreign_one_shot(once)}"
+        )
+        return _on_snapshot_at_rest(disarmed, event, wanted, good)
     if trial.hold:
         words = "no longer armed: the operator holds changes"
-        return Decision(trial=with_story(disarmed, at, words), todo=(ForgetOnce(),))
+        return Decision(trial=with_log_entry(disarmed, at, words), todo=(ForgetOnce(),))
     if _is_refused(trial, wanted):
         # This can happen to an armed candidate: a module may have come into use since.
-        return replace(_refuse(disarmed, at, wanted), todo=(ForgetOnce(),))
+        return replace(_refuse_boot_set(disarmed, at, wanted), todo=(ForgetOnce(),))
     if armed and armed.entry == wanted.entry and armed.boot_set.fingerprint == fingerprint:
         return Decision(trial=trial)
     if fingerprint == good.fingerprint:
         words = "the change was undone"
-    elif is_condemned(trial, wanted.boot_set):
+    elif is_failed_boot_set(trial, wanted.boot_set):
         words = "the host is back at a boot set that has failed: not tried again"
     else:
         return _arm(trial, at, wanted, good)
-    return Decision(trial=with_story(disarmed, at, words), todo=(ForgetOnce(),))
+    return Decision(trial=with_log_entry(disarmed, at, words), todo=(ForgetOnce(),))
 
 
 def _is_refused(trial: Trial, wanted: Choice) -> bool:
-    return bool(against_trial(trial, wanted))
+    return bool(obstacles_and_objections(trial, wanted))
 
 
-def _describe_foreign(once: Choice) -> str:
+def _describe_foreign_one_shot(once: Choice) -> str:
     return f"somebody has set «{once.entry}» to boot once"
 
 
-def _refuse(trial: Trial, at: Timestamp, wanted: Choice, *, head: str = "") -> Decision:
+def _refuse_boot_set(trial: Trial, at: Timestamp, wanted: Choice, *, head: str = "") -> Decision:
     """Record why a boot set is not tried. The boot loader's default is the known-good already."""
     refused = Refused(
         fingerprint=wanted.boot_set.fingerprint,
         release=wanted.boot_set.release,
-        objections=standing_objections(trial, wanted),
+        objections=remaining_objections(trial, wanted),
         at=at,
-        obstacles=obstacles_to(trial, wanted),
+        obstacles=trial_obstacles(trial, wanted),
     )
     if trial.refused and replace(trial.refused, at=at) == refused:
         return Decision(trial=trial)
     why = "this host cannot try it" if refused.obstacles else "a pre-check failed"
-    words = f"{head or why}: {refused.release}: {against_trial(trial, wanted)[0]}"
-    return Decision(trial=with_story(replace(trial, refused=refused), at, words))
+    words = f"{head or why}: {refused.release}: {obstacles_and_objections(trial, wanted)[0]}"
+    return Decision(trial=with_log_entry(replace(trial, refused=refused), at, words))
 
 
 def _arm(trial: Trial, at: Timestamp, wanted: Choice, good: BootSet) -> Decision:
     replaced = trial.candidate if trial.phase is Phase.ARMED else None
     trial = replace(trial, phase=Phase.ARMED, candidate=wanted, replaced=replaced)
     trial = replace(trial, refused=None, lack=None)
-    name = f"{wanted.summary or wanted.boot_set.release} ({shown(wanted.boot_set.fingerprint)})"
+    name = (
+        f"{wanted.summary or wanted.boot_set.release} "
+        f"({short_fingerprint(wanted.boot_set.fingerprint)})"
+    )
     return Decision(
-        trial=with_story(trial, at, f"armed: {name}"), todo=_trial_actions(good, wanted)
+        trial=with_log_entry(trial, at, f"armed: {name}"), todo=_arming_actions(good, wanted)
     )
 
 
-def _trial_actions(good: BootSet, wanted: Choice) -> tuple[Action, ...]:
+def _arming_actions(good: BootSet, wanted: Choice) -> tuple[Action, ...]:
     # The candidate is kept before its trial: package files may change during the trial.
     keep = Keep(wanted.boot_set, wanted.entry)
     return (PinKnownGood(good), keep, BootOnce(wanted.entry))

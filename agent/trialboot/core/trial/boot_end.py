@@ -105,7 +105,7 @@ class Evidence:
     after_drill: bool = False
 
 
-def with_evidence(before: Ends | None, found: Evidence, boot: BootId, at: Timestamp) -> Ends:
+def record_boot_ends(before: Ends | None, found: Evidence, boot: BootId, at: Timestamp) -> Ends:
     """Add the boots that have ended to the record. Dumps older than the record count for none."""
     known = before or Ends(boot=boot, dumps=tuple(dump.identity for dump in found.dumps))
     recorded = {end.boot for end in known.ends}
@@ -122,7 +122,7 @@ def with_evidence(before: Ends | None, found: Evidence, boot: BootId, at: Timest
     ]
     dumps = [dump for dump in found.dumps if dump.identity not in known.dumps]
     if dumps:
-        new = _with_panic(new, dumps, boot, at)
+        new = _attribute_dumps_to_boot(new, dumps, boot, at)
     elif found.by_watchdog and new and new[-1].how is Ending.UNKNOWN:
         new[-1] = replace(new[-1], how=Ending.WATCHDOG)
     new = [replace(end, on_purpose=found.after_drill) for end in new]
@@ -136,7 +136,7 @@ def with_evidence(before: Ends | None, found: Evidence, boot: BootId, at: Timest
     )
 
 
-def _with_panic(
+def _attribute_dumps_to_boot(
     ends: Sequence[BootEnd], dumps: Sequence[Dump], boot: BootId, at: Timestamp
 ) -> list[BootEnd]:
     """Lay new dumps to the last abrupt end of their kernel, or to a boot that left no id.

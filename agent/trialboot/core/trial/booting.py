@@ -5,25 +5,25 @@ from dataclasses import replace
 from trialboot.core.facts import Unknown
 from trialboot.core.trial import drill
 from trialboot.core.trial.actions import Action, ForgetOnce
-from trialboot.core.trial.ending import condemn, strand
+from trialboot.core.trial.ending import fail_trial, mark_stranded
 from trialboot.core.trial.events import FALLBACK, PICKED, Booted
 from trialboot.core.trial.values import (
     Choice,
     Decision,
     Policy,
     Trial,
-    is_condemned,
+    is_failed_boot_set,
     is_known_good,
-    is_ours,
+    is_own_one_shot,
     is_same_choice,
-    tell_cluster,
-    with_story,
+    make_node_update,
+    with_log_entry,
     without_candidate,
 )
-from trialboot.core.words import Phase, shown
+from trialboot.core.words import Phase, short_fingerprint
 
 
-def booted(trial: Trial, event: Booted, policy: Policy) -> Decision:
+def on_boot(trial: Trial, event: Booted, policy: Policy) -> Decision:
     """Decide what a boot means for the trial. Each boot counts once."""
     if event.boot == trial.boot and (
         trial.running is not None or isinstance(event.running, Unknown)
@@ -32,124 +32,132 @@ def booted(trial: Trial, event: Booted, policy: Policy) -> Decision:
             # What ran may be gone from the disk: a provisional boot set has taken its place.
             trial = replace(trial, running=event.running)
         return Decision(trial=trial)
-    if policy.armed and trial.drill and drill.is_cut_off_now(trial.drill, event):
-        return drill.cut_off(trial, event, trial.drill)
+    if policy.armed and trial.drill and drill.is_network_drill_boot(trial.drill, event):
+        return drill.on_network_drill_boot(trial, event, trial.drill)
     if isinstance(event.running, Unknown):
         # Decide nothing yet; the next snapshot tries again to read it.
         trial = replace(trial, boot=event.boot, running=None, judged=None, misled=event.misled)
         words = f"what this boot loaded is not known: {event.running.why}"
-        return Decision(trial=with_story(trial, event.at, words))
+        return Decision(trial=with_log_entry(trial, event.at, words))
     trial = replace(
         trial, boot=event.boot, running=event.running, judged=None, misled=event.misled
     )
     if not policy.armed:
-        return _booted_unarmed(trial, event)
-    return _booted_known(trial, event, event.running)
+        return _on_boot_in_observe_mode(trial, event)
+    return _on_identified_boot(trial, event, event.running)
 
 
-def _booted_unarmed(trial: Trial, event: Booted) -> Decision:
+def _on_boot_in_observe_mode(trial: Trial, event: Booted) -> Decision:
     """In observe mode, end a drill, and end a trial unless its one-shot is still pending."""
     todo: tuple[Action, ...] = ()
     if trial.drill and event.boot != trial.drill.boot:
-        todo = (ForgetOnce(),) if drill.still_waits(trial.drill, event) else ()
+        todo = (ForgetOnce(),) if drill.is_one_shot_pending(trial.drill, event) else ()
         words = "observe mode: the drill was given up"
-        trial = with_story(replace(trial, drill=None), event.at, words)
+        trial = with_log_entry(replace(trial, drill=None), event.at, words)
     waits = trial.phase is Phase.ARMED and event.once_pending
     if waits or trial.phase not in {Phase.ARMED, Phase.TRIAL, Phase.CONDEMNED}:
         return Decision(trial=trial, todo=todo)
     words = "observe mode: the trial was given up"
-    return Decision(trial=with_story(without_candidate(trial), event.at, words), todo=todo)
+    return Decision(trial=with_log_entry(without_candidate(trial), event.at, words), todo=todo)
 
 
-def _booted_known(trial: Trial, event: Booted, running: Choice) -> Decision:
+def _on_identified_boot(trial: Trial, event: Booted, running: Choice) -> Decision:
     if trial.drill:
-        return drill.booted(trial, event, running)
+        return drill.on_boot(trial, event, running)
     match trial.phase:
         case Phase.ARMED:
-            return _booted_armed(trial, event, running)
+            return _on_boot_while_armed(trial, event, running)
         case Phase.TRIAL:
-            return _booted_trial(trial, event, running)
+            return _on_boot_during_trial(trial, event, running)
         case Phase.CONDEMNED:
-            return _booted_condemned(trial, event, running)
+            return _on_boot_after_failure(trial, event, running)
         case Phase.STEADY | Phase.RECOVERED | Phase.STRANDED:
             return Decision(trial=trial)
 
 
-def _booted_armed(trial: Trial, event: Booted, running: Choice) -> Decision:
+def _on_boot_while_armed(trial: Trial, event: Booted, running: Choice) -> Decision:
     if is_known_good(trial, running):
-        return _booted_past(trial, event)
-    if is_condemned(trial, running.boot_set):
+        return _on_known_good_booted_instead(trial, event)
+    if is_failed_boot_set(trial, running.boot_set):
         words = f"{running.boot_set.release} was booted, which has failed here: no second trial"
-        trial = with_story(without_candidate(trial), event.at, words)
+        trial = with_log_entry(without_candidate(trial), event.at, words)
         return Decision(trial=trial, todo=(ForgetOnce(),))
-    if not _is_armed(trial, event, running):
+    if not _runs_armed_candidate(trial, event, running):
         words = f"{running.boot_set.release} was booted from the menu: respected, and not on trial"
         return _disarm(trial, event, words)
     # After a power cut between setting the one-shot and recording it, the one-shot may have been
     # set again while the candidate was running already.
-    forget = (ForgetOnce(),) if _still_waits(trial, event) else ()
-    release, digits = running.boot_set.release, shown(running.boot_set.fingerprint)
+    forget = (ForgetOnce(),) if _is_own_one_shot_pending(trial, event) else ()
+    release, digits = running.boot_set.release, short_fingerprint(running.boot_set.fingerprint)
     trial = replace(trial, phase=Phase.TRIAL, candidate=running, once_lost=False)
-    trial = with_story(trial, event.at, f"trial: {release} has booted ({digits})")
-    tell = tell_cluster(trial, event.at, "TrialRunning", f"first boot of {release}")
+    trial = with_log_entry(trial, event.at, f"trial: {release} has booted ({digits})")
+    tell = make_node_update(trial, event.at, "TrialRunning", f"first boot of {release}")
     return Decision(trial=trial, todo=(*forget, tell))
 
 
-def _booted_past(trial: Trial, event: Booted) -> Decision:
+def _on_known_good_booted_instead(trial: Trial, event: Booted) -> Decision:
     """Decide what happened to an armed candidate when the known-good runs instead."""
     if trial.candidate is None:  # it could not be kept, so it was not tried
         return Decision(trial=replace(trial, phase=Phase.STEADY))
     # After a power cut before the one-shot was recorded, it has been set again and still waits.
     # FALLBACK then reports the failure of the replaced candidate, if there was one.
     untold = event.instead != FALLBACK or trial.replaced is not None
-    if _still_waits(trial, event) and untold:
+    if _is_own_one_shot_pending(trial, event) and untold:
         return Decision(trial=replace(trial, replaced=None))
-    return _once_is_gone(trial, event)
+    return _on_one_shot_gone(trial, event)
 
 
-def _once_is_gone(trial: Trial, event: Booted) -> Decision:
+def _on_one_shot_gone(trial: Trial, event: Booted) -> Decision:
     """Fail an armed candidate if it was started; otherwise leave it for a later boot."""
     if event.instead == PICKED:
-        words = f"the known-good was picked in the boot menu, not {_release(trial)}: respected"
+        words = (
+            f"the known-good was picked in the boot menu, not {_candidate_release(trial)}: "
+            "respected"
+        )
         return _disarm(trial, event, words)
     if event.instead == FALLBACK:
-        return _failed(trial, event, "could not be loaded by the boot loader")
+        return _fail_candidate(trial, event, "could not be loaded by the boot loader")
     if event.needed_by:
-        words = f"{event.needed_by} used the boot of {_release(trial)}, which is tried after that"
+        words = (
+            f"{event.needed_by} used the boot of {_candidate_release(trial)}, which is tried "
+            "after that"
+        )
         return _disarm(trial, event, words)
     if event.unproven:
-        return _perhaps_not_started(trial, event)
+        return _on_possibly_lost_one_shot(trial, event)
     ends = "a panic, a hang, emergency mode or a power cut"
-    return _failed(trial, event, f"was started, and ended before trialboot ran in it: {ends}")
+    return _fail_candidate(
+        trial, event, f"was started, and ended before trialboot ran in it: {ends}"
+    )
 
 
-def _failed(trial: Trial, event: Booted, how: str) -> Decision:
+def _fail_candidate(trial: Trial, event: Booted, how: str) -> Decision:
     trial = replace(trial, once_lost=False)
-    return condemn(trial, event.at, f"{_release(trial)} {how}")
+    return fail_trial(trial, event.at, f"{_candidate_release(trial)} {how}")
 
 
-def _perhaps_not_started(trial: Trial, event: Booted) -> Decision:
+def _on_possibly_lost_one_shot(trial: Trial, event: Booted) -> Decision:
     """Retry a candidate whose one-shot vanished; after a second loss, stop trials on this host."""
     if not trial.once_lost:
-        words = f"{_release(trial)} is tried once more, because {event.unproven}"
+        words = f"{_candidate_release(trial)} is tried once more, because {event.unproven}"
         return _disarm(replace(trial, once_lost=True), event, words)
     why = f"this host loses one-shots: {event.unproven} («trialboot retry» tries it again)"
-    words = f"{_release(trial)} has not failed, and is not tried: {why}"
+    words = f"{_candidate_release(trial)} has not failed, and is not tried: {why}"
     trial = replace(without_candidate(trial), once_lost=False, loses_once=why)
-    return Decision(trial=with_story(trial, event.at, words), todo=(ForgetOnce(spent=True),))
+    return Decision(trial=with_log_entry(trial, event.at, words), todo=(ForgetOnce(spent=True),))
 
 
-def _still_waits(trial: Trial, event: Booted) -> bool:
+def _is_own_one_shot_pending(trial: Trial, event: Booted) -> bool:
     """Return whether our own one-shot is still pending.
 
     If the pending one-shot is somebody else's, ours is gone: this boot has consumed it, or it was
     overwritten. Then the candidate counts as tried, because it must not be tried twice.
     """
     once = event.once
-    return event.once_pending and (not isinstance(once, Choice) or is_ours(trial, once))
+    return event.once_pending and (not isinstance(once, Choice) or is_own_one_shot(trial, once))
 
 
-def _is_armed(trial: Trial, event: Booted, running: Choice) -> bool:
+def _runs_armed_candidate(trial: Trial, event: Booted, running: Choice) -> bool:
     """Return whether the running boot set was armed; its files may have changed since.
 
     After a power cut before the new one-shot was set, the replaced candidate runs. A candidate
@@ -167,32 +175,35 @@ def _is_armed(trial: Trial, event: Booted, running: Choice) -> bool:
 
 def _disarm(trial: Trial, event: Booted, words: str) -> Decision:
     """Disarm the candidate without failing it: the next snapshot may arm it again."""
-    todo = (ForgetOnce(),) if _still_waits(trial, event) else ()
-    return Decision(trial=with_story(without_candidate(trial), event.at, words), todo=todo)
+    todo = (ForgetOnce(),) if _is_own_one_shot_pending(trial, event) else ()
+    return Decision(trial=with_log_entry(without_candidate(trial), event.at, words), todo=todo)
 
 
-def _booted_trial(trial: Trial, event: Booted, running: Choice) -> Decision:
+def _on_boot_during_trial(trial: Trial, event: Booted, running: Choice) -> Decision:
     candidate = trial.candidate
     if candidate and running.boot_set.fingerprint == candidate.boot_set.fingerprint:
         return Decision(trial=trial)
     if event.needed_by and is_known_good(trial, running):
         words = (
-            f"{event.needed_by} ended the trial of {_release(trial)}, which is tried after that"
+            f"{event.needed_by} ended the trial of {_candidate_release(trial)}, which is tried "
+            "after that"
         )
-        return Decision(trial=with_story(without_candidate(trial), event.at, words))
-    return condemn(trial, event.at, f"{_release(trial)} went down before it was proven")
+        return Decision(trial=with_log_entry(without_candidate(trial), event.at, words))
+    return fail_trial(
+        trial, event.at, f"{_candidate_release(trial)} went down before it was proven"
+    )
 
 
-def _release(trial: Trial) -> str:
+def _candidate_release(trial: Trial) -> str:
     return trial.candidate.boot_set.release if trial.candidate else "the candidate"
 
 
-def _booted_condemned(trial: Trial, event: Booted, running: Choice) -> Decision:
+def _on_boot_after_failure(trial: Trial, event: Booted, running: Choice) -> Decision:
     if is_known_good(trial, running):
         words = f"back on the known-good {running.boot_set.release}"
-        return Decision(trial=with_story(trial, event.at, words))
+        return Decision(trial=with_log_entry(trial, event.at, words))
     why = (
         f"the rollback did not stick: {running.boot_set.release} runs, not the known-good; "
         "no further reboot will be made"
     )
-    return strand(trial, event.at, why)
+    return mark_stranded(trial, event.at, why)

@@ -7,13 +7,13 @@ proven either, so its boot set stays among those that are not tried again (ADR 2
 from dataclasses import replace
 
 from trialboot.core.trial.values import Comparison, Trial, first_reason
-from trialboot.core.verify.verdict import Verdict, broken_by
+from trialboot.core.verify.verdict import Verdict, broken_subjects
 from trialboot.core.words import SAME_FAULT, Control, Outcome
 
 
-def faults_of(verdict: Verdict) -> frozenset[str]:
+def verdict_faults(verdict: Verdict) -> frozenset[str]:
     """Return the subjects of what is broken; the reasons, if no check names a subject."""
-    return frozenset(broken_by(verdict.checks) or verdict.reasons)
+    return frozenset(broken_subjects(verdict.checks) or verdict.reasons)
 
 
 def begin_comparison(verdict: Verdict) -> Comparison | None:
@@ -21,10 +21,10 @@ def begin_comparison(verdict: Verdict) -> Comparison | None:
     if verdict.outcome is not Outcome.WORSE:
         return None
     result = Control.DOUBTED if verdict.elsewhere else Control.PENDING
-    return Comparison(result=result, faults=tuple(sorted(faults_of(verdict))))
+    return Comparison(result=result, faults=tuple(sorted(verdict_faults(verdict))))
 
 
-def awaited_faults(trial: Trial) -> frozenset[str]:
+def last_candidate_faults(trial: Trial) -> frozenset[str]:
     """Return the faults of the last candidate; empty if no comparison is under way."""
     comparison = trial.condemned[-1].comparison if trial.condemned else None
     return frozenset(comparison.faults if comparison else ())
@@ -43,15 +43,15 @@ def with_shared_fault(trial: Trial, verdict: Verdict) -> Trial:
 
 def without_open_comparison(trial: Trial) -> Trial:
     """End a comparison that found no shared fault: the failure counts against the change."""
-    return _with_results(trial, {Control.PENDING, Control.DOUBTED}, None)
+    return _replace_comparisons(trial, {Control.PENDING, Control.DOUBTED}, None)
 
 
-def with_faults_over(trial: Trial) -> Trial:
+def mark_external_faults_resolved(trial: Trial) -> Trial:
     """Record that the faults which lay elsewhere are over, because the node is sound again."""
-    return _with_results(trial, {Control.ELSEWHERE}, Comparison(result=Control.OVER))
+    return _replace_comparisons(trial, {Control.ELSEWHERE}, Comparison(result=Control.OVER))
 
 
-def _with_results(trial: Trial, old: set[Control], new: Comparison | None) -> Trial:
+def _replace_comparisons(trial: Trial, old: set[Control], new: Comparison | None) -> Trial:
     condemned = tuple(
         replace(failed, comparison=new) if failed.control in old else failed
         for failed in trial.condemned

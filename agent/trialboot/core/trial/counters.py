@@ -19,27 +19,27 @@ _COUNTERS: Final[Mapping[tuple[Phase, Phase], str]] = MappingProxyType(
 )
 
 
-def counter_of(before: Decision, after: Decision) -> str:
+def counter_to_increment(before: Decision, after: Decision) -> str:
     """Return the counter that increases between two decisions; empty for none.
 
     A candidate counts as blessed once it is kept, which may be later than its verdict, or never.
     """
-    proven, trial = _proven(before), after.trial
+    proven, trial = _boot_set_being_blessed(before), after.trial
     is_known_good = proven is not None and trial.pinned and trial.known_good == proven
-    if is_known_good and not _is_keeping(after):
+    if is_known_good and not _has_keep_action(after):
         return "blessed"
     return _COUNTERS.get((before.trial.phase, after.trial.phase), "")
 
 
-def _proven(decision: Decision) -> BootSet | None:
+def _boot_set_being_blessed(decision: Decision) -> BootSet | None:
     """Return the boot set on trial, or the one that is blessed and not kept yet."""
     trial = decision.trial
     if trial.phase is Phase.TRIAL:
         return trial.candidate.boot_set if trial.candidate else None
     # Only a blessing both keeps a boot set and deletes the remains of a consumed one-shot.
-    is_blessing = _is_keeping(decision) and ForgetOnce(spent=True) in decision.todo
+    is_blessing = _has_keep_action(decision) and ForgetOnce(spent=True) in decision.todo
     return trial.known_good if is_blessing else None
 
 
-def _is_keeping(decision: Decision) -> bool:
+def _has_keep_action(decision: Decision) -> bool:
     return any(isinstance(action, Keep) for action in decision.todo)

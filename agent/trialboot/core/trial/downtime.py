@@ -26,7 +26,7 @@ class Absence:
     """The duration; None while the absence lasts."""
 
 
-def follow(
+def update_downtime(
     before: Absence | None,
     desired: DesiredState,
     *,

@@ -34,10 +34,10 @@ from trialboot.core.trial.values import (
     Policy,
     Trial,
     first_reason,
-    is_cut_off,
     is_known_good,
-    tell_cluster,
-    with_story,
+    is_network_drill_active,
+    make_node_update,
+    with_log_entry,
 )
 from trialboot.core.words import KNOWN_GOOD, Outcome, Phase
 
@@ -74,48 +74,48 @@ def _why_not_at_rest(trial: Trial, running: Choice) -> str:
         return "the operator holds all changes: «trialboot release» first"
     if trial.drill:
         waits = "a drill waits for its boot already: «trialboot drill --call-off» cancels it"
-        return CUT_OFF if is_cut_off(trial) else waits
+        return CUT_OFF if is_network_drill_active(trial) else waits
     if trial.judged is None or trial.judged.outcome is not Outcome.SOUND:
         return "this boot has no sound verdict: a drill could not show that the network comes back"
     return ""
 
 
-def wanted(trial: Trial, event: DrillWanted, policy: Policy) -> Decision:
+def on_drill_requested(trial: Trial, event: DrillWanted, policy: Policy) -> Decision:
     """Record that a drill is wanted. The next `Seen` names the entry for it."""
     if why_no_drill(trial, event, policy):
         return Decision(trial=trial)
     drill = Drill(failure=event.failure, at=event.at, boot=event.boot)
     words = f"drill: the next boot is to end in a {event.failure.words} on purpose"
-    trial = with_story(replace(trial, drill=drill), event.at, words)
+    trial = with_log_entry(replace(trial, drill=drill), event.at, words)
     return Decision(trial=trial)
 
 
-def why_not_call_off(trial: Trial, policy: Policy) -> str:
+def why_not_cancel_drill(trial: Trial, policy: Policy) -> str:
     """Return why a drill cannot be called off now; empty if it can."""
     if trial.drill is None:
         return "no drill is under way"
-    if is_cut_off(trial) and not policy.armed:
+    if is_network_drill_active(trial) and not policy.armed:
         return "this boot has no network, for a drill: a reboot brings it back"
     return ""
 
 
-def called_off(trial: Trial, event: DrillCalledOff, policy: Policy) -> Decision:
+def on_cancel_requested(trial: Trial, event: DrillCalledOff, policy: Policy) -> Decision:
     """Call a drill off on request. If it has cut this boot off from the network, reboot."""
-    if why_not_call_off(trial, policy):
+    if why_not_cancel_drill(trial, policy):
         return Decision(trial=trial)
-    if is_cut_off(trial):
-        return _leave(trial, event.at, f"the drill is called off: {event.why}")
-    return call_off(trial, event.at, event.why)
+    if is_network_drill_active(trial):
+        return _reboot_to_known_good(trial, event.at, f"the drill is called off: {event.why}")
+    return cancel_drill(trial, event.at, event.why)
 
 
-def call_off(trial: Trial, at: Timestamp, why: str) -> Decision:
+def cancel_drill(trial: Trial, at: Timestamp, why: str) -> Decision:
     """Cancel a drill that has not booted, and delete its one-shot."""
     has_one_shot = trial.drill is not None and trial.drill.entry is not None
-    trial = with_story(replace(trial, drill=None), at, f"the drill is called off: {why}")
+    trial = with_log_entry(replace(trial, drill=None), at, f"the drill is called off: {why}")
     return Decision(trial=trial, todo=(ForgetOnce(),) if has_one_shot else ())
 
 
-def why_call_off(trial: Trial, wanted: Choice, good: BootSet) -> str:
+def why_cancel_drill(trial: Trial, wanted: Choice, good: BootSet) -> str:
     """Return why the host's next boot is no longer suitable for a drill; empty if it is."""
     if trial.hold:
         return "the operator holds all changes"
@@ -126,7 +126,7 @@ def why_call_off(trial: Trial, wanted: Choice, good: BootSet) -> str:
     return wanted.obstacles[0] if wanted.obstacles else ""
 
 
-def seen(trial: Trial, event: Seen, wanted: Choice, good: BootSet) -> Decision:
+def on_snapshot(trial: Trial, event: Seen, wanted: Choice, good: BootSet) -> Decision:
     """Set the one-shot of a drill, unless the boot loader has it already."""
     drill = trial.drill
     if drill is None or (drill.entry == wanted.entry and event.once is not None):
@@ -136,79 +136,83 @@ def seen(trial: Trial, event: Seen, wanted: Choice, good: BootSet) -> Decision:
     return Decision(trial=trial, todo=(PinKnownGood(good), BootOnce(wanted.entry)))
 
 
-def still_waits(drill: Drill, event: Booted) -> bool:
+def is_one_shot_pending(drill: Drill, event: Booted) -> bool:
     """Return whether the one-shot of a drill is still there, for example after a power cut."""
     once = event.once
     return event.once_pending and (not isinstance(once, Choice) or once.entry == drill.entry)
 
 
-def booted(trial: Trial, event: Booted, running: Choice) -> Decision:
+def on_boot(trial: Trial, event: Booted, running: Choice) -> Decision:
     """End a drill in the boot after it. The node is cordoned until that boot is proven."""
     drill = trial.drill
     if drill is None or event.boot == drill.boot:
         return Decision(trial=trial)
     is_back = running.entry == KNOWN_GOOD and is_known_good(trial, running)
     survived = is_back and bool(event.failed_at) and (drill.cut_off is None or bool(drill.left))
-    text = _told(event, drill, is_back=is_back)
+    text = _describe_drill_result(event, drill, is_back=is_back)
     drilled = Drilled(
         failure=drill.failure, at=event.at, boot=event.boot, survived=survived, text=text
     )
-    trial = with_story(replace(trial, drill=None, drilled=drilled), event.at, text)
+    trial = with_log_entry(replace(trial, drill=None, drilled=drilled), event.at, text)
     # After a power cut the one-shot may have been set again.
     return Decision(
-        trial=trial, todo=(ForgetOnce(), tell_cluster(trial, event.at, "Drilled", text))
+        trial=trial, todo=(ForgetOnce(), make_node_update(trial, event.at, "Drilled", text))
     )
 
 
-def is_cut_off_now(drill: Drill, event: Booted) -> bool:
+def is_network_drill_boot(drill: Drill, event: Booted) -> bool:
     """Return whether a boot has lost its network for a drill."""
     return drill.failure is Failure.NETWORK and event.failed == event.boot
 
 
-def cut_off(trial: Trial, event: Booted, drill: Drill) -> Decision:
+def on_network_drill_boot(trial: Trial, event: Booted, drill: Drill) -> Decision:
     """Record that this boot has no network, and wait for its verdict, whatever it has loaded."""
     running = event.running if isinstance(event.running, Choice) else None
     trial = replace(trial, boot=event.boot, running=running, judged=None)
     if drill.cut_off == event.boot:
         return Decision(trial=trial)
     trial = replace(trial, drill=replace(drill, cut_off=event.boot))
-    trial = with_story(trial, event.at, "drill: this boot has no network on purpose")
+    trial = with_log_entry(trial, event.at, "drill: this boot has no network on purpose")
     return Decision(trial=trial, todo=(ForgetOnce(),))
 
 
-def judged(trial: Trial, event: Judgement) -> Decision:
+def on_verdict(trial: Trial, event: Judgement) -> Decision:
     """Reboot out of a boot without a network, whatever its verdict."""
     drill = trial.drill
     if drill is None or drill.left:
         return Decision(trial=trial)
     outcome = event.verdict.outcome
     if outcome is Outcome.SOUND:
-        return _leave(trial, event.at, "the drill has failed: the lost network was not noticed")
+        return _reboot_to_known_good(
+            trial, event.at, "the drill has failed: the lost network was not noticed"
+        )
     words = f"verdict {outcome}: {first_reason(event.verdict)}"
     trial = replace(trial, drill=replace(drill, left=words))
-    return _leave(trial, event.at, f"drill: {words}")
+    return _reboot_to_known_good(trial, event.at, f"drill: {words}")
 
 
-def damaged(trial: Trial, at: Timestamp, why: str) -> Decision:
+def on_known_good_damaged(trial: Trial, at: Timestamp, why: str) -> Decision:
     """Repair the known-good, then reboot out of the drill's boot, which runs the same boot set."""
-    left = _leave(trial, at, f"the known-good is damaged, and is being repaired: {why}")
+    left = _reboot_to_known_good(
+        trial, at, f"the known-good is damaged, and is being repaired: {why}"
+    )
     repair = (Repair(trial.known_good),) if trial.known_good else ()
     return replace(left, todo=(*repair, *left.todo))
 
 
-def _leave(trial: Trial, at: Timestamp, words: str) -> Decision:
+def _reboot_to_known_good(trial: Trial, at: Timestamp, words: str) -> Decision:
     good = trial.known_good  # a drill has one
     todo = (Secure(good), Reboot(words, trial.boot)) if good else ()
-    return Decision(trial=with_story(trial, at, words), todo=todo)
+    return Decision(trial=with_log_entry(trial, at, words), todo=todo)
 
 
-def _told(event: Booted, drill: Drill, *, is_back: bool) -> str:
+def _describe_drill_result(event: Booted, drill: Drill, *, is_back: bool) -> str:
     """Return in one sentence how a drill has ended."""
     failure = drill.failure.words
     if is_back and drill.cut_off and not drill.left:
         return f"the drill has failed: after a {failure} this host did not go back by itself"
     if is_back and event.failed_at:
-        return f"this host survives a {failure}{_after(event.failed_at, event.at)}"
+        return f"this host survives a {failure}{_describe_downtime(event.failed_at, event.at)}"
     if is_back:
         return (
             f"the drill did not take place: the known-good was booted, and not «{drill.entry}» to "
@@ -225,7 +229,7 @@ def _told(event: Booted, drill: Drill, *, is_back: bool) -> str:
     )
 
 
-def _after(failed_at: Timestamp, at: Timestamp) -> str:
+def _describe_downtime(failed_at: Timestamp, at: Timestamp) -> str:
     """Return the phrase that says how long the host was down; empty if its clock has jumped."""
     try:
         failed, back = (datetime.fromisoformat(t.replace("Z", "+00:00")) for t in (failed_at, at))

@@ -1,20 +1,24 @@
 """Decides whether the running boot is the one that a drill must make fail."""
 
 from trialboot.core.boot_set import BootSet
-from trialboot.core.command_line import plain_command_line
+from trialboot.core.command_line import normalize_command_line
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
-from trialboot.core.loaders.booted_entry import is_own_start
+from trialboot.core.loaders.booted_entry import is_booted_by_own_entry
 from trialboot.core.loaders.menu import Menu
-from trialboot.core.safety import against_panic, against_runtime, against_watchdog
+from trialboot.core.safety import (
+    hardware_watchdog_obstacles,
+    panic_reset_obstacles,
+    runtime_watchdog_obstacles,
+)
 from trialboot.core.trial.drill import Order
-from trialboot.core.trial.standstill import why_not_known_good
+from trialboot.core.trial.standstill import why_reset_may_miss_known_good
 from trialboot.core.trial.values import Drill, Failure, Trial
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Reset:
+class ResetFacts:
     """The facts that decide whether a failure of this boot ends in a reset."""
 
     command_line: str | Unknown
@@ -26,7 +30,7 @@ class Reset:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class DrillBoot:
+class DrillBootFacts:
     """The facts that decide whether this boot is made to fail."""
 
     armed: bool | Unknown
@@ -34,29 +38,32 @@ class DrillBoot:
     trial: Trial | Unknown | None
     order: Order | Unknown | None
     kernel: Kernel | Unknown
-    reset: Reset
+    reset: ResetFacts
     menu: Menu | Unknown
     boot_next: str | Unknown
     """What the firmware starts once, instead of the boot loader's default; or empty."""
 
 
-def against_failure(failure: Failure, reset: Reset) -> tuple[str, ...]:
+def drill_failure_obstacles(failure: Failure, reset: ResetFacts) -> tuple[str, ...]:
     """Return why this failure would leave the host waiting for a person; empty if it resets."""
     if failure is Failure.PANIC:
-        return against_panic("running", reset.command_line)
+        return panic_reset_obstacles("running", reset.command_line)
     if failure is Failure.NETWORK:
-        return _against_lost_network(reset.remote_root)
-    return (*against_watchdog(reset.watchdogs), *against_runtime(reset.watchdog_seconds))
+        return _network_drill_obstacles(reset.remote_root)
+    return (
+        *hardware_watchdog_obstacles(reset.watchdogs),
+        *runtime_watchdog_obstacles(reset.watchdog_seconds),
+    )
 
 
-def _against_lost_network(remote_root: str | Unknown) -> tuple[str, ...]:
+def _network_drill_obstacles(remote_root: str | Unknown) -> tuple[str, ...]:
     """Return why a boot could not continue without a network."""
     if isinstance(remote_root, Unknown):
         return (f"whether the root lies on the network is not known: {remote_root.why}",)
     return (f"the root lies on the network: {remote_root}",) if remote_root else ()
 
 
-def why_not_fail(now: DrillBoot) -> str:
+def why_not_inject_failure(now: DrillBootFacts) -> str:
     """Return why this boot must not fail; empty only if it is certainly the drill's boot."""
     trial = now.trial
     if isinstance(trial, Unknown) or isinstance(now.kernel, Unknown):
@@ -73,19 +80,19 @@ def why_not_fail(now: DrillBoot) -> str:
         return f"a boot was made to fail already, at {now.order.failed_at}"
     selected = now.menu.booted if isinstance(now.menu, Menu) else ""
     return (
-        _why_another_boot(now.kernel, selected, drill, good)
-        or "; ".join(against_failure(drill.failure, now.reset))
-        or why_not_known_good(now.menu, now.boot_next, good)
+        _why_not_drill_boot(now.kernel, selected, drill, good)
+        or "; ".join(drill_failure_obstacles(drill.failure, now.reset))
+        or why_reset_may_miss_known_good(now.menu, now.boot_next, good)
     )
 
 
-def _why_another_boot(kernel: Kernel, selected: str, drill: Drill, good: BootSet) -> str:
+def _why_not_drill_boot(kernel: Kernel, selected: str, drill: Drill, good: BootSet) -> str:
     """Return why the running boot is not the drill's boot; empty if it is."""
     if kernel.boot == drill.boot:
         return "this is the boot in which the drill was asked for"
-    if is_own_start(kernel.command_line, selected) is not False:
+    if is_booted_by_own_entry(kernel.command_line, selected) is not False:
         return "the known-good's own entry runs"
-    running = (kernel.release, plain_command_line(kernel.command_line))
+    running = (kernel.release, normalize_command_line(kernel.command_line))
     if kernel.by_kexec or running != (good.release, good.command_line):
         return "another entry runs than the one that was to boot once"
     return ""

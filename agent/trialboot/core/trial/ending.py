@@ -16,7 +16,7 @@ from trialboot.core.trial.actions import (
     Tell,
 )
 from trialboot.core.trial.events import BootPartitionFull, Judgement, KeepFailed
-from trialboot.core.trial.retry_after_cni_change import with_failure
+from trialboot.core.trial.retry_after_cni_change import add_failed_boot_set
 from trialboot.core.trial.values import (
     AT_REST,
     Choice,
@@ -28,42 +28,42 @@ from trialboot.core.trial.values import (
     Probation,
     Refused,
     Trial,
-    default_of,
     first_reason,
-    guard_of,
-    is_condemned,
-    is_cut_off,
+    guard_one_shot,
+    is_failed_boot_set,
     is_known_good,
-    last_failure,
+    is_network_drill_active,
     last_failure_is_shared,
-    tell_cluster,
-    with_story,
+    last_failure_reason,
+    make_node_update,
+    pinned_boot_set,
+    with_log_entry,
     without_candidate,
 )
 from trialboot.core.words import SAME_FAULT, Outcome, Phase
 
 
-def judged(trial: Trial, event: Judgement, policy: Policy) -> Decision:
+def on_verdict(trial: Trial, event: Judgement, policy: Policy) -> Decision:
     """Decide what follows from a verdict on the running boot."""
     if event.boot != trial.boot:
         return Decision(trial=trial)
     trial = replace(trial, judged=event.verdict)
     if event.verdict.outcome is Outcome.SOUND:
-        trial = control.with_faults_over(trial)
+        trial = control.mark_external_faults_resolved(trial)
     if not policy.armed:
         return Decision(trial=trial)
-    if is_cut_off(trial):
-        return drill.judged(trial, event)
+    if is_network_drill_active(trial):
+        return drill.on_verdict(trial, event)
     match trial.phase:
         case Phase.STEADY | Phase.ARMED | Phase.RECOVERED:
-            return _judged_at_rest(trial, event, policy)
+            return _on_verdict_at_rest(trial, event, policy)
         case Phase.TRIAL:
-            return _judged_trial(trial, event, policy)
+            return _on_verdict_during_trial(trial, event, policy)
         case Phase.CONDEMNED | Phase.STRANDED:
-            return _judged_known_good(trial, event)
+            return _on_verdict_after_rollback(trial, event)
 
 
-def _judged_at_rest(trial: Trial, event: Judgement, policy: Policy) -> Decision:
+def _on_verdict_at_rest(trial: Trial, event: Judgement, policy: Policy) -> Decision:
     """Update the Node object. Without a trial no change is to blame, so there is no reboot."""
     match event.verdict.outcome:
         case Outcome.WORSE:
@@ -74,15 +74,15 @@ def _judged_at_rest(trial: Trial, event: Judgement, policy: Policy) -> Decision:
             if event.verdict.elsewhere:
                 no = "no reboot, and no cordon for a fault that may lie elsewhere"
             words = f"no change to blame, so {no}: {first_reason(event.verdict)}"
-            tell = tell_cluster(trial, event.at, "NetworkWorse", words, cordon=cordons)
+            tell = make_node_update(trial, event.at, "NetworkWorse", words, cordon=cordons)
             return Decision(trial=trial, todo=(tell,))
         case Outcome.SOUND:
-            return _sound_at_rest(trial, event)
+            return _on_sound_verdict_at_rest(trial, event)
         case Outcome.UNSURE:
             return Decision(trial=trial)
 
 
-def _sound_at_rest(trial: Trial, event: Judgement) -> Decision:
+def _on_sound_verdict_at_rest(trial: Trial, event: Judgement) -> Decision:
     running = trial.running
     pin: tuple[Action, ...] = ()
     # If a known-good is pinned, another boot set that the operator boots does not replace it. A
@@ -91,7 +91,7 @@ def _sound_at_rest(trial: Trial, event: Judgement) -> Decision:
         pin = pin_actions(running)
         trial = replace(trial, known_good=running.boot_set, pinned=True, previous=None)
         story = f"{running.boot_set.release} has proven itself and is the known-good"
-        trial = with_story(trial, event.at, story)
+        trial = with_log_entry(trial, event.at, story)
     words = f"{running.boot_set.release if running else 'this boot'} has passed its checks"
     reason = "BootProven"
     if trial.next_unknown:
@@ -99,7 +99,7 @@ def _sound_at_rest(trial: Trial, event: Judgement) -> Decision:
         words += (
             f"; what this host itself boots next is not known, so {held}: {trial.next_unknown}"
         )
-    tell = tell_cluster(trial, event.at, reason, words)
+    tell = make_node_update(trial, event.at, reason, words)
     return Decision(trial=trial, todo=(*pin, tell))
 
 
@@ -108,7 +108,7 @@ def pin_actions(good: Choice) -> tuple[Action, ...]:
     return (Keep(good.boot_set, good.entry), PinKnownGood(good.boot_set))
 
 
-def _judged_trial(trial: Trial, event: Judgement, policy: Policy) -> Decision:
+def _on_verdict_during_trial(trial: Trial, event: Judgement, policy: Policy) -> Decision:
     if trial.running is None:
         # The known-good may be running: then the verdict is not about the candidate.
         return Decision(trial=trial)
@@ -122,8 +122,10 @@ def _judged_trial(trial: Trial, event: Judgement, policy: Policy) -> Decision:
         case Outcome.UNSURE:
             reason = first_reason(event.verdict)
             words = f"not proven and not refuted: {reason}"
-            tell = tell_cluster(trial, event.at, "TrialUnsure", _with_release(trial, words))
-            trial = with_story(trial, event.at, f"unsure: {reason}")
+            tell = make_node_update(
+                trial, event.at, "TrialUnsure", _prefix_with_release(trial, words)
+            )
+            trial = with_log_entry(trial, event.at, f"unsure: {reason}")
             return Decision(trial=trial, todo=(tell,))
 
 
@@ -140,8 +142,8 @@ def bless(trial: Trial, at: Timestamp, why: str, policy: Policy) -> Decision:
         probation=Probation(blessed=proven, since=at) if policy.probation_seconds else None,
     )
     words = f"{proven.boot_set.release} {why}"
-    trial = with_story(trial, at, f"blessed: {words}")
-    tell = tell_cluster(trial, at, "BootProven", words, notice="Normal")
+    trial = with_log_entry(trial, at, f"blessed: {words}")
+    tell = make_node_update(trial, at, "BootProven", words, notice="Normal")
     # The spent one-shot is deleted last: after a power cut before that, its remains still lead to
     # the default.
     return Decision(trial=trial, todo=(*pin_actions(proven), ForgetOnce(spent=True), tell))
@@ -151,20 +153,20 @@ def _roll_back(trial: Trial, event: Judgement) -> Decision:
     words = f"verdict {event.verdict.outcome}: {first_reason(event.verdict)}"
     reasons = (*event.verdict.reasons, *event.verdict.evidence)
     programs, comparison = event.verdict.refused_programs, control.begin_comparison(event.verdict)
-    decision = condemn(trial, event.at, words, reasons, programs, comparison=comparison)
+    decision = fail_trial(trial, event.at, words, reasons, programs, comparison=comparison)
     if trial.known_good is None:
         return decision  # nothing to go back to
-    return going_back(decision, trial.known_good, words)
+    return with_rollback_actions(decision, trial.known_good, words)
 
 
-def going_back(decision: Decision, good: BootSet, why: str) -> Decision:
+def with_rollback_actions(decision: Decision, good: BootSet, why: str) -> Decision:
     """Replace the actions by a rollback: update the Node, secure the known-good, then reboot."""
     desired_states = tuple(action for action in decision.todo if isinstance(action, Tell))
     reboot = Reboot(why, decision.trial.boot)
     return replace(decision, todo=(*desired_states, Secure(good), reboot))
 
 
-def condemn(
+def fail_trial(
     trial: Trial,
     at: Timestamp,
     why: str,
@@ -175,7 +177,7 @@ def condemn(
 ) -> Decision:
     """End a trial, and record that its boot set has failed."""
     candidate = trial.candidate
-    if candidate and not is_condemned(trial, candidate.boot_set):
+    if candidate and not is_failed_boot_set(trial, candidate.boot_set):
         failed = Condemned(
             fingerprint=candidate.boot_set.fingerprint,
             release=candidate.boot_set.release,
@@ -185,101 +187,104 @@ def condemn(
             programs=(refused_programs,) if refused_programs else (),
             comparison=comparison,
         )
-        trial = with_failure(trial, failed)
-    trial = with_story(replace(trial, phase=Phase.CONDEMNED), at, f"failed: {why}")
-    tell = tell_cluster(trial, at, "TrialFailed", _with_release(trial, why))
+        trial = add_failed_boot_set(trial, failed)
+    trial = with_log_entry(replace(trial, phase=Phase.CONDEMNED), at, f"failed: {why}")
+    tell = make_node_update(trial, at, "TrialFailed", _prefix_with_release(trial, why))
     return Decision(trial=trial, todo=(ForgetOnce(), tell))
 
 
-def _with_release(trial: Trial, why: str) -> str:
+def _prefix_with_release(trial: Trial, why: str) -> str:
     """Return why a trial ended, with the kernel that was tried, for an Event."""
     release = trial.candidate.boot_set.release if trial.candidate else ""
     return why if why.startswith(release) else f"trial of {release}: {why}"
 
 
-def _judged_known_good(trial: Trial, event: Judgement) -> Decision:
+def _on_verdict_after_rollback(trial: Trial, event: Judgement) -> Decision:
     running = trial.running
     if running is None or not is_known_good(trial, running):
         # The failed candidate still runs: the reboot is under way, or has failed.
         return Decision(trial=trial)
     match event.verdict.outcome:
         case Outcome.SOUND:
-            return recovered(trial, event.at, running.boot_set, "has passed its checks")
+            return mark_recovered(trial, event.at, running.boot_set, "has passed its checks")
         case Outcome.WORSE if trial.phase is Phase.CONDEMNED:
-            return _compared(trial, event)
+            return _compare_with_failed_trial(trial, event)
         case Outcome.WORSE | Outcome.UNSURE:
             return Decision(trial=trial)
 
 
-def _compared(trial: Trial, event: Judgement) -> Decision:
+def _compare_with_failed_trial(trial: Trial, event: Judgement) -> Decision:
     """Decide what a worse verdict on the known-good says about the change, and about the node."""
     verdict, reason = event.verdict, first_reason(event.verdict)
-    candidates, own = control.awaited_faults(trial), control.faults_of(verdict)
+    candidates, own = control.last_candidate_faults(trial), control.verdict_faults(verdict)
     common = candidates & own
     if not common:
         how = "fails too, in another way" if candidates else "fails too"
-        return strand(trial, event.at, f"the known-good {how}: {reason}")
+        return mark_stranded(trial, event.at, f"the known-good {how}: {reason}")
     why = f"the known-good has only a part of the candidate's faults: {reason}"
     if common == candidates:
         trial, why = control.with_shared_fault(trial, verdict), f"{SAME_FAULT}: {reason}"
     if not verdict.elsewhere:
-        return strand(trial, event.at, why)
+        return mark_stranded(trial, event.at, why)
     why = f"{why}; its cause may lie outside this node, which is not kept cordoned"
-    trial = with_story(replace(trial, phase=Phase.RECOVERED), event.at, f"recovered: {why}")
-    tell = tell_cluster(trial, event.at, "FaultElsewhere", _with_release(trial, why))
+    trial = with_log_entry(replace(trial, phase=Phase.RECOVERED), event.at, f"recovered: {why}")
+    tell = make_node_update(trial, event.at, "FaultElsewhere", _prefix_with_release(trial, why))
     return Decision(trial=trial, todo=(tell,))
 
 
-def recovered(trial: Trial, at: Timestamp, good: BootSet, why: str) -> Decision:
+def mark_recovered(trial: Trial, at: Timestamp, good: BootSet, why: str) -> Decision:
     """End a rollback on the known-good; the failed boot set is not tried again."""
     trial = replace(trial, phase=Phase.RECOVERED)
-    trial = with_story(trial, at, f"recovered: {good.release} {why}")
+    trial = with_log_entry(trial, at, f"recovered: {good.release} {why}")
     unproven = "; the change is not proven" if last_failure_is_shared(trial) else ""
-    words = f"back on {good.release}{unproven}: {_with_release(trial, last_failure(trial))}"
-    return Decision(trial=trial, todo=(tell_cluster(trial, at, "Recovered", words),))
+    words = (
+        f"back on {good.release}{unproven}: "
+        f"{_prefix_with_release(trial, last_failure_reason(trial))}"
+    )
+    return Decision(trial=trial, todo=(make_node_update(trial, at, "Recovered", words),))
 
 
-def strand(trial: Trial, at: Timestamp, why: str) -> Decision:
+def mark_stranded(trial: Trial, at: Timestamp, why: str) -> Decision:
     """Keep the node cordoned, and stop rebooting.
 
     Our own one-shot was deleted when the candidate failed. A pending one belongs to whoever is
     repairing this node.
     """
-    trial = with_story(replace(trial, phase=Phase.STRANDED), at, f"stranded: {why}")
-    tell = tell_cluster(trial, at, "Stranded", _with_release(trial, why))
+    trial = with_log_entry(replace(trial, phase=Phase.STRANDED), at, f"stranded: {why}")
+    tell = make_node_update(trial, at, "Stranded", _prefix_with_release(trial, why))
     return Decision(trial=trial, todo=(ForgetOnce(spent=True), tell))
 
 
 # --- the vault --------------------------------------------------------------------------------
 
 
-def keep_failed(trial: Trial, event: KeepFailed, policy: Policy) -> Decision:
+def on_keep_failed(trial: Trial, event: KeepFailed, policy: Policy) -> Decision:
     """Drop a pin that was never set. `Keep` runs first, so the boot loader is unchanged."""
-    if guard_of(trial):
-        return guard.not_raised(trial, event)
+    if guard_one_shot(trial):
+        return guard.on_guard_setup_failed(trial, event)
     if trial.probation and trial.drill and trial.drill.entry is None:  # the guard's end has failed
         trial = replace(trial, drill=None)
-    return _unguarded_keep_failed(trial, event, policy)
+    return _on_keep_failed_unguarded(trial, event, policy)
 
 
-def _unguarded_keep_failed(trial: Trial, event: KeepFailed, policy: Policy) -> Decision:
-    if is_cut_off(trial):
-        return drill.damaged(trial, event.at, event.why)
+def _on_keep_failed_unguarded(trial: Trial, event: KeepFailed, policy: Policy) -> Decision:
+    if is_network_drill_active(trial):
+        return drill.on_known_good_damaged(trial, event.at, event.why)
     if trial.drill:
-        return drill.call_off(trial, event.at, f"the known-good is damaged: {event.why}")
+        return drill.cancel_drill(trial, event.at, f"the known-good is damaged: {event.why}")
     match trial.phase:
         case Phase.ARMED:
-            return _candidate_not_kept(trial, event)
+            return _withdraw_unkept_candidate(trial, event)
         case Phase.STEADY:
             words = f"could not be kept, so nothing was pinned: {event.why}"
             before = trial.previous
             rest = replace(trial, known_good=before, pinned=before is not None, previous=None)
             rest = _without_recall(rest)
             # The boot itself was sound, so the node is not cordoned.
-            tell = tell_cluster(rest, event.at, "BootUnkept", words)
-            return Decision(trial=with_story(rest, event.at, words), todo=(tell,))
+            tell = make_node_update(rest, event.at, "BootUnkept", words)
+            return Decision(trial=with_log_entry(rest, event.at, words), todo=(tell,))
         case Phase.CONDEMNED:
-            return _not_secured(trial, event, policy)
+            return _fall_back_to_previous(trial, event, policy)
         case Phase.TRIAL | Phase.RECOVERED | Phase.STRANDED:
             return Decision(trial=trial)
 
@@ -291,7 +296,7 @@ def _without_recall(trial: Trial) -> Trial:
     return replace(trial, condemned=failed)
 
 
-def _candidate_not_kept(trial: Trial, event: KeepFailed) -> Decision:
+def _withdraw_unkept_candidate(trial: Trial, event: KeepFailed) -> Decision:
     """Withdraw an armed candidate. It counts as refused until a snapshot arms it again.
 
     If the vault had no space, no snapshot arms it until there is more, because each attempt would
@@ -301,12 +306,14 @@ def _candidate_not_kept(trial: Trial, event: KeepFailed) -> Decision:
     rest = replace(trial, candidate=None)
     # After a power cut an earlier one-shot may have booted it: `Booted` decides that.
     if event.boot == trial.boot:
-        refused = _unkept(trial.candidate, event)
-        rest = replace(rest, phase=Phase.STEADY, refused=refused, lack=_lack(refused, event))
-    return Decision(trial=with_story(rest, event.at, words), todo=(ForgetOnce(),))
+        refused = _refusal_for_keep_failure(trial.candidate, event)
+        rest = replace(
+            rest, phase=Phase.STEADY, refused=refused, lack=_space_shortage(refused, event)
+        )
+    return Decision(trial=with_log_entry(rest, event.at, words), todo=(ForgetOnce(),))
 
 
-def _unkept(candidate: Choice | None, event: KeepFailed) -> Refused | None:
+def _refusal_for_keep_failure(candidate: Choice | None, event: KeepFailed) -> Refused | None:
     if candidate is None:
         return None
     boot_set = candidate.boot_set
@@ -319,7 +326,7 @@ def _unkept(candidate: Choice | None, event: KeepFailed) -> Refused | None:
     )
 
 
-def _lack(refused: Refused | None, event: KeepFailed) -> Lack | None:
+def _space_shortage(refused: Refused | None, event: KeepFailed) -> Lack | None:
     if refused is None or not event.place:
         return None
     return Lack(
@@ -327,22 +334,24 @@ def _lack(refused: Refused | None, event: KeepFailed) -> Lack | None:
     )
 
 
-def _not_secured(trial: Trial, event: KeepFailed, policy: Policy) -> Decision:
+def _fall_back_to_previous(trial: Trial, event: KeepFailed, policy: Policy) -> Decision:
     """Fall back to the previous known-good, because a reboot must not lead to damaged files."""
     good, before = trial.known_good, trial.previous
     words = f"the known-good {good.release if good else ''} is damaged: {event.why}"
     running = trial.running if event.boot == trial.boot else None
     if not policy.armed or running is None or is_known_good(trial, running):
-        return Decision(trial=with_story(trial, event.at, words))  # no candidate runs any more
-    if before is None or is_condemned(trial, before):
-        return strand(trial, event.at, f"{words}; no further reboot will be made")
+        return Decision(trial=with_log_entry(trial, event.at, words))  # no candidate runs any more
+    if before is None or is_failed_boot_set(trial, before):
+        return mark_stranded(trial, event.at, f"{words}; no further reboot will be made")
     words = f"{before.release} is the known-good again, because {words}"
-    trial = with_story(replace(trial, known_good=before, previous=None), event.at, words)
-    tell = tell_cluster(trial, event.at, "KnownGoodDamaged", words)
-    return going_back(Decision(trial=trial, todo=(tell,)), before, last_failure(trial))
+    trial = with_log_entry(replace(trial, known_good=before, previous=None), event.at, words)
+    tell = make_node_update(trial, event.at, "KnownGoodDamaged", words)
+    return with_rollback_actions(
+        Decision(trial=trial, todo=(tell,)), before, last_failure_reason(trial)
+    )
 
 
-def boot_partition_full(trial: Trial, event: BootPartitionFull, policy: Policy) -> Decision:
+def on_boot_partition_full(trial: Trial, event: BootPartitionFull, policy: Policy) -> Decision:
     """Delete the previous known-good from the vault, unless a trial is under way.
 
     A package run that fails for lack of space is worse than a known-good without a predecessor.
@@ -353,11 +362,11 @@ def boot_partition_full(trial: Trial, event: BootPartitionFull, policy: Policy) 
     choices = (trial.candidate, trial.running)
     needed = [
         trial.known_good,
-        default_of(trial),
+        pinned_boot_set(trial),
         *(choice.boot_set for choice in choices if choice),
     ]
     if before.fingerprint != event.fingerprint or before in needed:
         return Decision(trial=trial)
     words = f"{before.release}, from before the known-good, is no longer kept: {event.why}"
-    rest = with_story(replace(trial, previous=None), event.at, words)
+    rest = with_log_entry(replace(trial, previous=None), event.at, words)
     return Decision(trial=rest, todo=(GiveUp(before),))

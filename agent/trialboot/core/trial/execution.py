@@ -21,7 +21,7 @@ from trialboot.core.trial.actions import (
     Unpin,
 )
 from trialboot.core.trial.events import Booted, DrillCalledOff, Event
-from trialboot.core.trial.loader_release import not_given_back
+from trialboot.core.trial.loader_release import on_unpin_failed
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.values import Decision, Policy
 from trialboot.core.words import Phase
@@ -126,7 +126,7 @@ def without_failed(decision: Decision, error: TrialbootError) -> Decision | None
     `Secure` is not among them: a reboot must end on the known-good.
     """
     if isinstance(error, NotGivenBackError):
-        return not_given_back(decision, str(error))
+        return on_unpin_failed(decision, str(error))
     return replace(decision, todo=decision.todo[1:]) if _is_left_out(decision, error) else None
 
 

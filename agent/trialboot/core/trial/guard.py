@@ -17,12 +17,12 @@ from trialboot.core.trial.values import (
     Policy,
     Probation,
     Trial,
-    guard_of,
+    guard_one_shot,
     is_known_good,
-    obstacles_to,
     runs_previous,
-    way_back,
-    with_story,
+    trial_obstacles,
+    usable_previous_known_good,
+    with_log_entry,
 )
 from trialboot.core.words import KNOWN_GOOD, Phase
 
@@ -38,46 +38,46 @@ def why_no_guard(trial: Trial, event: Seen, good: BootSet) -> str:
         return "a drill or a trial needs the one-shot"
     if event.crowded:
         return "the boot partition is too full"
-    return next(iter(obstacles_to(trial, wanted)), "")
+    return next(iter(trial_obstacles(trial, wanted)), "")
 
 
-def lowered(trial: Trial, event: Seen, policy: Policy) -> Decision:
+def end_guard_or_probation(trial: Trial, event: Seen, policy: Policy) -> Decision:
     """End a guard that cannot stay, and a probation whose time is over."""
-    probation, guard = trial.probation, guard_of(trial)
+    probation, guard = trial.probation, guard_one_shot(trial)
     if probation is None or trial.running is None:
         return Decision(trial=trial)
     good = probation.blessed.boot_set
-    is_over = _is_over(trial, probation, event, policy, trial.running)
+    is_over = _is_probation_over(trial, probation, event, policy, trial.running)
     why = "its probation is over" if is_over else why_no_guard(trial, event, good)
     todo: tuple[Action, ...] = ()
     if guard and why:
-        forget = () if _is_foreign(event, guard) else (ForgetOnce(),)
+        forget = () if _has_foreign_one_shot(event, guard) else (ForgetOnce(),)
         if runs_previous(trial):  # the new boot set may no longer come up
-            return Decision(trial=without_blessing(trial, event.at, why), todo=forget)
+            return Decision(trial=revoke_blessing(trial, event.at, why), todo=forget)
         todo = (*forget, PinKnownGood(good))  # no one-shot stays behind if the pin fails
         trial = replace(trial, probation=replace(probation, guard=None))
     if is_over:
         words = f"the probation of {good.release} is over"
-        trial = with_story(replace(trial, probation=None), event.at, words)
+        trial = with_log_entry(replace(trial, probation=None), event.at, words)
     return Decision(trial=trial, todo=todo)
 
 
-def seen_again(before: Trial, after: Trial, event: Seen) -> Seen | None:
+def snapshot_after_guard_end(before: Trial, after: Trial, event: Seen) -> Seen | None:
     """Return the snapshot as it is once it has ended a guard; None if it has ended none.
 
     A change is armed in a decision of its own, so that a failed pin has only one meaning.
     """
-    guard = guard_of(before)
-    if guard is None or guard_of(after):
+    guard = guard_one_shot(before)
+    if guard is None or guard_one_shot(after):
         return None
-    return event if _is_foreign(event, guard) else replace(event, once=None)
+    return event if _has_foreign_one_shot(event, guard) else replace(event, once=None)
 
 
-def _is_foreign(event: Seen, guard: Choice) -> bool:
+def _has_foreign_one_shot(event: Seen, guard: Choice) -> bool:
     return isinstance(event.once, Choice) and event.once.entry != guard.entry
 
 
-def _is_over(
+def _is_probation_over(
     trial: Trial, probation: Probation, event: Seen, policy: Policy, runs: Choice
 ) -> bool:
     if trial.drill:  # it ends the guard, and a failure of that needs the probation
@@ -88,9 +88,9 @@ def _is_over(
     return has_passed and event.clock_is_right and is_known_good(trial, runs)
 
 
-def raised(trial: Trial, event: Seen) -> Decision:
+def set_guard(trial: Trial, event: Seen) -> Decision:
     """Set the guard, or only its one-shot if a boot has consumed that."""
-    probation, earlier, wanted = trial.probation, way_back(trial), event.wanted
+    probation, earlier, wanted = trial.probation, usable_previous_known_good(trial), event.wanted
     if not (probation and earlier and trial.running and isinstance(wanted, Choice)):
         return Decision(trial=trial)
     if event.once is not None or why_no_guard(trial, event, probation.blessed.boot_set):
@@ -101,15 +101,15 @@ def raised(trial: Trial, event: Seen) -> Decision:
     return Decision(trial=trial, todo=(BootOnce(wanted.entry), *pin))
 
 
-def not_raised(trial: Trial, event: KeepFailed) -> Decision:
+def on_guard_setup_failed(trial: Trial, event: KeepFailed) -> Decision:
     """Give up a previous known-good that is too damaged to become the default."""
     words = f"the boot set from before the known-good is no longer kept: {event.why}"
-    trial = with_story(replace(trial, previous=None), event.at, words)
+    trial = with_log_entry(replace(trial, previous=None), event.at, words)
     return Decision(trial=trial, todo=(ForgetOnce(),))
 
 
-def without_blessing(trial: Trial, at: Timestamp, why: str) -> Trial:
+def revoke_blessing(trial: Trial, at: Timestamp, why: str) -> Trial:
     """Keep the previous known-good, which runs and is the default. Nothing has failed."""
     words = f"the boot set that runs is the known-good again; the change needs a new trial: {why}"
     trial = replace(trial, known_good=trial.previous, previous=None, probation=None)
-    return with_story(trial, at, words)
+    return with_log_entry(trial, at, words)

@@ -4,29 +4,29 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.timestamp import Timestamp, seconds_since
-from trialboot.core.trial.values import Hold, Trial, with_story
+from trialboot.core.trial.values import Hold, Trial, with_log_entry
 
 LOOK_AGAIN: Final = 600.0
 """Seconds until an untrusted clock is checked again."""
 
 
-def without_ended_hold(trial: Trial, at: Timestamp, *, clock_is_right: bool = True) -> Trial:
+def without_expired_hold(trial: Trial, at: Timestamp, *, clock_is_right: bool = True) -> Trial:
     """End an expired hold if the clock can be trusted; otherwise return the trial unchanged."""
-    if trial.hold is None or not is_past(trial.hold, at) or not clock_is_right:
+    if trial.hold is None or not is_hold_expired(trial.hold, at) or not clock_is_right:
         return trial
-    return with_story(replace(trial, hold=None), at, "the operator's hold has ended")
+    return with_log_entry(replace(trial, hold=None), at, "the operator's hold has ended")
 
 
-def is_past(hold: Hold, now: Timestamp) -> bool:
+def is_hold_expired(hold: Hold, now: Timestamp) -> bool:
     """Return whether a hold has expired by the clock. A hold without an end never expires."""
     return bool(hold.until) and now >= hold.until
 
 
-def seconds_until_look(hold: Hold, now: Timestamp) -> float | None:
+def seconds_until_expiry_check(hold: Hold, now: Timestamp) -> float | None:
     """Return the seconds until a hold may have expired; None if it has no end.
 
     If an expired hold is still there, the clock was not trusted.
     """
     if not hold.until:
         return None
-    return LOOK_AGAIN if is_past(hold, now) else seconds_since(now, hold.until) + 1
+    return LOOK_AGAIN if is_hold_expired(hold, now) else seconds_since(now, hold.until) + 1

@@ -28,7 +28,7 @@ class ShutdownLock:
     uid: int
 
 
-def why_wait(locks: Sequence[ShutdownLock], package_run: str, waited: float) -> str:
+def why_reboot_inhibited(locks: Sequence[ShutdownLock], package_run: str, waited: float) -> str:
     """Return what blocks a reboot that has waited for `waited` seconds; empty if nothing does.
 
     A package or firmware update is never interrupted, because the host might no longer boot.
@@ -36,10 +36,10 @@ def why_wait(locks: Sequence[ShutdownLock], package_run: str, waited: float) -> 
     """
     if package_run:
         return f"a package run is under way ({package_run})"
-    holding = [lock for lock in locks if waited < PATIENCE or _is_update(lock)]
+    holding = [lock for lock in locks if waited < PATIENCE or _is_update_lock(lock)]
     return "; ".join(f"{lock.who} (process {lock.pid}) blocks it: {lock.why}" for lock in holding)
 
 
-def _is_update(lock: ShutdownLock) -> bool:
+def _is_update_lock(lock: ShutdownLock) -> bool:
     """Return whether a lock is that of an update. Anybody can choose such a name."""
     return lock.uid == 0 and _NEVER_CUT_OFF.match(lock.who) is not None

@@ -5,7 +5,7 @@ from typing import Final
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.values import AT_REST, Trial, is_cut_off
+from trialboot.core.trial.values import AT_REST, Trial, is_network_drill_active
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
@@ -69,4 +69,4 @@ def until_next_verification(repeat: float, unlearned: Unlearned | Unknown | None
 
 
 def _is_trial_on(trial: Trial) -> bool:
-    return trial.phase not in AT_REST or is_cut_off(trial)
+    return trial.phase not in AT_REST or is_network_drill_active(trial)

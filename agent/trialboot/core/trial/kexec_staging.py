@@ -6,14 +6,14 @@ and the one-shot stays pending.
 
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.loaders.menu import KEXEC, Menu, MenuEntry, next_entry, without_once
-from trialboot.core.trial.standstill import why_not_known_good
-from trialboot.core.trial.values import Trial, default_of, guard_of
+from trialboot.core.loaders.menu import KEXEC, Menu, MenuEntry, next_entry, without_one_shot
+from trialboot.core.trial.standstill import why_reset_may_miss_known_good
+from trialboot.core.trial.values import Trial, guard_one_shot, pinned_boot_set
 from trialboot.core.words import Phase
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Shutdown:
+class KexecFacts:
     """The facts that decide what kexec starts when the machine goes down."""
 
     rebooting: bool | Unknown
@@ -32,9 +32,9 @@ class Shutdown:
     """What the firmware would start once after a reset; or empty."""
 
 
-def candidate_to_start(now: Shutdown) -> MenuEntry | Unknown:
+def candidate_to_start(now: KexecFacts) -> MenuEntry | Unknown:
     """Return the entry that kexec must start, or why the reboot must be an ordinary one."""
-    why = _against_host(now)
+    why = _why_no_kexec(now)
     if why:
         return Unknown(why)
     if not isinstance(now.trial, Trial):
@@ -44,14 +44,16 @@ def candidate_to_start(now: Shutdown) -> MenuEntry | Unknown:
     if now.menu.carrier is None or now.menu.carrier.kind != KEXEC:
         return Unknown("one-shots are not taken from kexec here")
     trial = now.trial
-    ours = trial.candidate if trial.phase is Phase.ARMED else guard_of(trial)
+    ours = trial.candidate if trial.phase is Phase.ARMED else guard_one_shot(trial)
     if ours is None or not trial.pinned:
         return Unknown("no candidate is armed")
-    why = why_not_known_good(without_once(now.menu), now.boot_next, default_of(trial))
-    return Unknown(why) if why else _next_if_armed(now.menu, ours.entry)
+    why = why_reset_may_miss_known_good(
+        without_one_shot(now.menu), now.boot_next, pinned_boot_set(trial)
+    )
+    return Unknown(why) if why else _next_entry_if_armed(now.menu, ours.entry)
 
 
-def _against_host(now: Shutdown) -> str:
+def _why_no_kexec(now: KexecFacts) -> str:
     for fact in (now.rebooting, now.armed):
         if isinstance(fact, Unknown):
             return fact.why
@@ -64,7 +66,7 @@ def _against_host(now: Shutdown) -> str:
     return "; ".join(now.against)
 
 
-def _next_if_armed(menu: Menu, armed: EntryId) -> MenuEntry | Unknown:
+def _next_entry_if_armed(menu: Menu, armed: EntryId) -> MenuEntry | Unknown:
     following = next_entry(menu)
     if isinstance(following, Unknown):
         return following

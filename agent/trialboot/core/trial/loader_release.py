@@ -4,21 +4,21 @@ from dataclasses import replace
 
 from trialboot.core.trial.actions import Action, Tell, Unpin
 from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.values import Decision, with_story
+from trialboot.core.trial.values import Decision, with_log_entry
 
 
-def after(decision: Decision, done: int) -> Decision:
+def remaining_decision(decision: Decision, done: int) -> Decision:
     """Return the remaining decision after its first `done` actions were performed."""
     performed, rest = decision.todo[:done], decision.todo[done:]
     trial = decision.trial
     if trial.pinned and any(isinstance(action, Unpin) for action in performed):
         trial = replace(trial, pinned=False, probation=None, wants_reboot="")
         for desired in _desired_states(decision.todo):
-            trial = with_story(trial, desired.at, desired.message)
+            trial = with_log_entry(trial, desired.at, desired.message)
     return Decision(trial=trial, todo=rest)
 
 
-def not_given_back(decision: Decision, why: str) -> Decision:
+def on_unpin_failed(decision: Decision, why: str) -> Decision:
     """Return the remaining decision after its `Unpin` has failed, with messages that report this.
 
     This decision does not retry `Unpin`, because that would block every verdict. A later snapshot
@@ -33,15 +33,15 @@ def not_given_back(decision: Decision, why: str) -> Decision:
     trial = replace(trial, pinned=trial.known_good is not None)
     for desired in _desired_states(rest):
         if all(moment.text != words for moment in trial.story):
-            trial = with_story(trial, desired.at, words)
-    return Decision(trial=trial, todo=tuple(_saying(action, words) for action in rest))
+            trial = with_log_entry(trial, desired.at, words)
+    return Decision(trial=trial, todo=tuple(_with_message(action, words) for action in rest))
 
 
 def _desired_states(todo: tuple[Action, ...]) -> tuple[DesiredState, ...]:
     return tuple(action.desired for action in todo if isinstance(action, Tell))
 
 
-def _saying(action: Action, words: str) -> Action:
+def _with_message(action: Action, words: str) -> Action:
     """Return a Node update with another message and new Event keys; other actions unchanged."""
     if not isinstance(action, Tell):
         return action

@@ -66,9 +66,9 @@ from typing import Final
 
 from trialboot.core.trial import control, drill, probation, requests
 from trialboot.core.trial.actions import Repair, Tell
-from trialboot.core.trial.arming import seen, unknown_for_long
-from trialboot.core.trial.booting import booted
-from trialboot.core.trial.ending import boot_partition_full, judged, keep_failed
+from trialboot.core.trial.arming import on_snapshot, on_unknown_for_long
+from trialboot.core.trial.booting import on_boot
+from trialboot.core.trial.ending import on_boot_partition_full, on_keep_failed, on_verdict
 from trialboot.core.trial.events import (
     Allowed,
     Blessed,
@@ -90,16 +90,16 @@ from trialboot.core.trial.events import (
     Seen,
     UnknownForLong,
 )
-from trialboot.core.trial.retry_after_cni_change import cured
+from trialboot.core.trial.retry_after_cni_change import on_cni_programs_accepted
 from trialboot.core.trial.values import (
     AT_REST,
     Decision,
     Policy,
     Trial,
-    default_of,
     is_known_good,
     needs_no_permission,
-    with_story,
+    pinned_boot_set,
+    with_log_entry,
 )
 from trialboot.core.words import Phase
 
@@ -135,50 +135,52 @@ class IllegalMoveError(AssertionError):
 def step(trial: Trial, event: Event, policy: Policy) -> Decision:
     """Return the new state of a trial after an event, and the actions that follow."""
     policy = replace(policy, armed=False) if trial.report_only else policy
-    return _checked(trial, _decide(trial, event, policy))
+    return _validate_and_normalize(trial, _dispatch_event(trial, event, policy))
 
 
-def _decide(trial: Trial, event: Event, policy: Policy) -> Decision:  # noqa: C901, PLR0911, PLR0912  one case for each event
+def _dispatch_event(trial: Trial, event: Event, policy: Policy) -> Decision:  # noqa: C901, PLR0911, PLR0912  one case for each event
     match event:
         case Booted():
-            return probation.after_boot(trial, booted(trial, event, policy), event, policy)
+            return probation.update_probation_on_boot(
+                trial, on_boot(trial, event, policy), event, policy
+            )
         case Seen():
-            return seen(trial, event, policy)
+            return on_snapshot(trial, event, policy)
         case UnknownForLong():
-            return unknown_for_long(trial, event) if policy.armed else Decision(trial=trial)
+            return on_unknown_for_long(trial, event) if policy.armed else Decision(trial=trial)
         case Judgement():
-            return judged(trial, event, policy)
+            return on_verdict(trial, event, policy)
         case KeepFailed():
-            return keep_failed(trial, event, policy)
+            return on_keep_failed(trial, event, policy)
         case Damaged():
-            return _damaged(trial, event, policy)
+            return _on_known_good_damaged(trial, event, policy)
         case BootPartitionFull():
-            return boot_partition_full(trial, event, policy)
+            return on_boot_partition_full(trial, event, policy)
         case Cured():
-            return cured(trial, event, policy)
+            return on_cni_programs_accepted(trial, event, policy)
         case Recalled():
-            return probation.recalled(trial, event, policy)
+            return probation.on_recall(trial, event, policy)
         case DrillWanted():
-            return drill.wanted(trial, event, policy)
+            return drill.on_drill_requested(trial, event, policy)
         case DrillCalledOff():
-            return drill.called_off(trial, event, policy)
+            return drill.on_cancel_requested(trial, event, policy)
         case Retried():
-            return requests.retried(trial, event)
+            return requests.on_retry(trial, event)
         case Allowed():
-            return requests.allowed(trial, event)
+            return requests.on_allow(trial, event)
         case Held():
-            return requests.held(trial, event, policy)
+            return requests.on_hold(trial, event, policy)
         case Released():
-            return requests.released(trial, event)
+            return requests.on_release(trial, event)
         case GoesAlone():
-            return requests.went_alone(trial, event, policy)
+            return requests.on_go_alone(trial, event, policy)
         case RolledBack():
-            return requests.rolled_back(trial, event, policy)
+            return requests.on_roll_back(trial, event, policy)
         case Blessed():
-            return requests.blessed(trial, event, policy)
+            return requests.on_bless(trial, event, policy)
 
 
-def _checked(before: Trial, decision: Decision) -> Decision:
+def _validate_and_normalize(before: Trial, decision: Decision) -> Decision:
     """Return a decision with its derived fields set. Raises `IllegalMoveError`."""
     after = decision.trial
     if before.phase is not after.phase and (before.phase, after.phase) not in LEGAL:
@@ -213,12 +215,12 @@ def _with_valid_probation(trial: Trial) -> Trial:
     return replace(trial, probation=current, wants_reboot=trial.wants_reboot if wants else "")
 
 
-def _damaged(trial: Trial, event: Damaged, policy: Policy) -> Decision:
+def _on_known_good_damaged(trial: Trial, event: Damaged, policy: Policy) -> Decision:
     """Repair the known-good in any phase, because every rollback depends on it."""
-    good = default_of(trial)
+    good = pinned_boot_set(trial)
     if not policy.armed or good is None or not trial.pinned or not event.why:
         return Decision(trial=trial)
     words = f"the known-good is damaged, and is being repaired: {event.why[0]}"
     if not trial.story or trial.story[-1].text != words:
-        trial = with_story(trial, event.at, words)
+        trial = with_log_entry(trial, event.at, words)
     return Decision(trial=trial, todo=(Repair(good),))

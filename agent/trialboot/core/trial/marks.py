@@ -12,10 +12,14 @@ but nothing can have changed them either, so a restart boots what the shutdown r
 from collections.abc import Collection, Sequence
 
 from trialboot.core.boot_set import BootSet, Fingerprint
-from trialboot.core.command_line import plain_command_line, word_of
+from trialboot.core.command_line import argument_value, normalize_command_line
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, EntryId, Unknown
-from trialboot.core.loaders.booted_entry import entries_of, image_of, is_own_start
+from trialboot.core.loaders.booted_entry import (
+    boot_image_path,
+    is_booted_by_own_entry,
+    possible_booted_entries,
+)
 from trialboot.core.loaders.menu import INSTEAD_WORD, KEXEC, KNOWN_GOOD, Menu
 from trialboot.core.loaders.systemd_boot import OURS
 from trialboot.core.timestamp import Timestamp
@@ -69,32 +73,32 @@ def parse_mark(text: str, boot: BootId, at: Timestamp) -> Mark | Unknown:
     )
 
 
-def needed_by(marks: Sequence[Mark]) -> str:
+def other_work_needing_boot(marks: Sequence[Mark]) -> str:
     """Return the other work that has used a boot since the last one-shot was set; or empty."""
     return next((mark.needed_by for mark in marks if mark.needed_by), "")
 
 
-def instead_of_once(marks: Sequence[Mark]) -> str:
+def why_one_shot_skipped(marks: Sequence[Mark]) -> str:
     """Return why the boot loader started the known-good in place of a one-shot; or empty."""
-    words = (word_of(m.command_line, INSTEAD_WORD) for m in marks if _is_known_good(m))
+    words = (argument_value(m.command_line, INSTEAD_WORD) for m in marks if _is_known_good(m))
     return next((word for word in words if isinstance(word, str)), "")
 
 
-def came_up(marks: Sequence[Mark], candidate: BootSet) -> bool:
+def has_candidate_booted(marks: Sequence[Mark], candidate: BootSet) -> bool:
     """Return whether a boot of the candidate has left a mark."""
     return any(
         mark.release == candidate.release
-        and plain_command_line(mark.command_line) == candidate.command_line
+        and normalize_command_line(mark.command_line) == candidate.command_line
         and not _is_known_good(mark)
         for mark in marks
     )
 
 
 def _is_known_good(mark: Mark) -> bool:
-    return is_own_start(mark.command_line, mark.selected) is True
+    return is_booted_by_own_entry(mark.command_line, mark.selected) is True
 
 
-def why_misled(foretold: Foretold, menu: Menu, command_line: str) -> str:
+def why_loader_uses_other_menu(foretold: Foretold, menu: Menu, command_line: str) -> str:
     """Return evidence from this boot that the boot loader follows another menu; or empty.
 
     A single unexpected entry may be a person's choice. But nobody can pick an entry that is not in
@@ -104,8 +108,10 @@ def why_misled(foretold: Foretold, menu: Menu, command_line: str) -> str:
         by_linux = menu.carrier is not None and menu.carrier.kind == KEXEC
         still_there = menu.once == foretold.entry and not by_linux
         seen = f"«{foretold.entry}» was to boot once, and still is" if still_there else ""
-    elif foretold.entry == KNOWN_GOOD and is_own_start(command_line, menu.booted) is False:
-        seen = _why_not_default(foretold, menu, command_line)
+    elif (
+        foretold.entry == KNOWN_GOOD and is_booted_by_own_entry(command_line, menu.booted) is False
+    ):
+        seen = _why_default_not_booted(foretold, menu, command_line)
     else:
         seen = ""
     if not seen:
@@ -116,25 +122,25 @@ def why_misled(foretold: Foretold, menu: Menu, command_line: str) -> str:
     )
 
 
-def _why_not_default(foretold: Foretold, menu: Menu, command_line: str) -> str:
+def _why_default_not_booted(foretold: Foretold, menu: Menu, command_line: str) -> str:
     """Return what has started instead of the known-good, unless somebody may have picked it."""
-    runs = entries_of(menu, command_line)
+    runs = possible_booted_entries(menu, command_line)
     if isinstance(runs, Unknown):
         # If the entry exists, somebody edited its command line, at the console or in the file.
-        is_there = _is_in(menu, command_line)
+        is_there = _menu_has_running_kernel(menu, command_line)
         return "" if is_there else f"the known-good was to boot, and {runs.why}"
     times = foretold.missed + 1
     often = f"the known-good was to boot, and «{runs[0]}» did, {times} times in a row"
     return often if foretold.missed else ""
 
 
-def _is_in(menu: Menu, command_line: str) -> bool:
+def _menu_has_running_kernel(menu: Menu, command_line: str) -> bool:
     """Return whether a menu entry starts the running kernel, with any arguments."""
-    image = image_of(command_line)
+    image = boot_image_path(command_line)
     return any(image == entry.kernel or menu.booted == entry.id for entry in menu.entries)
 
 
-def why_not_back(
+def why_rollback_unconfirmed(
     foretold: Foretold | None, good: BootSet | None, boot: BootId, marked: Collection[BootId]
 ) -> str:
     """Return why the last shutdown does not vouch for a restart into the known-good; or empty.
@@ -150,7 +156,7 @@ def why_not_back(
     return ""
 
 
-def missed_before(foretold: Foretold | None, ran: EntryId | None) -> int:
+def count_missed_default_boots(foretold: Foretold | None, ran: EntryId | None) -> int:
     """Return how many consecutive starts have missed the default, including this one."""
     if foretold is None or ran is None or foretold.once or ran == foretold.entry:
         return 0

@@ -10,17 +10,23 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.packages.half_installed import HalfInstalled, half_installed
+from trialboot.core.packages.half_installed import HalfInstalled, list_half_installed
 from trialboot.core.trial.drill import CUT_OFF
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.reboot import why_held_back
-from trialboot.core.trial.values import AT_REST, Choice, Trial, against_trial, is_cut_off
+from trialboot.core.trial.values import (
+    AT_REST,
+    Choice,
+    Trial,
+    is_network_drill_active,
+    obstacles_and_objections,
+)
 from trialboot.core.words import Area, Phase, Risk
 
 NOT_LOOKED_AT: Final = "what changed last was not looked at yet: ask again in a moment"
 
 
-def against_reboot(
+def reboot_obstacles(
     trial: Trial,
     outlook: Outlook | None,
     *,
@@ -42,42 +48,42 @@ def against_reboot(
     - `without_change`: the setting of that name.
     """
     return (
-        *_against_moment(package_run, unfinished=unfinished, stale=stale),
-        *_against_packages(outlook, why_outdated(package_run, stale=stale)),
-        *_against_phase(trial),
-        *(_against_first_boot(trial, outlook) if armed else ()),
-        *_against_next_boot(trial, outlook, no_permission, without_change=without_change),
+        *_transient_obstacles(package_run, unfinished=unfinished, stale=stale),
+        *_package_obstacles(outlook, why_outlook_outdated(package_run, stale=stale)),
+        *_phase_obstacles(trial),
+        *(_unprotected_boot_obstacles(trial, outlook) if armed else ()),
+        *_next_boot_obstacles(trial, outlook, no_permission, without_change=without_change),
         *((no_permission,) if trial.wants_reboot and no_permission else ()),
     )
 
 
-def why_outdated(package_run: str, *, stale: bool) -> str:
+def why_outlook_outdated(package_run: str, *, stale: bool) -> str:
     """Return why an outlook may lack the latest change; empty if it is up to date."""
     if package_run:
         return f"a package run is under way ({package_run})"
     return NOT_LOOKED_AT if stale else ""
 
 
-def known_half_installed(outlook: Outlook | None, outdated: str) -> tuple[HalfInstalled, ...]:
+def half_installed_if_current(outlook: Outlook | None, outdated: str) -> tuple[HalfInstalled, ...]:
     """Return the half-installed packages; none if the outlook is missing or `outdated`."""
-    return () if outlook is None or outdated else half_installed(outlook.condition)
+    return () if outlook is None or outdated else list_half_installed(outlook.condition)
 
 
-def _against_packages(outlook: Outlook | None, outdated: str) -> Iterator[str]:
-    for row in known_half_installed(outlook, outdated):
+def _package_obstacles(outlook: Outlook | None, outdated: str) -> Iterator[str]:
+    for row in half_installed_if_current(outlook, outdated):
         yield f"{row.what}: «{row.command}» first"
 
 
-def _against_moment(package_run: str, *, unfinished: bool, stale: bool) -> Iterator[str]:
-    if why := why_outdated(package_run, stale=stale):
+def _transient_obstacles(package_run: str, *, unfinished: bool, stale: bool) -> Iterator[str]:
+    if why := why_outlook_outdated(package_run, stale=stale):
         yield why
     if unfinished:
         yield "the boot loader is not set as decided yet"
 
 
-def _against_phase(trial: Trial) -> Iterator[str]:
+def _phase_obstacles(trial: Trial) -> Iterator[str]:
     if trial.drill:
-        is_here = is_cut_off(trial)
+        is_here = is_network_drill_active(trial)
         waits = f"a drill waits: the next boot ends in a {trial.drill.failure.words} on purpose"
         yield CUT_OFF if is_here else waits
     match trial.phase:
@@ -91,7 +97,7 @@ def _against_phase(trial: Trial) -> Iterator[str]:
             return
 
 
-def _against_first_boot(trial: Trial, outlook: Outlook | None) -> Iterator[str]:
+def _unprotected_boot_obstacles(trial: Trial, outlook: Outlook | None) -> Iterator[str]:
     """Yield a reason if the next boot has never run, is no trial, and so has no way back."""
     if outlook is None or isinstance(outlook.wanted, Unknown) or trial.report_only:
         return
@@ -105,7 +111,7 @@ def _against_first_boot(trial: Trial, outlook: Outlook | None) -> Iterator[str]:
         yield f"a reboot would be no trial, and has no way back: {why}"
 
 
-def _against_next_boot(
+def _next_boot_obstacles(
     trial: Trial, outlook: Outlook | None, no_permission: str, *, without_change: bool
 ) -> Iterator[str]:
     if outlook is None:
@@ -114,15 +120,15 @@ def _against_next_boot(
     held_back = why_held_back(trial, outlook, no_permission=no_permission)
     if held_back and not isinstance(outlook.next_entry, Unknown):
         is_waived = without_change and _is_held_or_failed(trial, outlook)
-        if trial.phase in AT_REST and not is_waived:  # otherwise `_against_phase` has a reason
+        if trial.phase in AT_REST and not is_waived:  # otherwise `_phase_obstacles` has a reason
             yield held_back
     elif isinstance(outlook.wanted, Unknown):
         yield f"what the next boot loads is not known: {outlook.wanted.why}"
     else:
         obstacles = outlook.wanted.obstacles if trial.pinned else ()
-        yield from against_trial(trial, replace(outlook.wanted, obstacles=obstacles))
+        yield from obstacles_and_objections(trial, replace(outlook.wanted, obstacles=obstacles))
         if not trial.pinned:
-            yield from _against_condemned(trial, outlook.wanted)
+            yield from _failed_boot_set_obstacles(trial, outlook.wanted)
     yield from (f"the known-good is not whole: {why}" for why in outlook.damage)
     if not isinstance(outlook.changes, Unknown):
         # Something other than the wanted boot set may boot.
@@ -137,10 +143,10 @@ def _is_held_or_failed(trial: Trial, outlook: Outlook) -> bool:
     wanted = outlook.wanted
     if trial.phase is Phase.ARMED or isinstance(wanted, Unknown):
         return False
-    return not against_trial(trial, wanted)
+    return not obstacles_and_objections(trial, wanted)
 
 
-def _against_condemned(trial: Trial, wanted: Choice) -> Iterator[str]:
+def _failed_boot_set_obstacles(trial: Trial, wanted: Choice) -> Iterator[str]:
     """Yield a reason if the wanted boot set failed here. Without a pin it would boot again."""
     for failed in trial.condemned:
         if failed.fingerprint == wanted.boot_set.fingerprint:

@@ -52,21 +52,21 @@ class DesiredState:
     """When the cordon was first desired; empty if none is."""
 
 
-def following(before: DesiredState | None, desired: DesiredState) -> DesiredState:
+def next_desired_state(before: DesiredState | None, desired: DesiredState) -> DesiredState:
     """Return a desired state with its Events, and with the time at which its cordon began.
 
     This time identifies the cordon. It stays the same across new reasons and reboots, until the
     node is to be uncordoned or another trial begins. If somebody removes the cordon for good, it
     stays off for this whole period.
     """
-    desired = replace(desired, notices=_news(before, desired))
+    desired = replace(desired, notices=_deduplicate_events(before, desired))
     if not desired.cordoned:
         return desired
     goes_on = before is not None and before.cordoned and desired.reason != TRIAL_BEGINS
-    return replace(desired, since=began(before) if before and goes_on else desired.at)
+    return replace(desired, since=cordon_start_time(before) if before and goes_on else desired.at)
 
 
-def _news(before: DesiredState | None, desired: DesiredState) -> tuple[Notice, ...]:
+def _deduplicate_events(before: DesiredState | None, desired: DesiredState) -> tuple[Notice, ...]:
     """Return the Events of a desired state. A repeated verdict creates no new Event.
 
     A reason that returns later in the same boot does: a network may get worse once a month.
@@ -78,6 +78,6 @@ def _news(before: DesiredState | None, desired: DesiredState) -> tuple[Notice, .
     return tuple(replace(each, key=f"{each.key}-{each.at}") for each in desired.notices)
 
 
-def began(desired: DesiredState) -> Timestamp:
+def cordon_start_time(desired: DesiredState) -> Timestamp:
     """Return when the cordon was first desired. Records of older releases lack `since`."""
     return desired.since or desired.at

@@ -11,7 +11,7 @@ from trialboot.core.packages.transaction import WHOLE, Condition
 from trialboot.core.protection import Protection
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.events import NOT_LOOKED_AT, Booted, BootPartitionFull, Cured
-from trialboot.core.trial.values import Choice, Trial, is_condemned
+from trialboot.core.trial.values import Choice, Trial, is_failed_boot_set
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -74,7 +74,7 @@ class Outlook:
     """The last boot sets that this host has booted from the known-good's entry."""
 
 
-def booted_of(outlook: Outlook) -> Booted:
+def to_booted_event(outlook: Outlook) -> Booted:
     """Return the `Booted` event for the running boot, from an outlook."""
     return Booted(
         at=outlook.taken_at,
@@ -92,6 +92,10 @@ def booted_of(outlook: Outlook) -> Booted:
 def cured_of(outlook: Outlook, trial: Trial) -> Cured | None:
     """Return the `Cured` event if the kernel of a failed boot set accepts the CNI's programs."""
     wanted, programs = outlook.wanted, outlook.taken_with
-    if not programs or isinstance(wanted, Unknown) or not is_condemned(trial, wanted.boot_set):
+    if (
+        not programs
+        or isinstance(wanted, Unknown)
+        or not is_failed_boot_set(trial, wanted.boot_set)
+    ):
         return None
     return Cured(at=outlook.taken_at, fingerprint=wanted.boot_set.fingerprint, programs=programs)

@@ -13,9 +13,9 @@ from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.timestamp import seconds_since
 from trialboot.core.trial.actions import ForgetOnce, PinKnownGood
 from trialboot.core.trial.boot_end import BootEnd, Ending
-from trialboot.core.trial.ending import condemn, going_back
+from trialboot.core.trial.ending import fail_trial, with_rollback_actions
 from trialboot.core.trial.events import PICKED, Booted, Recalled
-from trialboot.core.trial.guard import without_blessing
+from trialboot.core.trial.guard import revoke_blessing
 from trialboot.core.trial.values import (
     AT_REST,
     Choice,
@@ -24,12 +24,12 @@ from trialboot.core.trial.values import (
     Policy,
     Probation,
     Trial,
-    guard_of,
+    guard_one_shot,
     is_known_good,
+    make_node_update,
     runs_previous,
-    tell_cluster,
-    way_back,
-    with_story,
+    usable_previous_known_good,
+    with_log_entry,
     without_candidate,
 )
 from trialboot.core.words import Phase
@@ -42,15 +42,15 @@ ALLOWANCE: Final = 2
 """By how much each such end from before the change raises the limit."""
 
 
-def why_crashed(trial: Trial) -> str:
+def why_crashes_block_fleet(trial: Trial) -> str:
     """Return why the known-good holds the fleet; empty unless it crashes more than usual."""
     probation = trial.probation
     if probation is None or probation.crashes <= ALLOWANCE * probation.usual_crashes:
         return ""
-    return _describe(probation)
+    return _describe_crashes(probation)
 
 
-def has_failed(probation: Probation) -> bool:
+def has_failed_probation(probation: Probation) -> bool:
     """Return whether a boot set has ended abruptly too often, for this node."""
     return (
         probation.crashes >= CRASHES + ALLOWANCE * probation.usual_crashes
@@ -58,22 +58,24 @@ def has_failed(probation: Probation) -> bool:
     )
 
 
-def _describe(probation: Probation) -> str:
+def _describe_crashes(probation: Probation) -> str:
     unexplained = probation.abrupt_ends - probation.crashes
     counts = (("crashed", probation.crashes), ("ended without a shutdown", unexplained))
-    times = " and ".join(f"{verb} {_times(count)}" for verb, count in counts if count)
+    times = " and ".join(f"{verb} {_format_times(count)}" for verb, count in counts if count)
     cause = f": {probation.cause}" if probation.cause else ""
     return f"{probation.blessed.boot_set.release} has {times} on probation{cause}"
 
 
-def _times(count: int) -> str:
+def _format_times(count: int) -> str:
     return {1: "once", 2: "twice"}.get(count, f"{count} times")
 
 
 # --- a boot -------------------------------------------------------------------------------------
 
 
-def after_boot(before: Trial, decision: Decision, event: Booted, policy: Policy) -> Decision:
+def update_probation_on_boot(
+    before: Trial, decision: Decision, event: Booted, policy: Policy
+) -> Decision:
     """Add to the decision on a boot what the ends before it mean for the probation."""
     trial, is_new = decision.trial, event.boot != before.boot
     if is_new:
@@ -82,69 +84,71 @@ def after_boot(before: Trial, decision: Decision, event: Booted, policy: Policy)
     if probation is None or not policy.armed or before.drill:
         return replace(decision, trial=trial)
     if is_new:
-        trial = _counted(before, trial, probation, event, policy)
+        trial = _count_abrupt_ends(before, trial, probation, event, policy)
     is_identified = trial.running is not None and (is_new or before.running is None)
-    if is_identified and (failure := _failure(trial, event)):
+    if is_identified and (failure := _roll_back_failed_probation(trial, event)):
         return failure
     is_crash = trial.probation is not None and trial.probation.crashes > probation.crashes
     if not is_crash or trial.phase not in AT_REST:
         return replace(decision, trial=trial)
-    words = _describe(trial.probation or probation)
-    tell = tell_cluster(trial, event.at, "Crashed", words, cordon=trial.cordon)
+    words = _describe_crashes(trial.probation or probation)
+    tell = make_node_update(trial, event.at, "Crashed", words, cordon=trial.cordon)
     return Decision(trial=trial, todo=(*decision.todo, tell))
 
 
-def _counted(
+def _count_abrupt_ends(
     before: Trial, trial: Trial, probation: Probation, event: Booted, policy: Policy
 ) -> Trial:
     """Count the abrupt ends of the known-good, and a start of it that did not come up."""
     abrupt = [end for end in event.ends if end.found_in == event.boot and end.is_abrupt]
-    ends = [end for end in abrupt if _is_of(probation.blessed.boot_set, end, before)]
-    guard = guard_of(trial)
+    ends = [end for end in abrupt if _is_end_of_boot_set(probation.blessed.boot_set, end, before)]
+    guard = guard_one_shot(trial)
     if guard and not runs_previous(trial):
         trial = replace(trial, once_lost=False)
     elif guard and event.instead != PICKED:
         trial = replace(trial, wants_reboot=f"{guard.boot_set.release} has not booted")
         is_explained = ends or event.needed_by or (event.once_pending and abrupt)
         if not is_explained and (event.once_pending or event.unproven):
-            return _lost(trial, event, guard)
+            return _on_one_shot_lost(trial, event, guard)
         if not is_explained:
-            ends = [_early_end(event, guard.boot_set)]
+            ends = [_make_unknown_boot_end(event, guard.boot_set)]
     if not ends:
         return trial
     if not probation.abrupt_ends:
-        probation = _with_usual(probation, trial, event.ends, policy)
+        probation = _with_crash_baseline(probation, trial, event.ends, policy)
     crashes = [end for end in ends if end.is_crash]
     probation = replace(
         probation,
         crashes=probation.crashes + len(crashes),
         abrupt_ends=probation.abrupt_ends + len(ends),
-        cause=_cause(crashes[-1]) if crashes else probation.cause,
+        cause=_describe_crash_cause(crashes[-1]) if crashes else probation.cause,
     )
-    return with_story(replace(trial, probation=probation), event.at, _describe(probation))
+    return with_log_entry(
+        replace(trial, probation=probation), event.at, _describe_crashes(probation)
+    )
 
 
-def _is_of(good: BootSet, end: BootEnd, before: Trial) -> bool:
+def _is_end_of_boot_set(good: BootSet, end: BootEnd, before: Trial) -> bool:
     """Return whether a boot ran the known-good. The daemon may not have run in that boot."""
     if end.boot == before.boot and before.running:
         return before.running.boot_set == good
     return end.release == good.release and before.phase in {Phase.STEADY, Phase.RECOVERED}
 
 
-def _early_end(event: Booted, good: BootSet) -> BootEnd:
+def _make_unknown_boot_end(event: Booted, good: BootSet) -> BootEnd:
     return BootEnd(
         boot=event.boot, found_in=event.boot, at=event.at, release=good.release, how=Ending.UNKNOWN
     )
 
 
-def _cause(crash: BootEnd) -> str:
+def _describe_crash_cause(crash: BootEnd) -> str:
     if crash.how is Ending.WATCHDOG:
         return "the watchdog reset the machine"
     panics = (line for line in crash.lines if "panic" in line)
     return next(panics, crash.lines[0] if crash.lines else "a panic")
 
 
-def _with_usual(
+def _with_crash_baseline(
     probation: Probation, trial: Trial, ends: Sequence[BootEnd], policy: Policy
 ) -> Probation:
     """Record the abrupt ends in the same time before the blessing, but not of failed kernels."""
@@ -162,30 +166,35 @@ def _with_usual(
     return replace(probation, usual_crashes=crashes, usual_abrupt_ends=len(usual))
 
 
-def _lost(trial: Trial, event: Booted, guard: Choice) -> Trial:
+def _on_one_shot_lost(trial: Trial, event: Booted, guard: Choice) -> Trial:
     """Allow for one lost one-shot. After the second the host stays on the previous known-good."""
     release, how = guard.boot_set.release, event.unproven or "its one-shot was not used"
     if not trial.once_lost:
         words = f"{release} has not booted, and has not failed: {how}"
-        return with_story(replace(trial, once_lost=True), event.at, words)
+        return with_log_entry(replace(trial, once_lost=True), event.at, words)
     why = f"this host loses one-shots: {how} («trialboot retry» tries it again)"
-    return without_blessing(replace(trial, once_lost=False, loses_once=why), event.at, why)
+    return revoke_blessing(replace(trial, once_lost=False, loses_once=why), event.at, why)
 
 
-def _failure(trial: Trial, event: Booted) -> Decision | None:
+def _roll_back_failed_probation(trial: Trial, event: Booted) -> Decision | None:
     """Return the way back from a failed probation; None if there is no need or no way."""
-    probation, earlier, running = trial.probation, way_back(trial), trial.running
-    if probation is None or not has_failed(probation) or earlier is None or running is None:
+    probation, earlier, running = trial.probation, usable_previous_known_good(trial), trial.running
+    if (
+        probation is None
+        or not has_failed_probation(probation)
+        or earlier is None
+        or running is None
+    ):
         return None
     is_back = runs_previous(trial)
     if trial.phase not in AT_REST or not (is_back or is_known_good(trial, running)):
         return None  # the next change is on trial, or a person has picked another entry
-    why = _describe(probation)
+    why = _describe_crashes(probation)
     back = replace(trial, candidate=probation.blessed, known_good=earlier, previous=None)
-    decision = condemn(back, event.at, why)
+    decision = fail_trial(back, event.at, why)
     if not is_back:
-        return going_back(decision, earlier, why)
-    pin = () if guard_of(trial) else (PinKnownGood(earlier),)
+        return with_rollback_actions(decision, earlier, why)
+    pin = () if guard_one_shot(trial) else (PinKnownGood(earlier),)
     return replace(decision, todo=(*pin, *decision.todo))
 
 
@@ -199,12 +208,12 @@ def why_no_recall(trial: Trial, fingerprint: Fingerprint) -> str:
         return "it is not the known-good here"
     if trial.phase not in AT_REST or trial.drill or trial.running is None:
         return "a trial or a drill is under way, or what runs is not known"
-    return "" if way_back(trial) else "no boot set from before it is kept"
+    return "" if usable_previous_known_good(trial) else "no boot set from before it is kept"
 
 
-def recalled(trial: Trial, event: Recalled, policy: Policy) -> Decision:
+def on_recall(trial: Trial, event: Recalled, policy: Policy) -> Decision:
     """Make the previous known-good the default, and ask for a reboot without causing one."""
-    good, earlier = trial.known_good, way_back(trial)
+    good, earlier = trial.known_good, usable_previous_known_good(trial)
     if not policy.armed or why_no_recall(trial, event.fingerprint) or not (good and earlier):
         return Decision(trial=trial)
     why = f"{good.release} is recalled: {event.why}"
@@ -212,12 +221,12 @@ def recalled(trial: Trial, event: Recalled, policy: Policy) -> Decision:
         fingerprint=good.fingerprint, release=good.release, why=why, at=event.at, recalled=True
     )
     # A candidate is armed again by the next snapshot.
-    forget = (ForgetOnce(),) if guard_of(trial) or trial.phase is Phase.ARMED else ()
-    pin = () if guard_of(trial) else (PinKnownGood(earlier),)
+    forget = (ForgetOnce(),) if guard_one_shot(trial) or trial.phase is Phase.ARMED else ()
+    pin = () if guard_one_shot(trial) else (PinKnownGood(earlier),)
     # It stays in the vault, because the running kernel may use its kept modules and firmware.
-    kept = None if guard_of(trial) and runs_previous(trial) else good
+    kept = None if guard_one_shot(trial) and runs_previous(trial) else good
     trial = replace(without_candidate(trial), known_good=earlier, previous=kept, wants_reboot=why)
-    trial = with_story(replace(trial, condemned=(*trial.condemned, failed)), event.at, why)
+    trial = with_log_entry(replace(trial, condemned=(*trial.condemned, failed)), event.at, why)
     words = f"{why}; the next reboot starts {earlier.release}"
-    tell = tell_cluster(trial, event.at, "Recalled", words, cordon=trial.cordon)
+    tell = make_node_update(trial, event.at, "Recalled", words, cordon=trial.cordon)
     return Decision(trial=trial, todo=(*forget, *pin, tell))

@@ -29,7 +29,7 @@ def why_held_back(trial: Trial, outlook: Outlook | None, *, no_permission: str =
     `no_permission` is why the fleet makes an armed candidate wait; empty if it may be tried.
     """
     good = trial.known_good
-    if outlook is None or good is None or not trial.pinned or _only_returns(trial):
+    if outlook is None or good is None or not trial.pinned or _wants_reboot_without_trial(trial):
         return ""
     if trial.phase is Phase.ARMED:
         return _why_armed_waits(trial, outlook, no_permission)
@@ -39,7 +39,7 @@ def why_held_back(trial: Trial, outlook: Outlook | None, *, no_permission: str =
     return "the known-good has to prove itself first" if outlook.changes else ""
 
 
-def _only_returns(trial: Trial) -> bool:
+def _wants_reboot_without_trial(trial: Trial) -> bool:
     """Return whether the node asks for a reboot that tries nothing, and only ends this boot."""
     return bool(trial.wants_reboot) and trial.phase is not Phase.ARMED
 
@@ -65,10 +65,10 @@ def _why_not_tried(trial: Trial, outlook: Outlook, good: BootSet) -> str:
     if trial.refused:
         why = "this host cannot try" if trial.refused.obstacles else "a pre-check speaks against"
         return f"{why} {trial.refused.release}"
-    return _PHASES.get(trial.phase) or _why_not_again(trial, outlook.wanted.boot_set)
+    return _PHASES.get(trial.phase) or _why_not_retried(trial, outlook.wanted.boot_set)
 
 
-def _why_not_again(trial: Trial, wanted: BootSet) -> str:
+def _why_not_retried(trial: Trial, wanted: BootSet) -> str:
     """Return why a boot set gets no further trial by itself; empty if it has had none."""
     failed = next((c for c in trial.condemned if c.fingerprint == wanted.fingerprint), None)
     if failed is None:
@@ -80,7 +80,7 @@ def _why_not_again(trial: Trial, wanted: BootSet) -> str:
     return f"{wanted.release} has failed here and is not booted again"
 
 
-def boots_another(
+def next_boot_differs(
     trial: Trial, outlook: Outlook | None, *, no_permission: str = ""
 ) -> bool | None:
     """Return whether the next boot loads a different boot set than this one; None if not known."""

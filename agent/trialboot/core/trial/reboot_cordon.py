@@ -9,7 +9,7 @@ from typing import Final
 
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.node import TRIAL_BEGINS, DesiredState
-from trialboot.core.trial.values import Choice, Trial, last_failure, tell_cluster
+from trialboot.core.trial.values import Choice, Trial, last_failure_reason, make_node_update
 from trialboot.core.words import Phase
 
 AHEAD: Final = "TrialAhead"
@@ -23,14 +23,16 @@ OBSERVING: Final = "Observing"
 """The reason of the desired state of a node that was disarmed."""
 
 
-def before_trial(trial: Trial, candidate: Choice, at: Timestamp) -> DesiredState:
+def desired_state_before_trial(trial: Trial, candidate: Choice, at: Timestamp) -> DesiredState:
     """Return the desired state for a reboot into the candidate, to keep pods off until proven."""
-    return tell_cluster(
+    return make_node_update(
         trial, at, AHEAD, f"this reboot tries {candidate.boot_set.release}"
     ).desired
 
 
-def first_desired(trial: Trial, before: DesiredState | None, at: Timestamp) -> DesiredState | None:
+def desired_state_after_boot(
+    trial: Trial, before: DesiredState | None, at: Timestamp
+) -> DesiredState | None:
     """Return the desired state until this boot has a verdict; None if `before` still applies.
 
     It is called once the running boot set is known. `before` may belong to another boot, or to a
@@ -40,20 +42,20 @@ def first_desired(trial: Trial, before: DesiredState | None, at: Timestamp) -> D
         return None
     if before.reason == OBSERVING:
         return replace(before, boot=trial.boot, at=at, notices=())
-    reason, words = _standing(trial)
-    tell = tell_cluster(trial, at, reason, words, cordon=trial.cordon)
+    reason, words = _initial_reason_and_message(trial)
+    tell = make_node_update(trial, at, reason, words, cordon=trial.cordon)
     return replace(tell.desired, notices=())  # other Events report what happened
 
 
-def _standing(trial: Trial) -> tuple[str, str]:
+def _initial_reason_and_message(trial: Trial) -> tuple[str, str]:
     """Return the reason and the message for a boot about which nothing else is known yet."""
     release = trial.running.boot_set.release if trial.running else "this boot"
     match trial.phase:
         case Phase.TRIAL:
             return TRIAL_BEGINS, f"{release} is on trial"
         case Phase.CONDEMNED:
-            return "TrialFailed", last_failure(trial)
+            return "TrialFailed", last_failure_reason(trial)
         case Phase.STRANDED:
-            return "Stranded", last_failure(trial)
+            return "Stranded", last_failure_reason(trial)
         case Phase.STEADY | Phase.ARMED | Phase.RECOVERED:
             return "Booted", f"{release} has booted, and is not judged yet"

@@ -3,10 +3,10 @@
 from dataclasses import replace
 
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, once_of
+from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, one_shot_entry
 from trialboot.core.trial.actions import BootOnce, ForgetOnce, Repair
 from trialboot.core.trial.pinning import if_pinned
-from trialboot.core.trial.values import Decision, default_of, guard_of
+from trialboot.core.trial.values import Decision, guard_one_shot, pinned_boot_set
 
 
 def is_foreign_one_shot(menu: Menu | Unknown, record: Decision | Unknown | None) -> bool:
@@ -15,11 +15,11 @@ def is_foreign_one_shot(menu: Menu | Unknown, record: Decision | Unknown | None)
         return False
     trial = record.trial
     begun = (action for action in record.todo if isinstance(action, BootOnce))
-    ones = (trial.candidate, trial.replaced, trial.drill, guard_of(trial), *begun)
+    ones = (trial.candidate, trial.replaced, trial.drill, guard_one_shot(trial), *begun)
     ours = {each.entry for each in ones if each}
     if isinstance(menu, Unknown):  # then its one-shot is unknown, too
         return not ours and not any(isinstance(action, ForgetOnce) for action in record.todo)
-    once = once_of(menu)
+    once = one_shot_entry(menu)
     return isinstance(once, str) and once not in {KNOWN_GOOD, *ours}
 
 
@@ -31,7 +31,7 @@ def decision_for_reinstall(record: Decision | Unknown | None) -> Decision | None
     decision = if_pinned(record)
     if decision is None:
         return None
-    good = default_of(decision.trial)
+    good = pinned_boot_set(decision.trial)
     if good is None or Repair(good) in decision.todo:
         return None
     return replace(decision, todo=(Repair(good), *decision.todo))

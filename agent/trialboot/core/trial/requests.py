@@ -1,7 +1,7 @@
 """Decides how the operator's commands change a trial.
 
-The commands are retry, allow, hold, release, go-alone, roll-back and bless. If `why_not` returns a
-reason, the event changes nothing.
+The commands are retry, allow, hold, release, go-alone, roll-back and bless.
+If `why_request_refused` returns a reason, the event changes nothing.
 """
 
 from dataclasses import replace
@@ -9,8 +9,14 @@ from dataclasses import replace
 from trialboot.core.boot_set import BootSet
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.actions import ForgetOnce
-from trialboot.core.trial.drill import CUT_OFF, why_no_drill, why_not_call_off
-from trialboot.core.trial.ending import bless, condemn, going_back, pin_actions, recovered
+from trialboot.core.trial.drill import CUT_OFF, why_no_drill, why_not_cancel_drill
+from trialboot.core.trial.ending import (
+    bless,
+    fail_trial,
+    mark_recovered,
+    pin_actions,
+    with_rollback_actions,
+)
 from trialboot.core.trial.events import (
     Allowed,
     Blessed,
@@ -31,14 +37,14 @@ from trialboot.core.trial.values import (
     Hold,
     Policy,
     Trial,
-    default_of,
-    guard_of,
-    is_cut_off,
+    guard_one_shot,
     is_known_good,
+    is_network_drill_active,
+    make_node_update,
+    pinned_boot_set,
     runs_previous,
-    tell_cluster,
-    way_back,
-    with_story,
+    usable_previous_known_good,
+    with_log_entry,
     without_candidate,
 )
 from trialboot.core.words import Phase
@@ -47,33 +53,37 @@ _UNARMED = "this host is not armed: its boot loader is its own (trialboot arm)"
 _UNKNOWN = "what runs is not known yet: try again in a moment"
 
 
-def why_not(trial: Trial, event: Event, policy: Policy) -> str:
+def why_request_refused(trial: Trial, event: Event, policy: Policy) -> str:
     """Return why an operator's request cannot be carried out now; empty if it can."""
     if isinstance(event, DrillWanted):
         return why_no_drill(trial, event, policy)
     if isinstance(event, DrillCalledOff):
-        return why_not_call_off(trial, policy)
+        return why_not_cancel_drill(trial, policy)
     if isinstance(event, Released):
         return "" if trial.hold else "nothing is held"
     if isinstance(event, Held | GoesAlone | RolledBack | Blessed) and not policy.armed:
         return _UNARMED
     if isinstance(event, GoesAlone):
         return "" if trial.phase is Phase.ARMED else "no change waits for a reboot here"
-    return _why_not_this_boot(trial, event) if isinstance(event, RolledBack | Blessed) else ""
+    return (
+        _why_not_roll_back_or_bless(trial, event)
+        if isinstance(event, RolledBack | Blessed)
+        else ""
+    )
 
 
-def _why_not_this_boot(trial: Trial, event: RolledBack | Blessed) -> str:
+def _why_not_roll_back_or_bless(trial: Trial, event: RolledBack | Blessed) -> str:
     """Return why the running boot cannot be rolled back or blessed now; empty if it can."""
     if trial.running is None or event.boot != trial.boot:
         return _UNKNOWN
-    if is_cut_off(trial):
+    if is_network_drill_active(trial):
         return CUT_OFF
     if isinstance(event, Blessed):
         return _why_not_bless(trial)
-    return "" if _target(trial) else _why_no_way_back(trial)
+    return "" if _rollback_target(trial) else _why_no_rollback_target(trial)
 
 
-def retried(trial: Trial, event: Retried) -> Decision:
+def on_retry(trial: Trial, event: Retried) -> Decision:
     """Forgive all failed boot sets and crashes, and withdraw what was reported to the fleet."""
     waits = trial.phase in {Phase.RECOVERED, Phase.STRANDED}
     probation = trial.probation and replace(trial.probation, crashes=0, abrupt_ends=0, cause="")
@@ -88,10 +98,10 @@ def retried(trial: Trial, event: Retried) -> Decision:
     trial = replace(trial, condemned=(), cures=(), forgiven=forgiven)
     trial = replace(trial, report_only="", once_lost=False, loses_once="")
     words = "retry: the operator lets what has failed be tried again"
-    return Decision(trial=with_story(trial, event.at, words))
+    return Decision(trial=with_log_entry(trial, event.at, words))
 
 
-def allowed(trial: Trial, event: Allowed) -> Decision:
+def on_allow(trial: Trial, event: Allowed) -> Decision:
     """Overrule the pre-checks that refused a boot set; an obstacle cannot be overruled."""
     refused = trial.refused
     if refused is None or not refused.objections:
@@ -99,73 +109,75 @@ def allowed(trial: Trial, event: Allowed) -> Decision:
     fingerprints = (*trial.allowed, refused.fingerprint)[-MAX_ALLOWED:]
     words = f"allow: the operator wants {refused.release} to be tried anyway"
     trial = replace(trial, allowed=fingerprints, refused=None)
-    return Decision(trial=with_story(trial, event.at, words))
+    return Decision(trial=with_log_entry(trial, event.at, words))
 
 
 # --- hold and release ---------------------------------------------------------------------------
 
 
-def held(trial: Trial, event: Held, policy: Policy) -> Decision:
+def on_hold(trial: Trial, event: Held, policy: Policy) -> Decision:
     """Try no change until the hold is released or expires. A running trial continues.
 
     The next snapshot withdraws an armed candidate, because only a snapshot shows whose one-shot is
     set.
     """
-    if why_not(trial, event, policy):
+    if why_request_refused(trial, event, policy):
         return Decision(trial=trial)
     until = f" until {event.until}" if event.until else ""
     trial = replace(trial, hold=Hold(at=event.at, why=event.why, until=event.until))
-    return Decision(trial=with_story(trial, event.at, f"held by the operator{until}: {event.why}"))
+    return Decision(
+        trial=with_log_entry(trial, event.at, f"held by the operator{until}: {event.why}")
+    )
 
 
-def released(trial: Trial, event: Released) -> Decision:
+def on_release(trial: Trial, event: Released) -> Decision:
     """End a hold: the next snapshot may arm the change."""
     if trial.hold is None:
         return Decision(trial=trial)
     words = "released by the operator: changes are tried again"
-    return Decision(trial=with_story(replace(trial, hold=None), event.at, words))
+    return Decision(trial=with_log_entry(replace(trial, hold=None), event.at, words))
 
 
 # --- go-alone -----------------------------------------------------------------------------------
 
 
-def went_alone(trial: Trial, event: GoesAlone, policy: Policy) -> Decision:
+def on_go_alone(trial: Trial, event: GoesAlone, policy: Policy) -> Decision:
     """Record that the armed candidate, and no other, needs no permission from the fleet."""
-    if why_not(trial, event, policy) or trial.candidate is None:
+    if why_request_refused(trial, event, policy) or trial.candidate is None:
         return Decision(trial=trial)
     boot_set = trial.candidate.boot_set
     words = (
         f"go-alone: {boot_set.release} is tried here without the fleet's permission: {event.why}"
     )
     trial = replace(trial, alone=boot_set.fingerprint)
-    return Decision(trial=with_story(trial, event.at, words))
+    return Decision(trial=with_log_entry(trial, event.at, words))
 
 
 # --- roll-back ----------------------------------------------------------------------------------
 
 
-def rolled_back(trial: Trial, event: RolledBack, policy: Policy) -> Decision:
+def on_roll_back(trial: Trial, event: RolledBack, policy: Policy) -> Decision:
     """Mark the running boot set as failed, and reboot into the known-good or its predecessor."""
-    running, target = trial.running, _target(trial)
-    if why_not(trial, event, policy) or running is None or target is None:
+    running, target = trial.running, _rollback_target(trial)
+    if why_request_refused(trial, event, policy) or running is None or target is None:
         return Decision(trial=trial)
     words = f"rolled back by the operator: {event.why}"
     if trial.phase is not Phase.TRIAL:
         trial = replace(trial, candidate=running, known_good=target, previous=None)
-    return going_back(condemn(trial, event.at, words), target, words)
+    return with_rollback_actions(fail_trial(trial, event.at, words), target, words)
 
 
-def _target(trial: Trial) -> BootSet | None:
+def _rollback_target(trial: Trial) -> BootSet | None:
     """Return the boot set to which this boot can go back; None if there is none."""
     if trial.phase is Phase.TRIAL:
         return trial.known_good
     runs_known_good = trial.running is not None and is_known_good(trial, trial.running)
     if trial.phase not in AT_REST or not trial.pinned or not runs_known_good:
         return None
-    return way_back(trial)
+    return usable_previous_known_good(trial)
 
 
-def _why_no_way_back(trial: Trial) -> str:
+def _why_no_rollback_target(trial: Trial) -> str:
     if trial.phase not in {*AT_REST, Phase.TRIAL}:
         return f"a rollback was made already (phase {trial.phase}): see «trialboot why»"
     if trial.running is None or not is_known_good(trial, trial.running):
@@ -185,28 +197,28 @@ def _why_not_bless(trial: Trial) -> str:
     return ""
 
 
-def blessed(trial: Trial, event: Blessed, policy: Policy) -> Decision:
+def on_bless(trial: Trial, event: Blessed, policy: Policy) -> Decision:
     """Make the running boot set the known-good at the operator's request, whatever the verdict."""
     running = trial.running
-    if why_not(trial, event, policy) or running is None:
+    if why_request_refused(trial, event, policy) or running is None:
         return Decision(trial=trial)
     words = f"is the known-good by the operator's decision: {event.why}"
     if trial.phase is Phase.TRIAL:
         return bless(trial, event.at, words, policy)
     if is_known_good(trial, running) and trial.phase not in AT_REST:
-        return recovered(trial, event.at, running.boot_set, words)
-    return _replaced(trial, event.at, running, words)
+        return mark_recovered(trial, event.at, running.boot_set, words)
+    return _bless_without_trial(trial, event.at, running, words)
 
 
 def _has_nothing_to_bless(trial: Trial, running: Choice) -> bool:
     return trial.phase in AT_REST and trial.pinned and is_known_good(trial, running)
 
 
-def _replaced(trial: Trial, at: Timestamp, running: Choice, words: str) -> Decision:
+def _bless_without_trial(trial: Trial, at: Timestamp, running: Choice, words: str) -> Decision:
     """Bless the running boot set without a trial, after it was picked or booted by hand."""
     fingerprint, release = running.boot_set.fingerprint, running.boot_set.release
-    before = trial.previous if is_known_good(trial, running) else default_of(trial)
-    forget = (ForgetOnce(),) if guard_of(trial) else ()
+    before = trial.previous if is_known_good(trial, running) else pinned_boot_set(trial)
+    forget = (ForgetOnce(),) if guard_one_shot(trial) else ()
     if forget and runs_previous(trial):  # the one on probation may no longer come up
         before = None
     trial = replace(
@@ -216,6 +228,6 @@ def _replaced(trial: Trial, at: Timestamp, running: Choice, words: str) -> Decis
         previous=before,
         condemned=tuple(c for c in trial.condemned if c.fingerprint != fingerprint),
     )
-    trial = with_story(trial, at, f"blessed: {release} {words}")
-    tell = tell_cluster(trial, at, "BootProven", f"{release} {words}")
+    trial = with_log_entry(trial, at, f"blessed: {release} {words}")
+    tell = make_node_update(trial, at, "BootProven", f"{release} {words}")
     return Decision(trial=trial, todo=(*pin_actions(running), *forget, tell))

@@ -15,11 +15,11 @@ from trialboot.core.trial.values import (
     Decision,
     Policy,
     Trial,
-    with_story,
+    with_log_entry,
 )
 
 
-def cured(trial: Trial, event: Cured, policy: Policy) -> Decision:
+def on_cni_programs_accepted(trial: Trial, event: Cured, policy: Policy) -> Decision:
     """Forgive a failed boot set whose kernel accepts the CNI's current programs.
 
     The next `Seen` arms it. Nothing changes during a trial, or if other programs cannot help.
@@ -27,28 +27,28 @@ def cured(trial: Trial, event: Cured, policy: Policy) -> Decision:
     failed = next((c for c in trial.condemned if c.fingerprint == event.fingerprint), None)
     # While the running boot set is unknown, it may be the failed one.
     is_at_rest = policy.armed and trial.phase in AT_REST and trial.running is not None
-    if failed is None or not is_at_rest or not _helps(failed, event.programs):
+    if failed is None or not is_at_rest or not _is_worth_retrying(failed, event.programs):
         return Decision(trial=trial)
     cure = Cure(fingerprint=failed.fingerprint, programs=(*failed.programs, event.programs))
     trial = replace(
         trial,
         condemned=tuple(c for c in trial.condemned if c is not failed),
         forgiven=(failed,),
-        cures=(*_others(trial, failed.fingerprint), cure)[-MAX_CURES:],
+        cures=(*_cures_except(trial, failed.fingerprint), cure)[-MAX_CURES:],
     )
     words = (
         f"{failed.release} may be tried again: its kernel refused programs of the CNI, and "
         "accepts those that the CNI has now"
     )
-    return Decision(trial=with_story(trial, event.at, words))
+    return Decision(trial=with_log_entry(trial, event.at, words))
 
 
-def _helps(failed: Condemned, programs: str) -> bool:
+def _is_worth_retrying(failed: Condemned, programs: str) -> bool:
     """Return whether a boot set may succeed with these programs, and was not tried with them."""
     return programs not in failed.programs and 0 < len(failed.programs) < MAX_CURES
 
 
-def with_failure(trial: Trial, failed: Condemned) -> Trial:
+def add_failed_boot_set(trial: Trial, failed: Condemned) -> Trial:
     """Add a failed boot set; `failed.programs` are the programs that its kernel refused this time.
 
     If there are any, the programs of its earlier trials are remembered too.
@@ -56,9 +56,9 @@ def with_failure(trial: Trial, failed: Condemned) -> Trial:
     before = next((c.programs for c in trial.cures if c.fingerprint == failed.fingerprint), ())
     programs = tuple(dict.fromkeys((*before, *failed.programs))) if failed.programs else ()
     failed = replace(failed, programs=programs)
-    cures = _others(trial, failed.fingerprint)
+    cures = _cures_except(trial, failed.fingerprint)
     return replace(trial, condemned=(*trial.condemned, failed), cures=cures)
 
 
-def _others(trial: Trial, fingerprint: Fingerprint) -> tuple[Cure, ...]:
+def _cures_except(trial: Trial, fingerprint: Fingerprint) -> tuple[Cure, ...]:
     return tuple(cure for cure in trial.cures if cure.fingerprint != fingerprint)

@@ -13,11 +13,11 @@ entry, which a person must have picked.
 from typing import Final
 
 from trialboot.core.boot_set import BootSet
-from trialboot.core.command_line import plain_command_line, without_word, word_of
+from trialboot.core.command_line import argument_value, normalize_command_line, without_argument
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
-from trialboot.core.loaders.booted_entry import entries_of, is_own_start
+from trialboot.core.loaders.booted_entry import is_booted_by_own_entry, possible_booted_entries
 from trialboot.core.loaders.menu import BOOT_WORD, KEXEC_WORD, SYSTEMD_BOOT, Menu, next_entry
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Phase
@@ -30,7 +30,7 @@ _UNIT: Final = "systemd.unit="
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Standstill:
+class StuckBootFacts:
     """The facts that decide whether to reboot out of a boot that has no verdict."""
 
     armed: bool | Unknown
@@ -50,7 +50,7 @@ class Standstill:
     password_asked: bool
     """The boot asks for a password: it waits for a human by design."""
     at_work: str | Unknown = ""
-    """The work that a reset would interrupt, as `read_work` returns it; empty if there is none."""
+    """The work that a reset would interrupt (`find_critical_work`); empty if there is none."""
     out_of_reach: str | None = None
     """Why a restart may not boot the known-good, if the boot loader's files are not mounted.
 
@@ -58,7 +58,7 @@ class Standstill:
     """
 
 
-def why_stay(now: Standstill) -> str:
+def why_not_reboot(now: StuckBootFacts) -> str:
     """Return the first reason to stay, or an empty string if a reboot must end the trial."""
     if isinstance(now.armed, Unknown):
         return now.armed.why
@@ -70,46 +70,50 @@ def why_stay(now: Standstill) -> str:
         return "there is no record: is /var a file system that is not mounted?"
     trial = now.trial
     is_on = trial.phase in {Phase.ARMED, Phase.TRIAL} and trial.candidate and trial.pinned
-    why = trial.report_only or ("" if is_on else "no trial is on") or _why_intended(now, trial)
+    why = (
+        trial.report_only
+        or ("" if is_on else "no trial is on")
+        or _why_stall_is_expected(now, trial)
+    )
     if why or now.out_of_reach is not None:
         return why or now.out_of_reach or ""
-    return why_not_known_good(now.menu, now.boot_next, trial.known_good)
+    return why_reset_may_miss_known_good(now.menu, now.boot_next, trial.known_good)
 
 
-def _why_intended(now: Standstill, trial: Trial) -> str:
+def _why_stall_is_expected(now: StuckBootFacts, trial: Trial) -> str:
     if isinstance(now.kernel, Unknown):
         return now.kernel.why
     selected = now.menu.booted if isinstance(now.menu, Menu) else ""
-    if is_own_start(now.kernel.command_line, selected) is not False:
+    if is_booted_by_own_entry(now.kernel.command_line, selected) is not False:
         return "the known-good runs"
     if isinstance(now.by_kexec, Unknown):
         return now.by_kexec.why
     if now.by_kexec:
         return "this boot was started by kexec: it is no trial"
-    if word := _shell_word(now.kernel.command_line, trial.known_good):
+    if word := _find_shell_argument(now.kernel.command_line, trial.known_good):
         return f"«{word}» on the command line asks for it"
-    return _why_waiting(now) or _why_other_entry(now.menu, now.kernel, trial)
+    return _why_keep_waiting(now) or _why_not_candidate_entry(now.menu, now.kernel, trial)
 
 
-def _shell_word(command_line: str, good: BootSet | None) -> str:
+def _find_shell_argument(command_line: str, good: BootSet | None) -> str:
     """Return the kernel argument that requests a shell, unless the known-good has it too."""
     usual = good.command_line.split() if good else []
     typed = [word for word in command_line.split() if word not in usual]
     return next((word for word in typed if word in _SHELL_WORDS or word.startswith(_UNIT)), "")
 
 
-def _why_other_entry(menu: Menu | Unknown, kernel: Kernel, trial: Trial) -> str:
+def _why_not_candidate_entry(menu: Menu | Unknown, kernel: Kernel, trial: Trial) -> str:
     """Return which entry somebody picked instead of the candidate; or empty.
 
     The candidate is recognised by its entry, even if its files have changed since it was armed. If
     the menu was rebuilt meanwhile, it is recognised by the armed release and command line.
     """
     armed = [choice for choice in (trial.candidate, trial.replaced) if choice]
-    running = (kernel.release, plain_command_line(kernel.command_line))
+    running = (kernel.release, normalize_command_line(kernel.command_line))
     is_alike = running in [(c.boot_set.release, c.boot_set.command_line) for c in armed]
     if isinstance(menu, Unknown):
         return "" if is_alike else f"the boot loader cannot be read: {menu.why}"
-    entries = entries_of(menu, without_word(kernel.command_line, KEXEC_WORD))
+    entries = possible_booted_entries(menu, without_argument(kernel.command_line, KEXEC_WORD))
     if isinstance(entries, Unknown):
         return "" if is_alike else f"what runs is not known to be the candidate: {entries.why}"
     # GRUB's menu may use the candidate's entry for a newer kernel now. systemd-boot reports which
@@ -119,7 +123,7 @@ def _why_other_entry(menu: Menu | Unknown, kernel: Kernel, trial: Trial) -> str:
     return f"«{entries[0]}» runs, which is not on trial"
 
 
-def _why_waiting(now: Standstill) -> str:
+def _why_keep_waiting(now: StuckBootFacts) -> str:
     if now.judged_here:
         return "trialbootd runs: it judges this boot"
     if isinstance(now.came_up, Unknown):
@@ -133,7 +137,7 @@ def _why_waiting(now: Standstill) -> str:
     return f"{now.at_work} is at work, and must not be cut off" if now.at_work else ""
 
 
-def why_not_known_good(
+def why_reset_may_miss_known_good(
     menu: Menu | Unknown, boot_next: str | Unknown, good: BootSet | None
 ) -> str:
     """Return why a reset may not boot the known-good, and so may loop; empty if it does."""
@@ -146,6 +150,6 @@ def why_not_known_good(
     default = next_entry(menu)
     if isinstance(default, Unknown):
         return default.why
-    if good and word_of(default.entry.arguments, BOOT_WORD) == good.fingerprint:
+    if good and argument_value(default.entry.arguments, BOOT_WORD) == good.fingerprint:
         return ""
     return f"the boot loader's default, «{default.entry.id}», is not the known-good"

@@ -221,7 +221,7 @@ class Trial:
     phase: Phase = Phase.STEADY
     known_good: BootSet | None = None
     pinned: bool = False
-    """The known-good is in the vault, and the boot loader boots it (see `default_of`)."""
+    """The known-good is in the vault, and the boot loader boots it (see `pinned_boot_set`)."""
     previous: BootSet | None = None
     """The known-good before this one; it is still in the vault."""
     cordon: bool = False
@@ -278,7 +278,7 @@ class Decision:
     todo: tuple[Action, ...] = ()
 
 
-def is_cut_off(trial: Trial) -> bool:
+def is_network_drill_active(trial: Trial) -> bool:
     """Return whether a drill has cut this boot off from the network."""
     return trial.drill is not None and trial.drill.cut_off == trial.boot
 
@@ -289,15 +289,15 @@ def is_known_good(trial: Trial, running: Choice) -> bool:
     return good is not None and running.boot_set.fingerprint == good.fingerprint
 
 
-def is_condemned(trial: Trial, boot_set: BootSet) -> bool:
+def is_failed_boot_set(trial: Trial, boot_set: BootSet) -> bool:
     """Return whether a boot set failed its trial, and no «retry» came since."""
     return any(c.fingerprint == boot_set.fingerprint for c in trial.condemned)
 
 
-def way_back(trial: Trial) -> BootSet | None:
+def usable_previous_known_good(trial: Trial) -> BootSet | None:
     """Return the previous known-good, unless it has failed."""
     before = trial.previous
-    return None if before is None or is_condemned(trial, before) else before
+    return None if before is None or is_failed_boot_set(trial, before) else before
 
 
 def runs_previous(trial: Trial) -> bool:
@@ -305,7 +305,7 @@ def runs_previous(trial: Trial) -> bool:
     return trial.running is not None and trial.running.boot_set == trial.previous
 
 
-def guard_of(trial: Trial) -> Choice | None:
+def guard_one_shot(trial: Trial) -> Choice | None:
     """Return the one-shot that boots a known-good on probation; None if the default boots it."""
     probation = trial.probation
     if probation is None or probation.guard is None or not trial.pinned:
@@ -313,9 +313,9 @@ def guard_of(trial: Trial) -> Choice | None:
     return Choice(entry=probation.guard, boot_set=probation.blessed.boot_set)
 
 
-def default_of(trial: Trial) -> BootSet | None:
+def pinned_boot_set(trial: Trial) -> BootSet | None:
     """Return the boot set in our menu entry: the known-good, or under a guard the previous one."""
-    return trial.previous if guard_of(trial) else trial.known_good
+    return trial.previous if guard_one_shot(trial) else trial.known_good
 
 
 def is_same_choice(one: Choice, other: Choice) -> bool:
@@ -323,9 +323,13 @@ def is_same_choice(one: Choice, other: Choice) -> bool:
     return one.entry == other.entry or one.boot_set.fingerprint == other.boot_set.fingerprint
 
 
-def is_ours(trial: Trial, once: Choice) -> bool:
+def is_own_one_shot(trial: Trial, once: Choice) -> bool:
     """Return whether a one-shot boots the candidate or the one it replaced, or is the guard."""
-    armed = (trial.candidate, trial.replaced) if trial.phase is Phase.ARMED else (guard_of(trial),)
+    armed = (
+        (trial.candidate, trial.replaced)
+        if trial.phase is Phase.ARMED
+        else (guard_one_shot(trial),)
+    )
     return any(choice is not None and is_same_choice(once, choice) for choice in armed)
 
 
@@ -335,7 +339,7 @@ def needs_no_permission(trial: Trial) -> bool:
     return candidate is not None and trial.alone == candidate.boot_set.fingerprint
 
 
-def last_failure(trial: Trial) -> str:
+def last_failure_reason(trial: Trial) -> str:
     """Return why the last trial failed."""
     return trial.condemned[-1].why if trial.condemned else "the trial ended"
 
@@ -345,20 +349,20 @@ def last_failure_is_shared(trial: Trial) -> bool:
     return bool(trial.condemned) and trial.condemned[-1].is_shared
 
 
-def standing_objections(trial: Trial, wanted: Choice) -> tuple[str, ...]:
+def remaining_objections(trial: Trial, wanted: Choice) -> tuple[str, ...]:
     """Return the objections to a boot set that the operator has not overruled."""
     return () if wanted.boot_set.fingerprint in trial.allowed else wanted.objections
 
 
-def obstacles_to(trial: Trial, wanted: Choice) -> tuple[str, ...]:
+def trial_obstacles(trial: Trial, wanted: Choice) -> tuple[str, ...]:
     """Return why this host cannot try a boot set, with evidence from its own boots first."""
     seen = (trial.misled, trial.loses_once) if trial.pinned else ()
     return (*(why for why in seen if why), *wanted.obstacles)
 
 
-def against_trial(trial: Trial, wanted: Choice) -> tuple[str, ...]:
+def obstacles_and_objections(trial: Trial, wanted: Choice) -> tuple[str, ...]:
     """Return why a boot set is not tried: obstacles first. Empty if it can be tried."""
-    return (*obstacles_to(trial, wanted), *standing_objections(trial, wanted))
+    return (*trial_obstacles(trial, wanted), *remaining_objections(trial, wanted))
 
 
 def without_candidate(trial: Trial) -> Trial:
@@ -366,7 +370,7 @@ def without_candidate(trial: Trial) -> Trial:
     return replace(trial, phase=Phase.STEADY, candidate=None)
 
 
-def with_story(trial: Trial, at: Timestamp, text: str) -> Trial:
+def with_log_entry(trial: Trial, at: Timestamp, text: str) -> Trial:
     """Add one line to a trial's story, and drop the oldest lines beyond `MAX_MOMENTS`."""
     story = (*trial.story, Moment(at=at, boot=trial.boot, text=text))
     return replace(trial, story=story[-MAX_MOMENTS:])
@@ -405,7 +409,7 @@ An empty type means that no Event is created.
 """
 
 
-def tell_cluster(
+def make_node_update(
     trial: Trial,
     at: Timestamp,
     reason: str,

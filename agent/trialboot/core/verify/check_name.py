@@ -45,6 +45,6 @@ class CheckName(Word):
         return check
 
 
-def about(name: str) -> str:
+def describe_check(name: str) -> str:
     """Return what a check is about, or just its name if this release does not know it."""
     return next((check.about for check in CheckName if check == name), name)

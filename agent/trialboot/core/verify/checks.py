@@ -18,22 +18,31 @@ from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.cluster_checks import cluster_checks, with_implied_readiness
 from trialboot.core.verify.comparison import (
     CHANGED,
-    Case,
-    case_of,
-    is_left,
-    judge_missing,
-    may_disappear,
+    ComparisonContext,
+    build_comparison_context,
+    can_check_promise,
+    is_ephemeral_link,
+    split_failures_and_notes,
     without_ignored,
 )
-from trialboot.core.verify.contract import Amendments, Contract, cni_seen, is_named
-from trialboot.core.verify.datapath import pods, roles
-from trialboot.core.verify.earlier_failures import BrokenPromise, follow, keep_undecided
+from trialboot.core.verify.contract import (
+    Amendments,
+    Contract,
+    current_cni_promise,
+    promise_matches,
+)
+from trialboot.core.verify.datapath import check_node_programs, check_pod_programs
+from trialboot.core.verify.earlier_failures import (
+    BrokenPromise,
+    apply_earlier_failures,
+    update_known_failures,
+)
 from trialboot.core.verify.facts import Network, Observation, or_empty
 from trialboot.core.verify.host_checks import host_checks
-from trialboot.core.verify.network_summary import summary_of
+from trialboot.core.verify.network_summary import summarize_network
 from trialboot.core.verify.promises import MacOrigins, NodeLink, PodPorts, PromisedSysctl
 from trialboot.core.verify.running import agent_check
-from trialboot.core.verify.verdict import NOT_TRIED, UNPROMISED, Check, Finding, check_of
+from trialboot.core.verify.verdict import NOT_TRIED, UNPROMISED, Check, Finding, make_check
 
 _FORWARDING: Final = ("net.ipv4.ip_forward", "net.ipv?.conf.*.forwarding")
 _BRIDGED: Final = "net.bridge.bridge-nf-call-*"
@@ -42,7 +51,7 @@ _STRICT: Final = "1"
 _EVERY_LINK: Final = "net.ipv4.conf.all.rp_filter"
 
 
-def compare(
+def compare_with_contract(
     contract: Contract,
     seen: Observation,
     amendments: Amendments,
@@ -55,46 +64,46 @@ def compare(
     Also return what has failed in this boot and has not been seen intact since. `failures` is that
     result for the previous sample.
     """
-    case = case_of(
+    case = build_comparison_context(
         with_implied_readiness(contract, seen.cluster) if on_trial else contract,
         seen.network,
         amendments,
         young=seen.young,
-        cni=cni_seen(seen.cni),
+        cni=current_cni_promise(seen.cni),
         on_trial=on_trial,
         may_get_pods=seen.cni.bound_pods != 0,
     )
     agents = agent_check(case.contract.cni, seen.cni, amendments.pin)
     checks = (*network_checks(case), agents)
-    failures = follow(failures, checks, case, seen.cni)
+    failures = update_known_failures(failures, checks, case, seen.cni)
     work = cluster_checks(case.contract, seen.cluster, on_trial=on_trial, pinned=case.pinned)
     host = host_checks(case.contract, seen.host, on_trial=on_trial, pinned=case.pinned)
-    return (*keep_undecided(checks, failures), *work, *host), failures
+    return (*apply_earlier_failures(checks, failures), *work, *host), failures
 
 
-def network_checks(case: Case) -> tuple[Check, ...]:
+def network_checks(case: ComparisonContext) -> tuple[Check, ...]:
     """Compare the network of a sample: one check for each kind of promise."""
     checks = (
-        roles(case),
-        pods(case),
-        _links(case),
-        routing.routes(case),
-        routing.rules(case),
-        routing.neighbours(case),
-        _sysctls(case),
-        reach.gateways(case),
+        check_node_programs(case),
+        check_pod_programs(case),
+        _check_links(case),
+        routing.check_routes(case),
+        routing.check_rules(case),
+        routing.check_neighbours(case),
+        _check_sysctls(case),
+        reach.check_gateways(case),
     )
-    return tuple(_with_untried(check, case) for check in checks)
+    return tuple(_mark_idle_or_untried(check, case) for check in checks)
 
 
-def _with_untried(check: Check, case: Case) -> Check:
+def _mark_idle_or_untried(check: Check, case: ComparisonContext) -> Check:
     """Mark the check as idle or untried, with the reason, if it had nothing to compare."""
     learned = (one for part in CheckName(check.name).parts for one in getattr(case.contract, part))
     # A gateway that was silent before promises nothing.
     promises = [promise for promise in learned if getattr(promise, "answers", True)]
     if not promises:
         return replace(check, idle=UNPROMISED)
-    if any(is_left(promise, case) for promise in promises):
+    if any(can_check_promise(promise, case) for promise in promises):
         return check
     why = "nothing is there now of what the contract promises"
     if check.name == CheckName.PODS:  # otherwise it waits, and reports the missing pods
@@ -105,10 +114,10 @@ def _with_untried(check: Check, case: Case) -> Check:
 # --- links, routes, rules, neighbours -----------------------------------------------------------
 
 
-def _links(case: Case) -> Check:
+def _check_links(case: ComparisonContext) -> Check:
     now = case.now.links
     if isinstance(now, Unknown):
-        return check_of(CheckName.LINKS, undecided=[f"links: {now.why}"])
+        return make_check(CheckName.LINKS, undecided=[f"links: {now.why}"])
     present = {link.name: link for link in now}
     failed, notes = [], [f"link {old} is now {new}" for old, new in case.renames]
     for promised in case.contract.links:
@@ -117,7 +126,7 @@ def _links(case: Case) -> Check:
         added = not promised.kind and not promised.mtu
         if link is None or (not added and promised.kind != link.kind):
             words = f"link {promised.name} ({promised.kind or 'device'}) is gone or has no carrier"
-            if may_disappear(case, promised) and not is_named(promised, case.pinned):
+            if is_ephemeral_link(case, promised) and not promise_matches(promised, case.pinned):
                 notes.append(f"{words} (it comes with pods, programs or other nodes)")
             else:
                 failed.append(Finding(promised.subject, words))
@@ -130,16 +139,18 @@ def _links(case: Case) -> Check:
     known = {link.name for link in case.contract.links}
     new = without_ignored(case, [link for link in now if link.name not in known])
     notes += [f"new link {link.name} ({link.kind or 'device'})" for link in new]
-    changed, excused = judge_missing(case, [*_foreign_macs(case), *_off_their_bridge(case)])
+    changed, excused = split_failures_and_notes(
+        case, [*_changed_mac_origins(case), *_pods_detached_from_bridge(case)]
+    )
     notes += _address_notes(case)
     # All else follows from a dead uplink, and no agent or pod will bring it back.
     uplinks = {link.subject for link in case.contract.links if link.name in case.default_links}
     failed.sort(key=lambda finding: finding.subject not in uplinks)
-    check = check_of(CheckName.LINKS, [*failed, *changed], [*notes, *excused])
+    check = make_check(CheckName.LINKS, [*failed, *changed], [*notes, *excused])
     return replace(check, clear=tuple(one for one in check.broken if one in uplinks))
 
 
-def _off_their_bridge(case: Case) -> Iterator[tuple[PodPorts, str, str]]:
+def _pods_detached_from_bridge(case: ComparisonContext) -> Iterator[tuple[PodPorts, str, str]]:
     """Yield the classes of pods that were all on a working bridge, and now mostly are not."""
     had, present = Counter(dict(case.contract.pods)), Counter(dict(or_empty(case.now.pods)))
     now = Counter({ports.pods: ports.carried for ports in case.now.pod_ports})
@@ -154,7 +165,7 @@ def _off_their_bridge(case: Case) -> Iterator[tuple[PodPorts, str, str]]:
             yield promised, words, CHANGED if case.changed else ""
 
 
-def _address_notes(case: Case) -> Iterator[str]:
+def _address_notes(case: ComparisonContext) -> Iterator[str]:
     """Yield a note for each family in which the node has none of its earlier addresses."""
     for family in (".", ":"):
         before = [address for address in case.contract.addresses if family in address]
@@ -170,7 +181,7 @@ def _link_notes(before: NodeLink, now: NodeLink) -> Iterator[str]:
         yield f"MAC of {now.name} is {now.mac}, was {before.mac}"
 
 
-def _foreign_macs(case: Case) -> Iterator[tuple[MacOrigins, str, str]]:
+def _changed_mac_origins(case: ComparisonContext) -> Iterator[tuple[MacOrigins, str, str]]:
     """Yield the promises on pods whose MACs are no longer assigned as they were.
 
     Something other than the CNI sets them, and the pods' static neighbours still have the MAC that
@@ -193,11 +204,11 @@ def _foreign_macs(case: Case) -> Iterator[tuple[MacOrigins, str, str]]:
 # --- sysctls ------------------------------------------------------------------------------------
 
 
-def _sysctls(case: Case) -> Check:
+def _check_sysctls(case: ComparisonContext) -> Check:
     now = case.now.sysctls
     if isinstance(now, Unknown):
         undecided = [f"sysctls: {now.why}"] if case.contract.sysctls else []
-        return check_of(CheckName.SYSCTLS, undecided=undecided)
+        return make_check(CheckName.SYSCTLS, undecided=undecided)
     values = {sysctl.name: sysctl.values for sysctl in now}
     failed, notes = [], []
     for promised in case.contract.sysctls:
@@ -209,9 +220,9 @@ def _sysctls(case: Case) -> Check:
         words = f"sysctl {promised.name} is {is_ or 'not there'}, was {was}"
         strict = _STRICT in current and _STRICT not in promised.values
         if (
-            _is_needed(case, promised)
-            or (strict and _is_too_strict(case, promised.name))
-            or is_named(promised, case.pinned)
+            _is_sysctl_required(case, promised)
+            or (strict and _must_disable_rp_filter(case, promised.name))
+            or promise_matches(promised, case.pinned)
         ):
             failed.append(Finding(promised.subject, words))
         else:
@@ -220,22 +231,24 @@ def _sysctls(case: Case) -> Check:
     failed += [
         Finding(new.subject, f"sysctl {new.name} is {_STRICT}, and the CNI needs it off")
         for new in now
-        if new.name not in known and _STRICT in new.values and _is_too_strict(case, new.name)
+        if new.name not in known
+        and _STRICT in new.values
+        and _must_disable_rp_filter(case, new.name)
     ]
-    return check_of(CheckName.SYSCTLS, failed, notes)
+    return make_check(CheckName.SYSCTLS, failed, notes)
 
 
-def _is_needed(case: Case, promised: PromisedSysctl) -> bool:
+def _is_sysctl_required(case: ComparisonContext, promised: PromisedSysctl) -> bool:
     """Return whether the CNI needs this value: forwarding, rp_filter off, or br_netfilter."""
     name, values = promised.name, promised.values
     if values == ("1",) and any(fnmatchcase(name, pattern) for pattern in _FORWARDING):
         return True
     if values == ("1",) and fnmatchcase(name, _BRIDGED):
         return any(profile.sees_bridged for profile in case.profiles)
-    return values == ("0",) and _is_too_strict(case, name)
+    return values == ("0",) and _must_disable_rp_filter(case, name)
 
 
-def _is_too_strict(case: Case, name: str) -> bool:
+def _must_disable_rp_filter(case: ComparisonContext, name: str) -> bool:
     """Return whether a reverse path filter of this name breaks the CNI if it is strict."""
     devices = [device for profile in case.profiles for device in profile.reverse_path_off]
     names = (f"net.ipv4.conf.{device}.rp_filter" for device in devices)
@@ -253,24 +266,24 @@ def missing_modules(contract: Contract, loaded: tuple[str, ...] | Unknown) -> tu
     return tuple(name for name in contract.modules if name not in set(loaded))
 
 
-def healthy_check(network: Network) -> Check:
+def check_basic_network_health(network: Network) -> Check:
     """Check whether this network is worth learning from, if nothing was learned yet.
 
     The minimum is a default route through a link that has carrier.
     """
-    now = summary_of(network)
+    now = summarize_network(network)
     for name in ("links", "routes", "rules", "roles"):
         part = getattr(now, name)
         if isinstance(part, Unknown):
-            return check_of(CheckName.HEALTHY, undecided=[f"network: {name}: {part.why}"])
+            return make_check(CheckName.HEALTHY, undecided=[f"network: {name}: {part.why}"])
     links, routes = or_empty(now.links), or_empty(now.routes)
     up = {link.name for link in links}
     if not any(r.destination == "default" and r.link in up for r in routes):
         why = "there is no default route through a link with carrier to learn from"
-        return check_of(CheckName.HEALTHY, undecided=[why])
+        return make_check(CheckName.HEALTHY, undecided=[why])
     # The counts make two samples differ while the network is still being built.
     seen = (
         f"{len(or_empty(now.roles))} eBPF roles, {len(links)} links, "
         f"{len(routes)} routes and {len(or_empty(now.rules))} rules to learn from"
     )
-    return check_of(CheckName.HEALTHY, notes=[seen], state=seen)
+    return make_check(CheckName.HEALTHY, notes=[seen], state=seen)

@@ -18,12 +18,12 @@ from trialboot.core.verify.cluster_promises import (
     Resource,
     RunningPods,
     Workload,
-    is_looping,
-    is_up,
-    is_young,
+    has_just_started,
+    is_crash_looping,
+    is_pod_up,
 )
 from trialboot.core.verify.cluster_view import ClusterView, NodePod, PodContainer
-from trialboot.core.verify.contract import Contract, is_named
+from trialboot.core.verify.contract import Contract, promise_matches
 from trialboot.core.verify.promises import Promise
 from trialboot.core.verify.verdict import (
     NOT_TRIED,
@@ -31,7 +31,7 @@ from trialboot.core.verify.verdict import (
     Check,
     CheckAnswer,
     Finding,
-    check_of,
+    make_check,
 )
 
 CHECKS: Final = (CheckName.NODE, CheckName.WORKLOADS, CheckName.RESOURCES)
@@ -61,13 +61,22 @@ def cluster_checks(
 ) -> tuple[Check, ...]:
     """Compare the API server's view with an amended contract; `view` is None if it is not read."""
     if not isinstance(view, ClusterView):
-        return tuple(_unread(name, contract, view, on_trial=on_trial) for name in CHECKS)
-    node = _node(contract, view)
+        return tuple(
+            _check_without_cluster_view(name, contract, view, on_trial=on_trial) for name in CHECKS
+        )
+    node = _check_node_ready(contract, view)
     if not view.is_of_this_boot:
         stale = Unknown(_STALE)
-        return node, *(_unread(name, contract, stale, on_trial=on_trial) for name in CHECKS[1:])
+        return node, *(
+            _check_without_cluster_view(name, contract, stale, on_trial=on_trial)
+            for name in CHECKS[1:]
+        )
     strict = ("*",) if on_trial else pinned
-    return node, _workloads(contract, view, strict, pinned), _resources(contract, view, strict)
+    return (
+        node,
+        _check_workloads(contract, view, strict, pinned),
+        _check_resources(contract, view, strict),
+    )
 
 
 def is_poll_due(
@@ -83,7 +92,7 @@ def is_poll_due(
     return any(check.answer is not CheckAnswer.PASS for check in last)
 
 
-def as_waiting(checks: Sequence[Check]) -> tuple[Check, ...]:
+def mark_as_waiting(checks: Sequence[Check]) -> tuple[Check, ...]:
     """Return the checks with pods and resources that are not up marked as merely awaited.
 
     Packets are sent without waiting for them, because a dead Service may be why they are not up.
@@ -105,33 +114,35 @@ def with_implied_readiness(contract: Contract, view: ClusterView | Unknown | Non
     return replace(contract, node_ready=(NodeReady(),)) if is_unready else contract
 
 
-def _unread(name: CheckName, contract: Contract, view: Unknown | None, *, on_trial: bool) -> Check:
+def _check_without_cluster_view(
+    name: CheckName, contract: Contract, view: Unknown | None, *, on_trial: bool
+) -> Check:
     """Return a check that has nothing to compare with. Only a trial waits for the API server."""
     if not any(getattr(contract, part) for part in name.parts):
-        return check_of(name, idle=UNPROMISED)
+        return make_check(name, idle=UNPROMISED)
     if view is None:
-        return check_of(name, idle="«node.enabled» is off")
+        return make_check(name, idle="«node.enabled» is off")
     why = f"{name}: {view.why}"
     if on_trial:
-        return check_of(name, undecided=[why])
-    return replace(check_of(name), untried=(f"{NOT_TRIED}{why}",))
+        return make_check(name, undecided=[why])
+    return replace(make_check(name), untried=(f"{NOT_TRIED}{why}",))
 
 
-def _node(contract: Contract, view: ClusterView) -> Check:
+def _check_node_ready(contract: Contract, view: ClusterView) -> Check:
     if not contract.node_ready:
-        return check_of(CheckName.NODE, idle=UNPROMISED)
+        return make_check(CheckName.NODE, idle=UNPROMISED)
     why = view.unready or ("" if view.is_of_this_boot else _STALE)
     lost = Finding(NodeReady().subject, f"the Node is not Ready, it was before: {why}")
-    return check_of(CheckName.NODE, [lost] if why else [])
+    return make_check(CheckName.NODE, [lost] if why else [])
 
 
-def _judge_losses(
+def _split_failures_and_notes(
     losses: Sequence[tuple[Promise, str]], strict: tuple[str, ...]
 ) -> tuple[list[Finding], list[str]]:
     """Split losses into failures, for the lines that `strict` names, and notes."""
     return (
-        [Finding(one.subject, words) for one, words in losses if is_named(one, strict)],
-        [f"{words} ({_AT_REST})" for one, words in losses if not is_named(one, strict)],
+        [Finding(one.subject, words) for one, words in losses if promise_matches(one, strict)],
+        [f"{words} ({_AT_REST})" for one, words in losses if not promise_matches(one, strict)],
     )
 
 
@@ -145,36 +156,40 @@ def lost_resources(promises: Sequence[Resource], view: ClusterView) -> list[tupl
     ]
 
 
-def _resources(contract: Contract, view: ClusterView, strict: tuple[str, ...]) -> Check:
+def _check_resources(contract: Contract, view: ClusterView, strict: tuple[str, ...]) -> Check:
     losses = lost_resources(contract.resources, view)
     idle = "" if contract.resources else UNPROMISED
-    return check_of(CheckName.RESOURCES, *_judge_losses(losses, strict), idle=idle)
+    return make_check(CheckName.RESOURCES, *_split_failures_and_notes(losses, strict), idle=idle)
 
 
 # --- pods ---------------------------------------------------------------------------------------
 
 
-def _workloads(
+def _check_workloads(
     contract: Contract, view: ClusterView, strict: tuple[str, ...], pinned: tuple[str, ...]
 ) -> Check:
     """Check the DaemonSets' and static pods, and that containers start at all."""
-    losses: list[tuple[Promise, str]] = list(_no_container_starts(contract.running_pods, view))
+    losses: list[tuple[Promise, str]] = list(
+        _container_start_failures(contract.running_pods, view)
+    )
     excused, young, up = [], [], []
     for promised in contract.workloads:
         pods = [pod for pod in view.pods if pod.workload == promised.name]
-        healthy = [pod for pod in pods if is_up(pod) and not is_looping(pod)]
+        healthy = [pod for pod in pods if is_pod_up(pod) and not is_crash_looping(pod)]
         if healthy:
             up.append(promised.name)
-            if all(map(is_young, healthy)) and is_named(promised, strict):
+            if all(map(has_just_started, healthy)) and promise_matches(promised, strict):
                 young.append(f"{promised.name} has just started")
         elif any(map(_waits_for_trial, pods)):
             excused.append(f"{promised.name} waits for the end of the trial")
-        elif (excuse := excuse_for(promised, pods, view)) and not is_named(promised, pinned):
+        elif (excuse := why_workload_excused(promised, pods, view)) and not promise_matches(
+            promised, pinned
+        ):
             excused.append(f"{promised.name} {excuse}")
         else:
-            losses.append((promised, f"{promised.name} {_fault(pods)}"))
-    failed, notes = _judge_losses(losses, strict)
-    check = check_of(
+            losses.append((promised, f"{promised.name} {_describe_workload_fault(pods)}"))
+    failed, notes = _split_failures_and_notes(losses, strict)
+    check = make_check(
         CheckName.WORKLOADS,
         failed,
         [*notes, *excused],
@@ -185,7 +200,9 @@ def _workloads(
     return replace(
         check,
         may_recover=bool(young) and not failed,
-        clear=tuple(one.subject for one in failed if _is_refused(one.subject, contract, view)),
+        clear=tuple(
+            one.subject for one in failed if _has_runtime_start_error(one.subject, contract, view)
+        ),
     )
 
 
@@ -194,16 +211,16 @@ def _waits_for_trial(pod: NodePod) -> bool:
     return any(one.is_gate and one.age is not None for one in pod.containers)
 
 
-def excuse_for(promised: Workload, pods: Sequence[NodePod], view: ClusterView) -> str:
+def why_workload_excused(promised: Workload, pods: Sequence[NodePod], view: ClusterView) -> str:
     """Return why it is not this boot's fault that a workload is not up; empty if it may be."""
     if not pods:
         return "has no pod on this node any more"
     if any(pod.revision != promised.revision for pod in pods):
         return "is not ready, but its image or template has changed"
-    return next((lack for pod in pods if (lack := _lack(pod, view))), "")
+    return next((lack for pod in pods if (lack := _why_pod_blocked_externally(pod, view))), "")
 
 
-def _lack(pod: NodePod, view: ClusterView) -> str:
+def _why_pod_blocked_externally(pod: NodePod, view: ClusterView) -> str:
     """Return what a pod waits for that only others can provide; empty if nothing."""
     for container in pod.containers:
         if container.trouble in _LACKS_IMAGE or _LACKS_OBJECT.search(container.message):
@@ -221,17 +238,17 @@ def _has_exited(container: PodContainer) -> bool:
     return container.has_started and container.last_end == _EXITED
 
 
-def _fault(pods: Sequence[NodePod]) -> str:
+def _describe_workload_fault(pods: Sequence[NodePod]) -> str:
     """Return what is wrong with the pods of a workload, as the end of a sentence."""
     if not pods:
         return "has no pod on this node, it had before"
     pod, *_ = pods
-    if is_up(pod):
+    if is_pod_up(pod):
         return "does not stay up, it did before"
-    return f"is not ready, it was before{cause_of(pod)}"
+    return f"is not ready, it was before{describe_container_failure(pod)}"
 
 
-def cause_of(pod: NodePod) -> str:
+def describe_container_failure(pod: NodePod) -> str:
     """Return the kubelet's words on the first container that does not run, after a colon."""
     for one in pod.containers:
         if one.trouble in _ENDED and not one.has_started:  # the last shutdown ended it
@@ -241,7 +258,7 @@ def cause_of(pod: NodePod) -> str:
     return ""
 
 
-def _no_container_starts(
+def _container_start_failures(
     promises: Sequence[RunningPods], view: ClusterView
 ) -> Iterator[tuple[Promise, str]]:
     """Yield a loss if pods that ran before are still here, and no pod of the pod network runs."""
@@ -249,14 +266,18 @@ def _no_container_starts(
     if any(one.age is not None for pod in pods for one in pod.containers):
         return
     for promised in promises:
-        known = [pod for pod in pods if pod.uid in promised.uids and not _lack(pod, view)]
+        known = [
+            pod
+            for pod in pods
+            if pod.uid in promised.uids and not _why_pod_blocked_externally(pod, view)
+        ]
         if known:
             words = f"no container of the pod network starts, {len(known)} of its pods ran before"
             first, *_ = known
-            yield promised, f"{words}: {first.name}{cause_of(first)}"
+            yield promised, f"{words}: {first.name}{describe_container_failure(first)}"
 
 
-def _is_refused(subject: str, contract: Contract, view: ClusterView) -> bool:
+def _has_runtime_start_error(subject: str, contract: Contract, view: ClusterView) -> bool:
     """Return whether the runtime could not even start a container that this promise is about."""
     names = {one.name for one in contract.workloads if one.subject == subject}
     uids = {uid for one in contract.running_pods if one.subject == subject for uid in one.uids}

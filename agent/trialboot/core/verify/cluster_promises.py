@@ -67,7 +67,11 @@ def cluster_promises(
     if isinstance(view, Unknown) or not view.is_of_this_boot:
         unread = Unknown("the API server has no report of this boot")
         return dict.fromkeys(("node_ready", "workloads", "running_pods", "resources"), unread)
-    steady = [pod for pod in view.pods if is_up(pod) and not is_looping(pod) and not is_young(pod)]
+    steady = [
+        pod
+        for pod in view.pods
+        if is_pod_up(pod) and not is_crash_looping(pod) and not has_just_started(pod)
+    ]
     workloads = {
         pod.workload: Workload(name=pod.workload, revision=pod.revision)
         for pod in steady
@@ -84,18 +88,18 @@ def cluster_promises(
     }
 
 
-def is_up(pod: NodePod) -> bool:
+def is_pod_up(pod: NodePod) -> bool:
     """Return whether a pod is ready, and all its containers run in this boot."""
     ages = [container.age for container in pod.containers if container.is_lasting]
     return pod.is_ready and bool(ages) and None not in ages
 
 
-def is_young(pod: NodePod) -> bool:
+def has_just_started(pod: NodePod) -> bool:
     """Return whether a container of the pod has only just started."""
     return any(one.age is not None and one.age < STEADY_SECONDS for one in pod.containers)
 
 
-def is_looping(pod: NodePod) -> bool:
+def is_crash_looping(pod: NodePod) -> bool:
     """Return whether a container of the pod keeps being restarted."""
     return any(
         one.restarts >= _LOOP_RESTARTS and one.age is not None and one.age < _LOOP_SECONDS

@@ -18,7 +18,7 @@ PodClass: TypeAlias = Callable[[str], str | None]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Pods:
+class PodLinkPattern:
     """The name pattern of the host-side ends of pod interfaces, and the name of their class."""
 
     pattern: re.Pattern[str]
@@ -26,7 +26,7 @@ class Pods:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Profile:
+class CniProfile:
     """One CNI."""
 
     name: str
@@ -35,7 +35,7 @@ class Profile:
     containers: tuple[tuple[str, str], ...] = ()
     """The containers that it cannot work without, each with its agent's name as in /proc/PID/comm
     (15 characters). Containers are listed because a crash loop may show no process."""
-    pods: tuple[Pods, ...] = ()
+    pods: tuple[PodLinkPattern, ...] = ()
     node_devices: tuple[str, ...] = ()
     """Devices of the node whose names look like those of pods."""
     temporary: re.Pattern[str] | None = None
@@ -67,22 +67,22 @@ class Profile:
         return tuple(dict.fromkeys(agent for _, agent in self.containers))
 
 
-def _pods(pattern: str, name: str) -> Pods:
-    return Pods(pattern=regex(pattern), name=name)
+def _pod_link_pattern(pattern: str, name: str) -> PodLinkPattern:
+    return PodLinkPattern(pattern=regex(pattern), name=name)
 
 
-_VETH: Final = _pods(r"veth[0-9a-f]{8}", "veth*")
+_VETH: Final = _pod_link_pattern(r"veth[0-9a-f]{8}", "veth*")
 
 PROFILES: Final = (
-    Profile(
+    CniProfile(
         # cilium/cilium: pkg/datapath/loader/{loader,host,tc,tcx,netkit,xdp,paths}.go, pkg/socketlb
         name="cilium",
         plugins=("cilium-cni",),
         containers=(("cilium-agent", "cilium-agent"),),
         pods=(
-            _pods(r"lxc[0-9a-f]+", "lxc*"),
-            _pods(r"gke[0-9a-f]{11}", "gke*"),
-            _pods(r"azv[0-9a-f]+", "azv*"),
+            _pod_link_pattern(r"lxc[0-9a-f]+", "lxc*"),
+            _pod_link_pattern(r"gke[0-9a-f]{11}", "gke*"),
+            _pod_link_pattern(r"azv[0-9a-f]+", "azv*"),
         ),
         node_devices=("lxc_health",),
         prefixes=("cil_",),
@@ -100,12 +100,12 @@ PROFILES: Final = (
         reverse_path_off=("lxc*", "cilium_*"),
         host_objects=("/var/run/cilium/state/*.o", "/var/run/cilium/state/templates/*/*.o"),
     ),
-    Profile(
+    CniProfile(
         # projectcalico/calico: felix/bpf/{tc,xdp,nat,bpfdefs}, felix/config/config_params.go
         name="calico",
         plugins=("calico",),
         containers=(("calico-node", "calico-node"),),
-        pods=(_pods(r"cali[0-9a-z]+", "cali*"),),
+        pods=(_pod_link_pattern(r"cali[0-9a-z]+", "cali*"),),
         temporary=regex(r"testTcxb?|cali_nk_probe"),
         prefixes=("cali_", "calico_"),
         programs=(
@@ -115,7 +115,7 @@ PROFILES: Final = (
         ),
         agent_objects=("/usr/lib/calico/bpf/*.o",),
     ),
-    Profile(
+    CniProfile(
         # flannel-io/flannel: pkg/backend/vxlan; k3s and k0s run it inside their own process
         name="flannel",
         plugins=("flannel",),
@@ -123,14 +123,14 @@ PROFILES: Final = (
         pods=(_VETH,),
         sees_bridged=True,
     ),
-    Profile(
+    CniProfile(
         # aws/amazon-vpc-cni-k8s, aws/aws-ebpf-sdk-go: pkg/tc/tc.go
         name="aws",
         plugins=("aws-cni",),
         containers=(("aws-node", "aws-k8s-agent"),),
         pods=(
-            _pods(r"eni[0-9a-f]{11}", "eni*"),
-            _pods(r"vlan[0-9a-f]{11}", "vlan*"),  # with a security group of its own
+            _pod_link_pattern(r"eni[0-9a-f]{11}", "eni*"),
+            _pod_link_pattern(r"vlan[0-9a-f]{11}", "vlan*"),  # with a security group of its own
         ),
         prefixes=("handle_ingress", "handle_egress"),
         programs=("handle_ingress", "handle_egress"),
@@ -139,7 +139,7 @@ PROFILES: Final = (
         attaches_nics=True,
         sets_macs=True,
     ),
-    Profile(
+    CniProfile(
         # containernetworking/plugins: plugins/main/bridge. Podman, Multus and clusters built by
         # hand use it too, so it does not imply what routes between the nodes.
         name="bridge",
@@ -147,7 +147,7 @@ PROFILES: Final = (
         pods=(_VETH,),
         sees_bridged=True,
     ),
-    Profile(
+    CniProfile(
         # cloudnativelabs/kube-router: pkg/controllers/routing; its plugin is `bridge`
         name="kube-router",
         containers=(("kube-router", "kube-router"),),
@@ -155,7 +155,7 @@ PROFILES: Final = (
         peers=regex(r"tun-[0-9a-z]{1,11}"),
         sees_bridged=True,
     ),
-    Profile(
+    CniProfile(
         # ovn-org/ovn-kubernetes: go-controller/pkg/cni; the host's end is named by the sandbox
         name="ovn-kubernetes",
         plugins=("ovn-k8s-cni-overlay",),
@@ -163,7 +163,7 @@ PROFILES: Final = (
             ("ovnkube-controller", "ovnkube"), ("ovnkube-node", "ovnkube"),
             ("ovn-controller", "ovn-controller"), ("ovs-daemons", "ovs-vswitchd"),
         ),
-        pods=(_pods(r"[0-9a-f]{15}", "sandbox*"),),
+        pods=(_pod_link_pattern(r"[0-9a-f]{15}", "sandbox*"),),
     ),
 )  # fmt: skip
 
@@ -230,25 +230,25 @@ SPLAT: Final = regex(
 """What a kernel logs when its eBPF verifier or runtime is broken."""
 
 
-def pod_class(link: str) -> str | None:
+def classify_pod_link(link: str) -> str | None:
     """Return the class of pod interface that a link's name belongs to; None for a node's own link.
 
     `lxc_health` is Cilium's own endpoint and a node device.
     """
-    if link in NODE_DEVICES or is_temporary(link):
+    if link in NODE_DEVICES or is_temporary_link(link):
         return None
     classes = (pods for profile in PROFILES for pods in profile.pods)
     return next((pods.name for pods in classes if pods.pattern.fullmatch(link)), None)
 
 
-def is_temporary(link: str) -> bool:
+def is_temporary_link(link: str) -> bool:
     """Return whether a device is short-lived: a starting CNI's probe, or one pod's device."""
     if _BANDWIDTH_DEVICE.fullmatch(link):
         return True
     return any(p.temporary and p.temporary.fullmatch(link) for p in PROFILES)
 
 
-def is_for_a_peer(link: str) -> bool:
+def is_per_peer_link(link: str) -> bool:
     """Return whether a device exists only for one other node, or for one pod."""
     return any(p.peers and p.peers.fullmatch(link) for p in PROFILES)
 
@@ -258,7 +258,9 @@ def leads_to_other_nodes(link: str) -> bool:
     return bool(_TO_OTHER_NODES.fullmatch(link))
 
 
-def profiles_of(plugins: tuple[str, ...], agents: tuple[str, ...] = ()) -> tuple[Profile, ...]:
+def detect_cni_profiles(
+    plugins: tuple[str, ...], agents: tuple[str, ...] = ()
+) -> tuple[CniProfile, ...]:
     """Return the profiles of a CNI configuration's plugins: several where CNIs are chained.
 
     If none of them is known, as with Multus, the running agents identify the CNI.
@@ -277,7 +279,7 @@ _OLD_PREFIX: Final = "cil_"
 """Cilium before 1.12 had no prefix: `sock4_connect`."""
 
 
-def owner_of(program: str) -> str:
+def program_owner(program: str) -> str:
     """Return the owner of a program: a profile's name, `systemd`, `tools` or `other`."""
     if program.startswith("sd_"):
         return "systemd"
@@ -290,7 +292,7 @@ def owner_of(program: str) -> str:
 
 
 @lru_cache(maxsize=1024)
-def role_name(program: str) -> str:
+def canonical_program_name(program: str) -> str:
     """Return a program's stable name from the name that the kernel or the filter shows.
 
     Ambiguous ones stay as they are: `calico_connect_` is v4, v46 or v6; the hook shows which.
@@ -299,13 +301,13 @@ def role_name(program: str) -> str:
     if section:
         return f"cil_{section[1]}_{section[2]}"
     for name in (program, f"{_OLD_PREFIX}{program}"):
-        known = _known(name)
+        known = _match_known_program(name)
         if known:
             return known
     return program
 
 
-def _known(name: str) -> str | None:
+def _match_known_program(name: str) -> str | None:
     whole = [known for known in PROGRAMS if name == known or name.startswith(f"{known}-")]
     if whole:
         return max(whole, key=len)
@@ -315,13 +317,15 @@ def _known(name: str) -> str | None:
     return cut.pop() if len(cut) == 1 else None
 
 
-def judged_owners(programs: Iterable[str], cnis: Iterable[str] = ()) -> frozenset[str]:
+def pod_network_program_owners(
+    programs: Iterable[str], cnis: Iterable[str] = ()
+) -> frozenset[str]:
     """Return the owners of the programs that make the pod network.
 
     `programs` were attached while the network was healthy. If a CNI is known, from the node's
     configuration (`cnis`, names of profiles) or from its own programs, other owners do not count,
     because observability agents come and go. Otherwise all owners count except systemd and tools.
     """
-    owners = {owner_of(program) for program in programs} - {"systemd", "tools"}
+    owners = {program_owner(program) for program in programs} - {"systemd", "tools"}
     known = frozenset(owners - {"other"}) | set(cnis)
     return known or frozenset(owners)

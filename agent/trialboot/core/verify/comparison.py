@@ -14,12 +14,12 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.cni import (
     PROFILES,
-    Profile,
-    is_for_a_peer,
-    is_temporary,
-    judged_owners,
-    owner_of,
-    profiles_of,
+    CniProfile,
+    detect_cni_profiles,
+    is_per_peer_link,
+    is_temporary_link,
+    pod_network_program_owners,
+    program_owner,
 )
 from trialboot.core.verify.contract import (
     NO_AMENDMENTS,
@@ -27,12 +27,12 @@ from trialboot.core.verify.contract import (
     Amendments,
     CniPromise,
     Contract,
-    amended,
-    is_named,
-    parse_line,
+    apply_amendments,
+    parse_promise_line,
+    promise_matches,
 )
 from trialboot.core.verify.facts import MAIN, Network, or_empty
-from trialboot.core.verify.network_summary import TUNNEL, NetworkSummary, summary_of
+from trialboot.core.verify.network_summary import TUNNEL, NetworkSummary, summarize_network
 from trialboot.core.verify.promises import (
     LinkGateway,
     NodeLink,
@@ -44,7 +44,7 @@ from trialboot.core.verify.promises import (
     Role,
 )
 from trialboot.core.verify.route_summary import OUTPUT
-from trialboot.core.verify.sysctls import newly_strict, renamed
+from trialboot.core.verify.sysctls import links_with_newly_strict_filter, rename_sysctl_interface
 from trialboot.core.verify.verdict import Finding
 
 CHANGED: Final = "the CNI itself was changed"
@@ -54,7 +54,7 @@ _P = TypeVar("_P", bound=Promise)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Case:
+class ComparisonContext:
     """One contract, one sample, and all that decides whether a difference is a fault."""
 
     contract: Contract
@@ -74,7 +74,7 @@ class Case:
     changed: bool
     """The CNI was upgraded or reconfigured since the contract was learned. Outside a trial, a
     rollout of its pods counts too."""
-    profiles: tuple[Profile, ...]
+    profiles: tuple[CniProfile, ...]
     """The profiles of `owners`, with what they need on this node."""
     renames: tuple[tuple[str, str], ...]
     promised_links: Mapping[str, NodeLink]
@@ -84,7 +84,7 @@ class Case:
     """The links of the contract's default routes in the main table."""
 
 
-def case_of(
+def build_comparison_context(
     contract: Contract,
     network: Network,
     amendments: Amendments = NO_AMENDMENTS,
@@ -93,34 +93,36 @@ def case_of(
     cni: CniPromise = NO_CNI,
     on_trial: bool = True,
     may_get_pods: bool = True,
-) -> Case:
+) -> ComparisonContext:
     """Return contract and sample ready to be compared, with the operator's amendments applied.
 
     `young` are links that no earlier sample had: a CNI takes a moment to attach to a new pod.
     `cni` is the one that runs now; its unknown fields count as unchanged. Raises `ValueError`,
     naming the amendment that cannot be parsed.
     """
-    contract = amended(contract, amendments)
-    now = summary_of(network, young, frozenset(link.name for link in contract.links))
-    renames = {} if isinstance(now.links, Unknown) else _renames(contract.links, now.links)
+    contract = apply_amendments(contract, amendments)
+    now = summarize_network(network, young, frozenset(link.name for link in contract.links))
+    renames = (
+        {} if isinstance(now.links, Unknown) else _detect_link_renames(contract.links, now.links)
+    )
     programs = [role.program for role in (*contract.roles, *(p.role for p in contract.pod_roles))]
-    profiles = profiles_of(contract.cni.plugins, contract.cni.agents)
-    owners = judged_owners(programs, (profile.name for profile in profiles))
-    contract = _under_new_names(contract, renames)
+    profiles = detect_cni_profiles(contract.cni.plugins, contract.cni.agents)
+    owners = pod_network_program_owners(programs, (profile.name for profile in profiles))
+    contract = _rename_links_in_contract(contract, renames)
     defaults = [r for r in contract.routes if r.destination == "default" and r.table == MAIN]
     uplinks = frozenset(route.link for route in defaults)
-    strict = _too_strict_uplinks(contract, now, uplinks)
-    return Case(
+    strict = _uplinks_with_strict_rp_filter(contract, now, uplinks)
+    return ComparisonContext(
         contract=contract,
         network=network,
         now=now,
         ignored=amendments.ignore,
-        pinned=(*amendments.pin, *(parse_line(line).subject for line in amendments.add)),
+        pinned=(*amendments.pin, *(parse_promise_line(line).subject for line in amendments.add)),
         on_trial=on_trial,
         may_get_pods=may_get_pods,
         owners=owners,
-        changed=is_changed(contract.cni, cni)
-        or (not on_trial and _is_rolled_out(contract.cni, cni)),
+        changed=has_cni_changed(contract.cni, cni)
+        or (not on_trial and _has_agent_rollout(contract.cni, cni)),
         profiles=tuple(
             replace(p, reverse_path_off=(*p.reverse_path_off, *strict))
             for p in PROFILES
@@ -133,7 +135,7 @@ def case_of(
     )
 
 
-def _too_strict_uplinks(
+def _uplinks_with_strict_rp_filter(
     contract: Contract, now: NetworkSummary, uplinks: frozenset[str]
 ) -> tuple[str, ...]:
     """Return the uplinks that now drop requests to pods which reply over another link.
@@ -144,10 +146,10 @@ def _too_strict_uplinks(
     ways_out = {route.link for route in contract.routes if route.destination == "default"}
     if not contract.pod_rules or ways_out == uplinks:
         return ()
-    return newly_strict(contract.sysctls, or_empty(now.sysctls), sorted(uplinks))
+    return links_with_newly_strict_filter(contract.sysctls, or_empty(now.sysctls), sorted(uplinks))
 
 
-def is_changed(promised: CniPromise, now: CniPromise) -> bool:
+def has_cni_changed(promised: CniPromise, now: CniPromise) -> bool:
     """Return whether the CNI was upgraded or reconfigured. Unknown fields count as unchanged."""
     if promised.digest and now.digest and promised.digest != now.digest:
         return True
@@ -162,7 +164,7 @@ def _is_same_image(one: str, other: str) -> bool:
     return one.rpartition("@")[2] == other.rpartition("@")[2]
 
 
-def _is_rolled_out(promised: CniPromise, now: CniPromise) -> bool:
+def _has_agent_rollout(promised: CniPromise, now: CniPromise) -> bool:
     """Return whether an agent has only new pods, which suggests that its ConfigMap changed.
 
     On trial a new pod excuses nothing. A kubelet that shuts down gracefully (KEP-2000) ends its
@@ -176,7 +178,9 @@ def _is_rolled_out(promised: CniPromise, now: CniPromise) -> bool:
 # --- interfaces that were renamed ---------------------------------------------------------------
 
 
-def _renames(promised: tuple[NodeLink, ...], present: tuple[NodeLink, ...]) -> dict[str, str]:
+def _detect_link_renames(
+    promised: tuple[NodeLink, ...], present: tuple[NodeLink, ...]
+) -> dict[str, str]:
     """Map old device names to new ones. Devices are matched by MAC, then by bus address.
 
     If a device has taken the name of a lost one, nothing is mapped, because that would hide the
@@ -184,15 +188,17 @@ def _renames(promised: tuple[NodeLink, ...], present: tuple[NodeLink, ...]) -> d
     """
     same: dict[str, str] = {}
     for address in (attrgetter("mac"), attrgetter("bus")):
-        before = _by_address(address, [link for link in promised if link.name not in same])
-        now = _by_address(address, [link for link in present if link.name not in same.values()])
+        before = _index_by_address(address, [link for link in promised if link.name not in same])
+        now = _index_by_address(
+            address, [link for link in present if link.name not in same.values()]
+        )
         same |= {link.name: now[key].name for key, link in before.items() if key in now}
     renames = {old: new for old, new in same.items() if new != old}
     lost = {link.name for link in promised} - same.keys()
     return renames if lost.isdisjoint(renames.values()) else {}
 
 
-def _by_address(
+def _index_by_address(
     address: Callable[[NodeLink], str], links: Iterable[NodeLink]
 ) -> dict[str, NodeLink]:
     """Index devices by an address, leaving out those that have none or share one.
@@ -204,7 +210,7 @@ def _by_address(
     return {key: link for key, link in plain if key and count[key] == 1}
 
 
-def _under_new_names(contract: Contract, names: Mapping[str, str]) -> Contract:
+def _rename_links_in_contract(contract: Contract, names: Mapping[str, str]) -> Contract:
     """Return the contract as if its devices had always had their new names."""
     places = {f"dev:{old}": f"dev:{new}" for old, new in names.items()}
     return replace(
@@ -212,14 +218,16 @@ def _under_new_names(contract: Contract, names: Mapping[str, str]) -> Contract:
         roles=tuple(replace(r, place=places.get(r.place, r.place)) for r in contract.roles),
         links=tuple(replace(x, name=names.get(x.name, x.name)) for x in contract.links),
         routes=tuple(replace(r, link=names.get(r.link, r.link)) for r in contract.routes),
-        rules=tuple(_rule_under_new_names(rule, names) for rule in contract.rules),
+        rules=tuple(_rename_links_in_rule(rule, names) for rule in contract.rules),
         neighbours=tuple(replace(n, link=names.get(n.link, n.link)) for n in contract.neighbours),
         gateways=tuple(replace(g, link=names.get(g.link, g.link)) for g in contract.gateways),
-        sysctls=tuple(replace(s, name=renamed(s.name, names)) for s in contract.sysctls),
+        sysctls=tuple(
+            replace(s, name=rename_sysctl_interface(s.name, names)) for s in contract.sysctls
+        ),
     )
 
 
-def _rule_under_new_names(rule: NodeRule, names: Mapping[str, str]) -> NodeRule:
+def _rename_links_in_rule(rule: NodeRule, names: Mapping[str, str]) -> NodeRule:
     leaving = {f"{OUTPUT}{old}": f"{OUTPUT}{new}" for old, new in names.items()}
     return replace(
         rule,
@@ -231,8 +239,8 @@ def _rule_under_new_names(rule: NodeRule, names: Mapping[str, str]) -> NodeRule:
 # --- for all checks ------------------------------------------------------------------------------
 
 
-def judge_missing(
-    case: Case, missing: Iterable[tuple[Promise, str, str]]
+def split_failures_and_notes(
+    case: ComparisonContext, missing: Iterable[tuple[Promise, str, str]]
 ) -> tuple[list[Finding], list[str]]:
     """Split missing promises, each with its sentence and excuse, into failures and notes.
 
@@ -240,26 +248,26 @@ def judge_missing(
     """
     failed, notes = [], []
     for item, words, excuse in missing:
-        if excuse and not is_named(item, case.pinned):
+        if excuse and not promise_matches(item, case.pinned):
             notes.append(f"{words} ({excuse})")
         else:
             failed.append(Finding(item.subject, words))
     return failed, notes
 
 
-def program_excuse(case: Case, item: Role | PodRole) -> str:
+def why_missing_program_excused(case: ComparisonContext, item: Role | PodRole) -> str:
     """Return why a missing program is not this boot's fault; empty if it is."""
-    owner = owner_of(item.program if isinstance(item, Role) else item.role.program)
+    owner = program_owner(item.program if isinstance(item, Role) else item.role.program)
     if owner not in case.owners:
         return "not the CNI's"
     if isinstance(item, Role) and is_link_excused(case, item.place.removeprefix("dev:")):
         return ITS_LINK
-    if case.changed and _attaches_others(case, item, owner):
+    if case.changed and _owner_has_other_programs(case, item, owner):
         return CHANGED
     return ""
 
 
-def _attaches_others(case: Case, item: Role | PodRole, owner: str) -> bool:
+def _owner_has_other_programs(case: ComparisonContext, item: Role | PodRole, owner: str) -> bool:
     """Return whether the owner still attaches other programs, as when one feature is disabled.
 
     For a program of pods, the others must be on the same class of pods, and the program itself
@@ -272,35 +280,35 @@ def _attaches_others(case: Case, item: Role | PodRole, owner: str) -> bool:
             return False
     else:
         attached = [*or_empty(case.now.roles), *(p.role for p in on_pods)]
-    return any(owner_of(role.program) == owner for role in attached)
+    return any(program_owner(role.program) == owner for role in attached)
 
 
-def may_disappear(case: Case, link: NodeLink) -> bool:
+def is_ephemeral_link(case: ComparisonContext, link: NodeLink) -> bool:
     """Return whether a link comes and goes while the node is healthy."""
-    if not link.lasting or is_for_a_peer(link.name) or is_temporary(link.name):
+    if not link.lasting or is_per_peer_link(link.name) or is_temporary_link(link.name):
         return True
     if link.kind or not any(profile.attaches_nics for profile in case.profiles):
         return False
     return link.name not in {_LOOPBACK, *case.default_links}
 
 
-def is_link_excused(case: Case, name: str) -> bool:
+def is_link_excused(case: ComparisonContext, name: str) -> bool:
     """Return whether a link is gone and allowed to be, which excuses its routes and programs.
 
     A VPN's tunnel excuses them even while it exists, because the VPN removes its routes itself.
     """
     link = case.promised_links.get(name)
-    if link is None or not may_disappear(case, link):
+    if link is None or not is_ephemeral_link(case, link):
         return False
     return name not in case.present_links or link.kind == TUNNEL
 
 
-def without_ignored(case: Case, new: Sequence[_P]) -> list[_P]:
+def without_ignored(case: ComparisonContext, new: Sequence[_P]) -> list[_P]:
     """Return the new items, except those that the operator ignores."""
-    return [item for item in new if not is_named(item, case.ignored)]
+    return [item for item in new if not promise_matches(item, case.ignored)]
 
 
-def is_left(promise: Promise, case: Case) -> bool:
+def can_check_promise(promise: Promise, case: ComparisonContext) -> bool:
     """Return whether there is anything now that can show whether a promise holds.
 
     A promise about pods needs a pod of its class; a promise tied to devices needs one of them.

@@ -35,12 +35,12 @@ from trialboot.core.verify.host_promises import (
     HostMount,
     KernelHealth,
     RaidMembers,
-    devices_of,
-    kernel_health_of,
-    mounts_of,
-    raids_of,
+    device_promises,
+    kernel_health_promises,
+    mount_promises,
+    raid_promises,
 )
-from trialboot.core.verify.network_summary import NetworkSummary, summary_of
+from trialboot.core.verify.network_summary import NetworkSummary, summarize_network
 from trialboot.core.verify.promises import (
     LinkGateway,
     MacOrigins,
@@ -151,7 +151,7 @@ _PARTS: Final = tuple(part for check in CheckName for part in check.parts)
 # --- learning -----------------------------------------------------------------------------------
 
 
-def learn(
+def learn_contract(
     network: Network,
     *,
     at: Timestamp,
@@ -165,7 +165,7 @@ def learn(
 
     Nothing is learned from `young` links, because their pods may still be being set up.
     """
-    summary = summary_of(network, young)
+    summary = summarize_network(network, young)
     parts: dict[str, Any] = {f.name: getattr(summary, f.name) for f in fields(summary)}
     for name, part in parts.items():
         if isinstance(part, Unknown):
@@ -184,23 +184,25 @@ def learn(
 _PART_LABELS: Final = {"roles": "eBPF attachments", "pods": "links"}
 
 
-def with_node(fresh: Contract, seen: Observation, old: Contract | None) -> Contract:
+def with_non_network_promises(
+    fresh: Contract, seen: Observation, old: Contract | None
+) -> Contract:
     """Return the contract with what the node promises beyond its network.
 
     A part that cannot be read, as while the API server is away, keeps its lines from `old`.
     """
     parts: dict[str, Any] = {
         **cluster_promises(seen.cluster),
-        "devices": devices_of(seen.host),
-        "mounts": mounts_of(seen.host),
-        "raids": raids_of(seen.host),
-        "kernel_health": kernel_health_of(seen.host),
+        "devices": device_promises(seen.host),
+        "mounts": mount_promises(seen.host),
+        "raids": raid_promises(seen.host),
+        "kernel_health": kernel_health_promises(seen.host),
     }
     parts |= {name: getattr(old, name, ()) for name in parts if isinstance(parts[name], Unknown)}
     return replace(fresh, **parts)
 
 
-def cni_promise(cni: Cni) -> CniPromise | Unknown:
+def stable_cni_promise(cni: Cni) -> CniPromise | Unknown:
     """Return which CNI runs; Unknown while an agent is too young for a contract to be learned.
 
     A young agent may be about to change what it attached.
@@ -212,10 +214,10 @@ def cni_promise(cni: Cni) -> CniPromise | Unknown:
         minutes = f"{STABLE_SECONDS / 60:.0f} minutes"
         verb = "has" if len(fresh) == 1 else "have"
         return Unknown(f"{', '.join(sorted(fresh))} {verb} run for less than {minutes}")
-    return cni_seen(cni)
+    return current_cni_promise(cni)
 
 
-def cni_seen(cni: Cni) -> CniPromise:
+def current_cni_promise(cni: Cni) -> CniPromise:
     """Return which CNI runs. Fields that are not known are left empty."""
     agents = or_empty(cni.agents)
     promise = CniPromise(
@@ -229,7 +231,7 @@ def cni_seen(cni: Cni) -> CniPromise:
     return replace(promise, plugins=cni.configuration.plugins, digest=cni.configuration.digest)
 
 
-def renewed(old: Contract, fresh: Contract, pin: tuple[str, ...] = ()) -> Contract:
+def renew_contract(old: Contract, fresh: Contract, pin: tuple[str, ...] = ()) -> Contract:
     """Return the fresh contract, plus the promises of the old one that still apply.
 
     A class of pods that has no interface at the moment (a drained node) keeps its old promises.
@@ -241,14 +243,14 @@ def renewed(old: Contract, fresh: Contract, pin: tuple[str, ...] = ()) -> Contra
         kept = [
             item
             for item in getattr(old, part)
-            if getattr(item, "pods", None) not in {None, *present} or is_named(item, pin)
+            if getattr(item, "pods", None) not in {None, *present} or promise_matches(item, pin)
         ]
-        parts[part] = _merged(getattr(fresh, part), kept)
+        parts[part] = _merge_promises(getattr(fresh, part), kept)
     absent = (pods for pods in old.pods if pods[0] not in present)
     return replace(fresh, pods=tuple(sorted((*fresh.pods, *absent))), **parts)
 
 
-def _merged(first: Iterable[Any], second: Iterable[Any]) -> tuple[Any, ...]:
+def _merge_promises(first: Iterable[Any], second: Iterable[Any]) -> tuple[Any, ...]:
     """Return the promises of both, sorted. If both have the same subject, `first` wins."""
     return tuple(sorted({one.subject: one for one in (*second, *first)}.values()))
 
@@ -256,56 +258,58 @@ def _merged(first: Iterable[Any], second: Iterable[Any]) -> tuple[Any, ...]:
 # --- the operator's amendments ------------------------------------------------------------------
 
 
-def promises_of(contract: Contract | NetworkSummary) -> Iterator[Promise]:
+def iter_promises(contract: Contract | NetworkSummary) -> Iterator[Promise]:
     """Yield every promise that has a line, in the order in which they are printed."""
     for part in _PARTS:
         yield from or_empty(getattr(contract, part, ()))
 
 
-def lines_of(contract: Contract) -> tuple[tuple[str, str], ...]:
+def promise_subjects_and_lines(contract: Contract) -> tuple[tuple[str, str], ...]:
     """Return the subject and the line of each promise. Amendments refer to the subject."""
     agents = ((f"agent: {name}", f"agent: {name}") for name in contract.cni.agents)
-    return (*((one.subject, one.line) for one in promises_of(contract)), *agents)
+    return (*((one.subject, one.line) for one in iter_promises(contract)), *agents)
 
 
-def is_named(promise: Promise, patterns: tuple[str, ...]) -> bool:
+def promise_matches(promise: Promise, patterns: tuple[str, ...]) -> bool:
     """Return whether one of the operator's patterns matches this promise.
 
     A route or rule also matches without its extra attributes, which is how 0.2.0 printed it.
     """
-    if is_line_named(promise.subject, patterns):
+    if line_matches(promise.subject, patterns):
         return True
     if not isinstance(promise, NodeRoute | NodeRule):
         return False
-    return is_line_named(replace(promise, more=()).subject, patterns)
+    return line_matches(replace(promise, more=()).subject, patterns)
 
 
-def is_line_named(line: str, patterns: tuple[str, ...]) -> bool:
+def line_matches(line: str, patterns: tuple[str, ...]) -> bool:
     """Return whether one of the operator's patterns matches, or is, this line."""
     return any(line == pattern or fnmatchcase(line, pattern) for pattern in patterns)
 
 
-def amended(contract: Contract, amendments: Amendments) -> Contract:
+def apply_amendments(contract: Contract, amendments: Amendments) -> Contract:
     """Return the contract without what the operator ignores, and with what the operator added.
 
     Raises `ValueError`, naming the line that cannot be parsed.
     """
     parts: dict[str, Any] = {
-        part: tuple(i for i in getattr(contract, part) if not is_named(i, amendments.ignore))
+        part: tuple(
+            i for i in getattr(contract, part) if not promise_matches(i, amendments.ignore)
+        )
         for part in _PARTS
     }
-    for item in map(parse_line, amendments.add):
+    for item in map(parse_promise_line, amendments.add):
         part = _PART_OF[type(item)]
         learned = parts[part]
         # The operator's sysctl value wins. A learned link wins, as it has more than a name.
         if isinstance(item, PromisedSysctl):
-            parts[part] = _merged((item,), learned)
+            parts[part] = _merge_promises((item,), learned)
         else:
-            parts[part] = _merged(learned, (item,))
+            parts[part] = _merge_promises(learned, (item,))
     agents = tuple(
         name
         for name in contract.cni.agents
-        if not is_line_named(f"agent: {name}", amendments.ignore)
+        if not line_matches(f"agent: {name}", amendments.ignore)
     )
     return replace(contract, cni=replace(contract.cni, agents=agents), **parts)
 
@@ -322,7 +326,7 @@ _FORMS: Final = (
 )
 
 
-def parse_line(line: str) -> Role | NodeLink | NodeRoute | PromisedSysctl:
+def parse_promise_line(line: str) -> Role | NodeLink | NodeRoute | PromisedSysctl:
     """Parse a line of the operator's `add`. Raises `ValueError`, listing the valid forms."""
     kind, _, rest = line.partition(": ")
     words = rest.split()

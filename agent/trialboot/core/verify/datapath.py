@@ -6,38 +6,38 @@ from typing import TypeVar
 
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.check_name import CheckName
-from trialboot.core.verify.cni import PROFILES, owner_of
+from trialboot.core.verify.cni import PROFILES, program_owner
 from trialboot.core.verify.comparison import (
     CHANGED,
-    Case,
-    judge_missing,
-    program_excuse,
+    ComparisonContext,
+    split_failures_and_notes,
+    why_missing_program_excused,
     without_ignored,
 )
-from trialboot.core.verify.contract import is_named
+from trialboot.core.verify.contract import promise_matches
 from trialboot.core.verify.facts import or_empty
-from trialboot.core.verify.promises import PodRole, PodRoutes, PodRules, version_of
-from trialboot.core.verify.verdict import Check, Finding, check_of
+from trialboot.core.verify.promises import PodRole, PodRoutes, PodRules, address_family_name
+from trialboot.core.verify.verdict import Check, Finding, make_check
 
 _OfPods = TypeVar("_OfPods", PodRole, PodRoutes, PodRules)
 
 
-def roles(case: Case) -> Check:
+def check_node_programs(case: ComparisonContext) -> Check:
     """Check that every program of the node itself is where it was."""
     now = case.now.roles
     if isinstance(now, Unknown):
-        return check_of(CheckName.ROLES, undecided=[f"eBPF attachments: {now.why}"])
+        return make_check(CheckName.ROLES, undecided=[f"eBPF attachments: {now.why}"])
     present, known = set(now), set(case.contract.roles)
     missing = [
         (
             role,
             f"eBPF {role.program} is missing at {role.place} {role.direction} ({role.hook})",
-            program_excuse(case, role),
+            why_missing_program_excused(case, role),
         )
         for role in case.contract.roles
         if role not in present
     ]
-    failed, notes = judge_missing(case, missing)
+    failed, notes = split_failures_and_notes(case, missing)
     new = [role for role in now if role not in known]
     notes += [
         f"new eBPF {role.program} at {role.place} {role.direction}"
@@ -51,24 +51,25 @@ def roles(case: Case) -> Check:
         for (old, way), count in sorted(changed.items())
     ]
     # A CNI that still attaches and detaches has not settled, whatever is promised.
-    state = ", ".join(str(role) for role in new if owner_of(role.program) in case.owners)
-    return check_of(CheckName.ROLES, failed, notes, state=state)
+    state = ", ".join(str(role) for role in new if program_owner(role.program) in case.owners)
+    return make_check(CheckName.ROLES, failed, notes, state=state)
 
 
-def pods(case: Case) -> Check:
+def check_pod_programs(case: ComparisonContext) -> Check:
     """Check that programs are on as large a share of the pods as when the contract was learned."""
     now, present = case.now.pod_roles, case.now.pods
     if isinstance(now, Unknown):
-        return check_of(CheckName.PODS, undecided=[f"eBPF attachments: {now.why}"])
+        return make_check(CheckName.PODS, undecided=[f"eBPF attachments: {now.why}"])
     if isinstance(present, Unknown):
-        return check_of(CheckName.PODS, undecided=[f"links: {present.why}"])
+        return make_check(CheckName.PODS, undecided=[f"links: {present.why}"])
     partial = {profile.name for profile in PROFILES if profile.partial}
     missing = [
-        (promised, words, program_excuse(case, promised))
-        for promised, words in _uncovered(case, case.contract.pod_roles, now)
-        if owner_of(promised.role.program) not in partial or is_named(promised, case.pinned)
+        (promised, words, why_missing_program_excused(case, promised))
+        for promised, words in _pod_coverage_losses(case, case.contract.pod_roles, now)
+        if program_owner(promised.role.program) not in partial
+        or promise_matches(promised, case.pinned)
     ]
-    failed, notes = judge_missing(case, missing)
+    failed, notes = split_failures_and_notes(case, missing)
     # A node that was drained, or where no pod has started yet, shows nothing of its pods.
     # Pods with rules also have routes, so routes are enough here.
     promises = (case.contract.pod_roles, case.contract.pod_routes, case.contract.pod_ports)
@@ -79,11 +80,13 @@ def pods(case: Case) -> Check:
         if name in expected and not dict(present).get(name)
     ]
     # On a drained node, waiting until the deadline would bring no pod either.
-    return check_of(CheckName.PODS, failed, notes, absent if case.may_get_pods else (), waits=True)
+    return make_check(
+        CheckName.PODS, failed, notes, absent if case.may_get_pods else (), waits=True
+    )
 
 
-def pod_routing(
-    case: Case, promises: Iterable[_OfPods], now: Iterable[_OfPods] | Unknown
+def judge_pod_routing(
+    case: ComparisonContext, promises: Iterable[_OfPods], now: Iterable[_OfPods] | Unknown
 ) -> tuple[list[Finding], list[str]]:
     """Return failures and notes on pods that lost their own route, or the rule that names them."""
     if isinstance(now, Unknown):
@@ -92,13 +95,13 @@ def pod_routing(
     programmed = {p.pods for p in or_empty(case.now.pod_roles)} if case.changed else set()
     missing = [
         (promised, words, CHANGED if promised.pods in programmed else "")
-        for promised, words in _uncovered(case, promises, now)
+        for promised, words in _pod_coverage_losses(case, promises, now)
     ]
-    return judge_missing(case, missing)
+    return split_failures_and_notes(case, missing)
 
 
-def _uncovered(
-    case: Case, promises: Iterable[_OfPods], now: Iterable[_OfPods]
+def _pod_coverage_losses(
+    case: ComparisonContext, promises: Iterable[_OfPods], now: Iterable[_OfPods]
 ) -> Iterator[tuple[_OfPods, str]]:
     """Yield each promise that holds for a smaller share of pods than before, with a sentence."""
     carried = {one.subject: one.carried for one in now}
@@ -111,16 +114,16 @@ def _uncovered(
         bare = there - has
         are_others = bare <= base - promised.carried and (has > bare or not case.may_get_pods)
         if has * base < promised.carried * there and not are_others:
-            what, where = _sentence_parts(promised)
+            what, where = _describe_pod_promise(promised)
             share = f"{what} is on {has} of {there} pod interfaces {where}"
             yield promised, f"{share}, was on {promised.carried} of {base}"
 
 
-def _sentence_parts(promised: PodRole | PodRoutes | PodRules) -> tuple[str, str]:
+def _describe_pod_promise(promised: PodRole | PodRoutes | PodRules) -> tuple[str, str]:
     """Return the two parts of the sentence: what the pods should have, and on which pods."""
     if isinstance(promised, PodRole):
         return f"eBPF {promised.role.program}", f"{promised.pods} {promised.role.direction}"
     what = "a route"
     if isinstance(promised, PodRules):
         what = f"a rule «{promised.way}»" if promised.way else "a rule"
-    return f"{what} of {version_of(promised.family)}", promised.pods
+    return f"{what} of {address_family_name(promised.family)}", promised.pods

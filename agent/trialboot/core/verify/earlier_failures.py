@@ -9,11 +9,11 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from trialboot.core.verify.check_name import CheckName
-from trialboot.core.verify.comparison import Case, is_left
-from trialboot.core.verify.contract import promises_of
+from trialboot.core.verify.comparison import ComparisonContext, can_check_promise
+from trialboot.core.verify.contract import iter_promises
 from trialboot.core.verify.facts import Cni, or_empty
 from trialboot.core.verify.running import LOOPING_SECONDS
-from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, first_reasons
+from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, truncate_reasons
 
 
 class BrokenPromise(NamedTuple):
@@ -26,21 +26,23 @@ class BrokenPromise(NamedTuple):
     """Seen twice in a row. A single sample may show a pod that is being created or deleted."""
 
 
-def failures_of(verdict: Verdict | None) -> tuple[BrokenPromise, ...]:
+def broken_promises_in(verdict: Verdict | None) -> tuple[BrokenPromise, ...]:
     """Return the promises broken at this boot's last verdict; `verdict` is None without one."""
     checks = verdict.checks if verdict else ()
     return tuple(
-        BrokenPromise(check.name, subject) for check in checks for subject in _failing(check)
+        BrokenPromise(check.name, subject)
+        for check in checks
+        for subject in _failing_subjects(check)
     )
 
 
-def _failing(check: Check) -> tuple[str, ...]:
+def _failing_subjects(check: Check) -> tuple[str, ...]:
     """Return the subjects that a check found broken. An agent yet to start has not failed."""
     return () if check.name == CheckName.AGENTS and not check.may_recover else check.broken
 
 
-def follow(
-    known: Sequence[BrokenPromise], checks: Sequence[Check], case: Case, cni: Cni
+def update_known_failures(
+    known: Sequence[BrokenPromise], checks: Sequence[Check], case: ComparisonContext, cni: Cni
 ) -> tuple[BrokenPromise, ...]:
     """Update the known failures with one more sample; return those not shown to be repaired."""
     before = {(failure.check, failure.subject) for failure in known}
@@ -48,13 +50,13 @@ def follow(
         (check.name, subject)
         for check in checks
         if check.answer is CheckAnswer.FAIL
-        for subject in _failing(check)
+        for subject in _failing_subjects(check)
     }
     failing = [BrokenPromise(*key, lasts=key in before) for key in sorted(now)]
     rest = [failure for failure in known if failure.lasts and failure[:2] not in now]
     if not rest:
         return tuple(failing)
-    promised = {promise.subject: promise for promise in promises_of(case.contract)}
+    promised = {promise.subject: promise for promise in iter_promises(case.contract)}
     # A running agent that is younger than LOOPING_SECONDS does not prove a repair either.
     young = {
         f"agent: {agent.name}" for agent in or_empty(cni.agents) if 0 < agent.age < LOOPING_SECONDS
@@ -63,12 +65,12 @@ def follow(
         failure
         for failure in rest
         if failure.subject in young
-        or (failure.subject in promised and not is_left(promised[failure.subject], case))
+        or (failure.subject in promised and not can_check_promise(promised[failure.subject], case))
     ]
     return (*failing, *gone)
 
 
-def keep_undecided(
+def apply_earlier_failures(
     checks: Sequence[Check], failures: Sequence[BrokenPromise]
 ) -> tuple[Check, ...]:
     """Return the checks, but undecided where an earlier failure can no longer be examined.
@@ -76,17 +78,19 @@ def keep_undecided(
     For an agent that was in a crash loop, this ends by itself once the agent is old enough.
     """
     return tuple(
-        _undecided(check, [f.subject for f in failures if f.check == check.name and f.lasts])
+        _mark_undecided(check, [f.subject for f in failures if f.check == check.name and f.lasts])
         if check.answer is not CheckAnswer.FAIL
         else check
         for check in checks
     )
 
 
-def _undecided(check: Check, subjects: Sequence[str]) -> Check:
+def _mark_undecided(check: Check, subjects: Sequence[str]) -> Check:
     if not subjects:
         return check
-    words = first_reasons(list(map(_reason, subjects)), f"the check «{check.name}»")
+    words = truncate_reasons(
+        list(map(_describe_earlier_failure, subjects)), f"the check «{check.name}»"
+    )
     return replace(
         check,
         answer=CheckAnswer.NO_VERDICT,
@@ -97,7 +101,7 @@ def _undecided(check: Check, subjects: Sequence[str]) -> Check:
     )
 
 
-def _reason(subject: str) -> str:
+def _describe_earlier_failure(subject: str) -> str:
     if subject.startswith("agent: "):
         return f"{subject.removeprefix('agent: ')} did not stay up earlier in this boot"
     return f"failed earlier in this boot, and nothing of it is left to look at: {subject}"

@@ -12,7 +12,7 @@ from typing import Final, NamedTuple, TypeVar
 
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.check_name import CheckName
-from trialboot.core.verify.contract import Contract, is_named
+from trialboot.core.verify.contract import Contract, promise_matches
 from trialboot.core.verify.host_facts import HostState
 from trialboot.core.verify.host_promises import (
     KERNEL_FAULTS,
@@ -21,12 +21,12 @@ from trialboot.core.verify.host_promises import (
     HostMount,
     KernelHealth,
     RaidMembers,
-    by_model,
-    by_place,
-    pool_of,
+    group_devices_by_model,
+    index_by_mount_point,
+    zfs_pool_name,
 )
 from trialboot.core.verify.promises import Promise
-from trialboot.core.verify.verdict import UNPROMISED, Check, Finding, check_of
+from trialboot.core.verify.verdict import UNPROMISED, Check, Finding, make_check
 
 _P = TypeVar("_P", bound=Promise)
 _NO_SUBSTITUTE: Final = "nouveau"
@@ -35,7 +35,7 @@ _SLOW_DEVICES: Final = ("gpu", "accelerator")
 """Kinds of devices whose driver a service or a pod may load minutes after the boot."""
 
 
-class _Weight(Enum):
+class _Severity(Enum):
     """What a difference means for a trial."""
 
     LOST = auto()
@@ -52,7 +52,7 @@ class _Weight(Enum):
 
 class _Difference(NamedTuple):
     promise: Promise
-    weight: _Weight
+    weight: _Severity
     words: str
 
 
@@ -60,7 +60,7 @@ def host_checks(
     contract: Contract, state: HostState, *, on_trial: bool, pinned: tuple[str, ...]
 ) -> tuple[Check, ...]:
     """Compare one sample of the host with an amended contract: one check for each kind."""
-    check = partial(_check, state=state, on_trial=on_trial, pinned=pinned)
+    check = partial(_check_promises, state=state, on_trial=on_trial, pinned=pinned)
     return (
         check(CheckName.DEVICES, contract.devices, _device_differences),
         check(CheckName.MOUNTS, contract.mounts, _mount_differences),
@@ -69,7 +69,7 @@ def host_checks(
     )
 
 
-def _check(
+def _check_promises(
     name: CheckName,
     promises: Sequence[_P],
     compare: Callable[[Sequence[_P], HostState], Iterable[_Difference] | Unknown],
@@ -79,22 +79,22 @@ def _check(
     pinned: tuple[str, ...],
 ) -> Check:
     if not promises:
-        return check_of(name, idle=UNPROMISED)
+        return make_check(name, idle=UNPROMISED)
     differences = compare(promises, state)
     if isinstance(differences, Unknown):
-        return check_of(name, undecided=[f"{name}: {differences.why}"])
+        return make_check(name, undecided=[f"{name}: {differences.why}"])
     failed, awaited, notes, clear = [], [], [], []
     for promise, weight, words in differences:
-        is_pinned = weight is not _Weight.HARMLESS and is_named(promise, pinned)
-        if is_pinned or (on_trial and weight in {_Weight.LOST, _Weight.MISSING}):
+        is_pinned = weight is not _Severity.HARMLESS and promise_matches(promise, pinned)
+        if is_pinned or (on_trial and weight in {_Severity.LOST, _Severity.MISSING}):
             failed.append(Finding(promise.subject, words))
-            if weight is _Weight.LOST:
+            if weight is _Severity.LOST:
                 clear.append(promise.subject)
-        elif on_trial and weight is _Weight.AWAITED:
+        elif on_trial and weight is _Severity.AWAITED:
             awaited.append(words)
         else:
             notes.append(words)
-    return replace(check_of(name, failed, notes, awaited, waits=True), clear=tuple(clear))
+    return replace(make_check(name, failed, notes, awaited, waits=True), clear=tuple(clear))
 
 
 # --- devices ------------------------------------------------------------------------------------
@@ -106,7 +106,7 @@ def _device_differences(
     """Compare devices by model and number, because their addresses may have changed."""
     if isinstance(state.devices, Unknown):
         return state.devices
-    present, differences = by_model(state.devices), []
+    present, differences = group_devices_by_model(state.devices), []
     for promised in promises:
         devices, had = present.get(promised.model, []), " or ".join(promised.drivers)
         useless = {"", _NO_SUBSTITUTE} if "nvidia" in promised.drivers else {""}
@@ -117,14 +117,16 @@ def _device_differences(
             places = ", ".join(device.address for device in without)
             now = " or ".join(sorted({device.driver or "no driver" for device in without}))
             words = f"{name} at {places} has {now}, had {had}"
-            weight = _Weight.MISSING if promised.model.startswith(_SLOW_DEVICES) else _Weight.LOST
+            weight = (
+                _Severity.MISSING if promised.model.startswith(_SLOW_DEVICES) else _Severity.LOST
+            )
             if promised.is_from_pod:
-                weight, words = _Weight.AWAITED, f"{words}, which a pod loads"
+                weight, words = _Severity.AWAITED, f"{words}, which a pod loads"
         elif len(working) < promised.count:
-            weight = _Weight.EXCUSED
+            weight = _Severity.EXCUSED
             words = f"{name}: {promised.count - len(working)} of {promised.count} are gone"
         elif set(working).isdisjoint(promised.drivers):
-            weight = _Weight.HARMLESS
+            weight = _Severity.HARMLESS
             words = f"{name} has {' or '.join(sorted(set(working)))}, had {had}"
         else:
             continue
@@ -142,38 +144,41 @@ def _mount_differences(
         return state.mounts
     if isinstance(state.boot_mounts, Unknown):
         return state.boot_mounts
-    present, pools = by_place(state.mounts), {pool_of(mount) for mount in state.mounts}
+    present, pools = (
+        index_by_mount_point(state.mounts),
+        {zfs_pool_name(mount) for mount in state.mounts},
+    )
     declared = {mount.place: mount.options for mount in state.boot_mounts}
     differences = []
     for promised in promises:
         mount = present.get(promised.place)
         name = f"file system {promised.place} ({promised.file_system})"
         if mount is None:
-            weight, why = _weigh_unmounted(promised, promised.place in declared, pools)
+            weight, why = _classify_missing_mount(promised, promised.place in declared, pools)
             differences.append(_Difference(promised, weight, f"{name} is not mounted{why}"))
         elif promised.is_writable and mount.is_read_only:
             is_wanted = "ro" in declared.get(promised.place, ())
-            weight = _Weight.EXCUSED if is_wanted else _Weight.LOST
+            weight = _Severity.EXCUSED if is_wanted else _Severity.LOST
             differences.append(_Difference(promised, weight, f"{name} is read-only, was writable"))
     return differences
 
 
-def _weigh_unmounted(
+def _classify_missing_mount(
     promised: HostMount,
     is_declared: bool,  # noqa: FBT001  a fact, not a switch
     pools: set[str],
-) -> tuple[_Weight, str]:
+) -> tuple[_Severity, str]:
     """Return what it means that a file system is not mounted, and the end of the sentence."""
     if promised.pool:
         if promised.pool in pools:
-            return _Weight.EXCUSED, f", but other datasets of the pool {promised.pool} are"
-        return _Weight.MISSING, f", nor is any other dataset of the pool {promised.pool}"
+            return _Severity.EXCUSED, f", but other datasets of the pool {promised.pool} are"
+        return _Severity.MISSING, f", nor is any other dataset of the pool {promised.pool}"
     if not is_declared:
-        return _Weight.EXCUSED, ", and neither /etc/fstab nor a unit asks for it any more"
+        return _Severity.EXCUSED, ", and neither /etc/fstab nor a unit asks for it any more"
     if promised.is_remote:
         # It stays mounted while its server is down, so the last boot says nothing of the server.
-        return _Weight.AWAITED, "; its server may be down"
-    return _Weight.MISSING, ""
+        return _Severity.AWAITED, "; its server may be down"
+    return _Severity.MISSING, ""
 
 
 # --- RAIDs --------------------------------------------------------------------------------------
@@ -190,18 +195,18 @@ def _raid_differences(
     for promised in promises:
         array = present.get(promised.uuid)
         if array is None:
-            weight = _Weight.MISSING
+            weight = _Severity.MISSING
             words = f"RAID {promised.name} ({promised.level}, {promised.uuid}) is not running"
             if promised.uuid not in state.boot_raids:  # a script may make a new one at each boot
-                weight, words = _Weight.EXCUSED, f"{words}, and mdadm.conf does not list it"
+                weight, words = _Severity.EXCUSED, f"{words}, and mdadm.conf does not list it"
         elif len(array.in_sync) < min(promised.count, array.size):
-            weight = _Weight.LOST
+            weight = _Severity.LOST
             words = (
                 f"RAID {array.name} ({array.level}) has {len(array.in_sync)} of {array.size} "
                 f"members in sync ({', '.join(array.in_sync) or 'none'}), had {promised.count}"
             )
             if array.is_rebuilding:
-                weight, words = _Weight.HARMLESS, f"{words}; it is being rebuilt"
+                weight, words = _Severity.HARMLESS, f"{words}; it is being rebuilt"
         else:
             continue
         differences.append(_Difference(promised, weight, words))
@@ -214,9 +219,9 @@ def _raid_differences(
 def _kernel_check(promises: Sequence[KernelHealth], state: HostState) -> Check:
     """Fail on a fault that the last good boot did not have, in a trial or not: it never heals."""
     if not promises or not state.kernel:
-        return check_of(CheckName.KERNEL, idle=UNPROMISED)
+        return make_check(CheckName.KERNEL, idle=UNPROMISED)
     if isinstance(state.kernel, Unknown):
-        return check_of(CheckName.KERNEL, undecided=[f"kernel: {state.kernel.why}"])
+        return make_check(CheckName.KERNEL, undecided=[f"kernel: {state.kernel.why}"])
     promised = {promise.fault: promise for promise in promises}
     failed, notes = [], []
     for event in (*KERNEL_FAULTS, *KERNEL_WARNINGS):
@@ -228,4 +233,4 @@ def _kernel_check(promises: Sequence[KernelHealth], state: HostState) -> Check:
                 failed.append(Finding(promised[event.name].subject, words))
             else:
                 notes.append(words)
-    return check_of(CheckName.KERNEL, failed, notes, conclusive=bool(failed))
+    return make_check(CheckName.KERNEL, failed, notes, conclusive=bool(failed))

@@ -70,12 +70,12 @@ class DeviceDriver(Promise):
         return f"{self.subject}: {self.count} with {' or '.join(self.drivers)}"
 
 
-def devices_of(state: HostState) -> tuple[DeviceDriver, ...] | Unknown:
+def device_promises(state: HostState) -> tuple[DeviceDriver, ...] | Unknown:
     """Return a promise for each model of which a device has a driver."""
     if isinstance(state.devices, Unknown):
         return state.devices
     promises = []
-    for model, devices in by_model(state.devices).items():
+    for model, devices in group_devices_by_model(state.devices).items():
         driven = [
             device
             for device in devices
@@ -93,17 +93,17 @@ def devices_of(state: HostState) -> tuple[DeviceDriver, ...] | Unknown:
     return tuple(sorted(promises))
 
 
-def by_model(devices: tuple[BusDevice, ...]) -> dict[str, list[BusDevice]]:
+def group_devices_by_model(devices: tuple[BusDevice, ...]) -> dict[str, list[BusDevice]]:
     """Group the devices that a node's work depends on. Virtual functions belong to pods."""
     groups = defaultdict(list)
     for device in devices:
-        model = _model_of(device.alias.lower())
+        model = _model_from_modalias(device.alias.lower())
         if model and not device.is_virtual_function:
             groups[model].append(device)
     return dict(groups)
 
 
-def _model_of(alias: str) -> str:
+def _model_from_modalias(alias: str) -> str:
     """Return the kind and ids of a device; empty for a kind that is not promised."""
     pci = _PCI_ALIAS.match(alias)
     if not pci:
@@ -147,7 +147,7 @@ class HostMount(Promise):
         return f"{self.subject}: {self.file_system}{'' if self.is_writable else ', read-only'}"
 
 
-def mounts_of(state: HostState) -> tuple[HostMount, ...] | Unknown:
+def mount_promises(state: HostState) -> tuple[HostMount, ...] | Unknown:
     """Return a promise for the root, and for each mount that systemd or ZFS makes at boot."""
     if isinstance(state.mounts, Unknown):
         return state.mounts
@@ -155,8 +155,8 @@ def mounts_of(state: HostState) -> tuple[HostMount, ...] | Unknown:
         return state.boot_mounts
     declared = {"/": (), **{mount.place: mount.options for mount in state.boot_mounts}}
     promises = []
-    for place, mount in by_place(state.mounts).items():
-        pool = "" if place in declared or _OF_CONTAINERS.search(place) else pool_of(mount)
+    for place, mount in index_by_mount_point(state.mounts).items():
+        pool = "" if place in declared or _OF_CONTAINERS.search(place) else zfs_pool_name(mount)
         if place in declared or pool:
             options = declared.get(place, ())
             promise = HostMount(
@@ -171,12 +171,12 @@ def mounts_of(state: HostState) -> tuple[HostMount, ...] | Unknown:
     return tuple(sorted(promises))
 
 
-def by_place(mounts: tuple[MountedFileSystem, ...]) -> dict[str, MountedFileSystem]:
+def index_by_mount_point(mounts: tuple[MountedFileSystem, ...]) -> dict[str, MountedFileSystem]:
     """Return the first mount at each place: later ones, such as kept modules, only cover it."""
     return {m.place: m for m in reversed(mounts) if m.file_system not in _NEVER_PROMISED}
 
 
-def pool_of(mount: MountedFileSystem) -> str:
+def zfs_pool_name(mount: MountedFileSystem) -> str:
     """Return the pool of a ZFS dataset; empty for any other file system."""
     return mount.source.partition("/")[0] if mount.file_system == "zfs" else ""
 
@@ -198,7 +198,7 @@ class RaidMembers(Promise):
     count: int
 
 
-def raids_of(state: HostState) -> tuple[RaidMembers, ...] | Unknown:
+def raid_promises(state: HostState) -> tuple[RaidMembers, ...] | Unknown:
     """Return a promise for each running array that is on local disks or in mdadm.conf."""
     if isinstance(state.raids, Unknown):
         return state.raids
@@ -255,7 +255,7 @@ class KernelHealth(Promise):
     fault: str
 
 
-def kernel_health_of(state: HostState) -> tuple[KernelHealth, ...] | Unknown:
+def kernel_health_promises(state: HostState) -> tuple[KernelHealth, ...] | Unknown:
     """Return a promise for each kind of fault that this boot's kernel has not had."""
     values = state.kernel
     if isinstance(values, Unknown):

@@ -11,7 +11,7 @@ from trialboot.core.verify.verdict import (
     Check,
     CheckAnswer,
     Verdict,
-    broken_by,
+    broken_subjects,
     is_idle,
 )
 from trialboot.core.words import Outcome
@@ -33,11 +33,11 @@ class Sample:
     at: float
     checks: tuple[Check, ...]
     refusals: tuple[str, ...] = ()
-    """The kernel's refusals of programs that are missing (`refusals_of_missing`)."""
+    """The kernel's refusals of programs that are missing (`refusals_of_missing_programs`)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Patience:
+class VerdictTimeLimits:
     """Time limits of a verdict, in seconds since the kernel started, or since the run began."""
 
     minimum_settle: float = 40.0
@@ -48,7 +48,7 @@ class Patience:
     """From here on the verdict is made from what is known."""
 
 
-def judge_samples(samples: Sequence[Sample], patience: Patience) -> Verdict | None:
+def judge_samples(samples: Sequence[Sample], patience: VerdictTimeLimits) -> Verdict | None:
     """Return the verdict from the samples so far, oldest first; None while more are needed.
 
     Sound needs passing samples that did not change for `settle` seconds. Worse needs a conclusive
@@ -60,10 +60,10 @@ def judge_samples(samples: Sequence[Sample], patience: Patience) -> Verdict | No
     latest = samples[-1]
     if latest.at < patience.minimum_settle:
         return None
-    if _is_beyond_doubt(samples, patience):
-        return _worse(latest)
+    if _is_failure_certain(samples, patience):
+        return _worse_verdict(latest)
     if _has_settled(samples, patience):
-        return _sound(latest)
+        return _sound_verdict(latest)
     if latest.at < patience.deadline or latest.at - samples[0].at < patience.settle:
         return None  # a deadline may be set so early that nothing could settle before it
     verdict = _judge_at_deadline(samples, patience)
@@ -71,25 +71,36 @@ def judge_samples(samples: Sequence[Sample], patience: Patience) -> Verdict | No
     return None if overtime and verdict.outcome is not Outcome.SOUND else verdict
 
 
-def _is_beyond_doubt(samples: Sequence[Sample], patience: Patience) -> bool:
+def _is_failure_certain(samples: Sequence[Sample], patience: VerdictTimeLimits) -> bool:
     """Return whether a failure is certain enough not to wait for the deadline."""
     latest = samples[-1]
     return (
         any(check.answer is CheckAnswer.FAIL and check.conclusive for check in latest.checks)
-        or _lasts(samples, patience.settle, lambda sample: bool(sample.refusals))
-        or any(_has_stood(samples, subject, patience) for subject in _clear(latest))
+        or _has_held_for(samples, patience.settle, lambda sample: bool(sample.refusals))
+        or any(
+            _has_failure_persisted(samples, subject, patience)
+            for subject in _failures_with_known_cause(latest)
+        )
     )
 
 
-def _has_stood(samples: Sequence[Sample], subject: str, patience: Patience) -> bool:
-    return _lasts(samples, max(STANDING, patience.settle), lambda one: subject in _clear(one))
+def _has_failure_persisted(
+    samples: Sequence[Sample], subject: str, patience: VerdictTimeLimits
+) -> bool:
+    return _has_held_for(
+        samples,
+        max(STANDING, patience.settle),
+        lambda one: subject in _failures_with_known_cause(one),
+    )
 
 
-def _clear(sample: Sample) -> set[str]:
+def _failures_with_known_cause(sample: Sample) -> set[str]:
     return {subject for check in sample.checks for subject in check.clear}
 
 
-def _lasts(samples: Sequence[Sample], seconds: float, holds: Callable[[Sample], bool]) -> bool:
+def _has_held_for(
+    samples: Sequence[Sample], seconds: float, holds: Callable[[Sample], bool]
+) -> bool:
     """Return whether something holds for all samples of the last `seconds`."""
     for sample in reversed(samples):
         if not holds(sample):
@@ -99,7 +110,7 @@ def _lasts(samples: Sequence[Sample], seconds: float, holds: Callable[[Sample], 
     return False
 
 
-def _has_settled(samples: Sequence[Sample], patience: Patience) -> bool:
+def _has_settled(samples: Sequence[Sample], patience: VerdictTimeLimits) -> bool:
     """Return whether all samples of the last `settle` seconds pass, with the same states.
 
     Notes may change: pods and other programs come and go. It is enough if an agent reaches its
@@ -109,17 +120,17 @@ def _has_settled(samples: Sequence[Sample], patience: Patience) -> bool:
     if any(check.answer is not CheckAnswer.PASS for check in latest):
         return False
     states = {check.name: check.state for check in latest}
-    return _lasts(
+    return _has_held_for(
         samples,
         patience.settle,
         lambda sample: (
-            all(map(_is_well, sample.checks))
+            all(map(_is_passing_or_recovering, sample.checks))
             and {check.name: check.state for check in sample.checks} == states
         ),
     )
 
 
-def _is_well(check: Check) -> bool:
+def _is_passing_or_recovering(check: Check) -> bool:
     """Return whether a check passes, or is undecided only because an agent is too young."""
     return check.answer is CheckAnswer.PASS or (
         check.answer is CheckAnswer.NO_VERDICT and check.may_recover
@@ -134,19 +145,19 @@ def _may_recover(samples: Sequence[Sample]) -> bool:
     return well and any(check.may_recover for sample in samples for check in sample.checks)
 
 
-def _judge_at_deadline(samples: Sequence[Sample], patience: Patience) -> Verdict:
+def _judge_at_deadline(samples: Sequence[Sample], patience: VerdictTimeLimits) -> Verdict:
     """Judge a node that has not settled: worse only if the same thing was broken all along.
 
     On a node whose pods come and go, any single sample may show a pod that is being created.
     """
     latest = samples[-1]
-    if _has_settled([_without_waiting(sample) for sample in samples], patience):
-        return _sound(_without_waiting(latest))
+    if _has_settled([_pass_waiting_checks(sample) for sample in samples], patience):
+        return _sound_verdict(_pass_waiting_checks(latest))
     # Slow checks may run between two samples, but one sample never fills the settling time.
     since = max(s.at for s in samples if latest.at - s.at >= patience.settle)
     window = [sample for sample in samples if sample.at >= since]
-    if set.intersection(*(broken_by(sample.checks) for sample in window)):
-        return _worse(latest)
+    if set.intersection(*(broken_subjects(sample.checks) for sample in window)):
+        return _worse_verdict(latest)
     undecided = [c for c in latest.checks if c.answer is CheckAnswer.NO_VERDICT]
     failing = [c for c in latest.checks if c.answer is CheckAnswer.FAIL]
     reasons = (
@@ -160,13 +171,13 @@ def _judge_at_deadline(samples: Sequence[Sample], patience: Patience) -> Verdict
     )
 
 
-def _without_waiting(sample: Sample) -> Sample:
+def _pass_waiting_checks(sample: Sample) -> Sample:
     """Return the sample with its waiting checks passed, and what they awaited as not tried."""
-    checks = tuple(_as_not_tried(check) if check.waits else check for check in sample.checks)
+    checks = tuple(_pass_as_untried(check) if check.waits else check for check in sample.checks)
     return replace(sample, checks=checks)
 
 
-def _as_not_tried(check: Check) -> Check:
+def _pass_as_untried(check: Check) -> Check:
     return replace(
         check,
         answer=CheckAnswer.PASS,
@@ -177,7 +188,7 @@ def _as_not_tried(check: Check) -> Check:
     )
 
 
-def _sound(sample: Sample) -> Verdict:
+def _sound_verdict(sample: Sample) -> Verdict:
     return Verdict(
         outcome=Outcome.SOUND,
         reasons=(f"all {len(sample.checks)} checks passed",),
@@ -186,9 +197,9 @@ def _sound(sample: Sample) -> Verdict:
     )
 
 
-def _worse(sample: Sample) -> Verdict:
+def _worse_verdict(sample: Sample) -> Verdict:
     failed = [check for check in sample.checks if check.answer is CheckAnswer.FAIL]
-    failed.sort(key=_causes_first)
+    failed.sort(key=_root_cause_sort_key)
     reasons = (reason for check in failed for reason in check.reasons)
     return Verdict(
         outcome=Outcome.WORSE,
@@ -197,7 +208,7 @@ def _worse(sample: Sample) -> Verdict:
     )
 
 
-def _causes_first(check: Check) -> tuple[bool, ...]:
+def _root_cause_sort_key(check: Check) -> tuple[bool, ...]:
     """Return the key that sorts a failure before those which it explains."""
     return (
         not check.conclusive,
@@ -210,9 +221,9 @@ def _causes_first(check: Check) -> tuple[bool, ...]:
 # --- the answers that are reported --------------------------------------------------------------
 
 
-def with_true_answers(verdict: Verdict) -> Verdict:
+def mark_untested_checks(verdict: Verdict) -> Verdict:
     """Return the verdict with `no_verdict` for each passing check that was idle or incomplete."""
-    checks = tuple(map(_answered, verdict.checks))
+    checks = tuple(map(_mark_if_untested, verdict.checks))
     if verdict.outcome is not Outcome.SOUND:
         return replace(verdict, checks=checks)
     passed = sum(check.answer is CheckAnswer.PASS for check in checks)
@@ -228,7 +239,7 @@ def with_true_answers(verdict: Verdict) -> Verdict:
     return replace(verdict, checks=checks, reasons=tuple(reasons), notes=notes)
 
 
-def _answered(check: Check) -> Check:
+def _mark_if_untested(check: Check) -> Check:
     """Return the check with `no_verdict` instead of `pass` if it was idle or incomplete."""
     cleared = replace(check, idle="", untried=(), clear=())
     if check.answer is not CheckAnswer.PASS or not (check.idle or check.untried):

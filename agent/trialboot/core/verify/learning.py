@@ -23,7 +23,7 @@ def has_pod_network(cni: Cni) -> bool:
     return cni.configuration is not None or bool(or_empty(cni.agents))
 
 
-def unlearned_of(why: str, cni: Cni, now: datetime) -> Unlearned:
+def explain_unlearned_contract(why: str, cni: Cni, now: datetime) -> Unlearned:
     """Return why nothing was learned from a sample, and when the next one is worth taking."""
     young = [agent for agent in or_empty(cni.agents) if agent.age < STABLE_SECONDS]
     if not young:
@@ -35,7 +35,7 @@ def unlearned_of(why: str, cni: Cni, now: datetime) -> Unlearned:
     return Unlearned(why=why, seconds=seconds, until=minute.strftime("%H:%M UTC"))
 
 
-def why_no_trial(
+def why_trial_awaits_contract(
     contracts: tuple[Contract, ...] | Unknown | None,
     configuration: CniConfiguration | Unknown | None,
     unlearned: Unlearned | Unknown | None,
@@ -47,7 +47,7 @@ def why_no_trial(
     if isinstance(contracts, Unknown):
         return f"what this node's network promises is lost ({contracts.why}): {_FORGET}"
     if contracts:
-        if not _is_older_than_cni(contracts[0], configuration):
+        if not _is_for_different_cni(contracts[0], configuration):
             return ""
         lack = "the last one is older than its CNI"
     elif configuration is None and unlearned is None:
@@ -63,17 +63,17 @@ def why_no_trial(
     return f"a trial needs a contract of this node, and {lack}: {unlearned.why}"
 
 
-def is_replaced(contract: Contract, cni: Cni) -> bool:
+def is_cni_replaced(contract: Contract, cni: Cni) -> bool:
     """Return whether another CNI has taken the place of the one that was learned.
 
     It has not while agents of the learned CNI still run: the new configuration may be a mistake.
     """
     own = {*contract.cni.agents} - {*SERVICE_PROXIES, *KUBELETS}
-    if isinstance(cni.agents, Unknown) or not _is_older_than_cni(contract, cni.configuration):
+    if isinstance(cni.agents, Unknown) or not _is_for_different_cni(contract, cni.configuration):
         return False
     return own.isdisjoint(agent.name for agent in cni.agents)
 
 
-def _is_older_than_cni(contract: Contract, now: CniConfiguration | Unknown | None) -> bool:
+def _is_for_different_cni(contract: Contract, now: CniConfiguration | Unknown | None) -> bool:
     """Return whether the configured CNI differs from the contract's, or the contract has none."""
     return isinstance(now, CniConfiguration) and now.plugins[:1] != contract.cni.plugins[:1]

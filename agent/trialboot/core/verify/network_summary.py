@@ -11,7 +11,13 @@ from typing import Final, TypeVar
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.verify import route_summary
-from trialboot.core.verify.cni import PodClass, is_temporary, owner_of, pod_class, role_name
+from trialboot.core.verify.cni import (
+    PodClass,
+    canonical_program_name,
+    classify_pod_link,
+    is_temporary_link,
+    program_owner,
+)
 from trialboot.core.verify.facts import Attachment, Link, Network, or_empty
 from trialboot.core.verify.promises import (
     LinkGateway,
@@ -69,7 +75,7 @@ class NetworkSummary:
     """The node's own addresses: those on the links that its default routes use."""
 
 
-def summary_of(
+def summarize_network(
     network: Network, young: frozenset[str] = frozenset(), own: frozenset[str] = frozenset()
 ) -> NetworkSummary:
     """Summarise a sample.
@@ -77,65 +83,73 @@ def summary_of(
     `young` are links that no earlier sample had. They are left out, because a CNI takes a moment
     to attach to a new pod. `own` are links that belonged to the node itself before.
     """
-    own |= route_summary.uplinks_of(network)
-    known_links = {link.name: _class_of(link, own) for link in or_empty(network.links)}
+    own |= route_summary.uplink_names(network)
+    known_links = {link.name: _pod_class_for_link(link, own) for link in or_empty(network.links)}
 
     def class_of(link: str) -> str | None:
         """Return a link's class of pods, by its name alone if it went away between two reads."""
-        return known_links[link] if link in known_links else pod_class(link)
+        return known_links[link] if link in known_links else classify_pod_link(link)
 
     def settled(link: str) -> str | None:
         """Return a link's class of pods; None if its CNI may still be at work on it."""
         return None if link in young else class_of(link)
 
-    links = _if_known(network.links, lambda part: tuple(x for x in part if x.name not in young))
+    links = _map_if_known(
+        network.links, lambda part: tuple(x for x in part if x.name not in young)
+    )
     routes, attachments = or_empty(network.routes), network.attachments
     return NetworkSummary(
-        roles=_if_known(attachments, lambda part: _roles(part, class_of)),
-        ways=_ways(or_empty(attachments), class_of),
-        pod_roles=_if_known(attachments, lambda part: _pod_roles(part, settled)),
-        pods=_if_known(links, lambda part: _pods(part, class_of)),
-        links=_if_known(links, lambda part: _node_links(part, class_of)),
+        roles=_map_if_known(attachments, lambda part: _node_roles(part, class_of)),
+        ways=_attach_mechanisms(or_empty(attachments), class_of),
+        pod_roles=_map_if_known(attachments, lambda part: _pod_roles(part, settled)),
+        pods=_map_if_known(links, lambda part: _count_pod_links(part, class_of)),
+        links=_map_if_known(links, lambda part: _node_links(part, class_of)),
         mac_origins=_mac_origins(or_empty(links), class_of),
         routes=route_summary.node_routes(network, class_of),
         remote_routes=route_summary.remote_routes(routes, class_of),
         pod_routes=route_summary.pod_routes(routes, settled),
         rules=route_summary.node_rules(network, class_of),
         pod_rules=route_summary.pod_rules(network, settled),
-        neighbours=_if_known(
+        neighbours=_map_if_known(
             network.neighbours,
-            lambda part: _count(Neighbours, (n.link for n in part if class_of(n.link) is None)),
+            lambda part: _count_per_link(
+                Neighbours, (n.link for n in part if class_of(n.link) is None)
+            ),
         ),
-        sysctls=_if_known(network.sysctls, lambda part: promised_sysctls(part, class_of, young)),
-        tunnels=_if_known(network.tunnels, lambda part: _count(Tunnels, (t.link for t in part))),
-        gateways=_if_known(network.gateways, route_summary.gateways_of),
-        pod_ports=_pod_ports(or_empty(network.links), settled),
-        addresses=route_summary.own_addresses(network),
+        sysctls=_map_if_known(
+            network.sysctls, lambda part: promised_sysctls(part, class_of, young)
+        ),
+        tunnels=_map_if_known(
+            network.tunnels, lambda part: _count_per_link(Tunnels, (t.link for t in part))
+        ),
+        gateways=_map_if_known(network.gateways, route_summary.summarize_gateways),
+        pod_ports=_count_pod_bridge_ports(or_empty(network.links), settled),
+        addresses=route_summary.uplink_addresses(network),
     )
 
 
-def _class_of(link: Link, own: frozenset[str]) -> str | None:
-    named = pod_class(link.name)
+def _pod_class_for_link(link: Link, own: frozenset[str]) -> str | None:
+    named = classify_pod_link(link.name)
     if named or not link.elsewhere or link.kind not in _CONTAINERS:
         return named
     if link.name in own:
         return None  # the node itself is a container, as with kind
     # A CNI, or a container engine, whose names we do not know.
-    return None if is_temporary(link.name) or link.name == "lxc_health" else f"{link.kind}*"
+    return None if is_temporary_link(link.name) or link.name == "lxc_health" else f"{link.kind}*"
 
 
-def _if_known(part: _T | Unknown, summarise: Callable[[_T], _F]) -> _F | Unknown:
+def _map_if_known(part: _T | Unknown, summarise: Callable[[_T], _F]) -> _F | Unknown:
     return part if isinstance(part, Unknown) else summarise(part)
 
 
-def _count(kind: Callable[..., _T], links: Iterable[str]) -> tuple[_T, ...]:
+def _count_per_link(kind: Callable[..., _T], links: Iterable[str]) -> tuple[_T, ...]:
     return tuple(kind(link=link, count=n) for link, n in sorted(Counter(links).items()))
 
 
 # --- eBPF ---------------------------------------------------------------------------------------
 
 
-def _placed(
+def _classify_attachments(
     attachments: Iterable[Attachment], class_of: PodClass
 ) -> Iterator[tuple[str | None, Role, Attachment]]:
     """Yield each attachment with its class of pods (None for the node) and its role.
@@ -144,34 +158,41 @@ def _placed(
     """
     for one in attachments:
         device = one.place.removeprefix("dev:")
-        if owner_of(one.program) in {"systemd", "tools"} or one.hook in _HOOKS_WITHOUT_NAMESPACE:
+        if (
+            program_owner(one.program) in {"systemd", "tools"}
+            or one.hook in _HOOKS_WITHOUT_NAMESPACE
+        ):
             continue
-        if is_temporary(device):
+        if is_temporary_link(device):
             continue
         pods = class_of(device)
         role = Role(
             place=f"pod:{pods}" if pods else one.place,
             hook=one.hook,
             direction=one.direction,
-            program=role_name(one.program),
+            program=canonical_program_name(one.program),
         )
         yield pods, role, one
 
 
-def _roles(attachments: tuple[Attachment, ...], class_of: PodClass) -> tuple[Role, ...]:
-    placed = _placed(attachments, class_of)
+def _node_roles(attachments: tuple[Attachment, ...], class_of: PodClass) -> tuple[Role, ...]:
+    placed = _classify_attachments(attachments, class_of)
     return tuple(sorted({role for pods, role, _ in placed if pods is None}))
 
 
-def _ways(attachments: tuple[Attachment, ...], class_of: PodClass) -> tuple[tuple[str, str], ...]:
+def _attach_mechanisms(
+    attachments: tuple[Attachment, ...], class_of: PodClass
+) -> tuple[tuple[str, str], ...]:
     ways: dict[str, set[str]] = {}
-    for _, role, one in _placed(attachments, class_of):
+    for _, role, one in _classify_attachments(attachments, class_of):
         ways.setdefault(str(role), set()).add(one.via)
     return tuple(sorted((role, "+".join(sorted(how))) for role, how in ways.items()))
 
 
 def _pod_roles(attachments: tuple[Attachment, ...], class_of: PodClass) -> tuple[PodRole, ...]:
-    placed = {(one.place, pods, role) for pods, role, one in _placed(attachments, class_of)}
+    placed = {
+        (one.place, pods, role) for pods, role, one in _classify_attachments(attachments, class_of)
+    }
     carried = Counter((pods, role) for _, pods, role in placed if pods)
     return tuple(
         sorted(PodRole(pods=pods, role=role, carried=n) for (pods, role), n in carried.items())
@@ -181,13 +202,15 @@ def _pod_roles(attachments: tuple[Attachment, ...], class_of: PodClass) -> tuple
 # --- links --------------------------------------------------------------------------------------
 
 
-def _pods(links: tuple[Link, ...], class_of: PodClass) -> tuple[tuple[str, int], ...]:
+def _count_pod_links(links: tuple[Link, ...], class_of: PodClass) -> tuple[tuple[str, int], ...]:
     present = Counter(pods for link in links if (pods := class_of(link.name)))
     return tuple(sorted(present.items()))
 
 
 def _node_links(links: tuple[Link, ...], class_of: PodClass) -> tuple[NodeLink, ...]:
-    node = [link for link in links if class_of(link.name) is None and not is_temporary(link.name)]
+    node = [
+        link for link in links if class_of(link.name) is None and not is_temporary_link(link.name)
+    ]
     plain = {link.name for link in node if not link.kind}
     bridges = {link.master for link in node if link.kind not in _PROCESS_OWNED_KINDS}
     return tuple(
@@ -198,8 +221,8 @@ def _node_links(links: tuple[Link, ...], class_of: PodClass) -> tuple[NodeLink, 
                 mac=link.permanent_mac or link.mac,
                 bus=link.bus,
                 mtu=link.mtu,
-                lasting=_is_lasting(link, bridges, plain),
-                master=link.master if _is_lasting(link, bridges, plain) else "",
+                lasting=_is_persistent_link(link, bridges, plain),
+                master=link.master if _is_persistent_link(link, bridges, plain) else "",
             )
             for link in node
             if link.up and link.carrier
@@ -207,7 +230,7 @@ def _node_links(links: tuple[Link, ...], class_of: PodClass) -> tuple[NodeLink, 
     )
 
 
-def _is_lasting(link: Link, bridges: set[str], plain: set[str]) -> bool:
+def _is_persistent_link(link: Link, bridges: set[str], plain: set[str]) -> bool:
     """Return whether a link exists without pods; a bridge does if it has a node link as a port.
 
     A device whose master is a plain device is a virtual function that accelerates the master. A
@@ -220,7 +243,7 @@ def _is_lasting(link: Link, bridges: set[str], plain: set[str]) -> bool:
     return link.kind not in _PROCESS_OWNED_KINDS
 
 
-def _pod_ports(links: tuple[Link, ...], class_of: PodClass) -> tuple[PodPorts, ...]:
+def _count_pod_bridge_ports(links: tuple[Link, ...], class_of: PodClass) -> tuple[PodPorts, ...]:
     """Count the pods' interfaces on bridges, for the classes that are on bridges at all."""
     down = {link.name for link in links if link.kind == "bridge" and not link.up}
     carried = Counter(

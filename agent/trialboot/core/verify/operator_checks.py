@@ -10,7 +10,7 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.language import Word
 from trialboot.core.verify.check_name import CheckName
-from trialboot.core.verify.verdict import Check, CheckAnswer, check_of, first_reasons
+from trialboot.core.verify.verdict import Check, CheckAnswer, make_check, truncate_reasons
 
 _ANSWERS: Final = {0: CheckAnswer.PASS, 2: CheckAnswer.FAIL}
 _MAX_LINE_LENGTH: Final = 200
@@ -48,31 +48,31 @@ def judge_result(
     roll a node back, or to trust it. Every other code is a fault of the check itself.
     """
     answer = CheckAnswer.NO_VERDICT if code is None else _ANSWERS.get(code, CheckAnswer.NO_VERDICT)
-    text = shown(output)
+    text = sanitize_output(output)
     why = (
         ""
         if answer is CheckAnswer.PASS
-        else f"said {_last_line(text)} ({_describe_exit(code, seconds)})"
+        else f"said {_quote_last_line(text)} ({_describe_exit(code, seconds)})"
     )
     return OperatorCheck(
         name=name, level=level, answer=answer, why=why, output=text, seconds=seconds
     )
 
 
-def not_run(name: str, level: CheckLevel, why: str) -> OperatorCheck:
+def not_run_result(name: str, level: CheckLevel, why: str) -> OperatorCheck:
     """Return the result of a check that could not be run: no verdict."""
     return OperatorCheck(
         name=name, level=level, answer=CheckAnswer.NO_VERDICT, why=f"was not run: {why}"
     )
 
 
-def shown(raw: bytes) -> str:
+def sanitize_output(raw: bytes) -> str:
     """Return output of other programs as lines that can be printed and stored."""
     text = raw.decode("utf-8", "backslashreplace").replace("\r", "\n").expandtabs(1)
     return "".join(letter if letter.isprintable() or letter == "\n" else "?" for letter in text)
 
 
-def operator_check(results: tuple[OperatorCheck, ...] | Unknown | None) -> Check:
+def combine_operator_checks(results: tuple[OperatorCheck, ...] | Unknown | None) -> Check:
     """Judge a boot by the required checks; results of the wanted ones are notes.
 
     A failure is not conclusive: it counts at the deadline, if it lasts. `results` is None on a
@@ -80,7 +80,7 @@ def operator_check(results: tuple[OperatorCheck, ...] | Unknown | None) -> Check
     """
     if isinstance(results, Unknown):
         why = f"the checks of your own have no result: {results.why}"
-        return check_of(CheckName.OPERATOR, undecided=[why])
+        return make_check(CheckName.OPERATOR, undecided=[why])
     results = results or ()
     required = [check for check in results if check.level is CheckLevel.REQUIRED]
     answers = {check.answer for check in required}
@@ -90,18 +90,18 @@ def operator_check(results: tuple[OperatorCheck, ...] | Unknown | None) -> Check
     return Check(
         name=CheckName.OPERATOR,
         answer=answer,
-        reasons=_sentences(check for check in results if check in is_reason),
-        notes=_sentences(check for check in results if check not in is_reason),
+        reasons=_describe_results(check for check in results if check in is_reason),
+        notes=_describe_results(check for check in results if check not in is_reason),
         idle="" if results else "there is no check of your own",
     )
 
 
-def _sentences(checks: Iterable[OperatorCheck]) -> tuple[str, ...]:
+def _describe_results(checks: Iterable[OperatorCheck]) -> tuple[str, ...]:
     sentences = [f"{check.name} {check.why}" for check in checks if check.why]
-    return first_reasons(sentences, "the checks of your own")
+    return truncate_reasons(sentences, "the checks of your own")
 
 
-def _last_line(text: str) -> str:
+def _quote_last_line(text: str) -> str:
     last = next((line.strip() for line in reversed(text.splitlines()) if line.strip()), "")
     cut = last if len(last) <= _MAX_LINE_LENGTH else f"{last[:_MAX_LINE_LENGTH]}..."
     return f"«{cut}»" if cut else "nothing"

@@ -5,7 +5,7 @@ from ipaddress import ip_address, ip_interface, ip_network
 from typing import Final
 
 from trialboot.core.dataclass import dataclass
-from trialboot.core.verify.cni import pod_class
+from trialboot.core.verify.cni import classify_pod_link
 from trialboot.core.verify.facts import INET, INET6, MAIN, Address, Network, Route, or_empty
 
 _TUNNELS: Final = frozenset({"vxlan", "geneve"})
@@ -29,7 +29,7 @@ class Peer:
     addresses: tuple[str, ...]
 
 
-def is_usable(address: str) -> bool:
+def is_pingable_address(address: str) -> bool:
     """Return whether a text is the unicast address of another host, and not link-local."""
     try:
         parsed = ip_address(address)
@@ -39,12 +39,12 @@ def is_usable(address: str) -> bool:
     return not any(special)
 
 
-def addresses_of(network: Network) -> frozenset[str]:
+def node_addresses(network: Network) -> frozenset[str]:
     """Return all addresses of the node itself."""
     return frozenset(one.address.partition("/")[0] for one in or_empty(network.addresses))
 
 
-def tunnel_ends(network: Network) -> tuple[str, ...]:
+def remote_tunnel_addresses(network: Network) -> tuple[str, ...]:
     """Return the addresses of other nodes that are reachable only through a tunnel.
 
     flannel and Calico route each node's pods via the tunnel's address on that node, which is
@@ -53,7 +53,7 @@ def tunnel_ends(network: Network) -> tuple[str, ...]:
     return tuple(sorted({route.gateway for route in _tunnel_routes(network)}))
 
 
-def bridge_ends(network: Network, known: Iterable[str]) -> tuple[str, ...]:
+def remote_bridge_addresses(network: Network, known: Iterable[str]) -> tuple[str, ...]:
     """Return the address of the pods' bridge on each node that a plain route leads to.
 
     All nodes of a cluster put their bridge at the same place in a block of the same size, so this
@@ -62,10 +62,10 @@ def bridge_ends(network: Network, known: Iterable[str]) -> tuple[str, ...]:
     """
     routers = {route.gateway for route in _default_routes(network)}
     bridges = [ip_interface(one.address) for one in _bridge_addresses(network)]
-    earlier = [address for address in known if is_usable(address)]
+    earlier = [address for address in known if is_pingable_address(address)]
     ends: dict[str, str] = {}
-    for route in sorted(_routes_via_others(network)):
-        if route.gateway in routers or _contains(route, route.gateway):
+    for route in sorted(_routes_via_other_hosts(network)):
+        if route.gateway in routers or _route_covers(route, route.gateway):
             continue
         block = ip_network(route.destination)
         derived = (
@@ -74,7 +74,7 @@ def bridge_ends(network: Network, known: Iterable[str]) -> tuple[str, ...]:
             if bridge.network.prefixlen == block.prefixlen > _CLUSTER_BITS
             and bridge.ip in block.supernet(_CLUSTER_BITS)
         )
-        for address in (*derived, *(one for one in earlier if _contains(route, one))):
+        for address in (*derived, *(one for one in earlier if _route_covers(route, one))):
             ends.setdefault(route.gateway, address)  # a node with two blocks is still one node
     return tuple(sorted(ends.values()))
 
@@ -91,14 +91,16 @@ def pod_network_addresses(network: Network) -> tuple[Address, ...]:
 
 def default_gateways(network: Network) -> tuple[str, ...]:
     """Return the default gateways of the main table that are not link-local."""
-    return tuple(sorted({r.gateway for r in _default_routes(network) if is_usable(r.gateway)}))
+    return tuple(
+        sorted({r.gateway for r in _default_routes(network) if is_pingable_address(r.gateway)})
+    )
 
 
 def mtu_towards(network: Network, address: str) -> int:
     """Return the MTU of the main table's route to an address; 0 if there is no such route."""
     family = INET6 if ":" in address else INET
     routes = [route for route in _main_routes(network) if route.family == family]
-    matching = [r for r in routes if r.destination == "default" or _contains(r, address)]
+    matching = [r for r in routes if r.destination == "default" or _route_covers(r, address)]
     if not matching:
         return 0
     route = max(matching, key=lambda r: int(r.destination.partition("/")[2] or 0))
@@ -115,9 +117,9 @@ def _default_routes(network: Network) -> list[Route]:
     return [route for route in _main_routes(network) if route.destination == "default"]
 
 
-def _routes_via_others(network: Network) -> list[Route]:
+def _routes_via_other_hosts(network: Network) -> list[Route]:
     """Return the routes to networks behind another host; none if the own addresses are unknown."""
-    own = addresses_of(network)
+    own = node_addresses(network)
     return [
         route
         for route in or_empty(network.routes)
@@ -127,11 +129,13 @@ def _routes_via_others(network: Network) -> list[Route]:
 
 def _tunnel_routes(network: Network) -> list[Route]:
     tunnels = {link.name for link in or_empty(network.links) if link.kind in _TUNNELS}
-    routes = _routes_via_others(network)
-    return [route for route in routes if route.link in tunnels and _contains(route, route.gateway)]
+    routes = _routes_via_other_hosts(network)
+    return [
+        route for route in routes if route.link in tunnels and _route_covers(route, route.gateway)
+    ]
 
 
-def _contains(route: Route, address: str) -> bool:
+def _route_covers(route: Route, address: str) -> bool:
     return ip_address(address) in ip_network(route.destination)
 
 
@@ -140,7 +144,7 @@ def _global_addresses(network: Network) -> list[Address]:
 
 
 def _bridge_addresses(network: Network) -> list[Address]:
-    bridges = {link.master for link in or_empty(network.links) if pod_class(link.name)}
+    bridges = {link.master for link in or_empty(network.links) if classify_pod_link(link.name)}
     uplinks = {route.link for route in _default_routes(network)}  # pods may be bridged to the LAN
     links = (bridges | _POD_BRIDGES) - uplinks
     return [one for one in _global_addresses(network) if one.link in links]

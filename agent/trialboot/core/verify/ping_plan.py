@@ -10,19 +10,26 @@ from typing import Final
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.cluster_view import ClusterView, Service
-from trialboot.core.verify.contract import is_line_named
+from trialboot.core.verify.contract import line_matches
 from trialboot.core.verify.facts import Network
 from trialboot.core.verify.peers import (
     Peer,
-    addresses_of,
-    bridge_ends,
     default_gateways,
-    is_usable,
+    is_pingable_address,
     mtu_towards,
+    node_addresses,
     pod_network_addresses,
-    tunnel_ends,
+    remote_bridge_addresses,
+    remote_tunnel_addresses,
 )
-from trialboot.core.verify.pings import FAMILIES, Group, Ping, grouped, known_names, subject_of
+from trialboot.core.verify.pings import (
+    FAMILIES,
+    Group,
+    Ping,
+    group_pings,
+    ping_group_subject,
+    previously_answering_names,
+)
 from trialboot.core.verify.proof import Means, Way
 from trialboot.core.verify.verdict import NOT_TRIED
 
@@ -71,7 +78,7 @@ class LocalPod:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Surroundings:
+class LocalTopology:
     """What the node itself knows about where pings can go."""
 
     network: Network
@@ -101,29 +108,34 @@ Errors = Mapping[tuple[str, Way], str]
 """The error of each way by its sender; empty if it was answered, missing if it was not sent."""
 
 
-def order_of(cluster: ClusterView | Unknown | None, ignore: tuple[str, ...]) -> PingOrder:
+def build_ping_request(
+    cluster: ClusterView | Unknown | None, ignore: tuple[str, ...]
+) -> PingOrder:
     """Return the order for the pings, with the Services that can be expected to answer."""
     if not isinstance(cluster, ClusterView):
         return PingOrder(ignore=ignore)
     api, dns = (
-        service if service and service.backends and is_usable(service.address) else None
+        service if service and service.backends and is_pingable_address(service.address) else None
         for service in (cluster.api_service, cluster.dns_service)
     )
     return PingOrder(api=api, dns=dns, ignore=ignore)
 
 
-def untried_groups(
+def describe_untried_groups(
     pings: Iterable[Ping],
     cluster: ClusterView | Unknown | None,
     before: tuple[str, ...],
     ignore: tuple[str, ...],
 ) -> Iterator[str]:
     """Yield a sentence for each group that answered before, and has no result now."""
-    tried = grouped(pings)
-    for group, why in {**_NOT_TRIED_WITHOUT, **_why_no_services(cluster)}.items():
+    tried = group_pings(pings)
+    for group, why in {**_NOT_TRIED_WITHOUT, **_unavailable_services(cluster)}.items():
         for family in FAMILIES:
-            if _is_owed(group, family, before, ignore) and (group, family) not in tried:
-                yield f"{NOT_TRIED}{subject_of(group, family)}, because {why}"
+            if (
+                _is_expected_to_answer(group, family, before, ignore)
+                and (group, family) not in tried
+            ):
+                yield f"{NOT_TRIED}{ping_group_subject(group, family)}, because {why}"
 
 
 def awaits_dns_pods(
@@ -133,18 +145,22 @@ def awaits_dns_pods(
 
     They may be the DNS pods. A drained node does not wait, because none can start there.
     """
-    if not isinstance(cluster, ClusterView) or Group.DNS not in _why_no_services(cluster):
+    if not isinstance(cluster, ClusterView) or Group.DNS not in _unavailable_services(cluster):
         return False
     is_starting = any(not (pod.is_ready or pod.in_host_network) for pod in cluster.pods)
-    return is_starting and any(_is_owed(Group.DNS, one, before, ignore) for one in FAMILIES)
+    return is_starting and any(
+        _is_expected_to_answer(Group.DNS, one, before, ignore) for one in FAMILIES
+    )
 
 
-def _is_owed(group: Group, family: str, before: tuple[str, ...], ignore: tuple[str, ...]) -> bool:
-    is_ignored = is_line_named(subject_of(group, family), ignore)
-    return bool(known_names(before, group, family)) and not is_ignored
+def _is_expected_to_answer(
+    group: Group, family: str, before: tuple[str, ...], ignore: tuple[str, ...]
+) -> bool:
+    is_ignored = line_matches(ping_group_subject(group, family), ignore)
+    return bool(previously_answering_names(before, group, family)) and not is_ignored
 
 
-def _why_no_services(cluster: ClusterView | Unknown | None) -> dict[Group, str]:
+def _unavailable_services(cluster: ClusterView | Unknown | None) -> dict[Group, str]:
     """Return why a Service cannot be tried. One that was deleted is not owed any more."""
     if cluster is None:
         return {}
@@ -158,30 +174,34 @@ def _why_no_services(cluster: ClusterView | Unknown | None) -> dict[Group, str]:
     }
 
 
-def plan_pings(order: PingOrder, around: Surroundings) -> tuple[PlannedPing, ...]:
+def plan_pings(order: PingOrder, around: LocalTopology) -> tuple[PlannedPing, ...]:
     """Return all pings that the node sends."""
     planned = [
-        PlannedPing(group=Group.PODS, names=pod.programs, ways=(_echo(address),))
+        PlannedPing(group=Group.PODS, names=pod.programs, ways=(_icmp_echo_probe(address),))
         for pod in around.pods[:MAX_MEMBERS]
         for address in pod.addresses
     ]
     dns_pods = _remote_dns_pods(order.dns, around)
     for family in FAMILIES:
-        nodes = _other_nodes(order, around, dns_pods, family)
-        planned += (*nodes, *_full_size(nodes, around, family), *_egress(order, around, family))
+        nodes = _plan_node_pings(order, around, dns_pods, family)
+        planned += (
+            *nodes,
+            *_plan_full_mtu_pings(nodes, around, family),
+            *_plan_egress_pings(order, around, family),
+        )
     if order.api:
-        ways = _flows(Means.CONNECT, order.api)
+        ways = _service_probes(Means.CONNECT, order.api)
         planned.append(PlannedPing(group=Group.API, names=("connects",), ways=ways))
     if order.dns:
-        planned.append(_dns(order.dns, dns_pods))
+        planned.append(_plan_dns_ping(order.dns, dns_pods))
     return tuple(
         ping
         for ping in planned
-        if not is_line_named(subject_of(ping.group, _family_of(ping)), order.ignore)
+        if not line_matches(ping_group_subject(ping.group, _ping_ip_family(ping)), order.ignore)
     )
 
 
-def ways_by_sender(plan: Iterable[PlannedPing]) -> dict[str, list[Way]]:
+def probes_by_sender(plan: Iterable[PlannedPing]) -> dict[str, list[Way]]:
     """Return what each sender has to try, each way once. The node itself is the empty sender."""
     ways: dict[str, list[Way]] = {}
     for ping in plan:
@@ -191,7 +211,7 @@ def ways_by_sender(plan: Iterable[PlannedPing]) -> dict[str, list[Way]]:
     return {sender: list(dict.fromkeys(own)) for sender, own in ways.items()}
 
 
-def results_of(plan: Iterable[PlannedPing], errors: Errors) -> tuple[Ping, ...]:
+def collect_ping_results(plan: Iterable[PlannedPing], errors: Errors) -> tuple[Ping, ...]:
     """Return the results of the pings that were sent, and whose control was answered."""
 
     def works(sender: str, ways: Iterable[Way]) -> bool:
@@ -203,22 +223,22 @@ def results_of(plan: Iterable[PlannedPing], errors: Errors) -> tuple[Ping, ...]:
         if (ping.sender, ping.ways[0]) in errors and (not ping.control or works("", ping.control))
     ]
     results = []
-    for ping in _without_fallbacks(valid):
+    for ping in _drop_egress_fallbacks(valid):
         answered = works(ping.sender, ping.ways)
         proven = (name for name, ways in ping.proves if answered and works(ping.sender, ways))
         results.append(
             Ping(
                 group=ping.group,
-                family=_family_of(ping),
+                family=_ping_ip_family(ping),
                 names=(*ping.names, *proven),
                 answered=answered,
-                why="" if answered else _error_of(ping, errors),
+                why="" if answered else _format_ping_error(ping, errors),
             )
         )
     return tuple(results)
 
 
-def _without_fallbacks(plan: Sequence[PlannedPing]) -> Iterator[PlannedPing]:
+def _drop_egress_fallbacks(plan: Sequence[PlannedPing]) -> Iterator[PlannedPing]:
     """Yield the pings, but those for the egress only for its first target in each family.
 
     The API server may know a route to the pod network, and would hide a loss at the gateway.
@@ -226,11 +246,11 @@ def _without_fallbacks(plan: Sequence[PlannedPing]) -> Iterator[PlannedPing]:
     first: dict[str, tuple[Way, ...]] = {}
     for ping in plan:
         is_egress = ping.group is Group.EGRESS
-        if not is_egress or first.setdefault(_family_of(ping), ping.control) == ping.control:
+        if not is_egress or first.setdefault(_ping_ip_family(ping), ping.control) == ping.control:
             yield ping
 
 
-def _error_of(ping: PlannedPing, errors: Errors) -> str:
+def _format_ping_error(ping: PlannedPing, errors: Errors) -> str:
     way = ping.ways[0]
     error = errors[ping.sender, way]
     if ping.group is Group.EGRESS:
@@ -241,37 +261,42 @@ def _error_of(ping: PlannedPing, errors: Errors) -> str:
 # --- other nodes --------------------------------------------------------------------------------
 
 
-def _other_nodes(
-    order: PingOrder, around: Surroundings, dns_pods: Sequence[Peer], family: str
+def _plan_node_pings(
+    order: PingOrder, around: LocalTopology, dns_pods: Sequence[Peer], family: str
 ) -> list[PlannedPing]:
     """Return a ping for each node that routes or the CNI name, and for each remote DNS pod."""
     network, own = around.network, _local_addresses(around)
-    known = known_names(around.before, Group.NODES, family)
-    ends = (*tunnel_ends(network), *bridge_ends(network, known))
+    known = previously_answering_names(around.before, Group.NODES, family)
+    ends = (*remote_tunnel_addresses(network), *remote_bridge_addresses(network, known))
     peers = [
         *(Peer(name=address, addresses=(address,)) for address in ends),
         *(node for node in around.nodes if own and own.isdisjoint(node.addresses)),
     ]
     planned = [
-        PlannedPing(group=Group.NODES, names=(peer.name,), ways=tuple(map(_echo, addresses)))
+        PlannedPing(
+            group=Group.NODES, names=(peer.name,), ways=tuple(map(_icmp_echo_probe, addresses))
+        )
         for peer in sorted(peers, key=lambda peer: (peer.name not in known, peer.name))
-        if (addresses := _of_family(peer.addresses, family))
+        if (addresses := _pingable_in_family(peer.addresses, family))
     ][:MAX_MEMBERS]
     if order.dns:
         planned += (
             PlannedPing(
                 group=Group.NODES,
                 names=(pod.name, _DNS_PODS),
-                ways=(_echo(address), _query(address, order.dns)),  # a policy may allow only this
+                ways=(
+                    _icmp_echo_probe(address),
+                    _dns_query_probe(address, order.dns),
+                ),  # a policy may allow only this
             )
             for pod in dns_pods[:_MAX_DNS_PODS]
-            for address in _of_family(pod.addresses, family)
+            for address in _pingable_in_family(pod.addresses, family)
         )
     return planned
 
 
-def _full_size(
-    nodes: Sequence[PlannedPing], around: Surroundings, family: str
+def _plan_full_mtu_pings(
+    nodes: Sequence[PlannedPing], around: LocalTopology, family: str
 ) -> Iterator[PlannedPing]:
     """Yield a ping of the full MTU for some nodes, never smaller than one that answered before.
 
@@ -279,7 +304,8 @@ def _full_size(
     other node has the smaller MTU too, or if this node still accepts the large frames.
     """
     earlier = (
-        name.rpartition(_AT) for name in known_names(around.before, Group.FULL_SIZE, family)
+        name.rpartition(_AT)
+        for name in previously_answering_names(around.before, Group.FULL_SIZE, family)
     )
     sizes = {node: int(size) for node, _, size in earlier if size.isdecimal()}
     for node in sorted(nodes, key=lambda node: node.names[0] not in sizes)[:_MAX_FULL_SIZE]:
@@ -289,7 +315,7 @@ def _full_size(
             yield PlannedPing(
                 group=Group.FULL_SIZE,
                 names=(f"{name}{_AT}{size}",),
-                ways=tuple(_echo(way.address, size=size) for way in small),
+                ways=tuple(_icmp_echo_probe(way.address, size=size) for way in small),
                 control=small,
             )
 
@@ -297,31 +323,31 @@ def _full_size(
 # --- Services -----------------------------------------------------------------------------------
 
 
-def _remote_dns_pods(dns: Service | None, around: Surroundings) -> list[Peer]:
+def _remote_dns_pods(dns: Service | None, around: LocalTopology) -> list[Peer]:
     """Return the ready DNS pods on other nodes, each under the name of its node."""
     local = _local_addresses(around)
     return [
         Peer(name=backend.node or backend.address, addresses=(backend.address,))
         for backend in (dns.backends if dns else ())
-        if is_usable(backend.address) and backend.address not in local
+        if is_pingable_address(backend.address) and backend.address not in local
     ]
 
 
-def _dns(dns: Service, remote: Sequence[Peer]) -> PlannedPing:
+def _plan_dns_ping(dns: Service, remote: Sequence[Peer]) -> PlannedPing:
     """Return the query to the DNS Service, named by the pods that can answer it.
 
     An answer from a pod of this node says nothing about the day when all DNS pods are elsewhere.
     """
-    ways = _flows(Means.DNS, dns)
+    ways = _service_probes(Means.DNS, dns)
     if len(remote) == len(dns.backends):
         proves = ((_ANY_POD, ways),)
         return PlannedPing(group=Group.DNS, names=(_REMOTE_POD,), ways=ways, proves=proves)
-    direct = tuple(_query(pod.addresses[0], dns) for pod in remote[:_MAX_DNS_PODS])
+    direct = tuple(_dns_query_probe(pod.addresses[0], dns) for pod in remote[:_MAX_DNS_PODS])
     proves = ((_REMOTE_POD, direct),)
     return PlannedPing(group=Group.DNS, names=(_ANY_POD,), ways=ways, proves=proves)
 
 
-def _flows(means: Means, service: Service) -> tuple[Way, ...]:
+def _service_probes(means: Means, service: Service) -> tuple[Way, ...]:
     name = service.address if means is Means.DNS else ""
     return tuple(
         Way(means=means, address=service.address, port=service.port, name=name, flow=flow)
@@ -329,14 +355,16 @@ def _flows(means: Means, service: Service) -> tuple[Way, ...]:
     )
 
 
-def _query(address: str, dns: Service) -> Way:
+def _dns_query_probe(address: str, dns: Service) -> Way:
     return Way(means=Means.DNS, address=address, port=dns.port, name=dns.address)
 
 
 # --- from the pod network to the outside --------------------------------------------------------
 
 
-def _egress(order: PingOrder, around: Surroundings, family: str) -> Iterator[PlannedPing]:
+def _plan_egress_pings(
+    order: PingOrder, around: LocalTopology, family: str
+) -> Iterator[PlannedPing]:
     """Yield pings from addresses of the pod network to hosts outside it.
 
     Without masquerading, their answers find no way back.
@@ -344,10 +372,12 @@ def _egress(order: PingOrder, around: Surroundings, family: str) -> Iterator[Pla
     sources = {
         one.link: one.address
         for one in pod_network_addresses(around.network)
-        if _of_family([one.address], family)
+        if _pingable_in_family([one.address], family)
     }
-    senders = [p.endpoint for p in around.pods if p.endpoint and _of_family(p.addresses, family)]
-    for target, way in _outside_targets(order, around, family):
+    senders = [
+        p.endpoint for p in around.pods if p.endpoint and _pingable_in_family(p.addresses, family)
+    ]
+    for target, way in _egress_targets(order, around, family):
         for link in (*sources, *senders):
             yield PlannedPing(
                 group=Group.EGRESS,
@@ -358,33 +388,33 @@ def _egress(order: PingOrder, around: Surroundings, family: str) -> Iterator[Pla
             )
 
 
-def _outside_targets(
-    order: PingOrder, around: Surroundings, family: str
+def _egress_targets(
+    order: PingOrder, around: LocalTopology, family: str
 ) -> Iterator[tuple[str, Way]]:
     """Yield the default gateway, then an API server for a gateway that ignores pings."""
-    for address in _of_family(default_gateways(around.network), family)[:1]:
-        yield "the gateway", _echo(address)
+    for address in _pingable_in_family(default_gateways(around.network), family)[:1]:
+        yield "the gateway", _icmp_echo_probe(address)
     if order.api:
         servers = {backend.address for backend in order.api.backends} - _local_addresses(around)
-        for address in _of_family(sorted(servers), family)[:1]:
+        for address in _pingable_in_family(sorted(servers), family)[:1]:
             yield "the API server", Way(means=Means.TCP, address=address, port=order.api.port)
 
 
-def _local_addresses(around: Surroundings) -> frozenset[str]:
-    return addresses_of(around.network).union(*(pod.addresses for pod in around.pods))
+def _local_addresses(around: LocalTopology) -> frozenset[str]:
+    return node_addresses(around.network).union(*(pod.addresses for pod in around.pods))
 
 
-def _echo(address: str, *, size: int = 0) -> Way:
+def _icmp_echo_probe(address: str, *, size: int = 0) -> Way:
     return Way(means=Means.ECHO, address=address, size=size)
 
 
-def _of_family(addresses: Iterable[str], family: str) -> list[str]:
-    return [one for one in addresses if is_usable(one) and _family(one) == family]
+def _pingable_in_family(addresses: Iterable[str], family: str) -> list[str]:
+    return [one for one in addresses if is_pingable_address(one) and _ip_family(one) == family]
 
 
-def _family_of(ping: PlannedPing) -> str:
-    return _family(ping.ways[0].address)
+def _ping_ip_family(ping: PlannedPing) -> str:
+    return _ip_family(ping.ways[0].address)
 
 
-def _family(address: str) -> str:
+def _ip_family(address: str) -> str:
     return FAMILIES[":" in address]

@@ -32,7 +32,7 @@ class Group(Word):
     EGRESS = "egress"
 
 
-class _Rule(NamedTuple):
+class _PingGroupSpec(NamedTuple):
     """How a group is stored, named and judged."""
 
     stored: str
@@ -46,15 +46,17 @@ class _Rule(NamedTuple):
 
 
 _RULES: Final = {
-    Group.PODS: _Rule("pods", "own pods", "no pod of this node answers a ping"),
+    Group.PODS: _PingGroupSpec("pods", "own pods", "no pod of this node answers a ping"),
     # A single node may be down itself.
-    Group.NODES: _Rule("nodes", "other nodes", "no pod network of another node answers", enough=2),
-    Group.FULL_SIZE: _Rule(
+    Group.NODES: _PingGroupSpec(
+        "nodes", "other nodes", "no pod network of another node answers", enough=2
+    ),
+    Group.FULL_SIZE: _PingGroupSpec(
         "full-size", "full MTU", "other nodes answer small packets, but none of the full MTU"
     ),
-    Group.API: _Rule("api", "API Service", "the API server's Service does not connect"),
-    Group.DNS: _Rule("dns", "cluster DNS", "the cluster's DNS does not answer"),
-    Group.EGRESS: _Rule(
+    Group.API: _PingGroupSpec("api", "API Service", "the API server's Service does not connect"),
+    Group.DNS: _PingGroupSpec("dns", "cluster DNS", "the cluster's DNS does not answer"),
+    Group.EGRESS: _PingGroupSpec(
         "egress",
         "pod egress",
         "packets from the pod network get no answer from outside, though the node's own do",
@@ -79,27 +81,27 @@ class Ping:
     """The address that was tried and its error, if the names do not tell the address."""
 
 
-def subject_of(group: Group, family: str) -> str:
+def ping_group_subject(group: Group, family: str) -> str:
     """Return how the contract, `ignore` and `Check.broken` name a group."""
     return f"reach: {_RULES[group].title} over {family}"
 
 
-def subjects_of(*groups: Group) -> tuple[str, ...]:
+def ping_group_subjects(*groups: Group) -> tuple[str, ...]:
     """Return the subjects of groups, for both address families."""
-    return tuple(subject_of(group, family) for group in groups for family in FAMILIES)
+    return tuple(ping_group_subject(group, family) for group in groups for family in FAMILIES)
 
 
-OTHER_NODES: Final = subjects_of(Group.NODES)
+OTHER_NODES: Final = ping_group_subjects(Group.NODES)
 """The subjects that may fail because the other nodes are down."""
 
 
-def may_lie_elsewhere(subject: str) -> bool:
+def may_have_external_cause(subject: str) -> bool:
     """Return whether a group of pings can fail on a node that works, for a cause outside it.
 
     A node that reaches no other node, or whose pods have no way out, cannot do its work whatever
     the cause is. The API server's Service is tried only while the server itself answers.
     """
-    return subject in subjects_of(Group.DNS, Group.FULL_SIZE)
+    return subject in ping_group_subjects(Group.DNS, Group.FULL_SIZE)
 
 
 def judge_pings(
@@ -111,14 +113,14 @@ def judge_pings(
     last sound boot.
     """
     failed, undecided, notes = [], [], []
-    for (group, family), asked in grouped(pings).items():
+    for (group, family), asked in group_pings(pings).items():
         if any(ping.answered for ping in asked):
             continue
-        words = f"{_RULES[group].silence} over {family} ({_described(asked)})"
+        words = f"{_RULES[group].silence} over {family} ({_describe_silent_pings(asked)})"
         if isinstance(before, Unknown):
             undecided.append(f"{words}; whether that worked before is not known: {before.why}")
             continue
-        known = [ping for ping in asked if not set(_lines(ping)).isdisjoint(before or ())]
+        known = [ping for ping in asked if not set(_baseline_lines(ping)).isdisjoint(before or ())]
         if _count_distinct(known) < _RULES[group].enough:
             notes.append(f"{words}; too little is known from before")
         else:
@@ -136,25 +138,28 @@ def _count_distinct(pings: list[Ping]) -> int:
     return max(len(addresses), len(names - addresses))
 
 
-def remembered_pings(pings: Iterable[Ping], before: tuple[str, ...]) -> tuple[str, ...]:
+def update_ping_baseline(pings: Iterable[Ping], before: tuple[str, ...]) -> tuple[str, ...]:
     """Return a line for each name that answered on a sound boot, and was never silent in it.
 
     The earlier lines of a group are kept while the group has no members, as on a drained node.
     """
-    groups = grouped(pings)
+    groups = group_pings(pings)
     kept = [
         line
         for line in before
-        if is_ping(line) and not any(line.startswith(_line_prefix(*group)) for group in groups)
+        if is_ping_line(line)
+        and not any(line.startswith(_line_prefix(*group)) for group in groups)
     ]
     for asked in groups.values():
-        silent = {line for ping in asked if not ping.answered for line in _lines(ping)}
-        answered = {line for ping in asked if ping.answered for line in _lines(ping)}
+        silent = {line for ping in asked if not ping.answered for line in _baseline_lines(ping)}
+        answered = {line for ping in asked if ping.answered for line in _baseline_lines(ping)}
         kept += answered - silent
     return tuple(kept)
 
 
-def known_names(before: tuple[str, ...], group: Group, family: str) -> tuple[str, ...]:
+def previously_answering_names(
+    before: tuple[str, ...], group: Group, family: str
+) -> tuple[str, ...]:
     """Return the names in a group that answered on the last sound boot."""
     prefix = _line_prefix(group, family)
     return tuple(line.removeprefix(prefix) for line in before if line.startswith(prefix))
@@ -164,17 +169,17 @@ def promised_pings(before: tuple[str, ...]) -> Iterator[tuple[str, str]]:
     """Yield the subject and the contract's line of each group that answered before."""
     for group in Group:
         for family in FAMILIES:
-            if names := known_names(before, group, family):
-                subject = subject_of(group, family)
+            if names := previously_answering_names(before, group, family):
+                subject = ping_group_subject(group, family)
                 yield subject, f"{subject}: {', '.join(names)}"
 
 
-def is_ping(line: str) -> bool:
+def is_ping_line(line: str) -> bool:
     """Return whether a stored line is about a ping, not about a target of the operator's."""
     return line.startswith(_PREFIX)
 
 
-def grouped(pings: Iterable[Ping]) -> dict[tuple[Group, str], list[Ping]]:
+def group_pings(pings: Iterable[Ping]) -> dict[tuple[Group, str], list[Ping]]:
     """Return the pings by group and address family."""
     groups: dict[tuple[Group, str], list[Ping]] = {}
     for ping in pings:
@@ -186,11 +191,11 @@ def _line_prefix(group: Group, family: str) -> str:
     return f"{_PREFIX}{_RULES[group].stored} {family} "
 
 
-def _lines(ping: Ping) -> list[str]:
+def _baseline_lines(ping: Ping) -> list[str]:
     return [f"{_line_prefix(ping.group, ping.family)}{name}" for name in ping.names]
 
 
-def _described(asked: list[Ping]) -> str:
+def _describe_silent_pings(asked: list[Ping]) -> str:
     """Return the errors of silent pings, or their number and names if they have no errors."""
     if errors := [ping.why for ping in asked if ping.why]:
         return "; ".join(errors)

@@ -31,7 +31,7 @@ class Promise:
         return f"{self.subject}{self.VALUE.format(self)}"
 
 
-class _OfFamily(Promise):
+class _PerFamilyPromise(Promise):
     """A promise for one of two address families."""
 
     __slots__ = ()
@@ -39,10 +39,10 @@ class _OfFamily(Promise):
 
     @property
     def version(self) -> str:
-        return version_of(self.family)
+        return address_family_name(self.family)
 
 
-def version_of(family: int) -> str:
+def address_family_name(family: int) -> str:
     """Return the name of an address family."""
     return "IPv4" if family == INET else "IPv6"
 
@@ -150,7 +150,7 @@ class NodeRoute(Promise):
         via = f" via {self.gateway}" if self.gateway else ""
         device = f" dev {self.link}" if self.link else ""
         words = f"{kind}{self.destination}{via}{device} table {self.table}"
-        return f"{words}{_ending(self.more, self.family)}"
+        return f"{words}{_format_extra_attributes(self.more, self.family)}"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
@@ -177,10 +177,12 @@ class NodeRule(Promise):
         mark = f" fwmark {self.mark}" if self.mark else ""
         device = f" iif {self.input_link}" if self.input_link else ""
         words = f"{inverted}from {self.source or 'all'}{to}{mark}{device}"
-        return f"{words} {self.action} {self.table}{_ending(self.more, self.family)}"
+        return (
+            f"{words} {self.action} {self.table}{_format_extra_attributes(self.more, self.family)}"
+        )
 
 
-def _ending(more: tuple[str, ...], family: int) -> str:
+def _format_extra_attributes(more: tuple[str, ...], family: int) -> str:
     """Return the end of a route's or rule's line: its extra attributes, and a mark for IPv6."""
     learned = () if more == NOT_LEARNED else more
     words = "".join(f" {word}" for word in learned if word != _NOT)
@@ -188,7 +190,7 @@ def _ending(more: tuple[str, ...], family: int) -> str:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
-class RemoteRoutes(_OfFamily):
+class RemoteRoutes(_PerFamilyPromise):
     """How many routes to other nodes' pods there were: at least one must be left."""
 
     SUBJECT: ClassVar[str] = "remote routes: {0.version} protocol {0.protocol}"
@@ -200,7 +202,7 @@ class RemoteRoutes(_OfFamily):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
-class PodRoutes(_OfFamily):
+class PodRoutes(_PerFamilyPromise):
     """How many interfaces of a class of pods had a route of their own."""
 
     SUBJECT: ClassVar[str] = "pod routes: {0.pods} {0.version}"
@@ -212,7 +214,7 @@ class PodRoutes(_OfFamily):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
-class PodRules(_OfFamily):
+class PodRules(_PerFamilyPromise):
     """How many interfaces of a class of pods had a rule that names their address."""
 
     SKIPS_UNKNOWN: ClassVar[bool] = True
@@ -250,7 +252,7 @@ class Tunnels(Promise):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
-class LinkGateway(_OfFamily):
+class LinkGateway(_PerFamilyPromise):
     """Whether a default gateway on a link answers. A gateway that was never asked is left out."""
 
     SUBJECT: ClassVar[str] = "gateway: {0.version} on {0.link}"

@@ -15,13 +15,13 @@ from trialboot.core.regex import regex
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.pings import (
     Ping,
-    grouped,
-    is_ping,
+    group_pings,
+    is_ping_line,
     judge_pings,
-    remembered_pings,
-    subject_of,
+    ping_group_subject,
+    update_ping_baseline,
 )
-from trialboot.core.verify.verdict import NOT_TRIED, Check, CheckAnswer, check_of
+from trialboot.core.verify.verdict import NOT_TRIED, Check, CheckAnswer, make_check
 
 _WAY: Final = regex(r"(tcp|ping)://(?:\[([0-9a-f:.]+)\]|([0-9.]+))(?::([0-9]{1,5}))?")
 _MAX_PORT: Final = 65535
@@ -104,13 +104,13 @@ def parse_target(text: str) -> Target:
 
     `gateway`, `service`, `tcp://ADDRESS:PORT`, `ping://ADDRESS`.
     """
-    ways = tuple(_way(word) for word in text.split())
+    ways = tuple(_parse_probe(word) for word in text.split())
     if not ways:
         raise ValueError("it is empty")
     return Target(text=" ".join(text.split()), ways=ways)
 
 
-def _way(word: str) -> Way:
+def _parse_probe(word: str) -> Way:
     if word in (Means.GATEWAY, Means.SERVICE):
         return Way(means=Means(word))
     match = _WAY.fullmatch(word)
@@ -126,7 +126,7 @@ def _way(word: str) -> Way:
     return Way(means=Means(means), address=address, port=port)
 
 
-def with_service(target: Target, service: Way | None) -> Target:
+def resolve_service_target(target: Target, service: Way | None) -> Target:
     """Replace `service` with the address that a pod has for it, in the stored text too."""
     if service is None or all(way.means is not Means.SERVICE for way in target.ways):
         return target
@@ -146,7 +146,7 @@ def proof_check(proof: Proof | Unknown | None, before: tuple[str, ...] | Unknown
         return passed
     if isinstance(proof, Unknown):
         why = f"the active proof has no result: {proof.why}"
-        return check_of(CheckName.PROOF, undecided=[why])
+        return make_check(CheckName.PROOF, undecided=[why])
     if proof.untried:
         return replace(passed, untried=(f"{NOT_TRIED}pings: {proof.untried}",))
     if not proof.reaches and not proof.pings:
@@ -169,7 +169,9 @@ def proof_check(proof: Proof | Unknown | None, before: tuple[str, ...] | Unknown
     return Check(name=CheckName.PROOF, answer=answer, reasons=reasons, notes=tuple(notes))
 
 
-def answers_of(proof: Proof, before: tuple[str, ...] | Unknown | None) -> dict[str, CheckAnswer]:
+def answers_by_traffic_kind(
+    proof: Proof, before: tuple[str, ...] | Unknown | None
+) -> dict[str, CheckAnswer]:
     """Return an answer for each kind of traffic sent, compared with the last sound boot.
 
     A kind of ping has no verdict if nothing answers and too little is known from earlier boots.
@@ -179,20 +181,20 @@ def answers_of(proof: Proof, before: tuple[str, ...] | Unknown | None) -> dict[s
     if proof.reaches:
         lost = any(not reach.reached and reach.target in known for reach in proof.reaches)
         found[TARGETS] = CheckAnswer.FAIL if lost else CheckAnswer.PASS
-    for group, pings in grouped(proof.pings).items():
+    for group, pings in group_pings(proof.pings).items():
         failed, _, _ = judge_pings(pings, before)
         answered = (
             CheckAnswer.PASS if any(ping.answered for ping in pings) else CheckAnswer.NO_VERDICT
         )
-        found[subject_of(*group)] = CheckAnswer.FAIL if failed else answered
+        found[ping_group_subject(*group)] = CheckAnswer.FAIL if failed else answered
     return found
 
 
-def remembered(proof: Proof, before: tuple[str, ...]) -> tuple[str, ...]:
+def update_reachability_baseline(proof: Proof, before: tuple[str, ...]) -> tuple[str, ...]:
     """Return what a sound boot has reached. Without a pod, the earlier targets are kept."""
-    pinged = remembered_pings(proof.pings, before)
+    pinged = update_ping_baseline(proof.pings, before)
     if proof.pods:
         targets = {reach.target for reach in proof.reaches if reach.reached}
     else:
-        targets = {line for line in before if not is_ping(line)}
+        targets = {line for line in before if not is_ping_line(line)}
     return tuple(sorted({*targets, *pinged}))

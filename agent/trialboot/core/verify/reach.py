@@ -11,18 +11,25 @@ from typing import Final
 
 from trialboot.core.facts import ApiServer, Unknown
 from trialboot.core.verify.check_name import CheckName
-from trialboot.core.verify.comparison import Case, case_of
+from trialboot.core.verify.comparison import ComparisonContext, build_comparison_context
 from trialboot.core.verify.contract import Contract
 from trialboot.core.verify.facts import Observation, or_empty
-from trialboot.core.verify.pings import OTHER_NODES, may_lie_elsewhere
-from trialboot.core.verify.verdict import Check, CheckAnswer, Finding, Verdict, broken_by, check_of
+from trialboot.core.verify.pings import OTHER_NODES, may_have_external_cause
+from trialboot.core.verify.verdict import (
+    Check,
+    CheckAnswer,
+    Finding,
+    Verdict,
+    broken_subjects,
+    make_check,
+)
 from trialboot.core.words import Outcome
 
 _NODE_LINK_KINDS: Final = frozenset({"", "bond", "team", "vlan", "macvlan", "ipvlan"})
 """Kinds of links that no CNI makes to connect nodes or pods."""
 
 
-def gateways(case: Case) -> Check:
+def check_gateways(case: ComparisonContext) -> Check:
     """Check that the default gateways that answered before still answer.
 
     A gateway that has not been asked in this boot is ignored.
@@ -30,7 +37,7 @@ def gateways(case: Case) -> Check:
     now = case.now.gateways
     if isinstance(now, Unknown):
         undecided = [f"gateways: {now.why}"] if case.contract.gateways else []
-        return check_of(CheckName.GATEWAY, undecided=undecided)
+        return make_check(CheckName.GATEWAY, undecided=undecided)
     silent = {(one.family, one.link): one for one in now if not one.answers}
     failed = []
     for promised in case.contract.gateways:
@@ -39,30 +46,32 @@ def gateways(case: Case) -> Check:
             names = " and ".join(lost.addresses)
             words = f"gateway {names} does not answer on {promised.link}, it did before"
             failed.append(Finding(promised.subject, words))
-    return check_of(CheckName.GATEWAY, failed)
+    return make_check(CheckName.GATEWAY, failed)
 
 
-def cluster_check(server: ApiServer | Unknown | None, *, answered_before: bool = False) -> Check:
+def check_api_server(
+    server: ApiServer | Unknown | None, *, answered_before: bool = False
+) -> Check:
     """Check that the API server has answered in this boot; `server` is None if it is not asked.
 
     `answered_before` means that it answered during the shutdown for this trial.
     """
     if isinstance(server, Unknown):
         why = f"it is not known whether the API server has answered in this boot: {server.why}"
-        return check_of(CheckName.CLUSTER, undecided=[why])
+        return make_check(CheckName.CLUSTER, undecided=[why])
     if server is None or server.answered:
-        return check_of(CheckName.CLUSTER)
+        return make_check(CheckName.CLUSTER)
     if answered_before:
-        words = f"{_silence(server)}, it did just before the reboot"
-        return check_of(CheckName.CLUSTER, [Finding(CheckName.CLUSTER, words)])
-    return check_of(CheckName.CLUSTER, undecided=[_silence(server)])
+        words = f"{_describe_silent_api_server(server)}, it did just before the reboot"
+        return make_check(CheckName.CLUSTER, [Finding(CheckName.CLUSTER, words)])
+    return make_check(CheckName.CLUSTER, undecided=[_describe_silent_api_server(server)])
 
 
-def _silence(server: ApiServer) -> str:
+def _describe_silent_api_server(server: ApiServer) -> str:
     return f"the API server {server.address} has not answered in this boot"
 
 
-def excuse_waiting(
+def excuse_control_plane_outage(
     verdict: Verdict, server: ApiServer | Unknown | None, contract: Contract, seen: Observation
 ) -> Verdict:
     """Turn `worse` into `unsure` if everything that is missing depends on the control plane.
@@ -75,13 +84,13 @@ def excuse_waiting(
         return verdict
     if server.answered or server.is_own:
         return verdict
-    if not broken_by(verdict.checks) <= _waiting_for_cluster(contract, seen):
+    if not broken_subjects(verdict.checks) <= _subjects_needing_api_server(contract, seen):
         return verdict
-    why = f"{_silence(server)}; what is missing may wait for it"
+    why = f"{_describe_silent_api_server(server)}; what is missing may wait for it"
     return replace(verdict, outcome=Outcome.UNSURE, reasons=(why, *verdict.reasons))
 
 
-def mark_elsewhere(
+def mark_if_cause_is_external(
     verdict: Verdict, server: ApiServer | Unknown | None, contract: Contract, seen: Observation
 ) -> Verdict:
     """Mark a worse verdict if all that is broken may have its cause outside this node."""
@@ -90,13 +99,15 @@ def mark_elsewhere(
     remote = (mount for mount in contract.mounts if mount.is_remote)
     outside = {one.subject for one in (*contract.workloads, *contract.resources, *remote)}
     if isinstance(server, ApiServer) and not server.answered:
-        outside |= {CheckName.CLUSTER, *_waiting_for_cluster(contract, seen)}
+        outside |= {CheckName.CLUSTER, *_subjects_needing_api_server(contract, seen)}
     clear = {subject for check in verdict.checks for subject in check.clear}
-    rest = broken_by(verdict.checks) - (outside - clear)
-    return replace(verdict, elsewhere=all(map(may_lie_elsewhere, rest)))
+    rest = broken_subjects(verdict.checks) - (outside - clear)
+    return replace(verdict, elsewhere=all(map(may_have_external_cause, rest)))
 
 
-def with_clear_losses(slow: Sequence[Check], others: Sequence[Check]) -> tuple[Check, ...]:
+def mark_packet_loss_as_certain(
+    slow: Sequence[Check], others: Sequence[Check]
+) -> tuple[Check, ...]:
     """Return the slow checks, with lost packets marked as clear if nothing else explains them."""
     is_in_place = all(check.answer is CheckAnswer.PASS or check.waits for check in others)
     return tuple(
@@ -107,15 +118,17 @@ def with_clear_losses(slow: Sequence[Check], others: Sequence[Check]) -> tuple[C
     )
 
 
-def _waiting_for_cluster(contract: Contract, seen: Observation) -> set[str]:
+def _subjects_needing_api_server(contract: Contract, seen: Observation) -> set[str]:
     """Return the subjects that may be broken only because the control plane is away."""
     if any(agent.refusals for agent in or_empty(seen.cni.agents)):
         return set()
-    renamed = case_of(contract, seen.network).contract  # devices may have new names
-    return {*_made_by_agents(renamed), *OTHER_NODES}
+    renamed = build_comparison_context(
+        contract, seen.network
+    ).contract  # devices may have new names
+    return {*_subjects_created_by_agents(renamed), *OTHER_NODES}
 
 
-def _made_by_agents(contract: Contract) -> Iterator[str]:
+def _subjects_created_by_agents(contract: Contract) -> Iterator[str]:
     """Yield the subjects of all that the CNI's agents create once they reach the cluster."""
     yield from (f"agent: {name}" for name in contract.cni.agents)
     for part in (

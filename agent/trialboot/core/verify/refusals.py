@@ -40,7 +40,7 @@ class RefusalStreak:
     """Seconds from the first of these repetitions to the last."""
 
 
-def quote_of(line: str) -> str:
+def extract_refusal_quote(line: str) -> str:
     """Return a line from its refusal to the end of that log field; empty if it has no refusal."""
     match = DECISIVE.search(line) or REFUSAL.search(line)
     if not match:
@@ -54,7 +54,7 @@ def quote_of(line: str) -> str:
     return sentence[:_LONGEST].strip().removesuffix("\\n")
 
 
-def kind_of(quote: str) -> str:
+def refusal_kind(quote: str) -> str:
     """Return a quote without the details that follow its decisive words; empty if it has none."""
     match = DECISIVE.search(quote)
     return quote[: match.end()] if match else ""
@@ -67,23 +67,25 @@ def best_quotes(quotes: Iterable[str]) -> tuple[str, ...]:
     and so is one that only adds words in front of it.
     """
     chosen: list[str] = []
-    for quote in sorted(filter(None, dict.fromkeys(quotes)), key=lambda one: not kind_of(one)):
+    for quote in sorted(
+        filter(None, dict.fromkeys(quotes)), key=lambda one: not refusal_kind(one)
+    ):
         is_new = not any(quote in other or quote.endswith(other) for other in chosen)
         if is_new and len(chosen) < MAX_QUOTES:
             chosen.append(quote)
     return tuple(chosen)
 
 
-def streaks_of(quotes: Iterable[tuple[float, str]]) -> tuple[RefusalStreak, ...]:
+def find_refusal_streaks(quotes: Iterable[tuple[float, str]]) -> tuple[RefusalStreak, ...]:
     """Return the latest streak of each decisive refusal; each quote comes with its age."""
     by_kind = defaultdict(list)
     for ago, quote in sorted(quotes):
-        by_kind[kind_of(quote)].append((ago, quote))
-    streaks = [_streak(kind, logged) for kind, logged in by_kind.items() if kind]
+        by_kind[refusal_kind(quote)].append((ago, quote))
+    streaks = [_latest_streak(kind, logged) for kind, logged in by_kind.items() if kind]
     return tuple(streaks[:_MAX_STREAKS])
 
 
-def _streak(kind: str, logged: list[tuple[float, str]]) -> RefusalStreak:
+def _latest_streak(kind: str, logged: list[tuple[float, str]]) -> RefusalStreak:
     newest, quote = logged[0]
     oldest = newest
     for ago, _ in logged:

@@ -50,20 +50,20 @@ UNREAD: Final = "attribute "
 # --- routes -------------------------------------------------------------------------------------
 
 
-def uplinks_of(network: Network) -> frozenset[str]:
+def uplink_names(network: Network) -> frozenset[str]:
     """Return the links with a default route in the main table."""
     defaults = (r for r in or_empty(network.routes) if r.destination == "default")
     return frozenset(r.link for r in defaults if r.table == MAIN)
 
 
-def own_addresses(network: Network) -> tuple[str, ...]:
+def uplink_addresses(network: Network) -> tuple[str, ...]:
     """Return the global addresses of the links with a default route in the main table."""
-    uplinks = uplinks_of(network)
+    uplinks = uplink_names(network)
     found = (a for a in or_empty(network.addresses) if a.link in uplinks and a.scope == 0)
     return tuple(sorted({address.address.partition("/")[0] for address in found}))
 
 
-def _is_relevant(route: Route) -> bool:
+def _is_explicit_route(route: Route) -> bool:
     """Return whether a route is more than a consequence of addresses, links or a redirect."""
     if route.table == _LOCAL_TABLE or route.protocol == _REDIRECT:
         return False
@@ -72,7 +72,7 @@ def _is_relevant(route: Route) -> bool:
     return not route.destination.startswith(_LINK_PREFIXES)
 
 
-def _is_configured(route: Route) -> bool:
+def _is_from_host_config(route: Route) -> bool:
     """Return whether a route comes from the node's configuration; others lead to remote pods.
 
     CNIs written in Go leave the protocol at «boot», and some set «kernel». If such a route has a
@@ -89,16 +89,17 @@ def node_routes(network: Network, class_of: PodClass) -> tuple[NodeRoute, ...] |
         return network.routes
     if isinstance(network.addresses, Unknown):
         return Unknown(f"addresses: {network.addresses.why}")
-    usual, moving = _common_unknown_attributes(network.routes), moving_prefixes(network)
+    usual, moving = _common_unknown_attributes(network.routes), virtual_ip_prefixes(network)
     own = (
         # Which of several routers advertised itself last is not a property of the node.
         r if r.protocol in _FIXED_GATEWAY else replace(r, gateway="", more=())
         for r in network.routes
-        if _is_relevant(r) and _is_configured(r) and class_of(r.link) is None
+        if _is_explicit_route(r) and _is_from_host_config(r) and class_of(r.link) is None
         if r.protocol != _KERNEL or (r.link, r.destination) not in moving
     )
     to_own_pods = (
-        replace(r, destination=OWN_PODS, gateway="", more=()) for r in _to_own_blocks(network)
+        replace(r, destination=OWN_PODS, gateway="", more=())
+        for r in _routes_to_local_pod_cidrs(network)
     )
     found = {
         NodeRoute(
@@ -108,14 +109,14 @@ def node_routes(network: Network, class_of: PodClass) -> tuple[NodeRoute, ...] |
             link=r.link,
             gateway=r.gateway,
             kind=r.kind,
-            more=_without(usual, r),
+            more=_drop_common_attributes(usual, r),
         )
         for r in (*own, *to_own_pods)
     }
     return tuple(sorted(found))
 
 
-def moving_prefixes(network: Network) -> set[tuple[str, str]]:
+def virtual_ip_prefixes(network: Network) -> set[tuple[str, str]]:
     """Return link and destination of the routes that the kernel makes for virtual addresses.
 
     kube-vip and keepalived move these between nodes. Such an address is deprecated, or is a single
@@ -127,11 +128,11 @@ def moving_prefixes(network: Network) -> set[tuple[str, str]]:
     virtual = {a for a in addresses if a.deprecated or (a in single and a.link in with_subnet)}
     links = {one.link for one in virtual}
     staying = (one for one in addresses if one.link in links and one not in virtual)
-    return _prefixes(virtual) - _prefixes(staying)
+    return _link_subnets(virtual) - _link_subnets(staying)
 
 
-def _prefixes(addresses: Iterable[Address]) -> set[tuple[str, str]]:
-    return {(one.link, _block_of(*one.address.split("/"))) for one in addresses}
+def _link_subnets(addresses: Iterable[Address]) -> set[tuple[str, str]]:
+    return {(one.link, _network_cidr(*one.address.split("/"))) for one in addresses}
 
 
 def _common_unknown_attributes(facts: Iterable[Route | Rule]) -> Mapping[int, set[str]]:
@@ -146,7 +147,7 @@ def _common_unknown_attributes(facts: Iterable[Route | Rule]) -> Mapping[int, se
     return shared
 
 
-def _without(usual: Mapping[int, set[str]], one: Route | Rule) -> tuple[str, ...]:
+def _drop_common_attributes(usual: Mapping[int, set[str]], one: Route | Rule) -> tuple[str, ...]:
     return tuple(words for words in one.more if words not in usual[one.family])
 
 
@@ -155,10 +156,10 @@ def remote_routes(routes: tuple[Route, ...], class_of: PodClass) -> tuple[Remote
     counted = Counter(
         (r.family, r.protocol)
         for r in routes
-        if _is_relevant(r)
+        if _is_explicit_route(r)
         # A blackhole for a block of this node's own addresses leads to no other node.
         and r.kind == "unicast"
-        and not _is_configured(r)
+        and not _is_from_host_config(r)
         and class_of(r.link) is None
     )
     return tuple(
@@ -167,22 +168,24 @@ def remote_routes(routes: tuple[Route, ...], class_of: PodClass) -> tuple[Remote
     )
 
 
-def own_blocks(network: Network) -> Counter[tuple[int, int]]:
+def count_local_pod_cidr_routes(network: Network) -> Counter[tuple[int, int]]:
     """Count the routes for this node's own pods that look like routes to other nodes."""
-    return Counter((r.family, r.protocol) for r in _to_own_blocks(network))
+    return Counter((r.family, r.protocol) for r in _routes_to_local_pod_cidrs(network))
 
 
-def is_in_own_block(network: Network, address: str) -> bool:
+def is_in_local_pod_cidr(network: Network, address: str) -> bool:
     """Return whether an address belongs to this node's own pods; True if no route shows them."""
     blocks = {
-        r.destination for r in _to_own_blocks(network) if (":" in r.gateway) == (":" in address)
+        r.destination
+        for r in _routes_to_local_pod_cidrs(network)
+        if (":" in r.gateway) == (":" in address)
     }
     return not blocks or any(
-        _block_of(address, block.partition("/")[2]) == block for block in blocks
+        _network_cidr(address, block.partition("/")[2]) == block for block in blocks
     )
 
 
-def _to_own_blocks(network: Network) -> Iterable[Route]:
+def _routes_to_local_pod_cidrs(network: Network) -> Iterable[Route]:
     """Yield the routes to this node's own pods that have a gateway.
 
     Cilium routes even its own block through the address of its device, so the gateway is an
@@ -193,19 +196,19 @@ def _to_own_blocks(network: Network) -> Iterable[Route]:
         r
         for r in or_empty(network.routes)
         if r.gateway in own
-        and not _is_configured(r)
-        and r.destination == _block_of(r.gateway, r.destination.partition("/")[2])
+        and not _is_from_host_config(r)
+        and r.destination == _network_cidr(r.gateway, r.destination.partition("/")[2])
     )
 
 
 @lru_cache(maxsize=256)
-def _block_of(address: str, length: str) -> str:
+def _network_cidr(address: str, length: str) -> str:
     from ipaddress import ip_network  # noqa: PLC0415  only nodes with such routes need it
 
     return str(ip_network(f"{address}/{length}", strict=False))
 
 
-def gateways_of(gateways: tuple[Gateway, ...]) -> tuple[LinkGateway, ...]:
+def summarize_gateways(gateways: tuple[Gateway, ...]) -> tuple[LinkGateway, ...]:
     """Group gateways by family and link: one that answers is enough."""
     found: dict[tuple[int, str], list[Gateway]] = {}
     for gateway in gateways:
@@ -245,22 +248,22 @@ def node_rules(network: Network, class_of: PodClass) -> tuple[NodeRule, ...] | U
             input_link=r.input_link,
             table=r.table,
             action=r.action,
-            more=_without(usual, r),
+            more=_drop_common_attributes(usual, r),
         )
         for r in network.rules
-        if own.issuperset(_hosts((r.source, r.destination)))
-        and not any(map(class_of, links_of(r)))
+        if own.issuperset(_single_host_addresses((r.source, r.destination)))
+        and not any(map(class_of, links_in_rule(r)))
     }
     return tuple(sorted(found))
 
 
-def links_of(rule: Rule | NodeRule) -> tuple[str, ...]:
+def links_in_rule(rule: Rule | NodeRule) -> tuple[str, ...]:
     """Return the incoming and outgoing links that a rule names."""
     leaving = (words.removeprefix(OUTPUT) for words in rule.more if words.startswith(OUTPUT))
     return (rule.input_link, *leaving)
 
 
-def _hosts(prefixes: Iterable[str]) -> set[str]:
+def _single_host_addresses(prefixes: Iterable[str]) -> set[str]:
     """Return the single addresses among these networks."""
     return {prefix.partition("/")[0] for prefix in prefixes if prefix.endswith(_HOST)}
 
@@ -272,7 +275,9 @@ def pod_routes(routes: tuple[Route, ...], class_of: PodClass) -> tuple[PodRoutes
     """Count the pod interfaces that have a route of their own."""
     return tuple(
         PodRoutes(pods=pods, family=family, carried=count)
-        for (pods, family), count in _count_interfaces(filter(_is_relevant, routes), class_of)
+        for (pods, family), count in _count_interfaces(
+            filter(_is_explicit_route, routes), class_of
+        )
     )
 
 
@@ -290,8 +295,12 @@ def pod_rules(network: Network, class_of: PodClass) -> tuple[PodRules, ...] | Un
         return network.routes
     if isinstance(network.rules, Unknown):
         return network.rules
-    sources = _hosts(rule.source for rule in network.rules)
-    led = {(host, rule.table) for rule in network.rules for host in _hosts([rule.destination])}
+    sources = _single_host_addresses(rule.source for rule in network.rules)
+    led = {
+        (host, rule.table)
+        for rule in network.rules
+        for host in _single_host_addresses([rule.destination])
+    }
     hosts = [(route.destination.partition("/")[0], route) for route in network.routes]
     leaving = [route for host, route in hosts if host in sources]
     led_to = [route for host, route in hosts if (host, route.table) in led]

@@ -15,13 +15,13 @@ from trialboot.core.verify.cni import leads_to_other_nodes
 from trialboot.core.verify.comparison import (
     CHANGED,
     ITS_LINK,
-    Case,
+    ComparisonContext,
     is_link_excused,
-    judge_missing,
+    split_failures_and_notes,
     without_ignored,
 )
-from trialboot.core.verify.contract import is_named
-from trialboot.core.verify.datapath import pod_routing
+from trialboot.core.verify.contract import promise_matches
+from trialboot.core.verify.datapath import judge_pod_routing
 from trialboot.core.verify.facts import INET6, Route, or_empty
 from trialboot.core.verify.promises import (
     NOT_LEARNED,
@@ -32,17 +32,17 @@ from trialboot.core.verify.promises import (
     PodRules,
     RemoteRoutes,
     Tunnels,
-    version_of,
+    address_family_name,
 )
 from trialboot.core.verify.route_summary import (
     TO,
     UNREAD,
-    is_in_own_block,
-    links_of,
-    moving_prefixes,
-    own_blocks,
+    count_local_pod_cidr_routes,
+    is_in_local_pod_cidr,
+    links_in_rule,
+    virtual_ip_prefixes,
 )
-from trialboot.core.verify.verdict import Check, Finding, check_of
+from trialboot.core.verify.verdict import Check, Finding, make_check
 
 _NEW_SUBNET: Final = "this node's pods have another subnet now"
 _NEW_PREFIX: Final = "its router may advertise another prefix at any time"
@@ -69,35 +69,37 @@ _ENTRY_NAMES: Final[dict[type, str]] = {
 }
 
 
-def routes(case: Case) -> Check:
+def check_routes(case: ComparisonContext) -> Check:
     """Check the node's own routes, those to other nodes, and those of the pods present now."""
     now = case.now.routes
     if isinstance(now, Unknown):
-        return check_of(CheckName.ROUTES, undecided=[f"routes: {now.why}"])
+        return make_check(CheckName.ROUTES, undecided=[f"routes: {now.why}"])
     # 0.3.0 and older learned the routes of virtual addresses.
-    moving = moving_prefixes(case.network)
-    lost, new = _differences(case.contract.routes, now)
+    moving = virtual_ip_prefixes(case.network)
+    lost, new = _lost_and_new(case.contract.routes, now)
     lost = [route for route in lost if (route.link, route.destination) not in moving]
     siblings: dict[tuple[str, int, int], list[NodeRoute]] = {}
     for route in now:
         if route.destination != OWN_PODS:
-            siblings.setdefault(_place_of(route), []).append(route)
+            siblings.setdefault(_link_family_table_key(route), []).append(route)
     missing = [
         (
             route,
             f"route {route} is gone",
-            _route_excuse(case, route, siblings.get(_place_of(route), ())),
+            _why_missing_route_excused(
+                case, route, siblings.get(_link_family_table_key(route), ())
+            ),
         )
         for route in lost
     ]
-    failed, notes = judge_missing(case, missing)
+    failed, notes = split_failures_and_notes(case, missing)
     # 0.2.0 and older did not learn the route to the node's own pods.
     new = [route for route in new if route.destination != OWN_PODS]
     notes += [f"new route {route}" for route in without_ignored(case, new)]
-    to_others = [*_lost_remote(case), *_lost_peers(case, now)]
-    none_left, at_rest, undecided = _judge_none_left(case, to_others)
-    uncovered, excused = pod_routing(case, case.contract.pod_routes, case.now.pod_routes)
-    return check_of(
+    to_others = [*_lost_remote_routes(case), *_lost_peer_routes(case, now)]
+    none_left, at_rest, undecided = _judge_lost_peer_entries(case, to_others)
+    uncovered, excused = judge_pod_routing(case, case.contract.pod_routes, case.now.pod_routes)
+    return make_check(
         CheckName.ROUTES,
         [*failed, *none_left, *uncovered],
         [*notes, *at_rest, *excused],
@@ -105,41 +107,45 @@ def routes(case: Case) -> Check:
     )
 
 
-def _place_of(route: NodeRoute) -> tuple[str, int, int]:
+def _link_family_table_key(route: NodeRoute) -> tuple[str, int, int]:
     return route.link, route.family, route.table
 
 
-def _differences(
+def _lost_and_new(
     promised: Collection[_Own], now: Collection[_Own]
 ) -> tuple[list[_Own], list[_Own]]:
     """Return the promised routes or rules that are gone, and those that are new."""
-    present, known = _attributes_by_fields(now), _attributes_by_fields(promised)
+    present, known = _index_attributes(now), _index_attributes(promised)
     lost = [
         one
         for one in promised
-        if not any(_is_same(one.more, more) for more in present.get(_bare(one), ()))
+        if not any(
+            _attributes_match(one.more, more) for more in present.get(_without_attributes(one), ())
+        )
     ]
     new = [
         one
         for one in now
-        if not any(_is_same(more, one.more) for more in known.get(_bare(one), ()))
+        if not any(
+            _attributes_match(more, one.more) for more in known.get(_without_attributes(one), ())
+        )
     ]
     return lost, new
 
 
-def _bare(one: _Own) -> _Own:
+def _without_attributes(one: _Own) -> _Own:
     """Return a route or rule without its extra attributes (`more`)."""
     return replace(one, more=()) if one.more else one
 
 
-def _attributes_by_fields(items: Iterable[_Own]) -> dict[_Own, list[tuple[str, ...]]]:
+def _index_attributes(items: Iterable[_Own]) -> dict[_Own, list[tuple[str, ...]]]:
     found: dict[_Own, list[tuple[str, ...]]] = {}
     for item in items:
-        found.setdefault(_bare(item), []).append(item.more)
+        found.setdefault(_without_attributes(item), []).append(item.more)
     return found
 
 
-def _is_same(before: tuple[str, ...], now: tuple[str, ...]) -> bool:
+def _attributes_match(before: tuple[str, ...], now: tuple[str, ...]) -> bool:
     """Return whether the extra attributes of a route or rule are equivalent.
 
     A newer kernel may show more attributes, so those that are new and not understood are ignored.
@@ -150,7 +156,9 @@ def _is_same(before: tuple[str, ...], now: tuple[str, ...]) -> bool:
     return set(before) <= set(now) and all(words.startswith(UNREAD) for words in new)
 
 
-def _route_excuse(case: Case, route: NodeRoute, siblings: Collection[NodeRoute]) -> str:
+def _why_missing_route_excused(
+    case: ComparisonContext, route: NodeRoute, siblings: Collection[NodeRoute]
+) -> str:
     """Return why a route of the node may be missing; empty if it must be present.
 
     `siblings` are the current routes with the same link, family and table.
@@ -158,15 +166,17 @@ def _route_excuse(case: Case, route: NodeRoute, siblings: Collection[NodeRoute])
     if is_link_excused(case, route.link):
         return ITS_LINK
     if leads_to_other_nodes(route.link):
-        return _LEFT  # `_lost_peers` judges whether any is left
+        return _LEFT  # `_lost_peer_routes` judges whether any is left
     if route.kind == "throw":
         return _PASSES_ON
     if case.changed and (route.kind == "local" or route.destination == OWN_PODS):
         return CHANGED
-    return _replacement(case, route, siblings)
+    return _why_route_replaced(case, route, siblings)
 
 
-def _replacement(case: Case, route: NodeRoute, siblings: Collection[NodeRoute]) -> str:
+def _why_route_replaced(
+    case: ComparisonContext, route: NodeRoute, siblings: Collection[NodeRoute]
+) -> str:
     """Return why a lost route counts as replaced by an equivalent one; empty if it does not."""
     if route.destination == OWN_PODS:
         pods = Counter(dict(or_empty(case.now.pods)))
@@ -174,16 +184,16 @@ def _replacement(case: Case, route: NodeRoute, siblings: Collection[NodeRoute]) 
         return _EACH_ITS_OWN if any(r.carried >= pods[r.pods] for r in of_family) else ""
     if any(_without_mtu(other) == _without_mtu(route) for other in siblings):
         return _NEW_MTU
-    if _is_advertised(case, route):
+    if _is_router_advertised(case, route):
         return _NEW_PREFIX
     if not siblings or not _leads_to_own_pods(case, route.link):
         return ""
     address, _, length = route.destination.partition("/")
-    is_alone = length in _HOST and is_in_own_block(case.network, address)
+    is_alone = length in _HOST and is_in_local_pod_cidr(case.network, address)
     return _NEW_ADDRESS if is_alone else _NEW_SUBNET
 
 
-def _is_advertised(case: Case, route: NodeRoute) -> bool:
+def _is_router_advertised(case: ComparisonContext, route: NodeRoute) -> bool:
     """Return whether a route leads to an IPv6 subnet on a link with router-advertised subnets."""
 
     def is_subnet(one: NodeRoute | Route) -> bool:
@@ -199,7 +209,7 @@ def _without_mtu(route: NodeRoute) -> NodeRoute:
     return replace(route, more=tuple(w for w in route.more if not w.startswith(_MTU)))
 
 
-def _leads_to_own_pods(case: Case, name: str) -> bool:
+def _leads_to_own_pods(case: ComparisonContext, name: str) -> bool:
     """Return whether a link has the subnet of this node's pods, which a cluster may replace."""
     link = case.promised_links.get(name)
     if link is None or name in case.default_links:
@@ -207,9 +217,9 @@ def _leads_to_own_pods(case: Case, name: str) -> bool:
     return link.kind in _POD_LINK_KINDS or not link.lasting
 
 
-def _lost_remote(case: Case) -> Iterator[tuple[RemoteRoutes, str, bool]]:
-    """Yield the promised kinds of routes to other nodes that are gone, for `_judge_none_left`."""
-    own = own_blocks(case.network)
+def _lost_remote_routes(case: ComparisonContext) -> Iterator[tuple[RemoteRoutes, str, bool]]:
+    """Yield the promised kinds of routes to other nodes that are gone."""
+    own = count_local_pod_cidr_routes(case.network)
     left = {
         (r.family, r.protocol)
         for r in case.now.remote_routes
@@ -220,13 +230,15 @@ def _lost_remote(case: Case) -> Iterator[tuple[RemoteRoutes, str, bool]]:
         key = (promised.family, promised.protocol)
         before = promised.count - own[key]
         if before > 0 and key not in left and promised.protocol not in {_ADVERTISED, _KUBE_VIP}:
-            kind = f"{version_of(promised.family)} route of protocol {promised.protocol}"
+            kind = f"{address_family_name(promised.family)} route of protocol {promised.protocol}"
             words = f"no {kind} {'to another node ' if own[key] else ''}is left"
             yield replace(promised, count=before), words, promised.family in families
 
 
-def _lost_peers(case: Case, now: Iterable[NodeRoute]) -> Iterator[tuple[RemoteRoutes, str, bool]]:
-    """Yield the devices over which no route to another node is left, for `_judge_none_left`."""
+def _lost_peer_routes(
+    case: ComparisonContext, now: Iterable[NodeRoute]
+) -> Iterator[tuple[RemoteRoutes, str, bool]]:
+    """Yield the devices over which no route to another node is left."""
     served = {(route.link, route.family) for route in now}
     promised = Counter(
         (route.link, route.family)
@@ -236,11 +248,11 @@ def _lost_peers(case: Case, now: Iterable[NodeRoute]) -> Iterator[tuple[RemoteRo
     for (link, family), count in promised.items():
         if (link, family) not in served:
             routes_of = RemoteRoutes(family=family, protocol=_BOOT, count=count)
-            yield routes_of, f"no {version_of(family)} route over {link} is left", False
+            yield routes_of, f"no {address_family_name(family)} route over {link} is left", False
 
 
-def _judge_none_left(
-    case: Case, lost: Iterable[tuple[RemoteRoutes | Neighbours | Tunnels, str, bool]]
+def _judge_lost_peer_entries(
+    case: ComparisonContext, lost: Iterable[tuple[RemoteRoutes | Neighbours | Tunnels, str, bool]]
 ) -> tuple[list[Finding], list[str], list[str]]:
     """Return failures, notes and undecided sentences for routes or neighbours of other nodes.
 
@@ -255,7 +267,7 @@ def _judge_none_left(
     failed, notes, undecided = [], [], []
     for promised, sentence, replaced in lost:
         words = f"{sentence}, {promised.count} before"
-        if is_named(promised, case.pinned):
+        if promise_matches(promised, case.pinned):
             failed.append(Finding(promised.subject, words))
         elif case.changed and replaced:
             notes.append(f"{words} ({CHANGED})")
@@ -268,21 +280,23 @@ def _judge_none_left(
     return failed, notes, undecided
 
 
-def rules(case: Case) -> Check:
+def check_rules(case: ComparisonContext) -> Check:
     """Check the node's policy routing rules, and those that name the pods present now."""
     now = case.now.rules
     if isinstance(now, Unknown):
-        return check_of(CheckName.RULES, undecided=[f"rules: {now.why}"])
-    lost, new = _differences(case.contract.rules, now)
-    excuse = _rule_excuses(case, now)
+        return make_check(CheckName.RULES, undecided=[f"rules: {now.why}"])
+    lost, new = _lost_and_new(case.contract.rules, now)
+    excuse = _make_rule_excuse_lookup(case, now)
     missing = [(rule, f"rule {rule} is gone", excuse(rule)) for rule in lost]
-    failed, notes = judge_missing(case, missing)
+    failed, notes = split_failures_and_notes(case, missing)
     notes += [f"new rule {rule}" for rule in without_ignored(case, new)]
-    uncovered, excused = pod_routing(case, case.contract.pod_rules, _pod_rules(case))
-    return check_of(CheckName.RULES, [*failed, *uncovered], [*notes, *excused])
+    uncovered, excused = judge_pod_routing(
+        case, case.contract.pod_rules, _comparable_pod_rules(case)
+    )
+    return make_check(CheckName.RULES, [*failed, *uncovered], [*notes, *excused])
 
 
-def _pod_rules(case: Case) -> tuple[PodRules, ...] | Unknown:
+def _comparable_pod_rules(case: ComparisonContext) -> tuple[PodRules, ...] | Unknown:
     """Return the rules of pods, without `from` rules where the contract promises `to` rules."""
     now = case.now.pod_rules
     if isinstance(now, Unknown):
@@ -291,19 +305,21 @@ def _pod_rules(case: Case) -> tuple[PodRules, ...] | Unknown:
     return tuple(r for r in now if r.way == TO or (r.pods, r.family) not in led)
 
 
-def _rule_excuses(case: Case, present: Iterable[NodeRule]) -> Callable[[NodeRule], str]:
+def _make_rule_excuse_lookup(
+    case: ComparisonContext, present: Iterable[NodeRule]
+) -> Callable[[NodeRule], str]:
     """Return a function that explains why a rule may be missing; "" if it must be present.
 
     A rule may disappear with its interface, with all routes of the table that it looks up, or with
     the subnet that it names.
     """
-    there = set(map(_bare, or_empty(case.now.routes)))
+    there = set(map(_without_attributes, or_empty(case.now.routes)))
     lasting, tables, subnets = set(), set(), set()
     for route in case.contract.routes:
         tables.add(route.table)
         if not is_link_excused(case, route.link):
             lasting.add(route.table)
-        if _bare(route) not in there and _leads_to_own_pods(case, route.link):
+        if _without_attributes(route) not in there and _leads_to_own_pods(case, route.link):
             subnets.add(route.destination)
     gone = tables - lasting
     elsewhere = {replace(rule, source="", more=()) for rule in present if rule.source}
@@ -311,7 +327,7 @@ def _rule_excuses(case: Case, present: Iterable[NodeRule]) -> Callable[[NodeRule
     def excuse(rule: NodeRule) -> str:
         if case.changed:
             return CHANGED
-        if rule.table in gone or any(is_link_excused(case, link) for link in links_of(rule)):
+        if rule.table in gone or any(is_link_excused(case, link) for link in links_in_rule(rule)):
             return ITS_LINK
         moved = rule.source in subnets and replace(rule, source="", more=()) in elsewhere
         return _NEW_SUBNET if moved else ""
@@ -319,7 +335,7 @@ def _rule_excuses(case: Case, present: Iterable[NodeRule]) -> Callable[[NodeRule
     return excuse
 
 
-def neighbours(case: Case) -> Check:
+def check_neighbours(case: ComparisonContext) -> Check:
     """Check that each overlay still has neighbour and tunnel entries for other nodes."""
     now, tunnels = case.now.neighbours, case.now.tunnels
     promises: tuple[Neighbours | Tunnels, ...]
@@ -327,7 +343,7 @@ def neighbours(case: Case) -> Check:
     for part in (now, tunnels):
         if isinstance(part, Unknown):
             undecided = [f"neighbours: {part.why}"] if promises else []
-            return check_of(CheckName.NEIGHBOURS, undecided=undecided)
+            return make_check(CheckName.NEIGHBOURS, undecided=undecided)
     links = {link.name for link in or_empty(case.now.links)}
     known = {one.subject for one in (*or_empty(now), *or_empty(tunnels))}
     lost = [
@@ -335,4 +351,4 @@ def neighbours(case: Case) -> Check:
         for one in promises
         if one.subject not in known
     ]
-    return check_of(CheckName.NEIGHBOURS, *_judge_none_left(case, lost))
+    return make_check(CheckName.NEIGHBOURS, *_judge_lost_peer_entries(case, lost))

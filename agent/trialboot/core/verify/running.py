@@ -14,10 +14,10 @@ from trialboot.core.verify.cni import (
     PROFILES,
     PROGRAM_REFUSED,
     PROGRAMS,
-    owner_of,
-    profiles_of,
+    detect_cni_profiles,
+    program_owner,
 )
-from trialboot.core.verify.contract import CniPromise, is_line_named
+from trialboot.core.verify.contract import CniPromise, line_matches
 from trialboot.core.verify.facts import (
     Agent,
     Cni,
@@ -32,9 +32,9 @@ from trialboot.core.verify.refusals import (
     QUIET_SECONDS,
     RefusalStreak,
     best_quotes,
-    kind_of,
+    refusal_kind,
 )
-from trialboot.core.verify.verdict import Check, CheckAnswer, Finding, check_of
+from trialboot.core.verify.verdict import Check, CheckAnswer, Finding, make_check
 
 _REFUSED: Final = regex(r"\bprog(?:ram)? '?(\w+)'?: ")
 """The program that a refusal names, as Cilium's loader and libbpf write it."""
@@ -45,7 +45,7 @@ LOOPING_SECONDS: Final = 120.0
 """An agent younger than this, with `RESTARTS_THAT_PROVE` restarts or more, is in a crash loop."""
 
 
-def is_ill(unit: Unit) -> bool:
+def is_unit_unhealthy(unit: Unit) -> bool:
     """Return whether a service does not run, or was restarted."""
     return unit.state is not UnitState.ACTIVE or unit.restarts > 0
 
@@ -58,7 +58,7 @@ def unit_check(units: tuple[Unit, ...] | Unknown, refusals: Sequence[str]) -> Ch
     only at the deadline. Refusals of a running service do not matter.
     """
     if isinstance(units, Unknown):
-        return check_of(CheckName.UNITS, undecided=[f"services: {units.why}"])
+        return make_check(CheckName.UNITS, undecided=[f"services: {units.why}"])
     down = [unit for unit in units if unit.state is not UnitState.ACTIVE]
     reasons = [f"{unit.name} is {unit.state}{_restart_suffix(unit.restarts)}" for unit in down]
     looping = any(unit.restarts >= RESTARTS_THAT_PROVE for unit in down)
@@ -76,10 +76,10 @@ def unit_check(units: tuple[Unit, ...] | Unknown, refusals: Sequence[str]) -> Ch
 def process_check(processes: tuple[Process, ...] | Unknown) -> Check:
     """Check that the processes named by the operator run, such as a CNI's agent in its pod."""
     if isinstance(processes, Unknown):
-        return check_of(CheckName.PROCESSES, undecided=[f"processes: {processes.why}"])
+        return make_check(CheckName.PROCESSES, undecided=[f"processes: {processes.why}"])
     missing = [f"no process {process.name} runs" for process in processes if not process.count]
     idle = "" if processes else "«verify.processes» names none"
-    return check_of(CheckName.PROCESSES, [Finding(line, line) for line in missing], idle=idle)
+    return make_check(CheckName.PROCESSES, [Finding(line, line) for line in missing], idle=idle)
 
 
 def agent_check(promise: CniPromise, cni: Cni, pin: tuple[str, ...] = ()) -> Check:
@@ -94,44 +94,50 @@ def agent_check(promise: CniPromise, cni: Cni, pin: tuple[str, ...] = ()) -> Che
     """
     if isinstance(cni.agents, Unknown):
         undecided = [f"CNI agents: {cni.agents.why}"] if promise.agents else []
-        return check_of(CheckName.AGENTS, undecided=undecided, idle=_none_known(promise.agents))
-    replaced = _is_replaced(promise, cni)
+        return make_check(
+            CheckName.AGENTS, undecided=undecided, idle=_why_agent_check_idle(promise.agents)
+        )
+    replaced = _is_other_cni_configured(promise, cni)
     failed, unsettled, notes, proven = [], [], [], False
     for name in promise.agents:
         subject = f"agent: {name}"
         processes = [agent for agent in cni.agents if agent.name == name]
-        trouble = _trouble(name, processes, _restarts(processes))
+        trouble = _why_agent_unhealthy(name, processes, _max_restarts(processes))
         ongoing = [] if replaced else _ongoing_refusals(promise, processes)
-        reasons, is_proven = _refusal_failure(promise, name, processes, trouble, ongoing)
+        reasons, is_proven = _judge_refusals(promise, name, processes, trouble, ongoing)
         if reasons:
             proven = proven or is_proven
             failed += [Finding(subject, reason) for reason in reasons]
             continue
         recent = best_quotes(one.quote for one in ongoing)
         unsettled += [f"the kernel has just refused {name}: {line}" for line in recent]
-        if trouble and replaced and not is_line_named(subject, pin):
+        if trouble and replaced and not line_matches(subject, pin):
             notes.append(f"{trouble} (another CNI is configured now)")
         elif trouble:
             failed.append(Finding(subject, trouble))
         elif max((agent.age for agent in processes), default=STEADY_SECONDS) < STEADY_SECONDS:
             unsettled.append(f"{name} has just started")
-        notes += [f"{name} once said: {line}" for line in _quotes(processes) if line not in recent]
+        notes += [
+            f"{name} once said: {line}"
+            for line in _refusal_quotes(processes)
+            if line not in recent
+        ]
     up = {f"agent: {agent.name}" for agent in cni.agents if agent.age > 0}
     may_recover = bool(failed or unsettled) and all(finding.subject in up for finding in failed)
-    idle = _none_known(promise.agents)
-    check = check_of(CheckName.AGENTS, failed, notes, unsettled, conclusive=proven, idle=idle)
+    idle = _why_agent_check_idle(promise.agents)
+    check = make_check(CheckName.AGENTS, failed, notes, unsettled, conclusive=proven, idle=idle)
     return replace(check, may_recover=may_recover)
 
 
-def _restarts(processes: Sequence[Agent]) -> int:
+def _max_restarts(processes: Sequence[Agent]) -> int:
     return max((agent.restarts or 0 for agent in processes), default=0)
 
 
-def _quotes(processes: Sequence[Agent]) -> list[str]:
+def _refusal_quotes(processes: Sequence[Agent]) -> list[str]:
     return [line for agent in processes for line in agent.refusals]
 
 
-def _refusal_failure(
+def _judge_refusals(
     promise: CniPromise,
     name: str,
     processes: Sequence[Agent],
@@ -139,16 +145,16 @@ def _refusal_failure(
     ongoing: Sequence[RefusalStreak],
 ) -> tuple[list[str], bool]:
     """Return the reasons why refusals make an agent fail, and whether they are conclusive."""
-    quotes = _quotes(processes)
-    if trouble and quotes and _restarts(processes) >= RESTARTS_THAT_PROVE:
-        harmless = {"", *_usual_refusals(promise, name)}
+    quotes = _refusal_quotes(processes)
+    if trouble and quotes and _max_restarts(processes) >= RESTARTS_THAT_PROVE:
+        harmless = {"", *_baseline_refusal_kinds(promise, name)}
         reasons = [trouble, *(f"the kernel refused {name}: {line}" for line in quotes)]
-        return reasons, any(kind_of(line) not in harmless for line in quotes)
+        return reasons, any(refusal_kind(line) not in harmless for line in quotes)
     lasting = best_quotes(one.quote for one in ongoing if one.lasted >= LASTING_SECONDS)
     return [f"the kernel keeps refusing {name}: {line}" for line in lasting], True
 
 
-def _usual_refusals(promise: CniPromise, name: str) -> set[str]:
+def _baseline_refusal_kinds(promise: CniPromise, name: str) -> set[str]:
     """Return the kinds of refusal that an agent logged on the last sound boot, too."""
     return {kind for agent, kind in promise.refusals or () if agent == name}
 
@@ -165,7 +171,7 @@ def _ongoing_refusals(promise: CniPromise, processes: Sequence[Agent]) -> list[R
         for agent in processes
         for streak in agent.streaks
         if streak.ago <= QUIET_SECONDS
-        and streak.kind not in _usual_refusals(promise, agent.name)
+        and streak.kind not in _baseline_refusal_kinds(promise, agent.name)
         and not _has_new_image(promise, agent)
     ]
 
@@ -176,11 +182,11 @@ def _has_new_image(promise: CniPromise, agent: Agent) -> bool:
     return bool(before and agent.image) and agent.image.rpartition("@")[2] not in before
 
 
-def _none_known(agents: Sequence[object]) -> str:
+def _why_agent_check_idle(agents: Sequence[object]) -> str:
     return "" if agents else "no agent of a CNI is known here"
 
 
-def refusals_of_missing(checks: Sequence[Check], cni: Cni) -> tuple[str, ...]:
+def refusals_of_missing_programs(checks: Sequence[Check], cni: Cni) -> tuple[str, ...]:
     """Return the kernel's refusals, from the agents' logs, of CNI programs that are missing.
 
     An agent may stay up although its programs are refused. A line that names only programs that
@@ -193,11 +199,14 @@ def refusals_of_missing(checks: Sequence[Check], cni: Cni) -> tuple[str, ...]:
         for agent in or_empty(cni.agents)
         for line in agent.refusals
         if PROGRAM_REFUSED.search(line)
-        and (_names_any(line, missing) or _explains(line, _own_programs(agent.name, missing)))
+        and (
+            _mentions_any_program(line, missing)
+            or _may_explain_missing(line, _programs_owned_by_agent(agent.name, missing))
+        )
     )
 
 
-def unquoted_refusals(cni: Cni, reasons: Sequence[str]) -> tuple[str, ...]:
+def unreported_refusals(cni: Cni, reasons: Sequence[str]) -> tuple[str, ...]:
     """Return the agents' refusals that no reason quotes. One that has ended may still explain."""
     logged = (
         f"{agent.name} logged: {line}"
@@ -208,18 +217,18 @@ def unquoted_refusals(cni: Cni, reasons: Sequence[str]) -> tuple[str, ...]:
     return tuple(dict.fromkeys(logged))
 
 
-def _own_programs(agent: str, programs: Iterable[str]) -> set[str]:
+def _programs_owned_by_agent(agent: str, programs: Iterable[str]) -> set[str]:
     own = {profile.name for profile in PROFILES if agent in profile.agents}
-    return {program for program in programs if owner_of(program) in own}
+    return {program for program in programs if program_owner(program) in own}
 
 
-def _names_any(line: str, missing: set[str]) -> bool:
+def _mentions_any_program(line: str, missing: set[str]) -> bool:
     """Return whether a refusal names one of these programs, whichever CNI they belong to."""
     refused = {name[:KERNEL_KEEPS] for name in _REFUSED.findall(line)}
     return any(program[:KERNEL_KEEPS] in refused for program in missing)
 
 
-def _explains(line: str, missing: set[str]) -> bool:
+def _may_explain_missing(line: str, missing: set[str]) -> bool:
     """Return whether a refusal may be why these programs are missing.
 
     The kernel truncates names, whereas the log has them in full.
@@ -230,23 +239,23 @@ def _explains(line: str, missing: set[str]) -> bool:
     )
 
 
-def first_agents_check(cni: Cni) -> Check:
+def check_agents_without_contract(cni: Cni) -> Check:
     """Check that the CNI has started at all, on a trial without a contract.
 
     A default route appears early, so the check also waits for an agent of the configured CNI, if
     that CNI is known.
     """
     configured, agents = cni.configuration, cni.agents
-    idle = _none_known(or_empty(agents))
+    idle = _why_agent_check_idle(or_empty(agents))
     if not isinstance(configured, CniConfiguration) or isinstance(agents, Unknown):
-        return check_of(CheckName.AGENTS, idle=idle)
+        return make_check(CheckName.AGENTS, idle=idle)
     names = {agent.name for agent in agents}
     missing = [
         f"no agent of {profile.name} runs yet, and nothing was learned before"
-        for profile in profiles_of(configured.plugins)
+        for profile in detect_cni_profiles(configured.plugins)
         if profile.agents and not names & {*profile.agents, *HOLDERS}
     ]
-    return check_of(CheckName.AGENTS, undecided=missing, waits=True, idle=idle)
+    return make_check(CheckName.AGENTS, undecided=missing, waits=True, idle=idle)
 
 
 def _restart_suffix(restarts: int, what: str = "") -> str:
@@ -255,7 +264,7 @@ def _restart_suffix(restarts: int, what: str = "") -> str:
     return f", {what}restarted {times} in this boot" if restarts else ""
 
 
-def _trouble(name: str, processes: Sequence[Agent], restarts: int) -> str:
+def _why_agent_unhealthy(name: str, processes: Sequence[Agent], restarts: int) -> str:
     """Return what is wrong with an agent that does not run or stay up; empty for a healthy one."""
     ages = [agent.age for agent in processes if agent.age > 0]
     often = _restart_suffix(restarts, "its container was ")
@@ -266,7 +275,7 @@ def _trouble(name: str, processes: Sequence[Agent], restarts: int) -> str:
     return ""
 
 
-def _is_replaced(promise: CniPromise, cni: Cni) -> bool:
+def _is_other_cni_configured(promise: CniPromise, cni: Cni) -> bool:
     """Return whether another CNI is configured. The first plugin decides; the rest are chained."""
     now = cni.configuration
     return (

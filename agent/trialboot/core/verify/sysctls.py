@@ -20,7 +20,7 @@ def promised_sysctls(
     """
     values: dict[str, set[str]] = {}
     for sysctl in sysctls:
-        head, middle, tail = _interface_in(sysctl.name)
+        head, middle, tail = _split_at_interface(sysctl.name)
         link = middle.replace("/", ".")
         if link not in young:
             values.setdefault(f"{head}{class_of(link) or middle}{tail}", set()).add(sysctl.value)
@@ -30,7 +30,7 @@ def promised_sysctls(
     )
 
 
-def newly_strict(
+def links_with_newly_strict_filter(
     before: Iterable[PromisedSysctl], now: Iterable[PromisedSysctl], links: Iterable[str]
 ) -> tuple[str, ...]:
     """Return the `links` whose reverse path filter has become strict.
@@ -48,7 +48,7 @@ def newly_strict(
     return tuple(x for x in written if filter_on(was, x) != _STRICT == filter_on(is_, x))
 
 
-def _interface_in(name: str) -> tuple[str, str, str]:
+def _split_at_interface(name: str) -> tuple[str, str, str]:
     """Split `net.ipv4.conf.eth0.rp_filter` around its interface; sysctl(8) has `/` for a dot."""
     words = name.split(".")
     if len(words) != 5 or words[2] != "conf":  # noqa: PLR2004  net.FAMILY.conf.LINK.KEY
@@ -56,8 +56,8 @@ def _interface_in(name: str) -> tuple[str, str, str]:
     return ".".join(words[:3]) + ".", words[3], f".{words[4]}"
 
 
-def renamed(name: str, names: Mapping[str, str]) -> str:
+def rename_sysctl_interface(name: str, names: Mapping[str, str]) -> str:
     """Return a sysctl's name after its interface was renamed."""
-    head, middle, tail = _interface_in(name)
+    head, middle, tail = _split_at_interface(name)
     link = middle.replace("/", ".")
     return f"{head}{names.get(link, link).replace('.', '/')}{tail}" if middle else name

@@ -30,7 +30,7 @@ class Check:
     """One question about the booted system, with its answer and the reasons for it.
 
     While a boot is watched, a check passes if nothing counts against the boot. At the end,
-    `with_true_answers` uses `idle` and `untried` to decide whether the check really passed.
+    `mark_untested_checks` uses `idle` and `untried` to decide whether the check really passed.
     """
 
     STORED_KEYS: ClassVar[dict[str, str]] = {"conclusive": "proof", "may_recover": "mends"}
@@ -66,7 +66,7 @@ def is_idle(check: Check) -> bool:
     return check.answer is CheckAnswer.NO_VERDICT and not check.reasons
 
 
-def broken_by(checks: Iterable[Check]) -> set[str]:
+def broken_subjects(checks: Iterable[Check]) -> set[str]:
     """Return the subjects of the broken promises; for a check outside the contract, its name."""
     failed = [check for check in checks if check.answer is CheckAnswer.FAIL]
     return {subject for check in failed for subject in check.broken or (check.name,)}
@@ -79,7 +79,7 @@ class Finding(NamedTuple):
     words: str
 
 
-def check_of(
+def make_check(
     name: CheckName,
     failed: Sequence[Finding] = (),
     notes: Sequence[str] = (),
@@ -97,7 +97,10 @@ def check_of(
     return Check(
         name=name,
         answer=answer,
-        reasons=(*first_reasons([one.words for one in failed], f"the check «{name}»"), *undecided),
+        reasons=(
+            *truncate_reasons([one.words for one in failed], f"the check «{name}»"),
+            *undecided,
+        ),
         notes=tuple(notes),
         broken=tuple(finding.subject for finding in failed),
         state=state,
@@ -107,7 +110,7 @@ def check_of(
     )
 
 
-def first_reasons(words: Sequence[str], of: str) -> tuple[str, ...]:
+def truncate_reasons(words: Sequence[str], of: str) -> tuple[str, ...]:
     """Return the first `MAX_REASONS` sentences, and how many more there are."""
     left = len(words) - MAX_REASONS
     more = [f"... and {left} more of {of}"] if left > 0 else []

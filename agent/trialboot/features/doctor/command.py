@@ -7,8 +7,8 @@ from trialboot.config import (
 from trialboot.core.facts import Unknown
 from trialboot.core.protection import is_below
 from trialboot.features.doctor import settings
-from trialboot.features.doctor.examination import examine
-from trialboot.features.doctor.rules.diagnosis import Diagnosis, against_arming, diagnose
+from trialboot.features.doctor.examination import read_host_facts
+from trialboot.features.doctor.rules.diagnosis import Diagnosis, arming_obstacles, diagnose
 from trialboot.features.doctor.screen import doctor_screen, json_of
 from trialboot.host.door import Host
 from trialboot.writers import dropins
@@ -25,10 +25,10 @@ def doctor(
 ) -> int:
     """Print which failures this host survives, and what can be improved; or improve one thing."""
     if to_set:
-        return settings.write(host, dropins.DoctorSetting(to_set))
+        return settings.apply_setting(host, dropins.DoctorSetting(to_set))
     if to_unset:
-        return settings.remove(host, dropins.DoctorSetting(to_unset))
-    diagnosis = diagnose(examine(host))
+        return settings.remove_setting(host, dropins.DoctorSetting(to_unset))
+    diagnosis = diagnose(read_host_facts(host))
     if as_json:
         print_json(json_of(diagnosis))
     else:
@@ -41,4 +41,4 @@ def _exit_code(host: Host, diagnosis: Diagnosis) -> int:
     if isinstance(diagnosis.level, Unknown):
         return 2
     least = read_config(host).boot.least_protection
-    return int(bool(against_arming(diagnosis)) or is_below(diagnosis.level, least.level))
+    return int(bool(arming_obstacles(diagnosis)) or is_below(diagnosis.level, least.level))

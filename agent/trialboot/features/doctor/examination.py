@@ -13,34 +13,34 @@ from trialboot.core.gate.board import Membership
 from trialboot.core.loaders.menu import GRUB, SYSTEMD_BOOT, Menu, MenuEntry, wanted_entry
 from trialboot.core.protection import Protection
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Decision, Trial, default_of
+from trialboot.core.trial.values import Decision, Trial, pinned_boot_set
 from trialboot.features.doctor import grubby, safeguards
-from trialboot.features.doctor.kernel_updates import read_kernels
+from trialboot.features.doctor.kernel_updates import read_kernel_packages
 from trialboot.features.doctor.rules.facts import (
-    Examined,
-    Kept,
+    BoardStatus,
+    DiskSpace,
+    DoctorFacts,
+    KnownGoodFacts,
     LastDrill,
-    Room,
-    SeenBoard,
-    Watchdogs,
+    WatchdogFacts,
 )
-from trialboot.features.fleet.board_client import has_policies, read_board
+from trialboot.features.fleet.board_client import read_board, supports_admission_policies
 from trialboot.features.install import local_files
-from trialboot.features.install.command import this_environment
+from trialboot.features.install.command import current_python_environment
 from trialboot.features.load_test import load_test
-from trialboot.features.load_test.rules.result import LoadTest, Manifest, untried_objects
+from trialboot.features.load_test.rules.result import LoadTest, Manifest, describe_untried_objects
 from trialboot.features.rehearsal.last_result import has_qemu
 from trialboot.host.door import Host
 from trialboot.loaders import safety_facts
-from trialboot.loaders.choice import loader_of
+from trialboot.loaders.choice import loader_for_menu
 from trialboot.loaders.entries import check_bootable
 from trialboot.loaders.firmware_order import read_boot_order
-from trialboot.loaders.found_disks import read_twin
+from trialboot.loaders.found_disks import find_device_with_same_uuid
 from trialboot.loaders.interface import Loader
-from trialboot.loaders.menu_files import host_path, main_initrd, read_instead, read_menu
-from trialboot.nextboot.contract import read_why_no_trial
+from trialboot.loaders.menu_files import main_initrd, read_menu, read_menu_diversion, to_host_path
+from trialboot.nextboot.contract import read_contract_obstacle
 from trialboot.nextboot.outlook import read_outlook_now
-from trialboot.readers.crashes import read_keepers
+from trialboot.readers.crashes import read_crash_capture_support
 from trialboot.writers import apt_protection, dropins, store
 from trialboot.writers.dropins import DoctorSetting
 
@@ -50,72 +50,78 @@ _BOARD_SECONDS: Final = 3.0
 """The timeout of each wait for the API server: a person is waiting."""
 
 
-def examine(host: Host) -> Examined:
+def read_host_facts(host: Host) -> DoctorFacts:
     """Read all facts that decide which failures of a trial this host undoes."""
     menu = read_menu(host)
-    loader = loader_of(host, menu)
-    config = _guarded(lambda: read_config(host))
+    loader = loader_for_menu(host, menu)
+    config = _read_or_unknown(lambda: read_config(host))
     decision = store.read_decision(host)  # an unreadable record is left in place
     known = decision.trial if isinstance(decision, Decision) else Trial()
-    outlook = _guarded(lambda: read_outlook_now(host, known))
-    wanted = _wanted(host, menu)
+    outlook = _read_or_unknown(lambda: read_outlook_now(host, known))
+    wanted = _bootable_wanted_entry(host, menu)
     controlled = "" if isinstance(menu, Unknown) or isinstance(loader, Unknown) else menu.loader
     reads_grub_cfg = controlled not in {"", SYSTEMD_BOOT}
     now, last = host.now().timestamp(), known.drilled
     settings = Config() if isinstance(config, Unknown) else config
-    api = _api(host, config)
+    api = _create_api_client(host, config)
     is_rpm = safeguards.uses_rpm(host)
-    return Examined(
+    return DoctorFacts(
         as_root=os.geteuid() == 0,
         is_armed=is_armed(host) is True,
         least=settings.boot.least_protection.level,
         is_node=api is not None,
         architecture=host.architecture,
         has_units=any(host.exists(f"{folder}/trialbootd.service") for folder in _UNITS),
-        is_current=_guarded(lambda: local_files.is_current(host, this_environment())),
+        is_current=_read_or_unknown(
+            lambda: local_files.is_installed_by_this_build(host, current_python_environment())
+        ),
         invalid=_why_unknown(config),
         menu=menu,
-        instead=read_instead(host) if isinstance(menu, Unknown) else None,
+        instead=read_menu_diversion(host) if isinstance(menu, Unknown) else None,
         order=read_boot_order(host) if reads_grub_cfg else None,
-        twin=read_twin(host) if reads_grub_cfg else "",
+        twin=find_device_with_same_uuid(host) if reads_grub_cfg else "",
         uncontrolled=_why_unknown(loader),
-        protection=_protection(menu, loader),
-        kept=decision if isinstance(decision, Unknown) else _kept(known, outlook),
+        protection=_read_protection(menu, loader),
+        kept=decision if isinstance(decision, Unknown) else _known_good_facts(known, outlook),
         unread_running=_why_unknown(outlook if isinstance(outlook, Unknown) else outlook.running),
         provisional="" if isinstance(outlook, Unknown) else outlook.provisional,
         unread_wanted=_why_unknown(outlook if isinstance(outlook, Unknown) else outlook.wanted),
-        running=_guarded(lambda: host.read_text("/proc/cmdline").strip()),
+        running=_read_or_unknown(lambda: host.read_text("/proc/cmdline").strip()),
         following=wanted if isinstance(wanted, Unknown) else wanted.arguments,
-        watchdogs=_watchdogs(host, wanted),
+        watchdogs=_read_watchdogs(host, wanted),
         grub=safeguards.read_grub_files(host) if controlled == GRUB else None,
-        lockups=safeguards.read_lockups(host),
-        boot=_room_in_boot(host, wanted),
-        root=safeguards.read_room(host, store.STATE),
-        rescue=safeguards.read_rescue(host),
-        gate=safeguards.has_gate(host),
-        autoremove=safeguards.read_kept_by_apt(host, apt_protection.FOLDER, apt_protection.FILE),
+        lockups=safeguards.read_lockup_sysctls(host),
+        boot=_read_free_space_in_boot(host, wanted),
+        root=safeguards.read_free_space(host, store.STATE),
+        rescue=safeguards.find_missing_rescue_links(host),
+        gate=safeguards.is_boot_check_enabled(host),
+        autoremove=safeguards.read_apt_protected_release(
+            host, apt_protection.FOLDER, apt_protection.FILE
+        ),
         secure_boot=safeguards.read_secure_boot(host),
-        kexec=safeguards.read_kexec(host),
+        kexec=safeguards.read_kexec_bypass_reasons(host),
         rpm=is_rpm,
         has_grubby=grubby.is_installed(host),
         has_dracut=host.exists("/usr/bin/dracut"),
-        kernels=read_kernels(host, is_rpm=is_rpm),
-        disabled=safeguards.read_disabled(host),
+        kernels=read_kernel_packages(host, is_rpm=is_rpm),
+        disabled=safeguards.find_disabled_units(host),
         metrics=safeguards.read_metrics_socket(host),
-        daemon=_why_unknown(_guarded(lambda: host.call(*MANAGER, "Status"))),
-        state_age=_guarded(lambda: max(0.0, now - host.path(store.STATE_FILE).stat().st_mtime)),
-        board=_board(host, api) if api and not settings.fleet.lock else None,
+        daemon=_why_unknown(_read_or_unknown(lambda: host.call(*MANAGER, "Status"))),
+        state_age=_read_or_unknown(
+            lambda: max(0.0, now - host.path(store.STATE_FILE).stat().st_mtime)
+        ),
+        board=_read_board_status(host, api) if api and not settings.fleet.lock else None,
         rehearses=(
             None if isinstance(config, Unknown) or not config.rehearsal.enabled else has_qemu(host)
         ),
-        untried=_untried(host),
+        untried=_describe_untried_programs(host),
         drill=LastDrill(at=last.at, survived=last.survived, text=last.text) if last else None,
-        keepers=read_keepers(host),
-        no_trial=read_why_no_trial(host) if os.geteuid() == 0 else None,
+        keepers=read_crash_capture_support(host),
+        no_trial=read_contract_obstacle(host) if os.geteuid() == 0 else None,
     )
 
 
-def _guarded(read: Callable[[], _T]) -> _T | Unknown:
+def _read_or_unknown(read: Callable[[], _T]) -> _T | Unknown:
     try:
         return read()
     except TrialbootError as error:
@@ -128,24 +134,24 @@ def _why_unknown(fact: object) -> str:
     return fact.why if isinstance(fact, Unknown) else ""
 
 
-def _untried(host: Host) -> str:
+def _describe_untried_programs(host: Host) -> str:
     """Return which compiled programs of the CNI could not be tried, by the last load test."""
     manifest = load_test.MANIFEST.load(host)
     test = load_test.RESULT.load(host)
     if not isinstance(manifest, Manifest) or not isinstance(test, LoadTest):
         return ""
-    return untried_objects(manifest, test, test.boot)
+    return describe_untried_objects(manifest, test, test.boot)
 
 
-def _protection(menu: Menu | Unknown, loader: Loader | Unknown) -> Protection | Unknown:
+def _read_protection(menu: Menu | Unknown, loader: Loader | Unknown) -> Protection | Unknown:
     if isinstance(menu, Unknown):
         return menu
     if isinstance(loader, Unknown):
         return loader
-    return _guarded(lambda: loader.protection(menu))
+    return _read_or_unknown(lambda: loader.protection(menu))
 
 
-def _wanted(host: Host, menu: Menu | Unknown) -> MenuEntry | Unknown:
+def _bootable_wanted_entry(host: Host, menu: Menu | Unknown) -> MenuEntry | Unknown:
     """Return the entry that the host itself boots next, if its files are there."""
     if isinstance(menu, Unknown):
         return Unknown("the boot menu is not understood")
@@ -159,11 +165,11 @@ def _wanted(host: Host, menu: Menu | Unknown) -> MenuEntry | Unknown:
     return wanted.entry
 
 
-def _kept(trial: Trial, outlook: Outlook | Unknown) -> Kept | None:
-    good = default_of(trial)
+def _known_good_facts(trial: Trial, outlook: Outlook | Unknown) -> KnownGoodFacts | None:
+    good = pinned_boot_set(trial)
     if good is None:
         return None
-    return Kept(
+    return KnownGoodFacts(
         fingerprint=good.fingerprint,
         release=good.release,
         pinned=trial.pinned,
@@ -172,38 +178,41 @@ def _kept(trial: Trial, outlook: Outlook | Unknown) -> Kept | None:
     )
 
 
-def _watchdogs(host: Host, wanted: MenuEntry | Unknown) -> Watchdogs:
-    return Watchdogs(
-        identities=safety_facts.watchdogs(host),
-        runtime=safety_facts.watchdog_seconds(host),
-        reboot=safety_facts.watchdog_seconds(host, "RebootWatchdogUSec"),
-        early=_is_armed_early(host, wanted),
-        asked_early=_guarded(lambda: host.exists(safety_facts.WATCHDOG_IN_INITRD)) is True,
-        asked_runtime=_guarded(lambda: dropins.is_set(host, DoctorSetting.WATCHDOG)) is True,
+def _read_watchdogs(host: Host, wanted: MenuEntry | Unknown) -> WatchdogFacts:
+    return WatchdogFacts(
+        identities=safety_facts.read_watchdog_identities(host),
+        runtime=safety_facts.read_watchdog_timeout(host),
+        reboot=safety_facts.read_watchdog_timeout(host, "RebootWatchdogUSec"),
+        early=_is_watchdog_armed_in_initrd(host, wanted),
+        asked_early=_read_or_unknown(lambda: host.exists(safety_facts.WATCHDOG_IN_INITRD)) is True,
+        asked_runtime=_read_or_unknown(lambda: dropins.is_set(host, DoctorSetting.WATCHDOG))
+        is True,
     )
 
 
-def _is_armed_early(host: Host, wanted: MenuEntry | Unknown) -> bool | Unknown:
+def _is_watchdog_armed_in_initrd(host: Host, wanted: MenuEntry | Unknown) -> bool | Unknown:
     if isinstance(wanted, Unknown):
         return wanted
     place = main_initrd(host, wanted)
-    return place if isinstance(place, Unknown) else safety_facts.early_watchdog(host, place)
+    return (
+        place if isinstance(place, Unknown) else safety_facts.initrd_starts_watchdog(host, place)
+    )
 
 
-def _room_in_boot(host: Host, wanted: MenuEntry | Unknown) -> Room | Unknown:
+def _read_free_space_in_boot(host: Host, wanted: MenuEntry | Unknown) -> DiskSpace | Unknown:
     """Read the free space in /boot. Another boot set needs as much as the wanted one."""
     if isinstance(wanted, Unknown):
         return wanted
     needed = 0
     for file in (wanted.kernel, *wanted.initrds):
-        place = host_path(host, file)
+        place = to_host_path(host, file)
         if isinstance(place, Unknown):
             return place
         needed += host.path(place).stat().st_size
-    return safeguards.read_room(host, "/boot", needed)
+    return safeguards.read_free_space(host, "/boot", needed)
 
 
-def _api(host: Host, config: Config | Unknown) -> Api | None:
+def _create_api_client(host: Host, config: Config | Unknown) -> Api | None:
     """Return a client that has not connected yet; None if this host is no node of a cluster."""
     if isinstance(config, Unknown) or not config.node.enabled:
         return None
@@ -213,22 +222,22 @@ def _api(host: Host, config: Config | Unknown) -> Api | None:
         return None
 
 
-def _board(host: Host, api: Api) -> SeenBoard | Unknown:
+def _read_board_status(host: Host, api: Api) -> BoardStatus | Unknown:
     """Read the rollout board now. A failure means what it would mean to the fleet's worker."""
     try:
         with api:
             board = read_board(api)
             if board is None:
-                return SeenBoard(seen=False)
-            policies = _guarded(lambda: has_policies(api))
+                return BoardStatus(seen=False)
+            policies = _read_or_unknown(lambda: supports_admission_policies(api))
     except TrialbootError as error:
         membership = store.MEMBERSHIP.load(host)
         if isinstance(membership, Membership) and membership.seen:
-            return SeenBoard(seen=True, trouble=str(error))
+            return BoardStatus(seen=True, trouble=str(error))
         # Without the manifest, nodes also lack the right to read the board.
         is_missing = isinstance(error, RefusedError) and not isinstance(membership, Unknown)
-        return SeenBoard(seen=False) if is_missing else Unknown(str(error))
-    return SeenBoard(
+        return BoardStatus(seen=False) if is_missing else Unknown(str(error))
+    return BoardStatus(
         seen=True,
         has_policies=None if isinstance(policies, Unknown) else policies,
         mistakes=board.unread,

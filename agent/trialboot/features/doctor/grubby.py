@@ -12,7 +12,7 @@ from typing import Final
 from trialboot.core.errors import HostError
 from trialboot.core.regex import regex
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as, write_durably
+from trialboot.host.files import reraise_oserror_as, write_durably
 
 _PROGRAMS: Final = ("/usr/sbin/grubby", "/usr/bin/grubby")
 _LINES: Final = {
@@ -34,26 +34,28 @@ def add_argument(host: Host, argument: str, kernels: Iterable[str]) -> None:
     """Add an argument for these kernel files, and for later kernels. Raises `HostError`."""
     for kernel in kernels:
         host.run(("grubby", f"--update-kernel={kernel}", f"--args={argument}"))
-    _edit_files(host, lambda line: f"{_without(line, argument)} {argument}".lstrip())
+    _edit_cmdline_files(
+        host, lambda line: f"{_without_argument(line, argument)} {argument}".lstrip()
+    )
 
 
 def remove_argument(host: Host, argument: str, kernels: Iterable[str]) -> None:
     """Remove an argument that has exactly this value. Raises `HostError`."""
-    _edit_files(host, lambda line: _without(line, argument))
+    _edit_cmdline_files(host, lambda line: _without_argument(line, argument))
     for kernel in kernels:
         host.run(("grubby", f"--update-kernel={kernel}", f"--remove-args={argument}"))
 
 
-def _without(line: str, argument: str) -> str:
+def _without_argument(line: str, argument: str) -> str:
     return re.sub(rf"(?:^|\s){re.escape(argument)}(?!\S)", "", line)
 
 
-def _edit_files(host: Host, edit: Callable[[str], str]) -> None:
+def _edit_cmdline_files(host: Host, edit: Callable[[str], str]) -> None:
     """Change the last command line of each file that has one. Links and modes are preserved."""
     for name, pattern in _LINES.items():
         if not host.exists(name):
             continue
-        with errors_as(HostError, name):
+        with reraise_oserror_as(HostError, name):
             path = host.path(name).resolve()
             text = path.read_bytes().decode("utf-8", "surrogateescape")
             for found in [*pattern.finditer(text)][-1:]:

@@ -19,7 +19,7 @@ _MAIN: Final = regex(r"^\[main\]$(.*?)(?=^\[|\Z)", re.MULTILINE | re.DOTALL)
 _EXCLUDE: Final = regex(r"^exclude(?:pkgs)?[ \t]*=(.*)", re.MULTILINE)
 
 
-def read_kernels(host: Host, *, is_rpm: bool) -> AptKernels | DnfKernels | Unknown | None:
+def read_kernel_packages(host: Host, *, is_rpm: bool) -> AptKernels | DnfKernels | Unknown | None:
     """Read the kernel packages of dpkg, or the excludes of dnf; None on a host with neither."""
     path = _DNF_CONF if is_rpm else _STATUS
     if not host.exists(path):
@@ -29,10 +29,10 @@ def read_kernels(host: Host, *, is_rpm: bool) -> AptKernels | DnfKernels | Unkno
         running = "".join(host.read_text("/proc/version").split()[2:3])
     except HostError as error:
         return Unknown(str(error))
-    return parse_dnf_conf(text, running) if is_rpm else parse_status(text, running)
+    return parse_dnf_conf(text, running) if is_rpm else parse_dpkg_status(text, running)
 
 
-def parse_status(text: str, running: str) -> AptKernels:
+def parse_dpkg_status(text: str, running: str) -> AptKernels:
     """Return the kernel packages of dpkg's status file that are installed, or about to be."""
     installed, held = [], []
     for name, paragraph in _KERNEL.findall(text):

@@ -14,12 +14,12 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.regex import regex
 from trialboot.features.doctor.rules.cluster import METRICS_SOCKET
-from trialboot.features.doctor.rules.facts import GrubFiles, MetricsSocket, Room
+from trialboot.features.doctor.rules.facts import DiskSpace, GrubConfigFacts, MetricsSocket
 from trialboot.host import efi_variables
 from trialboot.host.door import Host
-from trialboot.host.systemd import is_systemd_here, unit_property
+from trialboot.host.systemd import is_booted_with_systemd, unit_property
 from trialboot.loaders.boot_files import GRUB_CFG
-from trialboot.loaders.one_shots.kexec import against_tools
+from trialboot.loaders.one_shots.kexec import why_kexec_tools_conflict
 
 OUR_SCRIPT: Final = "/etc/grub.d/09_trialboot"
 SETTINGS: Final = "/etc/default/grub.d"
@@ -47,14 +47,14 @@ _KEPT_BY_APT: Final = regex(r'"(?:\^linux-\.\*)?-(\S+?)(?:\(-\(un\)\?signed\)\?)
 """The pattern for the packages of a release, also as releases before 0.2.0 wrote it."""
 
 
-def read_grub_files(host: Host) -> GrubFiles | Unknown:
+def read_grub_files(host: Host) -> GrubConfigFacts | Unknown:
     """Read the parts of GRUB's configuration that can override ours."""
     try:
         text = host.read_text(GRUB_CFG)
-        return GrubFiles(
+        return GrubConfigFacts(
             script=os.access(host.path(OUR_SCRIPT), os.X_OK),
             before_ours=scripts_before_ours(text),
-            other_default=tuple(_later_defaults(host)),
+            other_default=tuple(_files_overriding_default(host)),
             waits=_WAITS.search(text) is not None,
             password=asks_for_password(text),
         )
@@ -83,7 +83,7 @@ def asks_for_password(text: str) -> bool:
     return any("--unrestricted" not in line for line in own)
 
 
-def _later_defaults(host: Host) -> Iterator[str]:
+def _files_overriding_default(host: Host) -> Iterator[str]:
     """Yield the files that are read after ours, in the shell's order, and set another default."""
     for path in sorted(host.path(SETTINGS).glob("*.cfg")):
         shown = f"{SETTINGS}/{path.name}"
@@ -91,13 +91,13 @@ def _later_defaults(host: Host) -> Iterator[str]:
             yield shown
 
 
-def read_lockups(host: Host) -> tuple[tuple[str, int], ...]:
+def read_lockup_sysctls(host: Host) -> tuple[tuple[str, int], ...]:
     """Read whether this kernel panics on lockups; a setting that it does not have is left out."""
-    texts = ((name, _text(host, f"/proc/sys/kernel/{name}")) for name in _LOCKUPS)
+    texts = ((name, _read_text_or_empty(host, f"/proc/sys/kernel/{name}")) for name in _LOCKUPS)
     return tuple((name, int(text)) for name, text in texts if text.isdecimal())
 
 
-def read_room(host: Host, path: str, needed: int = 0) -> Room | Unknown:
+def read_free_space(host: Host, path: str, needed: int = 0) -> DiskSpace | Unknown:
     """Read how many bytes root can still write at a path, which need not exist yet."""
     existing = host.path(path)
     while not existing.exists() and existing != host.root:
@@ -106,34 +106,36 @@ def read_room(host: Host, path: str, needed: int = 0) -> Room | Unknown:
         status = os.statvfs(existing)
     except OSError as error:
         return Unknown(f"{path}: {error.strerror}")
-    return Room(free=status.f_bfree * status.f_frsize, needed=needed)
+    return DiskSpace(free=status.f_bfree * status.f_frsize, needed=needed)
 
 
-def read_rescue(host: Host) -> tuple[str, ...]:
+def find_missing_rescue_links(host: Host) -> tuple[str, ...]:
     """Return the missing links among those that start our units in emergency and rescue mode."""
-    return tuple(link for link in _RESCUE if not _is_linked(host, link))
+    return tuple(link for link in _RESCUE if not _has_unit_link(host, link))
 
 
-def has_gate(host: Host) -> bool:
+def is_boot_check_enabled(host: Host) -> bool:
     """Return whether boot-complete.target waits for the verdict."""
-    return _is_linked(host, _GATE)
+    return _has_unit_link(host, _GATE)
 
 
-def read_disabled(host: Host) -> tuple[str, ...]:
+def find_disabled_units(host: Host) -> tuple[str, ...]:
     """Return our installed units that name a target to start them, but are not linked there."""
     files = (path for folder in _UNIT_FOLDERS for path in host.path(folder).glob("trialboot*"))
-    texts = ((path.name, _text(host, f"/{path.relative_to(host.root)}")) for path in files)
+    texts = (
+        (path.name, _read_text_or_empty(host, f"/{path.relative_to(host.root)}")) for path in files
+    )
     links = {
         name: f"{found[2]}.{'wants' if found[1] == 'WantedBy' else 'requires'}/{name}"
         for name, text in texts
         if (found := _INSTALL.search(text))
     }
-    return tuple(sorted(name for name, link in links.items() if not _is_linked(host, link)))
+    return tuple(sorted(name for name, link in links.items() if not _has_unit_link(host, link)))
 
 
 def read_metrics_socket(host: Host) -> MetricsSocket | Unknown | None:
     """Ask systemd about the metrics socket; None without systemd, or if it is masked or absent."""
-    if not is_systemd_here(host):
+    if not is_booted_with_systemd(host):
         return None
     read = partial(unit_property, host, METRICS_SOCKET)
     try:
@@ -148,13 +150,13 @@ def read_metrics_socket(host: Host) -> MetricsSocket | Unknown | None:
         return Unknown(str(error))
 
 
-def _is_linked(host: Host, link: str) -> bool:
+def _has_unit_link(host: Host, link: str) -> bool:
     paths = (host.path(f"{folder}/{link}") for folder in _UNIT_FOLDERS)
     # Links have absolute paths of the host: below another root their targets do not exist.
     return any(path.is_symlink() or path.exists() for path in paths)
 
 
-def read_kept_by_apt(host: Host, folder: str, file: str) -> str | Unknown | None:
+def read_apt_protected_release(host: Host, folder: str, file: str) -> str | Unknown | None:
     """Return the kernel release whose packages apt must keep; None on a host without apt."""
     if not host.exists(folder):
         return None
@@ -167,19 +169,19 @@ def read_kept_by_apt(host: Host, folder: str, file: str) -> str | Unknown | None
     return re.sub(r"\[(.)\]", r"\1", release[1]) if release else ""
 
 
-def read_kexec(host: Host) -> tuple[str, ...]:
+def read_kexec_bypass_reasons(host: Host) -> tuple[str, ...]:
     """Return the reasons why a reboot may skip the boot loader.
 
     The init script of kexec-tools starts a staged kernel instead of a reboot. Debian has since
     masked it; without the script systemd only does so if it is asked to.
     """
-    is_staged = _text(host, "/sys/kernel/kexec_loaded") == "1"
+    is_staged = _read_text_or_empty(host, "/sys/kernel/kexec_loaded") == "1"
     units = (host.path(f"{folder}/kexec.service") for folder in _UNIT_FOLDERS)
     is_masked = any(unit.is_symlink() and str(unit.readlink()) == os.devnull for unit in units)
     starts_staged = host.exists("/etc/init.d/kexec") and not is_masked
     reasons = (
         "a kernel is staged by kexec" if is_staged else "",
-        against_tools(host) if starts_staged else "",
+        why_kexec_tools_conflict(host) if starts_staged else "",
     )
     return tuple(filter(None, reasons))
 
@@ -203,7 +205,7 @@ def uses_rpm(host: Host) -> bool:
     return has_database and not host.exists("/var/lib/dpkg/status")
 
 
-def _text(host: Host, path: str) -> str:
+def _read_text_or_empty(host: Host, path: str) -> str:
     try:
         return host.read_text(path).strip()
     except HostError:  # this kernel or this host does not have the file

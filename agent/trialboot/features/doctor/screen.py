@@ -9,7 +9,7 @@ from trialboot.core.words import Level
 from trialboot.features.doctor.rules import recovery
 from trialboot.features.doctor.rules.diagnosis import Diagnosis
 from trialboot.features.doctor.rules.facts import DoctorRow, Severity, note
-from trialboot.features.doctor.rules.recovery import Recovers, recoveries
+from trialboot.features.doctor.rules.recovery import RecoveryAnswer, assess_recoveries
 from trialboot.report.layout import (
     Block,
     Cell,
@@ -23,11 +23,11 @@ from trialboot.report.layout import (
     warning,
 )
 
-_ANSWERS: Final[Mapping[Recovers, Cell]] = {
-    Recovers.YES: good("yes"),
-    Recovers.PARTLY: warning("partly"),
-    Recovers.NO: bad("NO"),
-    Recovers.UNKNOWN: warning("unknown"),
+_ANSWERS: Final[Mapping[RecoveryAnswer, Cell]] = {
+    RecoveryAnswer.YES: good("yes"),
+    RecoveryAnswer.PARTLY: warning("partly"),
+    RecoveryAnswer.NO: bad("NO"),
+    RecoveryAnswer.UNKNOWN: warning("unknown"),
 }
 _MARKS: Final[Mapping[Severity, Cell]] = {
     Severity.BLOCKS: bad("problem"),
@@ -59,30 +59,30 @@ def json_of(diagnosis: Diagnosis) -> dict[str, Any]:
 
 def doctor_screen(diagnosis: Diagnosis, *, verbose: bool = False) -> list[Block]:
     """Return the screen of `doctor`: may I arm, what this host survives, and what to type."""
-    headline, command = _answer(diagnosis)
-    body = _all_findings(diagnosis) if verbose else findings(diagnosis)
+    headline, command = _headline_and_next_command(diagnosis)
+    body = _verbose_finding_blocks(diagnosis) if verbose else finding_blocks(diagnosis)
     return [headline, "", *body, "", command]
 
 
-def _answer(diagnosis: Diagnosis) -> tuple[Headline, Block]:
+def _headline_and_next_command(diagnosis: Diagnosis) -> tuple[Headline, Block]:
     """Return whether this host can be armed, and the command to type next, if there is one."""
-    if not diagnosis.as_root and not diagnosis.blocking:
+    if not diagnosis.as_root and not diagnosis.blocking_rows:
         text = "only root can tell whether this host can be armed"
         return Headline(Tone.WARNING, "UNKNOWN", text), Command("sudo trialboot doctor")
-    obstacle, command = _obstacle(diagnosis)
+    obstacle, command = _arming_obstacle_and_command(diagnosis)
     if obstacle and diagnosis.is_armed:
         return Headline(Tone.BAD, "NEEDS YOU", f"this host is armed, but {obstacle}"), command
     if obstacle:
         return Headline(Tone.BAD, "NOT READY TO ARM", obstacle), command
     if diagnosis.is_armed:
         return armed_headline(diagnosis), ""
-    return _headline(diagnosis, "READY TO ARM"), Command("trialboot arm")
+    return _protection_headline(diagnosis, "READY TO ARM"), Command("trialboot arm")
 
 
-def _obstacle(diagnosis: Diagnosis) -> tuple[str, Block]:
+def _arming_obstacle_and_command(diagnosis: Diagnosis) -> tuple[str, Block]:
     """Return why `arm` would refuse, and the command that helps; empty if it would not."""
     level = diagnosis.level
-    if diagnosis.blocking:
+    if diagnosis.blocking_rows:
         return "a failed trial could not be undone", ""
     if isinstance(level, Unknown):
         return "it is not known whether a failed trial could be undone", ""
@@ -92,31 +92,33 @@ def _obstacle(diagnosis: Diagnosis) -> tuple[str, Block]:
         return "trialbootd does not answer", ""
     if is_below(level, diagnosis.least):
         text = f"protection {level} is below boot.least_protection «{diagnosis.least}»"
-        return text, accept_command(level)
+        return text, accept_protection_command(level)
     return "", ""
 
 
 def armed_headline(diagnosis: Diagnosis) -> Headline:
     """Return the first line for a host that is armed."""
-    return _headline(diagnosis, "ARMED")
+    return _protection_headline(diagnosis, "ARMED")
 
 
-def accept_command(level: Level) -> Command:
+def accept_protection_command(level: Level) -> Command:
     """Return the command that lowers `boot.least_protection` to a level."""
     return Command(f"trialboot arm --accept-protection {level}", "Or accept this level:")
 
 
-def _headline(diagnosis: Diagnosis, state: str) -> Headline:
+def _protection_headline(diagnosis: Diagnosis, state: str) -> Headline:
     """Return the first line for a host without an obstacle. It counts the warnings below it."""
     text = f"protection {diagnosis.level}"
-    if count := sum(r.is_warning or r.severity is Severity.LOWERS for r in _shown(diagnosis)):
-        return Headline(Tone.WARNING, state, f"{text}, with {_count(count, 'warning')}")
+    if count := sum(
+        r.is_warning or r.severity is Severity.LOWERS for r in _prominent_rows(diagnosis)
+    ):
+        return Headline(Tone.WARNING, state, f"{text}, with {_format_count(count, 'warning')}")
     return Headline(Tone.GOOD, state, text)
 
 
-def findings(diagnosis: Diagnosis) -> list[Block]:
+def finding_blocks(diagnosis: Diagnosis) -> list[Block]:
     """Return what the host recovers from, the rows that matter, and a count of the others."""
-    shown, can_recover = _shown(diagnosis), _can_recover(diagnosis)
+    shown, can_recover = _prominent_rows(diagnosis), _can_recover(diagnosis)
     rows = diagnosis.rows
     passed = sum(row.severity is Severity.FINE for row in rows)
     others = len(diagnosis.notes) + sum(
@@ -124,37 +126,43 @@ def findings(diagnosis: Diagnosis) -> list[Block]:
         for row in rows
         if row not in shown and not (can_recover and row.subject in recovery.SUBJECTS)
     )
-    counts = f"{_count(passed, 'check')} passed"
+    counts = f"{_format_count(passed, 'check')} passed"
     if others:
-        counts += f", {_count(others, 'hint' if can_recover else 'other finding')}"
+        counts += f", {_format_count(others, 'hint' if can_recover else 'other finding')}"
     return [
         _recovery_table(diagnosis, with_steps=True),
         "",
-        _row_table(shown),
+        _findings_table(shown),
         "",
         faint(f"{counts}: «trialboot doctor --verbose»"),
     ]
 
 
-def _all_findings(diagnosis: Diagnosis) -> list[Block]:
-    return [_recovery_table(diagnosis, with_steps=False), "", _row_table(_rows(diagnosis))]
+def _verbose_finding_blocks(diagnosis: Diagnosis) -> list[Block]:
+    return [
+        _recovery_table(diagnosis, with_steps=False),
+        "",
+        _findings_table(_all_rows_worst_first(diagnosis)),
+    ]
 
 
-def _rows(diagnosis: Diagnosis) -> list[DoctorRow]:
+def _all_rows_worst_first(diagnosis: Diagnosis) -> list[DoctorRow]:
     """Return all rows, the worst first, with the boot loader's notes among the hints."""
     notes = (note(text, subject="boot loader") for text in diagnosis.notes)
     return sorted((*diagnosis.rows, *notes), key=lambda row: [*Severity].index(row.severity))
 
 
 def _can_recover(diagnosis: Diagnosis) -> bool:
-    return not diagnosis.blocking and not isinstance(diagnosis.level, Unknown)
+    return not diagnosis.blocking_rows and not isinstance(diagnosis.level, Unknown)
 
 
-def _shown(diagnosis: Diagnosis) -> list[DoctorRow]:
+def _prominent_rows(diagnosis: Diagnosis) -> list[DoctorRow]:
     """Return the rows that the short screen shows below the table of failures."""
     unknown = [r for r in diagnosis.rows if r.severity is Severity.UNKNOWN and diagnosis.as_root]
     if not _can_recover(diagnosis):
-        return list(diagnosis.blocking) or unknown[:1]  # most other findings follow from these
+        return (
+            list(diagnosis.blocking_rows) or unknown[:1]
+        )  # most other findings follow from these
     return [
         row
         for row in diagnosis.rows
@@ -163,7 +171,7 @@ def _shown(diagnosis: Diagnosis) -> list[DoctorRow]:
     ]
 
 
-def _count(number: int, noun: str) -> str:
+def _format_count(number: int, noun: str) -> str:
     return f"{number} {noun}{'s' * (number != 1)}"
 
 
@@ -172,12 +180,12 @@ def _recovery_table(diagnosis: Diagnosis, *, with_steps: bool) -> Block:
         return ""
     rows = [
         (each.failure, _ANSWERS[each.recovers], each.next_step if with_steps else "")
-        for each in recoveries(diagnosis.rows)
+        for each in assess_recoveries(diagnosis.rows)
     ]
     return Table(rows, header=("FAILURE", "RECOVERS", ""))
 
 
-def _row_table(rows: Iterable[DoctorRow]) -> Table:
+def _findings_table(rows: Iterable[DoctorRow]) -> Table:
     cells: list[tuple[Cell, str]] = []
     for row in rows:
         mark = _MARKS[Severity.LOWERS if row.is_warning else row.severity]

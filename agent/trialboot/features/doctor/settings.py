@@ -12,20 +12,24 @@ from trialboot.cli.terminal import log
 from trialboot.core.errors import HostError, LoaderError, TrialbootError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import KNOWN_GOOD, wanted_entry
-from trialboot.core.safety import against_panic, against_runtime, against_watchdog
+from trialboot.core.safety import (
+    hardware_watchdog_obstacles,
+    panic_reset_obstacles,
+    runtime_watchdog_obstacles,
+)
 from trialboot.features.doctor import grubby
 from trialboot.features.doctor.rules.cluster import METRICS_SOCKET
 from trialboot.features.doctor.rules.facts import MetricsSocket
-from trialboot.features.doctor.rules.host import rebuild_initrds
+from trialboot.features.doctor.rules.host import rebuild_initrds_command
 from trialboot.features.doctor.safeguards import read_metrics_socket
 from trialboot.host.door import Host
-from trialboot.host.systemd import is_systemd_here
+from trialboot.host.systemd import is_booted_with_systemd
 from trialboot.loaders import safety_facts
-from trialboot.loaders.choice import loader_of
+from trialboot.loaders.choice import loader_for_menu
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_bls import GrubBls
-from trialboot.loaders.menu_files import host_path, read_menu
-from trialboot.readers.settings import read_manager_source
+from trialboot.loaders.menu_files import read_menu, to_host_path
+from trialboot.readers.settings import find_systemd_conf_drop_in
 from trialboot.writers import dropins
 from trialboot.writers.dropins import DROP_INS, DoctorSetting
 
@@ -50,7 +54,7 @@ _IN_FORCE: Final[Mapping[DoctorSetting, str]] = {
 """When setting or removing each setting takes effect."""
 
 
-def write(host: Host, setting: DoctorSetting) -> int:
+def apply_setting(host: Host, setting: DoctorSetting) -> int:
     """Write a setting. Raises `HostError` or `LoaderError`; then nothing has changed."""
     match setting:
         case DoctorSetting.PANIC:
@@ -62,16 +66,16 @@ def write(host: Host, setting: DoctorSetting) -> int:
         case DoctorSetting.WATCHDOG_IN_INITRD:
             _set_watchdog_in_initrd(host)
         case DoctorSetting.METRICS:
-            if not _set_metrics(host):
+            if not _expose_metrics(host):
                 log("metrics are served on all addresses already: nothing to do")
                 return 0
             log("anybody who reaches port 9477 can read the metrics, with the kernel's version")
     log(f"written: {DROP_INS[setting].path}")
-    log(_in_force(host, setting))
+    log(_describe_when_effective(host, setting))
     return 0
 
 
-def remove(host: Host, setting: DoctorSetting) -> int:
+def remove_setting(host: Host, setting: DoctorSetting) -> int:
     """Remove one of our settings. Raises `HostError` or `LoaderError`; then it stays."""
     if not dropins.is_set(host, setting):
         log(f"{DROP_INS[setting].path} is not there: nothing to remove")
@@ -79,22 +83,24 @@ def remove(host: Host, setting: DoctorSetting) -> int:
     needs_it = dropins.is_set(host, DoctorSetting.WATCHDOG_IN_INITRD)
     if setting is DoctorSetting.WATCHDOG and needs_it:
         raise HostError("first «trialboot doctor --unset watchdog-in-initrd»: systemd feeds it")
-    grub = _grub(host) if setting is DoctorSetting.PANIC else None
+    grub = _require_grub_loader(host) if setting is DoctorSetting.PANIC else None
     dropins.remove(host, setting)
     try:
         if grub:
-            _apply_panic(host, grub)
+            _sync_panic_argument(host, grub)
         if setting is DoctorSetting.METRICS:
             _restart_metrics(host)
     except TrialbootError:
-        dropins.put(host, setting)
+        dropins.write_drop_in(host, setting)
         raise
-    log(f"removed; {_in_force(host, setting)}")
+    log(f"removed; {_describe_when_effective(host, setting)}")
     return 0
 
 
-def _in_force(host: Host, setting: DoctorSetting) -> str:
-    return _IN_FORCE[setting].format(rebuild=rebuild_initrds(has_dracut=host.exists(_DRACUT)))
+def _describe_when_effective(host: Host, setting: DoctorSetting) -> str:
+    return _IN_FORCE[setting].format(
+        rebuild=rebuild_initrds_command(has_dracut=host.exists(_DRACUT))
+    )
 
 
 def _set_panic(host: Host) -> bool:
@@ -103,23 +109,23 @@ def _set_panic(host: Host) -> bool:
         log(_LOST_ROOT)
     if not _panic_problems(host):
         return False
-    grub = _grub(host)
-    dropins.put(host, DoctorSetting.PANIC)
+    grub = _require_grub_loader(host)
+    dropins.write_drop_in(host, DoctorSetting.PANIC)
     try:
-        _apply_panic(host, grub)
+        _sync_panic_argument(host, grub)
         if against := _panic_problems(host):
             cause = "; another file sets GRUB_CMDLINE_LINUX after ours" * isinstance(grub, Grub)
             raise LoaderError(f"{against[0]}{cause}")
     except TrialbootError:
         dropins.remove(host, DoctorSetting.PANIC)
-        _apply_panic(host, grub)
+        _sync_panic_argument(host, grub)
         raise
     if isinstance(grub, GrubBls):
         log(f"added {_PANIC} with grubby, and to /etc/default/grub and /etc/kernel/cmdline")
     return True
 
 
-def _apply_panic(host: Host, grub: Grub | GrubBls) -> None:
+def _sync_panic_argument(host: Host, grub: Grub | GrubBls) -> None:
     """Give the host's own entries our panic= if its file exists; otherwise take it from them."""
     if isinstance(grub, Grub):
         grub.refresh()
@@ -127,16 +133,16 @@ def _apply_panic(host: Host, grub: Grub | GrubBls) -> None:
     own = [entry for entry in grub.state().entries if entry.kernel and entry.id != KNOWN_GOOD]
     if dropins.is_set(host, DoctorSetting.PANIC):
         edit = grubby.add_argument
-        entries = [entry for entry in own if against_panic("next", entry.arguments)]
+        entries = [entry for entry in own if panic_reset_obstacles("next", entry.arguments)]
     else:
         edit = grubby.remove_argument
         entries = [entry for entry in own if _PANIC in entry.arguments.split()]
-    paths = {host_path(host, entry.kernel) for entry in entries}
+    paths = {to_host_path(host, entry.kernel) for entry in entries}
     edit(host, _PANIC, sorted(path for path in paths if isinstance(path, str)))
 
 
-def _grub(host: Host) -> Grub | GrubBls:
-    loader = loader_of(host, read_menu(host))
+def _require_grub_loader(host: Host) -> Grub | GrubBls:
+    loader = loader_for_menu(host, read_menu(host))
     if isinstance(loader, GrubBls) and not grubby.is_installed(host):
         raise LoaderError("grubby is not installed: «dnf install grubby», then try again")
     if isinstance(loader, Grub | GrubBls):
@@ -152,39 +158,39 @@ def _panic_problems(host: Host) -> tuple[str, ...]:
     menu = read_menu(host)
     wanted = menu if isinstance(menu, Unknown) else wanted_entry(menu)
     line = wanted if isinstance(wanted, Unknown) else wanted.entry.arguments
-    return against_panic("next", line)
+    return panic_reset_obstacles("next", line)
 
 
 def _set_watchdog(host: Host) -> None:
-    _check_hardware(host)
-    dropins.put(host, DoctorSetting.WATCHDOG)
-    source = read_manager_source(host, "RuntimeWatchdogSec")
+    _require_hardware_watchdog(host)
+    dropins.write_drop_in(host, DoctorSetting.WATCHDOG)
+    source = find_systemd_conf_drop_in(host, "RuntimeWatchdogSec")
     if source != DROP_INS[DoctorSetting.WATCHDOG].path:
         dropins.remove(host, DoctorSetting.WATCHDOG)
         raise HostError(f"{source} sets RuntimeWatchdogSec after ours")
 
 
-def _check_hardware(host: Host) -> None:
+def _require_hardware_watchdog(host: Host) -> None:
     """Raise `HostError` if no hardware can end a hang."""
-    if against := against_watchdog(safety_facts.watchdogs(host)):
+    if against := hardware_watchdog_obstacles(safety_facts.read_watchdog_identities(host)):
         raise HostError(f"{against[0]}; nothing was set")
 
 
 def _set_watchdog_in_initrd(host: Host) -> None:
-    _check_hardware(host)
+    _require_hardware_watchdog(host)
     # If systemd does not take over a running watchdog, it resets a healthy machine.
-    if against := against_runtime(safety_facts.watchdog_seconds(host)):
+    if against := runtime_watchdog_obstacles(safety_facts.read_watchdog_timeout(host)):
         raise HostError(
             f"{against[0]}: first «trialboot doctor --set watchdog», then "
             "«systemctl daemon-reexec»"
         )
-    dropins.put(host, DoctorSetting.WATCHDOG_IN_INITRD)
+    dropins.write_drop_in(host, DoctorSetting.WATCHDOG_IN_INITRD)
 
 
-def _set_metrics(host: Host) -> bool:
+def _expose_metrics(host: Host) -> bool:
     """Serve the metrics on all addresses; return False if our file does that already."""
     was_set = dropins.is_set(host, DoctorSetting.METRICS)
-    is_changed = dropins.put(host, DoctorSetting.METRICS)
+    is_changed = dropins.write_drop_in(host, DoctorSetting.METRICS)
     socket = read_metrics_socket(host)
     if not is_changed and (not isinstance(socket, MetricsSocket) or socket.is_active):
         return False
@@ -200,7 +206,7 @@ def _set_metrics(host: Host) -> bool:
 
 
 def _restart_metrics(host: Host) -> None:
-    if is_systemd_here(host):
+    if is_booted_with_systemd(host):
         host.run(("systemctl", "daemon-reload"))
         # A socket does not start while its service runs.
         host.run(("systemctl", "stop", "trialboot-metrics.service", METRICS_SOCKET))

@@ -20,33 +20,33 @@ from trialboot.core.errors import (
     TrialbootError,
 )
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.armed import armed_candidate, armed_since
+from trialboot.core.gate.armed import armed_since, pinned_armed_candidate
 from trialboot.core.gate.board import Asked, Board, Claim, Entry, Permission, Waiting
-from trialboot.core.trial.node import DesiredState, following
-from trialboot.core.trial.reboot_cordon import before_trial
+from trialboot.core.trial.node import DesiredState, next_desired_state
+from trialboot.core.trial.reboot_cordon import desired_state_before_trial
 from trialboot.core.trial.values import Choice, Decision, Trial, needs_no_permission
 from trialboot.core.words import Answer
 from trialboot.features.fleet import fleetlock_client
-from trialboot.features.fleet.board_client import read_board, settle_entry
-from trialboot.features.fleet.rules.decision import overruled, said_of
-from trialboot.features.fleet.rules.own_entry import ThisNode, trying
-from trialboot.features.fleet.rules.poll import find
+from trialboot.features.fleet.board_client import read_board, update_entry_with_retries
+from trialboot.features.fleet.rules.decision import grant_by_operator_override, reports_on_parts
+from trialboot.features.fleet.rules.own_entry import ThisNode, build_entry_with_claim
+from trialboot.features.fleet.rules.poll import decide_poll
 from trialboot.features.fleet.rules.reservation import (
-    held_since,
-    released,
-    why_in_vain,
-    without_answer,
+    count_unanswered_shutdown,
+    release_reservation,
+    reservation_renewed_at,
+    why_no_more_reboot_requests,
 )
 from trialboot.features.fleet.stored_state import (
     RESERVATION,
-    read_answer,
-    read_candidate_of,
+    read_armed_candidate_change,
     read_is_control_plane,
+    read_last_fleet_answer,
     read_reservation,
 )
 from trialboot.host.door import Host
-from trialboot.host.output import complain
-from trialboot.nextboot.waiting import asks_others, is_waiting
+from trialboot.host.output import print_error
+from trialboot.nextboot.waiting import is_candidate_waiting, needs_fleet_permission
 from trialboot.readers import startup
 from trialboot.workers import service
 from trialboot.workers.node import work as update_node
@@ -71,13 +71,13 @@ def work(host: Host) -> None:
     """
     store.PERMISSION.remove(host)
     decision = store.read_decision(host)
-    armed = armed_candidate(decision) if isinstance(decision, Decision) else None
+    armed = pinned_armed_candidate(decision) if isinstance(decision, Decision) else None
     if armed is None or not isinstance(decision, Decision) or is_armed(host) is not True:
         return
     if decision.trial.hold:
         return  # the next snapshot would have withdrawn it
-    waits = is_waiting(host, decision.trial)
-    if not waits and asks_others(host):
+    waits = is_candidate_waiting(host, decision.trial)
+    if not waits and needs_fleet_permission(host):
         return  # it was booted already, or trialboot-take.service withdraws its one-shot
     rebooting = startup.is_rebooting(host)
     if isinstance(rebooting, Unknown):
@@ -85,79 +85,88 @@ def work(host: Host) -> None:
     if not rebooting:
         return
     if waits:
-        asked = _remember(host, armed, _ask(host, decision.trial, armed))
+        asked = _store_claim_and_membership(
+            host, armed, _request_permission(host, decision.trial, armed)
+        )
         store.PERMISSION.save(host, asked)
         service.save_if_possible(lambda: store.ASKED.save(host, asked))
-        if not asked.permission.is_given:
+        if not asked.permission.is_granted:
             return
-    _cordon(host, before_trial(decision.trial, armed, host.moment()))
+    _try_cordon_node(host, desired_state_before_trial(decision.trial, armed, host.moment()))
 
 
-def _cordon(host: Host, desired: DesiredState) -> None:
+def _try_cordon_node(host: Host, desired: DesiredState) -> None:
     """Cordon the node if the API server answers; the trial requests the cordon again anyway."""
     if not read_config(host).node.enabled:
         return
-    before = store.load_desired(host)
+    before = store.load_desired_state(host)
     try:
-        store.save_desired(
-            host, following(before if isinstance(before, DesiredState) else None, desired)
+        store.save_desired_state(
+            host, next_desired_state(before if isinstance(before, DesiredState) else None, desired)
         )
         update_node(host, timeout=_SOCKET_SECONDS)
     except TrialbootError as error:
-        complain(f"the node is cordoned once it runs again: {error}")
+        print_error(f"the node is cordoned once it runs again: {error}")
 
 
-def _ask(host: Host, trial: Trial, armed: Choice) -> Asked:
-    config, candidate = read_config(host), read_candidate_of(host, armed)
+def _request_permission(host: Host, trial: Trial, armed: Choice) -> Asked:
+    config, candidate = read_config(host), read_armed_candidate_change(host, armed)
     asked = Asked(
         at=host.moment(),
         permission=_OFF,
         fingerprint=armed.boot_set.fingerprint,
         candidate=None if isinstance(candidate, Unknown) else candidate,
     )
-    if not asks_others(host):
+    if not needs_fleet_permission(host):
         return asked
     if isinstance(candidate, Unknown):
         return replace(asked, permission=Permission(answer=Answer.WAIT, why=candidate.why))
     if config.fleet.lock:
-        return replace(asked, permission=_answer(trial, _ask_lock(host, config, trial)))
+        return replace(
+            asked,
+            permission=_apply_go_alone_override(
+                trial, _request_fleetlock_slot(host, config, trial)
+            ),
+        )
     claim = Claim(fingerprint=armed.boot_set.fingerprint, candidate=candidate, at=asked.at)
     reservation = read_reservation(host, trial)
     try:
-        asked = _ask_board(host, config, asked, claim, trial)
+        asked = _request_turn_on_board(host, config, asked, claim, trial)
     except (ClusterError, HostError) as error:
-        if held_since(reservation, asked.at):
+        if reservation_renewed_at(reservation, asked.at):
             return replace(asked, permission=_RESERVED)
         away = Permission(answer=Answer.AWAY, why=str(error))
-        last = read_answer(host)
-        if isinstance(error, _UnreachedError) and last and last.permission.is_given:
-            missed = without_answer(reservation, trial, armed, asked.at)
+        last = read_last_fleet_answer(host)
+        if isinstance(error, _UnreachedError) and last and last.permission.is_granted:
+            missed = count_unanswered_shutdown(reservation, trial, armed, asked.at)
             service.save_if_possible(lambda: RESERVATION.save(host, missed))
-        return replace(asked, permission=_answer(trial, away))
-    if reservation and not asked.permission.is_given:
-        service.save_if_possible(lambda: RESERVATION.save(host, released(reservation)))
+        return replace(asked, permission=_apply_go_alone_override(trial, away))
+    if reservation and not asked.permission.is_granted:
+        service.save_if_possible(lambda: RESERVATION.save(host, release_reservation(reservation)))
     return asked
 
 
-def _answer(trial: Trial, permission: Permission) -> Permission:
+def _apply_go_alone_override(trial: Trial, permission: Permission) -> Permission:
     """Return the effective answer: the operator's `go-alone` overrules the fleet."""
-    return overruled(permission) if needs_no_permission(trial) else permission
+    return grant_by_operator_override(permission) if needs_no_permission(trial) else permission
 
 
-def _ask_lock(host: Host, config: Config, trial: Trial) -> Permission:
+def _request_fleetlock_slot(host: Host, config: Config, trial: Trial) -> Permission:
     """Ask the FleetLock server for a slot; without an answer, rely on a reserved one."""
     reservation = read_reservation(host, trial)
-    if why := why_in_vain(reservation):
+    if why := why_no_more_reboot_requests(reservation):
         return Permission(answer=Answer.WAIT, why=why)
-    permission = fleetlock_client.take_slot(host, config.fleet.lock, config.fleet.group)
-    if permission.answer is Answer.AWAY and held_since(reservation, host.moment()):
+    permission = fleetlock_client.acquire_slot(host, config.fleet.lock, config.fleet.group)
+    if permission.answer is Answer.AWAY and reservation_renewed_at(reservation, host.moment()):
         return _RESERVED
-    if reservation and not permission.is_given:
-        service.save_if_possible(lambda: RESERVATION.save(host, released(reservation)))
+    if reservation and not permission.is_granted:
+        service.save_if_possible(lambda: RESERVATION.save(host, release_reservation(reservation)))
     return permission
 
 
-def _ask_board(host: Host, config: Config, asked: Asked, claim: Claim, trial: Trial) -> Asked:
+def _request_turn_on_board(
+    host: Host, config: Config, asked: Asked, claim: Claim, trial: Trial
+) -> Asked:
     """Decide by the board; if the answer is yes, first record this node's trial on it."""
     answers, reservation = [_OFF], read_reservation(host, trial)
     with Api(host, config.node.kubeconfig or None, timeout=_SOCKET_SECONDS) as api:
@@ -169,28 +178,32 @@ def _ask_board(host: Host, config: Config, asked: Asked, claim: Claim, trial: Tr
             since=armed_since(trial),
             late=config.fleet.late_seconds,
             is_control_plane=read_is_control_plane(host),
-            reserved=held_since(reservation, asked.at),
-            in_vain=why_in_vain(reservation),
+            reserved=reservation_renewed_at(reservation, asked.at),
+            in_vain=why_no_more_reboot_requests(reservation),
         )
 
         def decide(board: Board) -> Entry | None:
             now = api.moment()
-            answers.append(_answer(trial, find(board, this, now=now).permission))
+            answers.append(
+                _apply_go_alone_override(trial, decide_poll(board, this, now=now).permission)
+            )
             if not answers[-1].claims:
                 return board.entry_of(this.node)
-            return trying(board, this, replace(claim, at=now))
+            return build_entry_with_claim(board, this, replace(claim, at=now))
 
         try:
             board = read_board(api)
         except ClusterAwayError as error:
             raise _UnreachedError(str(error)) from error
-        settled = settle_entry(api, board, this.node, decide) if board else None
+        settled = update_entry_with_retries(api, board, this.node, decide) if board else None
     if settled is None:
         return replace(asked, permission=_OFF)
-    return replace(asked, permission=answers[-1], entries=said_of(settled, claim.candidate.parts))
+    return replace(
+        asked, permission=answers[-1], entries=reports_on_parts(settled, claim.candidate.parts)
+    )
 
 
-def _remember(host: Host, armed: Choice, asked: Asked) -> Asked:
+def _store_claim_and_membership(host: Host, armed: Choice, asked: Asked) -> Asked:
     """Store what the answer means for later boots. If that fails, there is no permission.
 
     The candidate is stored as waiting before the claim is stored, because a claimed candidate that
@@ -199,13 +212,13 @@ def _remember(host: Host, armed: Choice, asked: Asked) -> Asked:
     membership = store.load_membership(host)
     if asked.permission.answer is Answer.OFF:
         membership = replace(membership, seen=False)
-    if asked.permission.is_given and asked.candidate:
+    if asked.permission.is_granted and asked.candidate:
         claim = Claim(
             fingerprint=armed.boot_set.fingerprint, candidate=asked.candidate, at=asked.at
         )
         membership = replace(membership, claim=claim)
     try:
-        if asked.permission.is_given:
+        if asked.permission.is_granted:
             waiting = Waiting(entry=armed.entry, fingerprint=armed.boot_set.fingerprint)
             store.WAITING.save(host, waiting)
             store.MEMBERSHIP.save(host, membership)

@@ -10,7 +10,14 @@ from contextlib import suppress
 from itertools import count
 from typing import Final
 
-from trialboot.cluster.api import MERGE, Api, ConflictError, Response, check_answer, table_of
+from trialboot.cluster.api import (
+    MERGE,
+    Api,
+    ConflictError,
+    Response,
+    dict_or_empty,
+    raise_for_status,
+)
 from trialboot.core.errors import ClusterAwayError, RefusedError
 from trialboot.core.gate.board import Board, Entry
 from trialboot.features.fleet.rules.messages import (
@@ -20,7 +27,7 @@ from trialboot.features.fleet.rules.messages import (
     entry_text,
     parse_board,
 )
-from trialboot.features.fleet.rules.poll_times import share_of
+from trialboot.features.fleet.rules.poll_times import jitter_fraction
 
 FULL: Final = 900_000
 """The size in bytes above which no entry is added. The rest of the 1 MiB is for existing ones."""
@@ -40,7 +47,7 @@ def read_board(api: Api) -> Board | None:
     Raises `RefusedError` if nodes may not read it. That also happens in a cluster in which the
     manifest was never applied, because the permission is missing along with the board.
     """
-    return _parse_answer("read", api.request("GET", _PATH))
+    return _parse_board_response("read", api.request("GET", _PATH))
 
 
 def write_entry(api: Api, board: Board, node: str, entry: Entry | None) -> Board:
@@ -66,7 +73,7 @@ def write_entry(api: Api, board: Board, node: str, entry: Entry | None) -> Board
     raise ConflictError(f"{_BOARD} was changed by others while the API server did not answer")
 
 
-def settle_entry(
+def update_entry_with_retries(
     api: Api, board: Board, node: str, decide: Callable[[Board], Entry | None]
 ) -> Board | None:
     """Write the entry that `decide` returns, unless it is already there; return the new board.
@@ -82,23 +89,23 @@ def settle_entry(
             return found
         with suppress(ConflictError):
             return write_entry(api, found, node, entry)
-        if not api.wait(SPREAD * share_of(f"{node} {attempt}")):
+        if not api.wait(SPREAD * jitter_fraction(f"{node} {attempt}")):
             break
         found = read_board(api)
     raise ClusterAwayError("other nodes wrote to the board at the same time, again and again")
 
 
-def has_policies(api: Api) -> bool:
+def supports_admission_policies(api: Api) -> bool:
     """Return whether the API server is new enough for the policy that guards the board.
 
     Before Kubernetes 1.30 there is none, and any node could write the entries of others.
     """
-    found = check_answer(api.request("GET", "/version")).body
-    version = tuple(_leading_number(found.get(key)) for key in ("major", "minor"))
+    found = raise_for_status(api.request("GET", "/version")).body
+    version = tuple(_parse_version_number(found.get(key)) for key in ("major", "minor"))
     return version >= _POLICIES_SINCE
 
 
-def _leading_number(text: object) -> int:
+def _parse_version_number(text: object) -> int:
     """Parse a part of a version, which may look like `30+`. Raises `ClusterAwayError`."""
     digits = str(text).removesuffix("+")
     if not digits.isdecimal():
@@ -108,7 +115,9 @@ def _leading_number(text: object) -> int:
 
 def _compare_and_swap(api: Api, version: str, data: Mapping[str, str | None]) -> Board:
     patch = {"metadata": {"resourceVersion": version}, "data": dict(data)}
-    return _require_board(_parse_answer("write", api.request("PATCH", _PATH, patch, MERGE)))
+    return _require_board(
+        _parse_board_response("write", api.request("PATCH", _PATH, patch, MERGE))
+    )
 
 
 def _require_board(board: Board | None) -> Board:
@@ -117,7 +126,7 @@ def _require_board(board: Board | None) -> Board:
     return board
 
 
-def _is_missing(answer: Response) -> bool:
+def _is_board_not_found(answer: Response) -> bool:
     """Return whether the API server itself reports that there is no board.
 
     Another server at its address may also answer 404, and that must not give every node
@@ -126,12 +135,12 @@ def _is_missing(answer: Response) -> bool:
     is_not_found = (
         answer.status == http.client.NOT_FOUND and answer.body.get("reason") == "NotFound"
     )
-    return is_not_found and table_of(answer.body.get("details")).get("name") == NAME
+    return is_not_found and dict_or_empty(answer.body.get("details")).get("name") == NAME
 
 
-def _parse_answer(verb: str, answer: Response) -> Board | None:
+def _parse_board_response(verb: str, answer: Response) -> Board | None:
     """Return the board as it is after the request to read or write it; None if there is none."""
-    if _is_missing(answer):
+    if _is_board_not_found(answer):
         return None
     if answer.status == http.client.FORBIDDEN and _RBAC_DENIAL in answer.message:
         raise RefusedError(
@@ -142,8 +151,8 @@ def _parse_answer(verb: str, answer: Response) -> Board | None:
         raise RefusedError(f"the API server refused to {verb} {_BOARD}: {answer.message}")
     if answer.status == http.client.NOT_FOUND:
         raise ClusterAwayError(f"a 404 for {_BOARD} came from something other than an API server")
-    found = check_answer(answer).body
-    version = table_of(found.get("metadata")).get("resourceVersion")
+    found = raise_for_status(answer).body
+    version = dict_or_empty(found.get("metadata")).get("resourceVersion")
     data = found.get("data") or {}
     has_texts = isinstance(data, dict) and all(isinstance(text, str) for text in data.values())
     if found.get("kind") != "ConfigMap" or not isinstance(version, str) or not has_texts:

@@ -5,12 +5,12 @@ from types import MappingProxyType
 from typing import Any, Final
 
 from trialboot.core.regex import regex
-from trialboot.core.timestamp import to_the_minute
+from trialboot.core.timestamp import format_short_time
 from trialboot.core.words import Said
-from trialboot.report.layout import Block, Cell, Table, Toned, bad, good, warning
+from trialboot.report.layout import Block, Cell, ColoredText, Table, bad, good, warning
 
 MAX_REPORTS: Final = 10
-_WORDS: Final[Mapping[str, Toned]] = MappingProxyType(
+_WORDS: Final[Mapping[str, ColoredText]] = MappingProxyType(
     {
         Said.WORSE: bad("failed"),
         Said.REFUSED: bad("refused"),
@@ -19,7 +19,7 @@ _WORDS: Final[Mapping[str, Toned]] = MappingProxyType(
         Said.SOUND: good("proven"),
     }
 )
-_SPECIAL: Final[Mapping[str, Toned]] = MappingProxyType(
+_SPECIAL: Final[Mapping[str, ColoredText]] = MappingProxyType(
     {"shared": warning("in vain"), "silent": bad("silent"), "soaking": warning("soaking")}
 )
 """The words for the flags of a report. Older state files lack these keys."""
@@ -29,21 +29,21 @@ _WITH_DIGEST: Final = ("kernel ", "firmware ", "initrd ", "modules ")
 """Parts whose text after the name only distinguishes builds."""
 
 
-def shown_part(part: str) -> str:
+def format_change_part(part: str) -> str:
     """Return a part of a candidate in readable form."""
     if many := _MANY.fullmatch(part):
         return f"{many[2]} changes of kind {many[1]}"
     return " ".join(part.split(" ")[:2]) if part.startswith(_WITH_DIGEST) else part
 
 
-def shown_change(parts: Iterable[str]) -> str:
+def format_change(parts: Iterable[str]) -> str:
     """Return all parts of a candidate in readable form, the kernel first."""
     ordered = sorted(parts, key=lambda part: not part.startswith("kernel "))
-    return ", ".join(map(shown_part, ordered))
+    return ", ".join(map(format_change_part, ordered))
 
 
 def report_blocks(fleet: Mapping[str, Any]) -> list[Block]:
-    """Return a table of the reports in `fleetstate.fleet_of`, and a count of those not listed."""
+    """Return a table of the reports in the state's `fleet`, and a count of those not listed."""
     listed = fleet["entries"][:MAX_REPORTS]
     if not listed:
         return ["  No node has reported on it."]
@@ -51,7 +51,7 @@ def report_blocks(fleet: Mapping[str, Any]) -> list[Block]:
     for entry in listed:
         rest[entry["says"]] -= 1
     more = ", ".join(f"{count} {_WORDS[said].word}" for said, count in rest.items() if count)
-    rows = [_row(entry, fleet) for entry in listed]
+    rows = [_report_row(entry, fleet) for entry in listed]
     return [Table(rows, ("NODE", "REPORT", "SINCE", "")), more and f"  … and {more}"]
 
 
@@ -60,19 +60,19 @@ def mistake_rows(mistakes: Iterable[str]) -> list[tuple[Cell, Cell]]:
     return [(bad("mistake"), f"on the board, {text}") for text in mistakes]
 
 
-def _row(entry: Mapping[str, Any], fleet: Mapping[str, Any]) -> tuple[Cell, ...]:
+def _report_row(entry: Mapping[str, Any], fleet: Mapping[str, Any]) -> tuple[Cell, ...]:
     word = next((word for key, word in _SPECIAL.items() if entry.get(key)), _WORDS[entry["says"]])
-    return entry["node"], word, to_the_minute(entry["at"]), _remark(entry, fleet)
+    return entry["node"], word, format_short_time(entry["at"]), _format_remarks(entry, fleet)
 
 
-def _remark(entry: Mapping[str, Any], fleet: Mapping[str, Any]) -> str:
+def _format_remarks(entry: Mapping[str, Any], fleet: Mapping[str, Any]) -> str:
     """Return an entry's reason, and how its candidate or kind of node differs from ours."""
     kinds = {entry["like"], fleet["like"]}
     common = [part for part in fleet["changes"] if part in entry["changes"]]
     is_partial = bool(common) and len(common) < len(fleet["changes"])
     remarks = (
         entry["why"],
-        f"only {shown_change(common)}" if is_partial else "",
+        f"only {format_change(common)}" if is_partial else "",
         "another kind of node" if len(kinds) > 1 and "" not in kinds else "",
     )
     return "; ".join(filter(None, remarks))

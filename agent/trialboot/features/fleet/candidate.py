@@ -7,7 +7,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Candidate
 from trialboot.core.nextboot.change import Change
 from trialboot.core.nextboot.snapshot import BootDetail, Snapshot
-from trialboot.features.fleet.rules.identity import cohort_of, parts_of
+from trialboot.features.fleet.rules.identity import compute_cohort_id, identify_changed_parts
 from trialboot.host.door import Host
 from trialboot.readers.cni.configuration import read_configuration
 from trialboot.writers.contracts import CONTRACTS
@@ -27,7 +27,7 @@ def read_candidate(
     """
     if isinstance(before, Unknown) or isinstance(after, Unknown) or isinstance(rows, Unknown):
         return None
-    parts = parts_of(before, after, rows, taken.packages)
+    parts = identify_changed_parts(before, after, rows, taken.packages)
     if not parts:
         return None
     contracts = CONTRACTS.load(host)
@@ -40,5 +40,5 @@ def read_candidate(
     newest, has_cni = contracts[0] if contracts else None, read_configuration(host) is not None
     # Up to 0.2.0 no node named its architecture: x86-64 nodes still have to find each other.
     machine = "" if host.architecture is X86_64 else host.machine
-    like = cohort_of(taken.equipment.interfaces, newest, label, machine, has_cni=has_cni)
+    like = compute_cohort_id(taken.equipment.interfaces, newest, label, machine, has_cni=has_cni)
     return Candidate(parts=parts, like=like)

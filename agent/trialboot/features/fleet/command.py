@@ -2,7 +2,7 @@
 
 from contextlib import suppress
 
-from trialboot.cli.refresh import look_at_board
+from trialboot.cli.refresh import force_board_poll
 from trialboot.cli.terminal import print_json, print_screen
 from trialboot.config import read_config
 from trialboot.core.errors import ConfigError
@@ -18,7 +18,7 @@ def fleet(host: Host, *, as_json: bool) -> int:
         config = read_config(host)
         server, uses_board = config.fleet.lock, config.node.enabled and not config.fleet.lock
     if uses_board:
-        look_at_board(host)
+        force_board_poll(host)
     state = state_file.read_state(host)
     answer = state.get("fleet")  # an older version's state file has none
     if as_json:
@@ -27,6 +27,8 @@ def fleet(host: Host, *, as_json: bool) -> int:
         summary = {key: state[key] for key in keys}
         print_json({**summary, "held_back": held_back, "fleet": answer})
         return 0
-    age = state_file.age_of(host, answer["at"]) if answer and answer["at"] else ""
-    print_screen([*state_file.age_lines(host, state), *fleet_screen(state, age, server)])
+    age = state_file.format_age(host, answer["at"]) if answer and answer["at"] else ""
+    print_screen(
+        [*state_file.stale_state_warning_lines(host, state), *fleet_screen(state, age, server)]
+    )
     return 0

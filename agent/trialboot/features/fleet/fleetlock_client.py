@@ -15,10 +15,10 @@ from trialboot.core.gate.board import Permission
 from trialboot.core.words import Answer
 from trialboot.features.fleet.rules.fleetlock import (
     HEADERS,
-    node_id,
+    derive_zincati_node_id,
     parse_permission,
     request_body,
-    why_kept,
+    why_slot_not_released,
 )
 from trialboot.host.door import Host
 
@@ -31,20 +31,20 @@ _MAX_BYTES: Final = 4096
 def read_node_id(host: Host) -> str | Unknown:
     """Return the id by which Zincati, too, names this host."""
     try:
-        return node_id(host.read_text("/etc/machine-id"))
+        return derive_zincati_node_id(host.read_text("/etc/machine-id"))
     except HostError as error:
         return Unknown(str(error))
 
 
-def take_slot(host: Host, url: str, group: str) -> Permission:
+def acquire_slot(host: Host, url: str, group: str) -> Permission:
     """Ask for a slot in the name of this host."""
     node = read_node_id(host)
     if isinstance(node, Unknown):
         return Permission(answer=Answer.AWAY, why=node.why)
-    return before_reboot(url, group, node)
+    return request_pre_reboot_slot(url, group, node)
 
 
-def before_reboot(url: str, group: str, node: str) -> Permission:
+def request_pre_reboot_slot(url: str, group: str, node: str) -> Permission:
     """Ask for a slot. `url` is `fleet.lock` of the configuration, `node` from `read_node_id`."""
     try:
         return parse_permission(*_post(url, "/v1/pre-reboot", group, node))
@@ -52,10 +52,10 @@ def before_reboot(url: str, group: str, node: str) -> Permission:
         return Permission(answer=Answer.AWAY, why=_describe_error(url, error))
 
 
-def steady_state(url: str, group: str, node: str) -> None:
+def release_slot(url: str, group: str, node: str) -> None:
     """Release the slot, if this node has one. Raises `ClusterAwayError`: try again later."""
     try:
-        why = why_kept(*_post(url, "/v1/steady-state", group, node))
+        why = why_slot_not_released(*_post(url, "/v1/steady-state", group, node))
     except (OSError, http.client.HTTPException) as error:
         raise ClusterAwayError(_describe_error(url, error)) from error
     if why:
@@ -65,7 +65,7 @@ def steady_state(url: str, group: str, node: str) -> None:
 def _post(url: str, path: str, group: str, node: str) -> tuple[int, bytes]:
     """Return the status and the beginning of the answer."""
     server = parse_lock_server(url)
-    connection = _connection(server)
+    connection = _create_connection(server)
     try:
         connection.request("POST", server.path + path, request_body(group, node), HEADERS)
         response = connection.getresponse()
@@ -74,7 +74,7 @@ def _post(url: str, path: str, group: str, node: str) -> tuple[int, bytes]:
         connection.close()
 
 
-def _connection(server: LockServer) -> http.client.HTTPConnection:
+def _create_connection(server: LockServer) -> http.client.HTTPConnection:
     """Return a connection that the first request opens. TLS trusts the system's authorities."""
     if not server.is_secure:
         return http.client.HTTPConnection(server.address, server.port, timeout=_TIMEOUT)

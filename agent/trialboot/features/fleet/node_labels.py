@@ -3,27 +3,30 @@
 from collections.abc import Mapping
 from typing import Any
 
-from trialboot.cluster.api import Body, table_of
+from trialboot.cluster.api import Body, dict_or_empty
 from trialboot.features.fleet.rules.summary import (
     RETRY,
     SUMMARY,
     NodeSummary,
-    labels_of,
-    summary_text,
+    format_summary_annotation,
+    node_labels_for_summary,
 )
 
 
-def decide_labels(node: Body, summary: NodeSummary | None) -> Body | None:
+def decide_labels_patch(node: Body, summary: NodeSummary | None) -> Body | None:
     """Return the merge patch for our labels and annotations, or None if they need no change.
 
     Without a summary they are removed. So is a request for a retry that no longer applies.
     """
-    annotations = {SUMMARY: summary_text(summary) if summary else ""}
+    annotations = {SUMMARY: format_summary_annotation(summary) if summary else ""}
     if not is_retry_requested(node, summary):
         annotations[RETRY] = ""
     changes = {
-        kind: _differences(table_of(node["metadata"].get(kind)), wanted)
-        for kind, wanted in (("labels", labels_of(summary)), ("annotations", annotations))
+        kind: _merge_patch_entries(dict_or_empty(node["metadata"].get(kind)), wanted)
+        for kind, wanted in (
+            ("labels", node_labels_for_summary(summary)),
+            ("annotations", annotations),
+        )
     }
     metadata = {kind: changed for kind, changed in changes.items() if changed}
     return {"metadata": metadata} if metadata else None
@@ -31,9 +34,11 @@ def decide_labels(node: Body, summary: NodeSummary | None) -> Body | None:
 
 def is_retry_requested(node: Body, summary: NodeSummary | None) -> bool:
     """Return whether an operator has requested a retry of the failures in this summary."""
-    request = table_of(node["metadata"].get("annotations")).get(RETRY)
+    request = dict_or_empty(node["metadata"].get("annotations")).get(RETRY)
     return summary is not None and request == summary.token
 
 
-def _differences(found: Mapping[str, Any], wanted: Mapping[str, str]) -> dict[str, str | None]:
+def _merge_patch_entries(
+    found: Mapping[str, Any], wanted: Mapping[str, str]
+) -> dict[str, str | None]:
     return {key: text or None for key, text in wanted.items() if found.get(key) != (text or None)}

@@ -14,39 +14,53 @@ from trialboot.config import Config, read_config
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.armed import armed, armed_since
+from trialboot.core.gate.armed import armed_since, candidate_if_armed
 from trialboot.core.gate.board import Asked, Board, Candidate, Entry, Membership, Permission
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_since
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Answer
 from trialboot.features.fleet import fleetlock_client
-from trialboot.features.fleet.board_client import has_policies, read_board, settle_entry
-from trialboot.features.fleet.rules.decision import said_of
-from trialboot.features.fleet.rules.own_entry import ThisNode, is_soaking, own_entry, refusal_of
-from trialboot.features.fleet.rules.poll import Looked, find, known_in, remember
+from trialboot.features.fleet.board_client import (
+    read_board,
+    supports_admission_policies,
+    update_entry_with_retries,
+)
+from trialboot.features.fleet.rules.decision import reports_on_parts
+from trialboot.features.fleet.rules.own_entry import (
+    ThisNode,
+    build_own_entry,
+    is_soaking,
+    rehearsal_refusal_report,
+)
+from trialboot.features.fleet.rules.poll import (
+    Looked,
+    build_poll_record,
+    decide_poll,
+    trial_as_of_boot,
+)
 from trialboot.features.fleet.rules.poll_times import why_keep_slot
-from trialboot.features.fleet.rules.recall import recall_of
+from trialboot.features.fleet.rules.recall import find_recall_of_known_good
 from trialboot.features.fleet.rules.reservation import (
     Reservation,
-    held_since,
-    is_flag_useless,
-    is_overdue,
-    released,
-    renewed,
-    why_in_vain,
+    has_reboot_missed_candidate,
+    is_reboot_flag_useless,
+    release_reservation,
+    renew_reservation,
+    reservation_renewed_at,
+    why_no_more_reboot_requests,
 )
 from trialboot.features.fleet.soak import judge_soak
 from trialboot.features.fleet.stored_state import (
     LOOKED,
     RESERVATION,
-    read_candidate_of,
+    read_armed_candidate_change,
     read_is_control_plane,
     read_reservation,
 )
 from trialboot.host.door import Host
-from trialboot.host.output import complain
-from trialboot.host.record_repair import repair
+from trialboot.host.output import print_error
+from trialboot.host.record_repair import repair_record
 from trialboot.workers import service
 from trialboot.writers import reboot_flag, store
 from trialboot.writers.store import REBOOT_INTENT
@@ -61,7 +75,7 @@ _INTENT_LASTS: Final = 60.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Result:
+class _PollOutcome:
     """The result of one poll. Without a board it only records that there is none."""
 
     asked: Asked
@@ -74,73 +88,79 @@ def work(host: Host) -> None:
     config = read_config(host)
     if config.fleet.lock:
         if not _reserve_slot(host, config):
-            _give_slot_back(host, config)
+            _release_slot_if_allowed(host, config)
     elif config.node.enabled:
         _poll_board(host, config)
     else:  # a node that asks nobody must not wait for an answer
-        _remember(host, seen=False)
+        _update_membership(host, seen=False)
 
 
 def _poll_board(host: Host, config: Config) -> None:
     """Poll the board. Once seen, it counts as present until the API server says otherwise."""
     trial, before = _read_trial(host), store.load_membership(host)
-    candidate, seen = armed(trial), before.seen
+    candidate, seen = candidate_if_armed(trial), before.seen
     without = Asked(
         at=host.moment(),
         permission=_NO_BOARD,
         fingerprint=candidate.boot_set.fingerprint if candidate else None,
     )
-    result = _Result(asked=without, looked=Looked(boot=host.boot_id()))
+    result = _PollOutcome(asked=without, looked=Looked(boot=host.boot_id()))
     try:
         with Api(host, config.node.kubeconfig or None) as api:
             board = read_board(api)
             seen = board is not None
             if board is not None:
-                member = _with_soak(host, api, board, _member(host, config, api, trial, before))
-                found = _settle(host, api, board, member, result)
+                member = _with_soak_observation(
+                    host, api, board, _read_this_node(host, config, api, trial, before)
+                )
+                found = _update_entry_and_reservation(host, api, board, member, result)
                 seen, result = found is not None, found or result
     except ClusterError as error:
         if seen:
             permission = Permission(answer=Answer.AWAY, why=str(error))
             _store_answer(host, replace(without, permission=permission))
-            _remember(host, seen=True, at=NEVER)
+            _update_membership(host, seen=True, at=NEVER)
         if seen or isinstance(error, ClusterAwayError):
             raise
         # Otherwise there is no board: this host has no cluster, or its nodes may not read one.
     _store_answer(host, result.asked)
     LOOKED.save(host, result.looked)
-    _remember(host, seen=seen, at=result.asked.at, policies=result.has_policies)
+    _update_membership(host, seen=seen, at=result.asked.at, policies=result.has_policies)
 
 
-def _member(host: Host, config: Config, api: Api, trial: Trial, before: Membership) -> ThisNode:
-    since, candidate = armed_since(trial), armed(trial)
+def _read_this_node(
+    host: Host, config: Config, api: Api, trial: Trial, before: Membership
+) -> ThisNode:
+    since, candidate = armed_since(trial), candidate_if_armed(trial)
     outlook = store.OUTLOOK.load(host)
     node, reservation = node_name(api, config.node.name or None), read_reservation(host, trial)
     is_control_plane = read_is_control_plane(host)
     if is_control_plane is None and candidate:
         is_control_plane = has_control_plane_role(api, node)
     # Package hooks requested the reboot that did not try the candidate, and will not ask again.
-    can_call = not is_flag_useless(reservation, control_plane=bool(is_control_plane))
-    is_missed = is_overdue(trial, api.moment(), host.uptime())
+    can_call = not is_reboot_flag_useless(reservation, control_plane=bool(is_control_plane))
+    is_missed = has_reboot_missed_candidate(trial, api.moment(), host.uptime())
     return ThisNode(
         node=node,
         trial=trial,
         claim=before.claim,
-        wanted=read_candidate_of(host, candidate) if candidate else Unknown("nothing is armed"),
+        wanted=read_armed_candidate_change(host, candidate)
+        if candidate
+        else Unknown("nothing is armed"),
         since=since,
-        refused=refusal_of(trial, outlook if isinstance(outlook, Outlook) else None),
+        refused=rehearsal_refusal_report(trial, outlook if isinstance(outlook, Outlook) else None),
         late=config.fleet.late_seconds,
-        must_call=can_call and is_missed and not reboot_flag.is_others(host),
+        must_call=can_call and is_missed and not reboot_flag.is_set_by_others(host),
         is_control_plane=is_control_plane,
-        reserved=held_since(reservation, host.moment()),
-        in_vain=why_in_vain(reservation),
+        reserved=reservation_renewed_at(reservation, host.moment()),
+        in_vain=why_no_more_reboot_requests(reservation),
     )
 
 
-def _with_soak(host: Host, api: Api, board: Board, member: ThisNode) -> ThisNode:
+def _with_soak_observation(host: Host, api: Api, board: Board, member: ThisNode) -> ThisNode:
     """Add what the API server shows of this node's work, if others wait for its soak."""
     now, claim = api.moment(), member.claim
-    after = board.with_entry(member.node, own_entry(board, member, now=now))
+    after = board.with_entry(member.node, build_own_entry(board, member, now=now))
     if claim is None or not is_soaking(after, member.node, claim, now):
         return member
     view = read_node_and_pods(api, member.node, host.boot_id())
@@ -148,41 +168,43 @@ def _with_soak(host: Host, api: Api, board: Board, member: ThisNode) -> ThisNode
     return replace(member, observed=observed)
 
 
-def _settle(
-    host: Host, api: Api, board: Board, member: ThisNode, empty: _Result
-) -> _Result | None:
+def _update_entry_and_reservation(
+    host: Host, api: Api, board: Board, member: ThisNode, empty: _PollOutcome
+) -> _PollOutcome | None:
     """Update this node's entry and its reservation, and return the answer that goes with them.
 
     None if the board was deleted meanwhile.
     """
     now, trial, findings = api.moment(), member.trial, []
-    candidate, reservation = armed(trial), read_reservation(host, trial)
+    candidate, reservation = candidate_if_armed(trial), read_reservation(host, trial)
     must_reserve = candidate is not None and bool(
-        member.is_control_plane or reservation or is_overdue(trial, now, host.uptime())
+        member.is_control_plane
+        or reservation
+        or has_reboot_missed_candidate(trial, now, host.uptime())
     )
-    renews = must_reserve and _take_intent(host)
+    renews = must_reserve and _consume_reboot_intent(host)
 
     def decide(board: Board) -> Entry | None:
         reserved = host.moment() if renews else member.reserved
-        is_given = find(board, member, now=now).permission.is_given
+        is_given = decide_poll(board, member, now=now).permission.is_granted
         this = replace(member, reserved=reserved if is_given else NEVER)
-        findings.append((this, find(board, this, now=now)))
+        findings.append((this, decide_poll(board, this, now=now)))
         return findings[-1][1].entry
 
-    settled = settle_entry(api, board, member.node, decide)
+    settled = update_entry_with_retries(api, board, member.node, decide)
     if settled is None:
         return None
-    (this, finding), subject = findings[-1], _subject(member)
+    (this, finding), subject = findings[-1], _candidate_to_report(member)
     _store_reservation(host, trial, this.reserved, reservation)
     parts = subject.parts if subject else ()
     asked = replace(
         empty.asked,
         permission=finding.permission,
         candidate=subject,
-        entries=said_of(settled, parts) if parts else (),
+        entries=reports_on_parts(settled, parts) if parts else (),
         soak=settled.rules.soak,
         mistakes=settled.unread,
-        recall=recall_of(settled.rules, trial, member.claim),
+        recall=find_recall_of_known_good(settled.rules, trial, member.claim),
         return_turn=finding.return_turn,
         must_reserve=must_reserve,
         reserved_at=this.reserved,
@@ -190,14 +212,14 @@ def _settle(
     # This query is not urgent, and a waiting node sends enough requests already.
     policies = store.load_membership(host).has_policies
     should_ask = policies is not True and candidate is None
-    return _Result(
+    return _PollOutcome(
         asked=asked,
-        looked=remember(settled, this, finding, boot=empty.looked.boot, now=now),
-        has_policies=_ask_policies(api) if should_ask else policies,
+        looked=build_poll_record(settled, this, finding, boot=empty.looked.boot, now=now),
+        has_policies=_query_policy_support(api) if should_ask else policies,
     )
 
 
-def _take_intent(host: Host) -> bool:
+def _consume_reboot_intent(host: Host) -> bool:
     """Return whether `may-reboot` has just asked for a reservation, and delete its request."""
     asked_at = REBOOT_INTENT.load(host)
     if not isinstance(asked_at, str):
@@ -210,27 +232,27 @@ def _store_reservation(
     host: Host, trial: Trial, reserved: Timestamp, before: Reservation | None
 ) -> None:
     """Store since when this node holds its turn; `reserved` is empty if it does not."""
-    candidate, after = armed(trial), before and released(before)
+    candidate, after = candidate_if_armed(trial), before and release_reservation(before)
     if candidate and reserved:
-        after = renewed(before, trial, candidate, reserved)
+        after = renew_reservation(before, trial, candidate, reserved)
     if after is None and host.exists(RESERVATION):
         RESERVATION.remove(host)
     elif after and after != before:
         RESERVATION.save(host, after)
 
 
-def _ask_policies(api: Api) -> bool | None:
-    """Return `has_policies`, or None if the query fails; that delays no candidate."""
+def _query_policy_support(api: Api) -> bool | None:
+    """Return `supports_admission_policies`, or None on failure, which delays no candidate."""
     try:
-        return has_policies(api)
+        return supports_admission_policies(api)
     except ClusterError as error:
-        complain(f"whether this cluster can guard its board is not known: {error}")
+        print_error(f"whether this cluster can guard its board is not known: {error}")
         return None
 
 
-def _subject(member: ThisNode) -> Candidate | None:
+def _candidate_to_report(member: ThisNode) -> Candidate | None:
     """Return the candidate to report on: the armed one, the refused one, or the last tried."""
-    if armed(member.trial) is None:
+    if candidate_if_armed(member.trial) is None:
         last = member.refused or member.claim
         return last.candidate if last else None
     return member.wanted if isinstance(member.wanted, Candidate) else None
@@ -240,11 +262,11 @@ def _store_answer(host: Host, asked: Asked) -> None:
     service.save_if_possible(lambda: store.ASKED.save(host, asked))
 
 
-def _remember(
+def _update_membership(
     host: Host, *, seen: bool, at: Timestamp = NEVER, policies: bool | None = None
 ) -> None:
     """Update the membership record, keeping the current values of its other fields."""
-    repair(host, store.MEMBERSHIP, Membership)
+    repair_record(host, store.MEMBERSHIP, Membership)
     if isinstance(store.MEMBERSHIP.load(host), Unknown):
         store.MEMBERSHIP.set_aside(host)
     now = store.load_membership(host)
@@ -259,7 +281,7 @@ def _remember(
 
 
 def _read_trial(host: Host) -> Trial:
-    return known_in(store.read_trial(host), host.boot_id())
+    return trial_as_of_boot(store.read_trial(host), host.boot_id())
 
 
 # --- FleetLock ----------------------------------------------------------------------------------
@@ -271,25 +293,25 @@ def _reserve_slot(host: Host, config: Config) -> bool:
     A server cannot be asked without taking a slot, so it is asked only on behalf of `may-reboot`.
     """
     trial, now = _read_trial(host), host.moment()
-    candidate, before = armed(trial), read_reservation(host, trial)
-    reserved = held_since(before, now)
-    if candidate is None or not is_overdue(trial, now, host.uptime()):
+    candidate, before = candidate_if_armed(trial), read_reservation(host, trial)
+    reserved = reservation_renewed_at(before, now)
+    if candidate is None or not has_reboot_missed_candidate(trial, now, host.uptime()):
         _store_reservation(host, trial, reserved, before)
         return bool(reserved)
     permission = _HAS_SLOT if reserved else _NOT_ASKED
-    if why := why_in_vain(before):
+    if why := why_no_more_reboot_requests(before):
         permission = Permission(answer=Answer.WAIT, why=why)
-    elif _take_intent(host):
+    elif _consume_reboot_intent(host):
         LOOKED.remove(host)  # the slot is given back later, even if the answer is lost
-        permission = fleetlock_client.take_slot(host, config.fleet.lock, config.fleet.group)
-        reserved = now if permission.is_given else NEVER
+        permission = fleetlock_client.acquire_slot(host, config.fleet.lock, config.fleet.group)
+        reserved = now if permission.is_granted else NEVER
     _store_reservation(host, trial, reserved, before)
     asked = Asked(at=now, permission=permission, fingerprint=candidate.boot_set.fingerprint)
     _store_answer(host, replace(asked, must_reserve=True, reserved_at=reserved))
     return bool(reserved)
 
 
-def _give_slot_back(host: Host, config: Config) -> None:
+def _release_slot_if_allowed(host: Host, config: Config) -> None:
     """Give the slot back, unless this node has to keep it: then the daemon tries again later."""
     trial, claim = _read_trial(host), store.load_membership(host).claim
     if why_keep_slot(trial, claim, now=host.moment(), uptime=host.uptime()):
@@ -297,6 +319,6 @@ def _give_slot_back(host: Host, config: Config) -> None:
     node = fleetlock_client.read_node_id(host)
     if isinstance(node, Unknown):
         raise HostError(f"no slot is given back: {node.why}")
-    fleetlock_client.steady_state(config.fleet.lock, config.fleet.group, node)
+    fleetlock_client.release_slot(config.fleet.lock, config.fleet.group, node)
     LOOKED.save(host, Looked(boot=host.boot_id()))
-    _remember(host, seen=store.load_membership(host).seen, at=host.moment())
+    _update_membership(host, seen=store.load_membership(host).seen, at=host.moment())

@@ -11,21 +11,21 @@ from trialboot.config import Config
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.facts import BootId
-from trialboot.core.gate.armed import armed, is_answered, why_no_permission
+from trialboot.core.gate.armed import candidate_if_armed, has_answer_for, why_no_permission
 from trialboot.core.gate.board import Asked
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Decision, needs_no_permission
-from trialboot.daemon.jobs import Tools
+from trialboot.daemon.jobs import DaemonContext
 from trialboot.features.fleet.rules.poll_times import (
     RARELY,
     SOON,
-    Remembered,
-    until_look,
-    until_slot_is_back,
+    LocalFleetState,
+    seconds_until_next_poll,
+    seconds_until_slot_release,
 )
-from trialboot.features.fleet.rules.recall import why_no_way_back
-from trialboot.features.fleet.rules.reservation import is_overdue
-from trialboot.features.fleet.stored_state import read_answer, read_remembered
+from trialboot.features.fleet.rules.recall import why_recall_impossible
+from trialboot.features.fleet.rules.reservation import has_reboot_missed_candidate
+from trialboot.features.fleet.stored_state import read_last_fleet_answer, read_local_fleet_state
 from trialboot.writers import reboot_flag, store
 
 FLEET: Final = "trialboot-fleet.service"
@@ -35,12 +35,12 @@ LONGEST_RUN: Final = 150.0
 """Seconds to wait for a poll whose end may be missed: a little more than the unit's limit."""
 
 
-class FleetLooks:
+class FleetPollScheduler:
     """Schedules the polls of the board, and owns this host's reboot-required flag."""
 
     def __init__(
         self,
-        tools: Tools,
+        tools: DaemonContext,
         boot: BootId,
         present: Callable[[], tuple[Decision, Outlook | None, Config]],
         recall: Callable[[Fingerprint, str], object],
@@ -67,8 +67,8 @@ class FleetLooks:
         if [*map(id, self._known)] == [*map(id, present)]:
             return
         self._known = present
-        self._set_flag()
-        self._set_timer()
+        self._update_reboot_required_flag()
+        self._schedule_next_poll()
 
     def request(self) -> None:
         """Poll in the next turn of the loop, if that is of use."""
@@ -76,95 +76,103 @@ class FleetLooks:
 
     def start(self) -> None:
         """Start the worker, because a poll is due or the operator asks for one."""
-        if not self._can_poll() and self._until_next() != 0:
-            self._set_timer()
+        if not self._is_early_poll_useful() and self._seconds_until_poll() != 0:
+            self._schedule_next_poll()
             return
         self._not_before = self._host.monotonic() + (
             LONGEST_RUN if self._jobs.start(FLEET) else SOON
         )
-        self._set_timer()
+        self._schedule_next_poll()
 
     def end(self, result: str) -> None:
         """Set the timer for the next poll; a failed one is retried with growing pauses."""
-        is_member = self._remembered().membership.seen or bool(self._config.fleet.lock)
+        is_member = self._read_local_state().membership.seen or bool(self._config.fleet.lock)
         if result == "done":
             self._pause = FIRST_PAUSE
             self._publisher.clear_trouble("fleet")
-            self._use_answer()
+            self._handle_mistakes_and_recall()
         elif is_member:  # a node without a fleet misses nothing
             self._publisher.add_worker_trouble("fleet", result, None)
         self._not_before = self._host.monotonic() + self._pause
         if result != "done":
             longest = SOON if is_member and not self._publisher.was_refused("fleet") else RARELY
             self._pause = min(2 * self._pause, longest)
-        self._set_flag()
-        self._set_timer()
+        self._update_reboot_required_flag()
+        self._schedule_next_poll()
         self._publisher.write()
 
-    def _can_poll(self) -> bool:
+    def _is_early_poll_useful(self) -> bool:
         """Return whether a poll that is not due is of use. It may find a board that is new."""
         trial = self._present()[0].trial
         if self.is_member:  # its entry depends on what runs
-            return trial.boot == self._boot or armed(trial) is not None
-        return self._reserves_slot if self._config.fleet.lock else self._config.node.enabled
+            return trial.boot == self._boot or candidate_if_armed(trial) is not None
+        return self._needs_fleetlock_slot if self._config.fleet.lock else self._config.node.enabled
 
     @property
     def _config(self) -> Config:
         return self._present()[2]
 
-    def _remembered(self) -> Remembered:
+    def _read_local_state(self) -> LocalFleetState:
         decision, outlook, _ = self._present()
-        return read_remembered(self._host, decision.trial, outlook)
+        return read_local_fleet_state(self._host, decision.trial, outlook)
 
-    def _set_timer(self) -> None:
-        wait = self._until_next()
+    def _schedule_next_poll(self) -> None:
+        wait = self._seconds_until_poll()
         if wait is None:
             self._next.cancel()
         else:
             earliest = self._not_before - self._host.monotonic()
             self._next.set(max(wait, earliest))
 
-    def _until_next(self) -> float | None:
+    def _seconds_until_poll(self) -> float | None:
         """Return the seconds until the worker has something to do; None: only after a change.
 
         It never raises, because polling is not part of a trial.
         """
         try:
-            return self._decide_next()
+            return self._compute_poll_delay()
         except (TrialbootError, ValueError, TypeError) as error:  # from a damaged record
             self._publisher.set_trouble("fleet", f"when to read the rollout board: {error}")
             return RARELY
 
-    def _decide_next(self) -> float | None:
-        known, now = self._remembered(), self._host.moment()
+    def _compute_poll_delay(self) -> float | None:
+        known, now = self._read_local_state(), self._host.moment()
         if self._config.fleet.lock:
-            candidate = armed(known.trial)
-            if candidate and self._reserves_slot and not is_answered(candidate, known.asked):
+            candidate = candidate_if_armed(known.trial)
+            if (
+                candidate
+                and self._needs_fleetlock_slot
+                and not has_answer_for(candidate, known.asked)
+            ):
                 return 0.0
             uptime = self._host.uptime()
-            return until_slot_is_back(known, boot=self._boot, uptime=uptime, now=now)
+            return seconds_until_slot_release(known, boot=self._boot, uptime=uptime, now=now)
         if not self._config.node.enabled:
             return 0.0 if known.membership.seen else None
         if known.trial.boot != self._boot or self._present()[1] is None:
             return None  # wait for the first snapshot: what runs, and what would boot next
-        return until_look(known, now=now)
+        return seconds_until_next_poll(known, now=now)
 
     # --- what follows from the answer
 
     @property
     def asked(self) -> Asked | None:
         """The fleet's last answer in this boot; None if there is nobody to ask yet."""
-        asked = read_answer(self._host) if self.is_member or self._reserves_slot else None
+        asked = (
+            read_last_fleet_answer(self._host)
+            if self.is_member or self._needs_fleetlock_slot
+            else None
+        )
         trial = self._present()[0].trial
         is_exempt = needs_no_permission(trial) or trial.wants_reboot
         return replace(asked, must_reserve=False) if asked and is_exempt else asked
 
-    def _use_answer(self) -> None:
+    def _handle_mistakes_and_recall(self) -> None:
         """Report mistakes on the board, and pass a recall on to the trial."""
         asked, trial = self.asked, self._present()[0].trial
         self._publisher.set_trouble("rollout board", "; ".join(asked.mistakes) if asked else "")
         recall = asked.recall if asked else None
-        why = why_no_way_back(trial, recall) if recall else ""
+        why = why_recall_impossible(trial, recall) if recall else ""
         stuck = f"{recall.part} is recalled, but this node cannot go back: {why}" if recall else ""
         self._publisher.set_trouble("recall", stuck if why else "")
         if recall and not why:
@@ -173,16 +181,16 @@ class FleetLooks:
     @property
     def why_no_permission(self) -> str:
         """Why a reboot would not try the armed candidate; empty if it would, or none is armed."""
-        needs_answer = self.is_member or self._reserves_slot
+        needs_answer = self.is_member or self._needs_fleetlock_slot
         return why_no_permission(self._present()[0].trial, self.asked, seen=needs_answer)
 
     @property
-    def _reserves_slot(self) -> bool:
+    def _needs_fleetlock_slot(self) -> bool:
         """Whether `may-reboot` needs a FleetLock slot, because a reboot missed the candidate."""
         trial, host = self._present()[0].trial, self._host
         if not self._config.fleet.lock or trial.boot != self._boot or trial.wants_reboot:
             return False
-        return is_overdue(trial, host.moment(), host.uptime())
+        return has_reboot_missed_candidate(trial, host.moment(), host.uptime())
 
     @property
     def is_member(self) -> bool:
@@ -191,16 +199,16 @@ class FleetLooks:
         uses_board = config.node.enabled and not config.fleet.lock
         return uses_board and store.load_membership(self._host).seen
 
-    def _set_flag(self) -> None:
+    def _update_reboot_required_flag(self) -> None:
         """Raise the reboot-required flag while it is this node's turn and nobody else does."""
-        last, trial = self._remembered().last, self._present()[0].trial
+        last, trial = self._read_local_state().last, self._present()[0].trial
         calls = last is not None and last.calls and last.boot == self._boot
         returns = trial.wants_reboot and trial.boot == self._boot and not self.why_no_permission
         try:
-            if returns or (calls and armed(trial) and self.is_member):
-                reboot_flag.raise_flag(self._host)
+            if returns or (calls and candidate_if_armed(trial) and self.is_member):
+                reboot_flag.set_reboot_required(self._host)
             else:
-                reboot_flag.lower_flag(self._host)
+                reboot_flag.clear_reboot_required(self._host)
         except HostError as error:
             self._publisher.set_trouble("reboot-required", str(error))
         else:

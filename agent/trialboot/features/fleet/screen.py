@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from trialboot.core.words import Answer, Phase
-from trialboot.features.fleet.board_reports import mistake_rows, report_blocks, shown_change
+from trialboot.features.fleet.board_reports import format_change, mistake_rows, report_blocks
 from trialboot.report.layout import Block, Command, Headline, Table, Tone
 from trialboot.report.next_boot import waits_for_fleet
 
@@ -13,18 +13,18 @@ def fleet_screen(state: Mapping[str, Any], age: str, lock: str = "") -> list[Blo
     """Return the screen. `age` is that of the answer in words, and `lock` a FleetLock server."""
     fleet = state.get("fleet")  # an older version's state file has none
     if not fleet:
-        return [_without_board(state, lock)]
-    if not _is_about_candidate(state, fleet):
+        return [_no_board_headline(state, lock)]
+    if not _is_answer_current(state, fleet):
         text = "the board has not been read since this boot or this change"
         return [
             Headline(Tone.WARNING, "NOT KNOWN", text),
             "",
             Command("trialboot fleet", "As root:"),
         ]
-    is_armed, change = state["phase"] == Phase.ARMED, shown_change(fleet["changes"])
+    is_armed, change = state["phase"] == Phase.ARMED, format_change(fleet["changes"])
     rows = (
         ("change" if is_armed else "tried last", change),
-        ("next boot", _next_boot(state) if is_armed else ""),
+        ("next boot", _describe_next_boot(state) if is_armed else ""),
         ("FleetLock", lock),
         ("asked", f"{age} ago"),
     )
@@ -37,11 +37,11 @@ def fleet_screen(state: Mapping[str, Any], age: str, lock: str = "") -> list[Blo
         "",
         Table(mistake_rows(fleet.get("mistakes", ()))),
         "",
-        _command(state, fleet) if is_armed else "",
+        _suggested_command(state, fleet) if is_armed else "",
     ]
 
 
-def _without_board(state: Mapping[str, Any], lock: str) -> Headline:
+def _no_board_headline(state: Mapping[str, Any], lock: str) -> Headline:
     if lock:
         return Headline(Tone.STRONG, "FLEETLOCK", f"each reboot that tries a change asks {lock}")
     if state["mode"] == "observe":
@@ -49,7 +49,7 @@ def _without_board(state: Mapping[str, Any], lock: str) -> Headline:
     return Headline(Tone.STRONG, "NO BOARD", "this node tries its changes without the others")
 
 
-def _is_about_candidate(state: Mapping[str, Any], fleet: Mapping[str, Any]) -> bool:
+def _is_answer_current(state: Mapping[str, Any], fleet: Mapping[str, Any]) -> bool:
     """Return whether there is an answer, and it is not about a candidate armed earlier."""
     if not fleet["answer"]:
         return False
@@ -74,13 +74,13 @@ def _headline(state: Mapping[str, Any], fleet: Mapping[str, Any]) -> Headline:
     return Headline(Tone.STRONG, "IDLE", "no change waits for its turn here")
 
 
-def _next_boot(state: Mapping[str, Any]) -> str:
+def _describe_next_boot(state: Mapping[str, Any]) -> str:
     if waits_for_fleet(state):
         return f"the known-good {state['known_good']['release']}, unless that answer changes"
     return f"the trial of {state['candidate']['release']}"
 
 
-def _command(state: Mapping[str, Any], fleet: Mapping[str, Any]) -> Block:
+def _suggested_command(state: Mapping[str, Any], fleet: Mapping[str, Any]) -> Block:
     if waits_for_fleet(state):
         return Command("trialboot go-alone REASON", "To try it here anyway:")
     if fleet.get("must_reserve") and not fleet["reserved_at"]:

@@ -7,8 +7,8 @@ from trialboot.core.errors import ConfigError
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.verify.cluster_view import ClusterView
 from trialboot.core.verify.contract import Contract
-from trialboot.features.fleet.rules.soak import Observed
-from trialboot.features.fleet.rules.soak_checks import SoakBaseline, observe
+from trialboot.features.fleet.rules.soak import SoakObservation
+from trialboot.features.fleet.rules.soak_checks import SoakBaseline, check_node_under_load
 from trialboot.host.door import Host
 from trialboot.host.records import Record
 from trialboot.verify.amendments import read_amendments
@@ -20,16 +20,18 @@ _BASELINE: Final = Record(f"{store.STATE}/soak.json", SoakBaseline)
 
 def judge_soak(
     host: Host, view: ClusterView, fingerprint: Fingerprint, *, soak: float, now: Timestamp
-) -> Observed:
+) -> SoakObservation:
     """Return what a view means for the soak of a boot set. Raises `StoreError`."""
     try:
         ignored = read_amendments(host).ignore
     except ConfigError:  # the verification reports it
         ignored = ()
-    return observe(view, _baseline(host, fingerprint), ignored=ignored, soak=soak, now=now)
+    return check_node_under_load(
+        view, _load_or_create_baseline(host, fingerprint), ignored=ignored, soak=soak, now=now
+    )
 
 
-def _baseline(host: Host, fingerprint: Fingerprint) -> SoakBaseline:
+def _load_or_create_baseline(host: Host, fingerprint: Fingerprint) -> SoakBaseline:
     """Return the stored baseline; the first poll of a soak takes it from the contract."""
     stored = _BASELINE.load(host)
     if isinstance(stored, SoakBaseline) and stored.fingerprint == fingerprint:

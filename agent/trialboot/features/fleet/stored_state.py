@@ -5,14 +5,14 @@ from typing import Final
 from trialboot.core.candidate import Candidate
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.armed import candidate_of, why_no_permission
+from trialboot.core.gate.armed import to_fleet_candidate, why_no_permission
 from trialboot.core.gate.board import Asked
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice, Trial
-from trialboot.features.fleet.rules.own_entry import refusal_of
+from trialboot.features.fleet.rules.own_entry import rehearsal_refusal_report
 from trialboot.features.fleet.rules.poll import Looked
-from trialboot.features.fleet.rules.poll_times import Remembered, share_of
-from trialboot.features.fleet.rules.reservation import Reservation, current
+from trialboot.features.fleet.rules.poll_times import LocalFleetState, jitter_fraction
+from trialboot.features.fleet.rules.reservation import Reservation, reservation_for_this_boot
 from trialboot.host.door import Host
 from trialboot.host.records import Record
 from trialboot.writers import store
@@ -23,17 +23,17 @@ RESERVATION: Final = Record(f"{store.STATE}/reservation.json", Reservation)
 """This node's turn, taken before a shutdown."""
 
 
-def read_remembered(host: Host, trial: Trial, outlook: Outlook | None) -> Remembered:
+def read_local_fleet_state(host: Host, trial: Trial, outlook: Outlook | None) -> LocalFleetState:
     """Return the state that determines when this node polls the board next."""
     last = LOOKED.load(host)
-    return Remembered(
+    return LocalFleetState(
         trial=trial,
-        wanted=candidate_of(outlook) if outlook else None,
-        refused=refusal_of(trial, outlook),
+        wanted=to_fleet_candidate(outlook) if outlook else None,
+        refused=rehearsal_refusal_report(trial, outlook),
         membership=store.load_membership(host),
-        asked=read_answer(host),
+        asked=read_last_fleet_answer(host),
         last=last if isinstance(last, Looked) else None,
-        share=share_of(_identity(host)),
+        share=jitter_fraction(_read_machine_or_boot_id(host)),
         reservation=read_reservation(host, trial),
     )
 
@@ -41,7 +41,7 @@ def read_remembered(host: Host, trial: Trial, outlook: Outlook | None) -> Rememb
 def read_reservation(host: Host, trial: Trial) -> Reservation | None:
     """Return the reservation for the armed candidate; None if there is none."""
     stored = RESERVATION.load(host)
-    return current(stored if isinstance(stored, Reservation) else None, trial)
+    return reservation_for_this_boot(stored if isinstance(stored, Reservation) else None, trial)
 
 
 def read_is_control_plane(host: Host) -> bool | None:
@@ -51,20 +51,20 @@ def read_is_control_plane(host: Host) -> bool | None:
     return last.is_control_plane if isinstance(last, Looked) and is_current else None
 
 
-def read_answer(host: Host) -> Asked | None:
+def read_last_fleet_answer(host: Host) -> Asked | None:
     """Return the fleet's last answer in this boot; None if there is none."""
     asked = store.ASKED.load(host)
     return asked if isinstance(asked, Asked) else None
 
 
-def read_candidate_of(host: Host, armed: Choice) -> Candidate | Unknown:
+def read_armed_candidate_change(host: Host, armed: Choice) -> Candidate | Unknown:
     """Return what the armed candidate changes, if the last outlook was about the same one."""
     outlook = store.OUTLOOK.load(host)
     if not isinstance(outlook, Outlook):
         return outlook or Unknown("what it changes was not read in this boot")
     wanted = outlook.wanted
     is_same = isinstance(wanted, Choice) and wanted.boot_set == armed.boot_set
-    candidate = candidate_of(outlook) if is_same else None
+    candidate = to_fleet_candidate(outlook) if is_same else None
     return candidate or Unknown("what it changes was not read since it was armed")
 
 
@@ -73,10 +73,12 @@ def read_why_no_permission(host: Host, trial: Trial) -> str:
 
     A FleetLock server gives its answer only to the reboot itself.
     """
-    return why_no_permission(trial, read_answer(host), seen=store.load_membership(host).seen)
+    return why_no_permission(
+        trial, read_last_fleet_answer(host), seen=store.load_membership(host).seen
+    )
 
 
-def _identity(host: Host) -> str:
+def _read_machine_or_boot_id(host: Host) -> str:
     try:
         return host.read_text("/etc/machine-id")
     except HostError:  # it only has to differ from node to node

@@ -7,18 +7,18 @@ from datetime import datetime, timedelta
 from statistics import median
 from typing import Any, Final
 
-from trialboot.cli.terminal import print_answer, width_of
+from trialboot.cli.terminal import print_answer, terminal_width
 from trialboot.cli.verdict_report import NO_PERMISSION
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.boot_end import BootEnd, Ending
-from trialboot.core.words import Outcome, read_as
+from trialboot.core.words import Outcome, phase_display_name
 from trialboot.features.history.history_file import read_history
 from trialboot.features.history.rules.boots import History, PastBoot
-from trialboot.features.history.rules.past_trial import bad_verdict
+from trialboot.features.history.rules.past_trial import last_unsound_verdict
 from trialboot.host.door import Host
-from trialboot.report.crashes import end_of
+from trialboot.report.crashes import boot_end_to_json
 from trialboot.writers import store
 
 NARROWEST: Final = 80
@@ -34,16 +34,16 @@ EMPTY: Final = "No boot is recorded yet: that happens with its first verdict."
 
 def history(host: Host, *, as_json: bool) -> int:
     """Print the history of this node. Raises `HostError` if it cannot be read."""
-    boots = known_history(host)
-    lines = history_lines(boots, host.now(), max(width_of(sys.stdout), NARROWEST))
-    record = store.load_ends(host)
+    boots = read_history_or_raise(host)
+    lines = history_lines(boots, host.now(), max(terminal_width(sys.stdout), NARROWEST))
+    record = store.load_boot_ends(host)
     ends = record.ends[::-1] if record else ()
-    values = {**history_json(boots), "ends": [end_of(end) for end in ends]}
-    print_answer([*lines, *end_lines(ends, host.now())], values, for_tools=as_json)
+    values = {**history_json(boots), "ends": [boot_end_to_json(end) for end in ends]}
+    print_answer([*lines, *boot_end_lines(ends, host.now())], values, for_tools=as_json)
     return 0
 
 
-def known_history(host: Host) -> History:
+def read_history_or_raise(host: Host) -> History:
     """Return the history. Raises `HostError` that says what to do."""
     boots = read_history(host)
     if isinstance(boots, Unknown) and NO_PERMISSION in boots.why:
@@ -60,7 +60,7 @@ def history_json(boots: History) -> dict[str, Any]:
         "boots": [_boot_json(past) for past in reversed(boots)],
         "boot_times": [
             {"release": release, "boots": len(seconds), "median_seconds": median(seconds)}
-            for release, seconds in _seconds_by_kernel(boots).items()
+            for release, seconds in _boot_durations_by_kernel(boots).items()
         ],
     }
 
@@ -96,46 +96,48 @@ def history_lines(boots: History, now: datetime, width: int) -> list[str]:
         return [EMPTY]
     digits = _unique_id_length(boots)
     head = ("started UTC", "boot", "kernel", "took", "trial", "end", "why")
-    rows = [head, *(_row(past, now, digits, width) for past in reversed(boots))]
+    rows = [head, *(_boot_row(past, now, digits, width) for past in reversed(boots))]
     widths = [max(len(row[column]) for row in rows) for column in range(len(head) - 1)]
     lines = [
         " ".join([*(cell.ljust(wide) for cell, wide in zip(row, widths, strict=False)), row[-1]])
         for row in rows
     ]
     away = [
-        f"  {_when(past.at, now)}  {past.boot[:digits]}  {_minutes(past.away)}"
+        f"  {_format_start_time(past.at, now)}  {past.boot[:digits]}  "
+        f"{_format_minutes_seconds(past.away)}"
         for past in reversed(boots)
         if past.away is not None
     ]
     return [
-        *(_cut(line.rstrip(), width) for line in lines),
-        *_time_lines(boots),
+        *(_truncate_at_word(line.rstrip(), width) for line in lines),
+        *_boot_duration_lines(boots),
         *(["", _AWAY, *away] if away else []),
     ]
 
 
-def end_lines(ends: Sequence[BootEnd], now: datetime) -> list[str]:
+def boot_end_lines(ends: Sequence[BootEnd], now: datetime) -> list[str]:
     """Return a line for each boot that ended without a shutdown, and the number of the others."""
     if not ends:
         return []
     abrupt = [end for end in ends if end.how is not Ending.ORDERLY]
     orderly = f"Of the last {len(ends)} boots, {len(ends) - len(abrupt)} ended with a shutdown"
     rows = (
-        f"  {_when(end.at, now)}  {end.boot[:DIGITS] or '-':{DIGITS}}  {end.release}  {end.how}"
+        f"  {_format_start_time(end.at, now)}  {end.boot[:DIGITS] or '-':{DIGITS}}  {end.release} "
+        f" {end.how}"
         f"{', in a drill' if end.on_purpose else ''}"
         for end in abrupt
     )
     return ["", f"{orderly}; the others:" if abrupt else f"{orderly}.", *rows]
 
 
-def _row(past: PastBoot, now: datetime, digits: int, width: int) -> tuple[str, ...]:
+def _boot_row(past: PastBoot, now: datetime, digits: int, width: int) -> tuple[str, ...]:
     return (
-        _when(past.at, now),
+        _format_start_time(past.at, now),
         past.boot[:digits] or "-",
-        _cut(past.release, max(_LONGEST_KERNEL, width // 7)),
-        _minutes(past.seconds).rjust(len("took")),
+        _truncate_at_word(past.release, max(_LONGEST_KERNEL, width // 7)),
+        _format_minutes_seconds(past.seconds).rjust(len("took")),
         "trial" if past.trial else "",
-        read_as(past.end),
+        phase_display_name(past.end),
         _first_reason(past),
     )
 
@@ -146,7 +148,7 @@ def _unique_id_length(boots: History) -> int:
     return next((n for n in lengths if len({each[:n] for each in ids}) == len(ids)), DIGITS)
 
 
-def _when(at: Timestamp, now: datetime) -> str:
+def _format_start_time(at: Timestamp, now: datetime) -> str:
     """Return a time in UTC as `ls --time-style=iso` does."""
     day, _, time = at.partition("T")
     try:
@@ -156,11 +158,11 @@ def _when(at: Timestamp, now: datetime) -> str:
     return f"{day[5:]} {time[:5]}" if is_recent else day
 
 
-def _minutes(seconds: float | None) -> str:
+def _format_minutes_seconds(seconds: float | None) -> str:
     return "-" if seconds is None else f"{int(seconds) // 60}:{int(seconds) % 60:02}"
 
 
-def _cut(text: str, width: int) -> str:
+def _truncate_at_word(text: str, width: int) -> str:
     """Cut a text after the last whole word that fits; a single long word is cut in the middle."""
     if len(text) <= width:
         return text
@@ -174,26 +176,29 @@ def _first_reason(past: PastBoot) -> str:
         return past.why.removeprefix(f"{past.release} ")
     if not past.verdicts:
         return ""
-    last, bad = past.verdicts[-1].verdict, bad_verdict(past)
+    last, bad = past.verdicts[-1].verdict, last_unsound_verdict(past)
     if past.drill and bad is None:
         return past.drill
     reason = "".join((bad or last).reasons[:1])
     return f"{bad.outcome} before: {reason}" if bad and last.outcome is Outcome.SOUND else reason
 
 
-def _time_lines(boots: History) -> Sequence[str]:
-    by_kernel = _seconds_by_kernel(boots)
+def _boot_duration_lines(boots: History) -> Sequence[str]:
+    by_kernel = _boot_durations_by_kernel(boots)
     if not by_kernel:
         return []
     wide = max(map(len, by_kernel))
     lines = ["", "From power-on to the first verdict, in minutes:"]
     for release, seconds in by_kernel.items():
         number = f"{len(seconds)} boot{'' if len(seconds) == 1 else 's'}"
-        lines.append(f"  {release.ljust(wide)}  median {_minutes(median(seconds))} of {number}")
+        lines.append(
+            f"  {release.ljust(wide)}  median {_format_minutes_seconds(median(seconds))} "
+            f"of {number}"
+        )
     return lines
 
 
-def _seconds_by_kernel(boots: History) -> Mapping[str, Sequence[float]]:
+def _boot_durations_by_kernel(boots: History) -> Mapping[str, Sequence[float]]:
     """Return the boot durations by kernel, starting with the kernel of the newest boot."""
     found: defaultdict[str, list[float]] = defaultdict(list)
     for past in reversed(boots):

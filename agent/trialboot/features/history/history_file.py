@@ -6,7 +6,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.values import Trial, last_failure_is_shared
 from trialboot.core.words import Phase
-from trialboot.features.history.rules.boots import History, PastBoot, last_sound_start
+from trialboot.features.history.rules.boots import History, PastBoot, last_sound_boot_start_time
 from trialboot.host.door import Host
 from trialboot.host.records import Record
 from trialboot.writers import store
@@ -27,4 +27,4 @@ def read_last_sound_start(host: Host, trial: Trial) -> Timestamp:
     history = read_history(host)
     if isinstance(history, Unknown):
         return NEVER
-    return last_sound_start(history, trial.condemned[-1].at)
+    return last_sound_boot_start_time(history, trial.condemned[-1].at)

@@ -3,7 +3,7 @@
 from typing import TypeAlias
 from xml.etree import ElementTree as ET
 
-from trialboot.core.plain_text import visible
+from trialboot.core.plain_text import escape_unprintable
 
 Element: TypeAlias = ET.Element
 
@@ -12,24 +12,24 @@ def element(kind: str, /, *inside: Element | str, **attributes: str) -> Element:
     """Return an element. In attribute names `_` becomes `-`, and a trailing `_` is dropped."""
     result = ET.Element(kind)
     for key, value in attributes.items():
-        result.set(key.rstrip("_").replace("_", "-"), _safe(value))
+        result.set(key.rstrip("_").replace("_", "-"), _escape_control_characters(value))
     last: Element | None = None
     for part in inside:
         if not isinstance(part, str):
             result.append(part)
             last = part
         elif last is None:
-            result.text = (result.text or "") + _safe(part)
+            result.text = (result.text or "") + _escape_control_characters(part)
         else:
-            last.tail = (last.tail or "") + _safe(part)
+            last.tail = (last.tail or "") + _escape_control_characters(part)
     return result
 
 
-def _safe(text: str) -> str:
-    return visible(text, kept="\n\t")
+def _escape_control_characters(text: str) -> str:
+    return escape_unprintable(text, kept="\n\t")
 
 
-def write_page(page: Element) -> str:
+def serialize_page(page: Element) -> str:
     """Return a whole page as HTML."""
     text = ET.tostring(page, encoding="unicode", method="html")
     return f"<!DOCTYPE html>\n{text}\n"

@@ -5,14 +5,19 @@ from typing import Final
 
 from trialboot import __version__
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.verify.check_name import about
+from trialboot.core.verify.check_name import describe_check
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
-from trialboot.core.words import Outcome, Risk, read_as
-from trialboot.features.history.markup import Element, element, write_page
+from trialboot.core.words import Outcome, Risk, phase_display_name
+from trialboot.features.history.markup import Element, element, serialize_page
 from trialboot.features.history.page_style import STYLE
 from trialboot.features.history.rules.boots import PastBoot
-from trialboot.features.history.rules.past_trial import PastTrial, bad_verdict, headline, reason_of
-from trialboot.features.history.timeline import TONES, timeline
+from trialboot.features.history.rules.past_trial import (
+    PastTrial,
+    boot_end_reason,
+    format_trial_headline,
+    last_unsound_verdict,
+)
+from trialboot.features.history.timeline import TONES, render_timeline_svg
 
 _NEXT: Final = "The next boot "
 """The start of a candidate's summary, which was written before its trial."""
@@ -23,36 +28,40 @@ _RISKS: Final[Mapping[Risk, str]] = {
 }
 
 
-def trial_page(trial: PastTrial, node: str, at: Timestamp) -> str:
+def render_trial_page(trial: PastTrial, node: str, at: Timestamp) -> str:
     """Return the page. `node` is the name of the host, and `at` the current time."""
-    boot, reason = trial.boot, reason_of(trial.boot)
+    boot, reason = trial.boot, boot_end_reason(trial.boot)
     policy = "default-src 'none'; style-src 'unsafe-inline'"
     head = element(
         "head",
         element("meta", charset="utf-8"),
         element("meta", http_equiv="Content-Security-Policy", content=policy),
         element("meta", name="viewport", content="width=device-width, initial-scale=1"),
-        element("title", f"{node}: {boot.release} {read_as(boot.end)}, {boot.at}"),
+        element("title", f"{node}: {boot.release} {phase_display_name(boot.end)}, {boot.at}"),
         element("style", STYLE),
     )
     main = element(
         "main",
-        element("h1", headline(trial, node)),
+        element("h1", format_trial_headline(trial, node)),
         *([element("p", reason, class_=f"lead {TONES[boot.end]}")] if reason else []),
-        *_section("What happened", [timeline(trial), _moments(trial)]),
-        *(part for past in (boot, *trial.after) for part in (*_losses(past), *_untried(past))),
-        *_section("What the candidate changes", _changes(boot)),
-        *_section("Before and after", [_comparison(trial)]),
+        *_section("What happened", [render_timeline_svg(trial), _story_list(trial)]),
+        *(
+            part
+            for past in (boot, *trial.after)
+            for part in (*_bad_verdict_section(past), *_undecided_checks_section(past))
+        ),
+        *_section("What the candidate changes", _candidate_change_elements(boot)),
+        *_section("Before and after", [_boot_comparison_table(trial)]),
         element("footer", f"Written {at} by trialboot {__version__}. Times are in UTC."),
     )
-    return write_page(element("html", head, element("body", main), lang="en"))
+    return serialize_page(element("html", head, element("body", main), lang="en"))
 
 
 def _section(title: str, inside: Sequence[Element]) -> list[Element]:
     return [element("section", element("h2", title), *inside)] if inside else []
 
 
-def _moments(trial: PastTrial) -> Element:
+def _story_list(trial: PastTrial) -> Element:
     """Return the moments as a numbered list; the timeline shows the same numbers."""
     rows = (
         element("li", element("time", _format_time(moment.at)), " ", moment.text)
@@ -65,49 +74,51 @@ def _format_time(at: Timestamp) -> str:
     return at.replace("T", " ").removesuffix("Z")
 
 
-def _losses(boot: PastBoot) -> list[Element]:
+def _bad_verdict_section(boot: PastBoot) -> list[Element]:
     """Return a section on a boot's bad verdict: the reasons by check, then the evidence."""
-    verdict = bad_verdict(boot)
+    verdict = last_unsound_verdict(boot)
     if verdict is None:
         return []
-    untried = _undecided(verdict)
+    untried = _undecided_checks(verdict)
     checks = [check for check in verdict.checks if check.reasons and check not in untried]
-    groups: list[tuple[str, Sequence[str]]] = [(about(c.name), c.reasons) for c in checks]
+    groups: list[tuple[str, Sequence[str]]] = [(describe_check(c.name), c.reasons) for c in checks]
     grouped = {reason for check in verdict.checks for reason in check.reasons}
     if rest := [reason for reason in verdict.reasons if reason not in grouped]:
         groups.append(("Others" if groups else "All reasons", rest))
-    parts = _lists(groups)
+    parts = _titled_lists(groups)
     if verdict.evidence:
         head = element("h3", "In the words of the kernel and of logs")
-        parts += [head, _list(verdict.evidence, class_="raw")]
+        parts += [head, _bullet_list(verdict.evidence, class_="raw")]
     what = "was lost" if verdict.outcome is Outcome.WORSE else "was not proven"
     return _section(f"What {what} on {boot.release}", parts)
 
 
-def _untried(boot: PastBoot) -> list[Element]:
+def _undecided_checks_section(boot: PastBoot) -> list[Element]:
     """Return a section on the checks that a boot's last verdict could not decide."""
     verdict = boot.verdicts[-1].verdict if boot.verdicts else None
-    groups = [(about(c.name), c.reasons) for c in _undecided(verdict)]
-    return _section(f"What could not be tried on {boot.release}", _lists(groups))
+    groups = [(describe_check(c.name), c.reasons) for c in _undecided_checks(verdict)]
+    return _section(f"What could not be tried on {boot.release}", _titled_lists(groups))
 
 
-def _undecided(verdict: Verdict | None) -> list[Check]:
+def _undecided_checks(verdict: Verdict | None) -> list[Check]:
     """Return the undecided checks; none for an unsure verdict, which lists them as reasons."""
     if verdict is None or verdict.outcome is Outcome.UNSURE:
         return []
     return [c for c in verdict.checks if c.answer is CheckAnswer.NO_VERDICT and c.reasons]
 
 
-def _lists(groups: Iterable[tuple[str, Sequence[str]]]) -> list[Element]:
+def _titled_lists(groups: Iterable[tuple[str, Sequence[str]]]) -> list[Element]:
     """Return a list of sentences below each title."""
-    return [part for title, lines in groups for part in (element("h3", title), _list(lines))]
+    return [
+        part for title, lines in groups for part in (element("h3", title), _bullet_list(lines))
+    ]
 
 
-def _list(lines: Iterable[str], **attributes: str) -> Element:
+def _bullet_list(lines: Iterable[str], **attributes: str) -> Element:
     return element("ul", *(element("li", line) for line in lines), **attributes)
 
 
-def _changes(boot: PastBoot) -> list[Element]:
+def _candidate_change_elements(boot: PastBoot) -> list[Element]:
     """Return the summary of a candidate, then its changes by risk."""
     if not boot.summary:
         return []
@@ -131,20 +142,20 @@ def _changes(boot: PastBoot) -> list[Element]:
     return parts
 
 
-def _comparison(trial: PastTrial) -> Element:
+def _boot_comparison_table(trial: PastTrial) -> Element:
     """Return a table that compares this boot with the one before and the last one after it."""
     columns = [
         *([("before", trial.before)] if trial.before else []),
         ("trial" if trial.boot.trial else "this boot", trial.boot),
         *(("after", past) for past in trial.after[-1:]),
     ]
-    away = [_seconds(past.away) if past.away else "" for _, past in columns]
+    away = [_format_seconds(past.away) if past.away else "" for _, past in columns]
     rows = (
         ("kernel", [past.release for _, past in columns]),
         ("started", [_format_time(past.at) for _, past in columns]),
-        ("to verdict", [_seconds(past.seconds) for _, past in columns]),
+        ("to verdict", [_format_seconds(past.seconds) for _, past in columns]),
         *([("out of service", away)] if any(past.away for _, past in columns) else []),
-        ("end", [read_as(past.end) for _, past in columns]),
+        ("end", [phase_display_name(past.end) for _, past in columns]),
         ("trialboot", [past.version for _, past in columns]),
         ("boot id", [past.boot or "never came up" for _, past in columns]),
     )
@@ -156,5 +167,5 @@ def _comparison(trial: PastTrial) -> Element:
     return element("table", element("thead", head), element("tbody", *body))
 
 
-def _seconds(seconds: float | None) -> str:
+def _format_seconds(seconds: float | None) -> str:
     return "not known" if seconds is None else f"{seconds:.0f} s"

@@ -4,12 +4,18 @@ from datetime import timedelta
 
 from trialboot import __version__
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.timestamp import timestamp_of
+from trialboot.core.timestamp import to_timestamp
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Trial
 from trialboot.daemon import journal
 from trialboot.features.history.history_file import HISTORY, read_history
-from trialboot.features.history.rules.boots import History, PastBoot, RunningBoot, merged, remember
+from trialboot.features.history.rules.boots import (
+    History,
+    PastBoot,
+    RunningBoot,
+    merge_histories,
+    update_history,
+)
 from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.writers import store
@@ -17,7 +23,7 @@ from trialboot.writers import store
 _RELEASE = "/proc/sys/kernel/osrelease"
 
 
-class Historian:
+class HistoryRecorder:
     """Writes the history when an event has changed it.
 
     The file is read again each time, so the daemon holds none of it in memory.
@@ -32,11 +38,11 @@ class Historian:
 
     def record(self, trial: Trial, outlook: Outlook | None) -> None:
         """Write the trial's current state. A failure is logged, once for each reason."""
-        away = store.load_away(self._host, self._boot)
+        away = store.load_downtime_seconds(self._host, self._boot)
         if self._seen == (trial, outlook, away):
             return
         try:
-            self._record(trial, outlook, away)
+            self._update_history_file(trial, outlook, away)
         except Exception as error:  # noqa: BLE001  no error here may stop the trial
             # The next event catches up, because an entry is built from the whole trial.
             why = str(error) or type(error).__name__
@@ -46,14 +52,16 @@ class Historian:
         else:
             self._seen, self._trouble = (trial, outlook, away), ""
 
-    def _record(self, trial: Trial, outlook: Outlook | None, away: float | None) -> None:
+    def _update_history_file(
+        self, trial: Trial, outlook: Outlook | None, away: float | None
+    ) -> None:
         history = read_history(self._host)
         if isinstance(history, Unknown):
             aside = HISTORY.set_aside(self._host)
             journal.log(f"a new history is begun: {history.why}; it was set aside as {aside}")
             history = ()
         if not self._is_restored:
-            history, self._is_restored = self._restore(history), True
+            history, self._is_restored = self._merge_set_aside_files(history), True
         if trial.boot != self._boot and all(past.boot != trial.boot for past in history):
             return  # an earlier boot's entry may be updated (a blessing ends late), not added
         started = self._host.now() - timedelta(seconds=self._host.uptime())
@@ -61,23 +69,23 @@ class Historian:
         runs = trial.running
         now = RunningBoot(
             at=self._host.moment(),
-            started=timestamp_of(started),
+            started=to_timestamp(started),
             release=runs.boot_set.release if runs else self._host.read_text(_RELEASE).strip(),
             seconds=seconds if isinstance(seconds, float) else None,
             version=__version__,
             outlook=outlook,
             away=away,
         )
-        updated = remember(history, trial, now)
+        updated = update_history(history, trial, now)
         if updated != history:
             HISTORY.save(self._host, updated)
 
-    def _restore(self, history: History) -> History:
+    def _merge_set_aside_files(self, history: History) -> History:
         """Merge the files that an older release could not read into the history, and save it."""
-        for file in records.set_aside_files(self._host, HISTORY):
+        for file in records.list_set_aside_files(self._host, HISTORY):
             older = records.load_file(file, tuple[PastBoot, ...], file.name)
             if isinstance(older, tuple):
-                history = merged(older, history)
+                history = merge_histories(older, history)
                 HISTORY.save(self._host, history)
                 file.unlink()
         return history

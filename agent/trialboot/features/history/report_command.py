@@ -5,12 +5,12 @@ from pathlib import Path
 
 from trialboot.cli.terminal import log
 from trialboot.core.errors import HostError
-from trialboot.features.history.command import EMPTY, known_history
-from trialboot.features.history.page import trial_page
+from trialboot.features.history.command import EMPTY, read_history_or_raise
+from trialboot.features.history.page import render_trial_page
 from trialboot.features.history.rules.boots import History
-from trialboot.features.history.rules.past_trial import last_trial, trial_at
+from trialboot.features.history.rules.past_trial import index_of_latest_trial, trial_at_index
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as
+from trialboot.host.files import reraise_oserror_as
 from trialboot.host.output import write
 
 _HOST_NAME = "/proc/sys/kernel/hostname"
@@ -21,22 +21,22 @@ def report(host: Host, *, boot: str = "", output: str = "") -> int:
 
     `boot` is a boot id or its first digits; the default is the last failed trial, if there is one.
     """
-    history = known_history(host)
+    history = read_history_or_raise(host)
     if not history:
         raise HostError(EMPTY)
-    place = _find(history, boot) if boot else last_trial(history)
+    place = _find_boot_index(history, boot) if boot else index_of_latest_trial(history)
     node = host.read_text(_HOST_NAME).strip()
-    page = trial_page(trial_at(history, place), node, host.moment())
+    page = render_trial_page(trial_at_index(history, place), node, host.moment())
     if not output:
         write(sys.stdout, page)
         return 0
-    with errors_as(HostError, output):
+    with reraise_oserror_as(HostError, output):
         host.path(str(Path(output).absolute())).write_text(page, encoding="utf-8")
     log(f"written to {output}")
     return 0
 
 
-def _find(history: History, boot: str) -> int:
+def _find_boot_index(history: History, boot: str) -> int:
     """Return the index of the boot with this id prefix. Raises `HostError` unless it is unique."""
     places = [place for place, past in enumerate(history) if past.boot.startswith(boot)]
     if len(places) == 1:

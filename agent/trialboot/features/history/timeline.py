@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple, TypeAlias
 
 from trialboot.core.trial.values import Moment
-from trialboot.core.words import read_as
+from trialboot.core.words import phase_display_name
 from trialboot.features.history.markup import Element, element
 from trialboot.features.history.rules.boots import End, PastBoot
 from trialboot.features.history.rules.past_trial import PastTrial
@@ -30,7 +30,7 @@ Dot: TypeAlias = tuple[int, Moment]
 """A moment with its number."""
 
 
-class _Row(NamedTuple):
+class _TimelineRow(NamedTuple):
     words: str
     tone: str
     dots: Sequence[Dot]
@@ -41,16 +41,16 @@ class _Row(NamedTuple):
         return max(1, len(self.dots))
 
 
-def timeline(past_trial: PastTrial) -> Element:
+def render_timeline_svg(past_trial: PastTrial) -> Element:
     """Return the picture as inline SVG. Its numbers are those of the moments, from 1."""
     dots: Sequence[Dot] = list(enumerate(past_trial.story, 1))
     if len(dots) > MAX_DOTS:  # show only the first and the last ones
         dots = [*dots[: MAX_DOTS // 2], *dots[-(MAX_DOTS // 2) :]]
-    rows = _rows(past_trial, dots)
+    rows = _build_rows(past_trial, dots)
     step = 100 / sum(row.columns for row in rows)
     drawn, left = [], 0
     for place, row in enumerate(rows):
-        drawn += _draw(row, top=place * _ROW, left=left, step=step)
+        drawn += _draw_row(row, top=place * _ROW, left=left, step=step)
         left += row.columns
     return element(
         "svg",
@@ -62,28 +62,28 @@ def timeline(past_trial: PastTrial) -> Element:
     )
 
 
-def _rows(past_trial: PastTrial, dots: Sequence[Dot]) -> list[_Row]:
+def _build_rows(past_trial: PastTrial, dots: Sequence[Dot]) -> list[_TimelineRow]:
     """Return a row for each boot, and for moments of boots that have no entry."""
-    known = [_row_of(past, dots) for past in past_trial.boots]
+    known = [_build_boot_row(past, dots) for past in past_trial.boots]
     ids = {past.boot for past in past_trial.boots}
     others = [dot for dot in dots if dot[1].boot not in ids]
     before = [dot for dot in others if dot[1].at < past_trial.boot.at]
     after = [dot for dot in others if dot not in before]
     return [
-        *([_Row("a boot before", "open", before)] if before else []),
+        *([_TimelineRow("a boot before", "open", before)] if before else []),
         *known,
-        *([_Row("the boot after it", "open", after)] if after else []),
+        *([_TimelineRow("the boot after it", "open", after)] if after else []),
     ]
 
 
-def _row_of(past: PastBoot, dots: Sequence[Dot]) -> _Row:
+def _build_boot_row(past: PastBoot, dots: Sequence[Dot]) -> _TimelineRow:
     name = past.release
     name = name if len(name) <= _LONGEST_NAME else f"{name[: _LONGEST_NAME - 1]}…"
     own = [dot for dot in dots if dot[1].boot == past.boot]
-    return _Row(f"{name}: {read_as(past.end)}", TONES[past.end], own)
+    return _TimelineRow(f"{name}: {phase_display_name(past.end)}", TONES[past.end], own)
 
 
-def _draw(row: _Row, *, top: int, left: int, step: float) -> list[Element]:
+def _draw_row(row: _TimelineRow, *, top: int, left: int, step: float) -> list[Element]:
     bar = element(
         "rect",
         x=f"{left * step:.2f}%",

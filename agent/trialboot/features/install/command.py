@@ -14,12 +14,12 @@ from trialboot import __file__ as package_file
 from trialboot.cli.terminal import log, print_lines
 from trialboot.core.errors import HostError
 from trialboot.features.install import local_files
-from trialboot.features.install.local_files import Environment
+from trialboot.features.install.local_files import PythonEnvironment
 from trialboot.features.install.rules.layout import FileChanges
 from trialboot.host import systemd
 from trialboot.host.door import Host
 from trialboot.loaders.boot_files import GRUB_CFG
-from trialboot.loaders.menu_files import KEPT_FIRMWARE, boot_sets
+from trialboot.loaders.menu_files import KEPT_FIRMWARE, kept_boot_sets_dir
 from trialboot.writers import dropins, store
 
 _INIT: Final = ("/usr/lib/systemd/systemd", "/lib/systemd/systemd")
@@ -46,20 +46,20 @@ _STOP_SECONDS: Final = 300.0
 _GIVE_BACK_SECONDS: Final = 600.0
 
 
-def this_environment() -> Environment:
+def current_python_environment() -> PythonEnvironment:
     """Return the environment that this process runs in."""
     is_virtual = sys.prefix != sys.base_prefix
-    return Environment(
+    return PythonEnvironment(
         files=Path(package_file).parent / "system_files",
         # An environment has several names for its interpreter; any of them may have started us.
         python=f"{sys.prefix}/bin/python3" if is_virtual else sys.executable,
         base=str(Path(sys.executable).resolve()),
-        build=_build(),
+        build=_compute_build_id(),
         is_virtual=is_virtual,
     )
 
 
-def _build() -> str:
+def _compute_build_id() -> str:
     """Return the hash of the list of installed files, which contains their hashes (PEP 376)."""
     try:
         record = metadata.distribution("trialboot").read_text("RECORD")
@@ -68,49 +68,49 @@ def _build() -> str:
     return hashlib.sha256((record or "").encode()).hexdigest()
 
 
-def install(host: Host, environment: Environment | None = None, *, dry_run: bool) -> int:
+def install(host: Host, environment: PythonEnvironment | None = None, *, dry_run: bool) -> int:
     """Put the files of this environment on the host, and start the daemon. Raises `HostError`."""
-    environment = environment or this_environment()
-    _check_host(host)
-    wanted = local_files.contents(host, environment)
-    _check_environment(host, environment)
-    changes = local_files.make_plan(host, wanted)
-    print_lines(_plan_lines(changes))
+    environment = environment or current_python_environment()
+    _require_installable_host(host)
+    wanted = local_files.collect_files_to_install(host, environment)
+    _require_usable_environment(host, environment)
+    changes = local_files.plan_installation(host, wanted)
+    print_lines(_format_install_plan(changes))
     if dry_run or not (changes.write or changes.remove):
         return 0
     is_first = not host.exists(local_files.ORIGIN)
-    listed, _ = local_files.read_list(host)
-    local_files.perform(host, changes, wanted)
+    listed, _ = local_files.read_installed_files_list(host)
+    local_files.apply_file_changes(host, changes, wanted)
     new = [path for path in wanted if is_first or path not in listed]
     units = [path.removeprefix(_UNITS) for path in new if path.startswith(_UNITS)]
     if names := [unit for unit in units if b"\n[Install]\n" in wanted[f"{_UNITS}{unit}"]]:
         host.run(("systemctl", "--no-reload", "enable", *names))
-    _label(host, "add")
-    if systemd.is_systemd_here(host):
-        _start(host, is_first=is_first)
-    local_files.finish(host, changes, wanted)
+    _update_selinux_labels(host, "add")
+    if systemd.is_booted_with_systemd(host):
+        _reload_and_start_units(host, is_first=is_first)
+    local_files.mark_install_complete(host, changes, wanted)
     log("installed; «trialboot status» shows what it sees, «trialboot uninstall» removes it")
     return 0
 
 
-def _label(host: Host, verb: str) -> None:
+def _update_selinux_labels(host: Host, verb: str) -> None:
     """Add or remove the SELinux labels of the vault, if the host has a policy."""
     if host.exists("/etc/selinux/config") and host.exists(_LABELS):
         host.run((_LABELS, verb), timeout=_STOP_SECONDS)
 
 
-def _check_host(host: Host) -> None:
+def _require_installable_host(host: Host) -> None:
     if not os.access(host.path("/etc"), os.W_OK):
         raise HostError("/etc cannot be written: are you root?")
     if not any(host.exists(path) for path in _INIT):
         raise HostError("this host has no systemd, which the daemon needs")
-    if local_files.is_packaged(host):
+    if local_files.is_package_installed(host):
         raise HostError("trialboot's package is installed, and brings all of this")
     if local_files.has_conffiles(host):
         raise HostError("trialboot's package has left its configuration: apt purge trialboot")
 
 
-def _check_environment(host: Host, environment: Environment) -> None:
+def _require_usable_environment(host: Host, environment: PythonEnvironment) -> None:
     for place in (environment.python, environment.base):
         if any(Path(place).is_relative_to(folder) for folder in _HIDDEN):
             raise HostError(
@@ -125,7 +125,7 @@ def _check_environment(host: Host, environment: Environment) -> None:
         raise HostError(f"the daemon could not start from this environment: {error}") from error
 
 
-def _plan_lines(changes: FileChanges) -> list[str]:
+def _format_install_plan(changes: FileChanges) -> list[str]:
     lines = [
         *(f"write   {path}" for path in changes.write),
         *(f"remove  {path}" for path in changes.remove),
@@ -134,44 +134,44 @@ def _plan_lines(changes: FileChanges) -> list[str]:
     return lines or ["all is in place"]
 
 
-def _start(host: Host, *, is_first: bool) -> None:
+def _reload_and_start_units(host: Host, *, is_first: bool) -> None:
     host.run(("systemctl", "daemon-reload"))
     host.run(("systemd-tmpfiles", "--create", "trialboot.conf"))
     host.call(*_BUS, "ReloadConfig")
     if is_first:
-        systemd.start_ours(host, "start", *_STARTED)
+        systemd.start_trialboot_units(host, "start", *_STARTED)
     else:
-        systemd.start_ours(host, "try-restart", *_RESTARTED)
+        systemd.start_trialboot_units(host, "try-restart", *_RESTARTED)
 
 
-def uninstall(host: Host, environment: Environment | None = None) -> int:
+def uninstall(host: Host, environment: PythonEnvironment | None = None) -> int:
     """Give the boot loader back, and delete what `install` wrote. Raises `HostError`."""
     if not os.access(host.path("/etc"), os.W_OK):
         raise HostError("/etc cannot be written: are you root?")
     if not host.exists(local_files.LIST):
         log("nothing on this host was written by «trialboot install»")
         return 0
-    _give_back(host, environment or this_environment())
+    _restore_boot_loader(host, environment or current_python_environment())
     for setting in dropins.DoctorSetting:
         if dropins.is_set(host, setting):
             try:
                 dropins.remove(host, setting)
             except HostError as error:
                 log(str(error))
-    _label(host, "remove")
+    _update_selinux_labels(host, "remove")
     host.run((local_files.REMOVE,), timeout=_STOP_SECONDS)
     if host.exists(GRUB_CFG) and host.exists(_UPDATE_GRUB):
         host.run((_UPDATE_GRUB,), timeout=_STOP_SECONDS)
     log("removed")
-    places = (store.STATE, boot_sets(host), KEPT_FIRMWARE, "/etc/trialboot")
+    places = (store.STATE, kept_boot_sets_dir(host), KEPT_FIRMWARE, "/etc/trialboot")
     if rest := [place for place in places if host.exists(place)]:
         log(f"what was kept and learned stays, to be deleted by hand: {' '.join(rest)}")
     return 0
 
 
-def _give_back(host: Host, environment: Environment) -> None:
+def _restore_boot_loader(host: Host, environment: PythonEnvironment) -> None:
     """Stop the daemon and give the boot loader back; if that fails, start the daemon again."""
-    is_running = systemd.is_systemd_here(host)
+    is_running = systemd.is_booted_with_systemd(host)
     if is_running:
         host.run(("systemctl", "stop", "trialboot*"), timeout=_STOP_SECONDS)
     worker = (environment.python, "-I", "-B", "-m", "trialboot.workers.uninstall")
@@ -179,7 +179,7 @@ def _give_back(host: Host, environment: Environment) -> None:
         host.run(worker, timeout=_GIVE_BACK_SECONDS)
     except HostError as error:
         if is_running:
-            systemd.start_ours(host, "start", *_STARTED)
+            systemd.start_trialboot_units(host, "start", *_STARTED)
         raise HostError(
             f"nothing was removed: the boot loader could not be given back: {error}. Repair "
             f"that, or give it back by hand (by-hand.md) and run {local_files.REMOVE}"

@@ -18,11 +18,11 @@ from trialboot.features.install.rules.layout import (
     Digests,
     FileChanges,
     Placement,
-    both,
-    format_list,
-    knows_our_actions,
-    parse_list,
-    plan,
+    format_installed_files_list,
+    is_actions_plugin_new_enough,
+    merge_digests,
+    parse_installed_files_list,
+    plan_file_changes,
 )
 from trialboot.host.door import Host
 from trialboot.host.files import sync_folder, write_durably
@@ -39,7 +39,7 @@ _PYTHON: Final = b"/usr/bin/python3"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Environment:
+class PythonEnvironment:
     """The Python environment that trialboot is installed in."""
 
     files: Path
@@ -54,7 +54,7 @@ class Environment:
     """Its commands are in its own folder, outside the shell's PATH."""
 
 
-def is_packaged(host: Host) -> bool:
+def is_package_installed(host: Host) -> bool:
     """Return whether trialboot's package is installed. We never write to its folder of units."""
     return any(host.exists(f"{folder}/trialbootd.service") for folder in _PACKAGED)
 
@@ -67,12 +67,12 @@ def has_conffiles(host: Host) -> bool:
     return host.exists(_KNOWN_TO_DPKG)
 
 
-def contents(host: Host, environment: Environment) -> dict[str, bytes]:
+def collect_files_to_install(host: Host, environment: PythonEnvironment) -> dict[str, bytes]:
     """Return the files that this host is to have, by their path. Raises `HostError`."""
     found = {
-        target: _with_python(path.read_bytes(), environment)
-        for place in _places(host)
-        for path, target in _targets(host, environment.files, place)
+        target: _rewrite_python_path(path.read_bytes(), environment)
+        for place in _applicable_placements(host)
+        for path, target in _source_target_pairs(host, environment.files, place)
     }
     if not found:
         raise HostError(
@@ -81,39 +81,39 @@ def contents(host: Host, environment: Environment) -> dict[str, bytes]:
         )
     if environment.is_virtual:
         found[COMMAND] = f'#!/bin/sh\nexec {environment.python} -I -m trialboot "$@"\n'.encode()
-    found[ORIGIN] = _origin(environment).encode()
+    found[ORIGIN] = _format_origin_file(environment).encode()
     return found
 
 
-def _origin(environment: Environment) -> str:
+def _format_origin_file(environment: PythonEnvironment) -> str:
     return f"{environment.python}\n{environment.build}\n"
 
 
-def is_current(host: Host, environment: Environment) -> bool | None:
+def is_installed_by_this_build(host: Host, environment: PythonEnvironment) -> bool | None:
     """Return whether this build wrote the files of this host; None if no installation did."""
     if not host.exists(ORIGIN):
         return None
-    return host.read_text(ORIGIN) == _origin(environment)
+    return host.read_text(ORIGIN) == _format_origin_file(environment)
 
 
-def _places(host: Host) -> Iterator[Placement]:
+def _applicable_placements(host: Host) -> Iterator[Placement]:
     """Yield the placements for which this host has the program that reads them."""
     for place in PLACES:
         is_dnf5 = "dnf5" in place.needs
         if (not place.needs or host.exists(place.needs)) and (
-            not is_dnf5 or _knows_our_actions(host)
+            not is_dnf5 or _is_dnf5_plugin_new_enough(host)
         ):
             yield place
 
 
-def _knows_our_actions(host: Host) -> bool:
+def _is_dnf5_plugin_new_enough(host: Host) -> bool:
     try:
-        return knows_our_actions(host.run(_DNF5_VERSION))
+        return is_actions_plugin_new_enough(host.run(_DNF5_VERSION))
     except HostError:  # not known: package runs are seen by inotify as well
         return False
 
 
-def _targets(host: Host, files: Path, place: Placement) -> Iterator[tuple[Path, str]]:
+def _source_target_pairs(host: Host, files: Path, place: Placement) -> Iterator[tuple[Path, str]]:
     source = files / place.source
     folders = [place.target]
     if "*" in place.target:
@@ -123,7 +123,7 @@ def _targets(host: Host, files: Path, place: Placement) -> Iterator[tuple[Path, 
             yield from ((path, f"{folder}/{path.relative_to(source)}") for folder in folders)
 
 
-def _with_python(content: bytes, environment: Environment) -> bytes:
+def _rewrite_python_path(content: bytes, environment: PythonEnvironment) -> bytes:
     """Return a file that starts the environment's Python instead of the distribution's."""
     shebang = b"#!" + _PYTHON
     if content.startswith(shebang):
@@ -131,55 +131,59 @@ def _with_python(content: bytes, environment: Environment) -> bytes:
     return content.replace(_PYTHON, environment.python.encode())
 
 
-def read_list(host: Host) -> tuple[Digests, frozenset[str]]:
+def read_installed_files_list(host: Host) -> tuple[Digests, frozenset[str]]:
     """Return the files and folders that earlier installations created. Raises `HostError`."""
     if not host.exists(LIST):
         return {}, frozenset()
-    listed = parse_list(host.read_text(LIST))
+    listed = parse_installed_files_list(host.read_text(LIST))
     if isinstance(listed, Unknown):
         raise HostError(f"{LIST} cannot be read: {listed.why}; move it away, and install again")
     return listed
 
 
-def make_plan(host: Host, wanted: Mapping[str, bytes]) -> FileChanges:
+def plan_installation(host: Host, wanted: Mapping[str, bytes]) -> FileChanges:
     """Compare the files that this host is to have with the existing ones. Raises `HostError`."""
-    listed, _ = read_list(host)
+    listed, _ = read_installed_files_list(host)
     present = {}
     for path in {*wanted, *listed}:
         with suppress(FileNotFoundError):
             present[path] = _digest(host.path(path).read_bytes())
-    return plan({path: _digest(content) for path, content in wanted.items()}, present, listed)
+    return plan_file_changes(
+        {path: _digest(content) for path, content in wanted.items()}, present, listed
+    )
 
 
 def _digest(content: bytes) -> str:
     return hashlib.sha256(content).hexdigest()
 
 
-def perform(host: Host, changes: FileChanges, wanted: Mapping[str, bytes]) -> None:
+def apply_file_changes(host: Host, changes: FileChanges, wanted: Mapping[str, bytes]) -> None:
     """Write and delete what was planned, all but `ORIGIN`. Raises `StoreError`."""
-    listed, ours = read_list(host)
+    listed, ours = read_installed_files_list(host)
     needed = (*changes.write, *(f"{folder}/" for folder in CHECK_FOLDERS))
     folders = ours | {*_missing_folders(host, needed)}
     with _as_store_error():
         _make_folder(host.path(LIST).parent, 0o700)
-        _write_list(host, format_list(both(listed, changes.listed), folders))
+        _write_installed_files_list(
+            host, format_installed_files_list(merge_digests(listed, changes.listed), folders)
+        )
         for folder in sorted(folders):
             _make_folder(host.path(folder), 0o755)
         for path in changes.write:
             if path != ORIGIN:
-                _write(host, path, wanted[path])
+                _write_installed_file(host, path, wanted[path])
         for path in changes.remove:
             host.path(path).unlink(missing_ok=True)
             sync_folder(host.path(path).parent)
 
 
-def finish(host: Host, changes: FileChanges, wanted: Mapping[str, bytes]) -> None:
+def mark_install_complete(host: Host, changes: FileChanges, wanted: Mapping[str, bytes]) -> None:
     """Record that an installation is complete. Raises `StoreError`."""
-    _, folders = read_list(host)
+    _, folders = read_installed_files_list(host)
     with _as_store_error():
         if ORIGIN in changes.write:
-            _write(host, ORIGIN, wanted[ORIGIN])
-        _write_list(host, format_list(changes.listed, folders))
+            _write_installed_file(host, ORIGIN, wanted[ORIGIN])
+        _write_installed_files_list(host, format_installed_files_list(changes.listed, folders))
 
 
 @contextmanager
@@ -192,12 +196,12 @@ def _as_store_error() -> Iterator[None]:
         ) from error
 
 
-def _write(host: Host, path: str, content: bytes) -> None:
+def _write_installed_file(host: Host, path: str, content: bytes) -> None:
     # Only files with a shebang are executable.
     write_durably(host.path(path), content, mode=0o755 if content.startswith(b"#!") else 0o644)
 
 
-def _write_list(host: Host, text: str) -> None:
+def _write_installed_files_list(host: Host, text: str) -> None:
     path = host.path(LIST)
     if not path.exists() or path.read_text(encoding="utf-8") != text:
         write_durably(path, text.encode(), mode=0o600)

@@ -19,7 +19,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.regex import regex
 from trialboot.core.verify.cni import PROFILES
 from trialboot.host.door import Host
-from trialboot.host.processes import named
+from trialboot.host.processes import find_pids_by_name
 
 LARGEST: Final = 16 << 20
 MAX_BYTES: Final = 128 << 20
@@ -42,12 +42,12 @@ class CompiledObject:
     """Whether it comes from an agent's image instead of being compiled on this node."""
 
 
-def read_objects(host: Host) -> tuple[tuple[CompiledObject, ...], tuple[str, ...]]:
+def read_compiled_objects(host: Host) -> tuple[tuple[CompiledObject, ...], tuple[str, ...]]:
     """Return the objects, and sentences about those that were left out."""
     objects: list[CompiledObject] = []
     left_out: list[str] = []
     bytes_left, over = MAX_BYTES, 0
-    for name, descriptor in _open_files(host, left_out):
+    for name, descriptor in _open_object_files(host, left_out):
         try:
             status = os.fstat(descriptor)
             if not stat.S_ISREG(status.st_mode):
@@ -69,7 +69,7 @@ def read_objects(host: Host) -> tuple[tuple[CompiledObject, ...], tuple[str, ...
     return tuple(objects), tuple(left_out)
 
 
-def _open_files(host: Host, left_out: list[str]) -> Iterator[tuple[str, int]]:
+def _open_object_files(host: Host, left_out: list[str]) -> Iterator[tuple[str, int]]:
     """Open possible object files: `/PATH` of the host, or `AGENT:/PATH` in an agent's image."""
     for profile in PROFILES:
         for pattern in profile.host_objects:
@@ -77,21 +77,23 @@ def _open_files(host: Host, left_out: list[str]) -> Iterator[tuple[str, int]]:
             wild = next(number for number, part in enumerate(parts) if _WILD & set(part))
             # /var/run is a link on every host.
             base = Path(os.path.realpath(host.path("/".join(parts[:wild]))))
-            yield from _open_below(base, parts[wild:], pattern, left_out)
-        if profile.agent_objects and (root := _agent_root(host, profile.agents)):
+            yield from _open_matches_below(base, parts[wild:], pattern, left_out)
+        if profile.agent_objects and (root := _find_agent_root_folder(host, profile.agents)):
             for pattern in profile.agent_objects:
                 parts = pattern.strip("/").split("/")
-                yield from _open_below(root, parts, f"{profile.agents[0]}:{pattern}", left_out)
+                yield from _open_matches_below(
+                    root, parts, f"{profile.agents[0]}:{pattern}", left_out
+                )
 
 
-def _agent_root(host: Host, names: tuple[str, ...]) -> Path | None:
+def _find_agent_root_folder(host: Host, names: tuple[str, ...]) -> Path | None:
     """Return the root folder of the first process with such a name and CAP_SYS_ADMIN.
 
     Any pod may use the name of an agent. A process with CAP_SYS_ADMIN could load programs itself,
     so it gains nothing from us.
     """
     with suppress(HostError):  # no /proc
-        for pid in named(host, names):
+        for pid in find_pids_by_name(host, names):
             process = host.path(f"/proc/{pid}")
             with suppress(OSError):
                 has = _CAPABILITIES.search((process / "status").read_bytes())
@@ -100,14 +102,16 @@ def _agent_root(host: Host, names: tuple[str, ...]) -> Path | None:
     return None
 
 
-def _open_below(
+def _open_matches_below(
     base: Path, parts: list[str], shown: str, left_out: list[str]
 ) -> Iterator[tuple[str, int]]:
     """Open the files below a folder that match; `shown` is the whole pattern, for people."""
     above = shown.removesuffix("/".join(parts))
     try:
-        with _opened(str(base), os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC, None) as folder:
-            for path, descriptor in _matching(folder, parts, above):
+        with _open_descriptor(
+            str(base), os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC, None
+        ) as folder:
+            for path, descriptor in _open_matches_recursively(folder, parts, above):
                 yield os.fsencode(path).decode(errors="replace"), descriptor
     except (FileNotFoundError, NotADirectoryError):
         return
@@ -115,19 +119,23 @@ def _open_below(
         left_out.append(f"{shown}: {error.strerror}")
 
 
-def _matching(folder: int, parts: list[str], above: str) -> Iterator[tuple[str, int]]:
+def _open_matches_recursively(
+    folder: int, parts: list[str], above: str
+) -> Iterator[tuple[str, int]]:
     """Open the files that match; those with a debug log come last, as they are seldom in use."""
     part, *rest = parts
-    for name in sorted(_names(folder, part), key=lambda name: ("debug" in name, name)):
+    for name in sorted(
+        _matching_entry_names(folder, part), key=lambda name: ("debug" in name, name)
+    ):
         with suppress(OSError):  # gone meanwhile, or a link
             if not rest:
                 yield f"{above}{name}", os.open(name, _FILE, dir_fd=folder)
                 continue
-            with _opened(name, _FOLDER, folder) as below:
-                yield from _matching(below, rest, f"{above}{name}/")
+            with _open_descriptor(name, _FOLDER, folder) as below:
+                yield from _open_matches_recursively(below, rest, f"{above}{name}/")
 
 
-def _names(folder: int, part: str) -> list[str]:
+def _matching_entry_names(folder: int, part: str) -> list[str]:
     if not _WILD & set(part):
         return [part]
     with os.scandir(folder) as entries:
@@ -136,7 +144,7 @@ def _names(folder: int, part: str) -> list[str]:
 
 
 @contextmanager
-def _opened(name: str, flags: int, folder: int | None) -> Iterator[int]:
+def _open_descriptor(name: str, flags: int, folder: int | None) -> Iterator[int]:
     descriptor = os.open(name, flags, dir_fd=folder)
     try:
         yield descriptor

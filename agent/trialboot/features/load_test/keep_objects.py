@@ -7,23 +7,23 @@ from dataclasses import replace
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.features.load_test import object_store
-from trialboot.features.load_test.cni_objects import CompiledObject, read_objects
+from trialboot.features.load_test.cni_objects import CompiledObject, read_compiled_objects
 from trialboot.features.load_test.load_test import (
     MANIFEST,
     THIS_KERNEL,
-    Kernels,
+    KernelCalls,
     Load,
     Result,
-    is_tried_on,
-    read_running,
-    with_limits,
+    read_running_kernel,
+    was_tested_on_kernel,
+    with_time_and_memory_limits,
 )
 from trialboot.features.load_test.rules.bpf_elf import program_names
 from trialboot.features.load_test.rules.in_use import (
     LoadedProgram,
-    claimed_names,
-    fewest_objects,
+    minimal_covering_objects,
     programs_in_use,
+    programs_of_known_objects,
 )
 from trialboot.features.load_test.rules.result import (
     Accepted,
@@ -35,7 +35,7 @@ from trialboot.host.door import Host
 
 
 @dataclass(frozen=True, slots=True)
-class _Found:
+class _ObjectUsage:
     """An object, and which of its programs are loaded now."""
 
     object: CompiledObject
@@ -44,34 +44,38 @@ class _Found:
     """None if that cannot be determined; then all programs count."""
 
 
-def keep(host: Host, *, seconds: float, ask: Kernels = THIS_KERNEL) -> Manifest:
+def keep_objects_for_load_test(
+    host: Host, *, seconds: float, ask: KernelCalls = THIS_KERNEL
+) -> Manifest:
     """Keep only the objects that the next load test needs, because its time is limited.
 
     Call this on a boot whose verdict is sound. Raises `HostError` and `StoreError`.
     """
-    running, loaded = read_running(host), tuple(ask.loaded())
+    running, loaded = read_running_kernel(host), tuple(ask.loaded())
     before = MANIFEST.load(host)
     known = before.objects if isinstance(before, Manifest) else ()
-    there, left_out = read_objects(host)
-    found = list(_find(host, there, known, loaded))
+    there, left_out = read_compiled_objects(host)
+    found = list(_find_objects_and_usage(host, there, known, loaded))
     seen = hashlib.sha256(
-        "\n".join(sorted(map(_hashed_line, found))).encode(errors="surrogateescape")
+        "\n".join(sorted(map(_line_for_change_hash, found))).encode(errors="surrogateescape")
     )
     tags = frozenset(one.tag for one in loaded)
     controls: dict[str, KeptObject] = {}
-    if isinstance(before, Manifest) and is_tried_on(before, running):
+    if isinstance(before, Manifest) and was_tested_on_kernel(before, running):
         shipped = {program.tag for one in known if one.shipped for program in one.used}
         is_same = before.seen == seen.hexdigest() and shipped <= tags
-        are_whole = all(isinstance(object_store.recall(host, one.digest), bytes) for one in known)
-        if is_same and are_whole and fewest_objects(known) == known:
+        are_whole = all(
+            isinstance(object_store.read_stored_object(host, one.digest), bytes) for one in known
+        )
+        if is_same and are_whole and minimal_covering_objects(known) == known:
             return before
         controls = {one.digest: one for one in known}
-    by_digest: dict[str, _Found] = {}
+    by_digest: dict[str, _ObjectUsage] = {}
     for one in found:
         by_digest.setdefault(one.digest, one)
-    load = with_limits(host, host.monotonic() + seconds, ask.load)
-    used = tuple(_keep_objects(host, by_digest.values(), controls, load, tags))
-    kept = fewest_objects(used)
+    load = with_time_and_memory_limits(host, host.monotonic() + seconds, ask.load)
+    used = tuple(_load_and_store_used_objects(host, by_digest.values(), controls, load, tags))
+    kept = minimal_covering_objects(used)
     reasons = {
         "objects that the CNI does not use": len(by_digest) - len(used),
         "objects whose programs in use others hold too": len(used) - len(kept),
@@ -82,11 +86,11 @@ def keep(host: Host, *, seconds: float, ask: Kernels = THIS_KERNEL) -> Manifest:
         left_out=(*left_out, *(f"{count} {why}" for why, count in reasons.items() if count)),
     )  # fmt: skip
     MANIFEST.save(host, manifest)
-    object_store.forget_others(host, {one.digest for one in kept})
+    object_store.delete_objects_except(host, {one.digest for one in kept})
     return manifest
 
 
-def _hashed_line(found: _Found) -> str:
+def _line_for_change_hash(found: _ObjectUsage) -> str:
     """Return an object's line in the hash `Manifest.seen`, which detects changes."""
     return " ".join((found.object.name, found.digest, *sorted(found.only or ())))
 
@@ -94,48 +98,52 @@ def _hashed_line(found: _Found) -> str:
 # --- which objects are there, and in use ---------------------------------------------------------
 
 
-def _find(
+def _find_objects_and_usage(
     host: Host,
     there: Sequence[CompiledObject],
     known: Sequence[KeptObject],
     loaded: Sequence[LoadedProgram],
-) -> Iterator[_Found]:
+) -> Iterator[_ObjectUsage]:
     """Yield the objects that are there, each with its programs in use.
 
     While the agent recompiles, some are empty, truncated or missing; the kept copies replace them.
     """
     used = {one.digest: frozenset(program.name for program in one.used) for one in known}
-    wholes = [one if one.shipped else _complete(host, one, known) for one in there]
+    wholes = [one if one.shipped else _kept_copy_if_truncated(host, one, known) for one in there]
     compiled = (_declared_programs(one.content) for one in wholes if not one.shipped)
-    claimed = claimed_names(compiled)
+    claimed = programs_of_known_objects(compiled)
     for whole in wholes:
         digest = hashlib.sha256(whole.content).hexdigest()
-        only = _in_use(whole, loaded, claimed)
+        only = _loaded_programs_of_object(whole, loaded, claimed)
         if only is None and not whole.shipped:  # perhaps it was known before
             only = used.get(digest) or None
-        yield _Found(whole, digest, only)
+        yield _ObjectUsage(whole, digest, only)
     names = {_file_name(one.name) for one in there}
     missing = [one for one in known if not one.shipped and _file_name(one.name) not in names]
     for kept in missing:
-        content = object_store.recall(host, kept.digest)
+        content = object_store.read_stored_object(host, kept.digest)
         if isinstance(content, bytes):
             gone = CompiledObject(kept.name, content, shipped=False)
-            if only := _in_use(gone, loaded, claimed):
-                yield _Found(gone, kept.digest, only)
+            if only := _loaded_programs_of_object(gone, loaded, claimed):
+                yield _ObjectUsage(gone, kept.digest, only)
 
 
-def _complete(host: Host, one: CompiledObject, known: Sequence[KeptObject]) -> CompiledObject:
+def _kept_copy_if_truncated(
+    host: Host, one: CompiledObject, known: Sequence[KeptObject]
+) -> CompiledObject:
     """Return an object or, if it is incomplete, the kept copy of its last complete version."""
     if _declared_programs(one.content):
         return one
     for kept in known:
-        content = object_store.recall(host, kept.digest) if kept.name == one.name else b""
+        content = (
+            object_store.read_stored_object(host, kept.digest) if kept.name == one.name else b""
+        )
         if isinstance(content, bytes) and _declared_programs(content):
             return replace(one, content=content)
     return one
 
 
-def _in_use(
+def _loaded_programs_of_object(
     one: CompiledObject, loaded: Sequence[LoadedProgram], claimed: frozenset[str]
 ) -> frozenset[str] | None:
     """Return which programs of an object are loaded; None if that cannot be determined."""
@@ -158,9 +166,9 @@ def _file_name(path: str) -> str:
 # --- their results on this kernel ----------------------------------------------------------------
 
 
-def _keep_objects(
+def _load_and_store_used_objects(
     host: Host,
-    found: Iterable[_Found],
+    found: Iterable[_ObjectUsage],
     controls: Mapping[str, KeptObject],
     load: Load,
     tags: frozenset[str],
@@ -174,20 +182,20 @@ def _keep_objects(
             continue
         content, shipped = one.object.content, one.object.shipped
         only = one.only or frozenset()
-        control = _known_result(controls.get(one.digest), only)
+        control = _reusable_load_result(controls.get(one.digest), only)
         if control is None:
             control = load(content, one.object.name, only)
         programs = control.programs if isinstance(control, Accepted) else ()
         used = tuple(p for p in programs if (p.tag in tags if shipped else p.name in only))
         if used or not shipped:
-            object_store.keep(host, content)
+            object_store.store_object(host, content)
             yield KeptObject(
                 name=one.object.name, digest=one.digest, size=len(content), shipped=shipped,
                 control=control, used=used,
             )  # fmt: skip
 
 
-def _known_result(before: KeptObject | None, only: frozenset[str]) -> Result | None:
+def _reusable_load_result(before: KeptObject | None, only: frozenset[str]) -> Result | None:
     """Return this kernel's earlier result for these programs; None if not all were tried."""
     if before is None or isinstance(before.control, Unknown):
         return None

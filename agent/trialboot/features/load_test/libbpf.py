@@ -17,13 +17,13 @@ from typing import Any, Final
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.features.load_test.iproute2_loader import ENTRIES, TABLES, Kind, load_object
-from trialboot.features.load_test.rules.bpf_object import patched
+from trialboot.features.load_test.rules.bpf_object import patch_for_libbpf
 from trialboot.features.load_test.rules.in_use import XDP, XDP_OBJECT
-from trialboot.features.load_test.rules.iproute2_object import is_of_iproute2, parse_object
+from trialboot.features.load_test.rules.iproute2_object import is_iproute2_format, parse_object
 from trialboot.features.load_test.rules.load_log import parse_failure
 from trialboot.features.load_test.rules.result import Accepted, AcceptedProgram, RefusedProgram
-from trialboot.host.bpf import PROGRAMS, bpf, info_of, program_tag, verified_instructions
-from trialboot.host.c_library import bind
+from trialboot.host.bpf import PROGRAMS, bpf, program_tag, read_info_by_fd, verified_instructions
+from trialboot.host.c_library import load_c_library
 
 LIBRARIES: Final = ("libbpf.so.1", "libbpf.so.0")
 
@@ -68,24 +68,24 @@ _NAMES: Final = {os.strerror(number): name for number, name in errno.errorcode.i
 }
 
 
-class _Options(ctypes.Structure):
+class _BpfObjectOpenOpts(ctypes.Structure):
     """The beginning of struct bpf_object_open_opts, which all versions share."""
 
     _fields_ = (("size", ctypes.c_size_t), ("object_name", ctypes.c_char_p))
 
 
-def find_library(names: tuple[str, ...] = LIBRARIES) -> ctypes.CDLL | Unknown:
+def load_libbpf(names: tuple[str, ...] = LIBRARIES) -> ctypes.CDLL | Unknown:
     """Load the first library that exists and has all functions."""
     why = []
     for name in names:
         try:
-            return bind(name, _FUNCTIONS)
+            return load_c_library(name, _FUNCTIONS)
         except HostError as error:  # noqa: PERF203  only two names
             why.append(str(error))
     return Unknown("; ".join(why))
 
 
-def load(
+def try_load_object(
     raw: bytes, name: str, library: ctypes.CDLL | Unknown, only: frozenset[str] = frozenset()
 ) -> Accepted | RefusedProgram | Unknown:
     """Load a whole object, or `only` some of its programs, and unload it.
@@ -99,18 +99,22 @@ def load(
     if isinstance(library, Unknown):
         return library
     try:
-        if is_of_iproute2(raw):
-            return load_object(parse_object(raw), name, only, partial(_kind_of, library))
-        content = patched(raw)
+        if is_iproute2_format(raw):
+            return load_object(
+                parse_object(raw), name, only, partial(_program_type_of_section, library)
+            )
+        content = patch_for_libbpf(raw)
     except ValueError as error:
         return Unknown(str(error))
-    first = _load(library, content, name, only, _BRIEF)
+    first = _load_with_libbpf(library, content, name, only, _BRIEF)
     if isinstance(first, Unknown) and first.why.startswith(_NOT_OPENED):
         with suppress(ValueError):  # an old libbpf cannot parse everything in newer objects
-            return load_object(parse_object(raw), name, only, partial(_kind_of, library))
+            return load_object(
+                parse_object(raw), name, only, partial(_program_type_of_section, library)
+            )
     if not isinstance(first, RefusedProgram) or first.error == _TOO_LARGE:
         return first
-    again = _load(library, content, name, only, _USUAL)
+    again = _load_with_libbpf(library, content, name, only, _USUAL)
     return (
         Unknown("it was refused, but accepted on a second try")
         if isinstance(again, Accepted)
@@ -118,7 +122,7 @@ def load(
     )
 
 
-def _kind_of(library: ctypes.CDLL, section: str) -> Kind | None:
+def _program_type_of_section(library: ctypes.CDLL, section: str) -> Kind | None:
     """Return the type of the programs of a section; None if libbpf does not know it."""
     kind, attached = _INT(), _INT()
     for name in (section, f"{_CGROUP}{section}"):
@@ -128,37 +132,39 @@ def _kind_of(library: ctypes.CDLL, section: str) -> Kind | None:
     return None
 
 
-def _load(
+def _load_with_libbpf(
     library: ctypes.CDLL, content: bytes, name: str, only: frozenset[str], log_level: int
 ) -> Accepted | RefusedProgram | Unknown:
-    with _messages(library) as lines:
-        options = _Options(ctypes.sizeof(_Options), name.encode())
+    with _capture_libbpf_warnings(library) as lines:
+        options = _BpfObjectOpenOpts(ctypes.sizeof(_BpfObjectOpenOpts), name.encode())
         object_ = library.bpf_object__open_mem(content, len(content), ctypes.byref(options))
         problem = library.libbpf_get_error(object_)
         if problem:
             return Unknown(f"{_NOT_OPENED}: {_last_message(lines, problem)}")
         try:
-            _choose(library, object_, only)
-            why = _prepare(library, object_, name, log_level)
+            _select_programs_to_load(library, object_, only)
+            why = _prepare_programs_and_maps(library, object_, name, log_level)
             if why:
                 return Unknown(why)
             if library.bpf_object__load(object_):
                 return parse_failure(lines, _NAMES)
-            return Accepted(programs=tuple(_programs(library, object_)))
+            return Accepted(programs=tuple(_accepted_programs(library, object_)))
         finally:
             library.bpf_object__close(object_)
 
 
-def _choose(library: ctypes.CDLL, object_: int, only: frozenset[str]) -> None:
+def _select_programs_to_load(library: ctypes.CDLL, object_: int, only: frozenset[str]) -> None:
     """Disable the programs that are not in `only`, unless it is empty."""
-    for program in _each(library, "programs", object_) if only else ():
+    for program in _iterate_programs_or_maps(library, "programs", object_) if only else ():
         is_wanted = library.bpf_program__name(program).decode(errors="replace") in only
         library.bpf_program__set_autoload(program, is_wanted)
 
 
-def _prepare(library: ctypes.CDLL, object_: int, name: str, log_level: int) -> str:
+def _prepare_programs_and_maps(
+    library: ctypes.CDLL, object_: int, name: str, log_level: int
+) -> str:
     """Set types that libbpf does not know, remove pin paths, and make tables small."""
-    for program in _each(library, "programs", object_):
+    for program in _iterate_programs_or_maps(library, "programs", object_):
         if hasattr(library, "bpf_program__set_log_level"):  # from 0.7 on
             library.bpf_program__set_log_level(_POINTER(program), log_level)
         if not library.bpf_program__get_type(program):
@@ -169,7 +175,7 @@ def _prepare(library: ctypes.CDLL, object_: int, name: str, log_level: int) -> s
             # The tail calls of an XDP program are in `tc/` sections in some versions.
             is_xdp = kind == _SCHED_CLS and name.endswith(XDP_OBJECT)
             library.bpf_program__set_type(program, XDP if is_xdp else kind)
-    for map_ in _each(library, "maps", object_):
+    for map_ in _iterate_programs_or_maps(library, "maps", object_):
         library.bpf_map__set_pin_path(map_, None)
         if library.bpf_map__type(map_) in TABLES:
             entries = min(library.bpf_map__max_entries(map_), ENTRIES)
@@ -177,11 +183,11 @@ def _prepare(library: ctypes.CDLL, object_: int, name: str, log_level: int) -> s
     return ""
 
 
-def _programs(library: ctypes.CDLL, object_: int) -> Iterator[AcceptedProgram]:
-    for program in _each(library, "programs", object_):
+def _accepted_programs(library: ctypes.CDLL, object_: int) -> Iterator[AcceptedProgram]:
+    for program in _iterate_programs_or_maps(library, "programs", object_):
         if not library.bpf_program__autoload(program):
             continue
-        info = info_of(bpf, PROGRAMS, library.bpf_program__fd(program))
+        info = read_info_by_fd(bpf, PROGRAMS, library.bpf_program__fd(program))
         yield AcceptedProgram(
             name=library.bpf_program__name(program).decode(errors="replace"),
             tag=program_tag(info),
@@ -189,7 +195,7 @@ def _programs(library: ctypes.CDLL, object_: int) -> Iterator[AcceptedProgram]:
         )
 
 
-def _each(library: ctypes.CDLL, what: str, object_: int) -> Iterator[int]:
+def _iterate_programs_or_maps(library: ctypes.CDLL, what: str, object_: int) -> Iterator[int]:
     newer, older = _RENAMED[what]
     function, place = newer if hasattr(library, newer[0]) else older
     next_item = getattr(library, function)
@@ -201,10 +207,10 @@ def _each(library: ctypes.CDLL, what: str, object_: int) -> Iterator[int]:
 
 
 @contextmanager
-def _messages(library: ctypes.CDLL) -> Iterator[list[str]]:
+def _capture_libbpf_warnings(library: ctypes.CDLL) -> Iterator[list[str]]:
     """Collect the lines of libbpf's warnings; keep only both ends of a long message."""
     lines: list[str] = []
-    callback = _Print(_collector(lines))
+    callback = _Print(_make_print_callback(lines))
     before = library.libbpf_set_print(ctypes.cast(callback, _POINTER))
     try:
         yield lines
@@ -212,7 +218,7 @@ def _messages(library: ctypes.CDLL) -> Iterator[list[str]]:
         library.libbpf_set_print(before)
 
 
-def _collector(collected: list[str]) -> Callable[[int, bytes, Any], int]:
+def _make_print_callback(collected: list[str]) -> Callable[[int, bytes, Any], int]:
     libc = ctypes.CDLL(None)
     libc.vsnprintf.argtypes = (_POINTER, ctypes.c_size_t, _TEXT, _POINTER)
     buffer = mmap.mmap(-1, _MAX_MESSAGE)  # unused pages need no memory

@@ -13,12 +13,12 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
-from trialboot.core.record import parse, plain
+from trialboot.core.record import parse_record, plain
 from trialboot.core.regex import regex
 from trialboot.core.verify.verdict import Check
 from trialboot.features.load_test import libbpf, object_store
-from trialboot.features.load_test.loaded_programs import read_loaded
-from trialboot.features.load_test.probes import read_probes
+from trialboot.features.load_test.loaded_programs import read_loaded_programs
+from trialboot.features.load_test.probes import run_feature_probes
 from trialboot.features.load_test.rules.in_use import LoadedProgram
 from trialboot.features.load_test.rules.result import (
     Accepted,
@@ -27,13 +27,13 @@ from trialboot.features.load_test.rules.result import (
     Probe,
     RefusedProgram,
     Tried,
-    load_check,
+    judge_load_test,
     why_no_evidence,
-    why_none_kept,
+    why_no_objects_kept,
 )
 from trialboot.host import confined
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as
+from trialboot.host.files import reraise_oserror_as
 from trialboot.host.records import Record
 from trialboot.readers import kernel
 from trialboot.writers import store
@@ -51,21 +51,21 @@ _MIN_AVAILABLE_MIB: Final = 512
 _MEM_AVAILABLE: Final = regex(r"^MemAvailable: +(\d+) kB$", re.MULTILINE)
 
 
-def _read_loaded() -> tuple[LoadedProgram, ...]:
-    with errors_as(HostError, "the loaded programs cannot be listed"):
-        return read_loaded()
+def _list_loaded_programs() -> tuple[LoadedProgram, ...]:
+    with reraise_oserror_as(HostError, "the loaded programs cannot be listed"):
+        return read_loaded_programs()
 
 
 @dataclass(frozen=True, slots=True)
-class Kernels:
+class KernelCalls:
     """The calls to the running kernel; tests replace them."""
 
     load: Load
-    probe: Callable[[Host], tuple[Probe, ...]] = read_probes
-    loaded: Callable[[], Iterable[LoadedProgram]] = _read_loaded
+    probe: Callable[[Host], tuple[Probe, ...]] = run_feature_probes
+    loaded: Callable[[], Iterable[LoadedProgram]] = _list_loaded_programs
 
 
-def load_confined(
+def load_in_child_process(
     content: bytes,
     name: str,
     only: frozenset[str] = frozenset(),
@@ -76,38 +76,42 @@ def load_confined(
 
     Returns Unknown if the child dies or takes too long.
     """
-    library = libbpf.find_library()
+    library = libbpf.load_libbpf()
 
     def load() -> bytes:
-        tried = Tried(name=name, digest="", result=libbpf.load(content, name, library, only))
+        tried = Tried(
+            name=name, digest="", result=libbpf.try_load_object(content, name, library, only)
+        )
         return json.dumps(plain(tried)).encode()
 
     try:
-        answer = confined.call(load, seconds=seconds, memory=_MEMORY)
-        return parse(Tried, json.loads(answer)).result
+        answer = confined.call_in_child(load, seconds=seconds, memory=_MEMORY)
+        return parse_record(Tried, json.loads(answer)).result
     except (HostError, ValueError) as error:
         return Unknown(str(error))
 
 
-THIS_KERNEL: Final = Kernels(load_confined)
+THIS_KERNEL: Final = KernelCalls(load_in_child_process)
 
 
-def run(host: Host, *, seconds: float, ask: Kernels = THIS_KERNEL) -> LoadTest:
+def run_load_test(host: Host, *, seconds: float, ask: KernelCalls = THIS_KERNEL) -> LoadTest:
     """Load the kept objects into this kernel, for at most `seconds`. Raises `HostError`."""
     began = host.monotonic()
-    boot, running = host.boot_id(), read_running(host)
+    boot, running = host.boot_id(), read_running_kernel(host)
     manifest = MANIFEST.load(host)
     if not isinstance(manifest, Manifest):
-        return LoadTest(boot=boot, release=running.release, not_needed=why_none_kept(manifest))
-    if is_tried_on(manifest, running):
+        return LoadTest(
+            boot=boot, release=running.release, not_needed=why_no_objects_kept(manifest)
+        )
+    if was_tested_on_kernel(manifest, running):
         why = "the kernel is the one that they were tried on"
         return LoadTest(boot=boot, release=running.release, not_needed=why)
-    load = with_limits(host, began + seconds, ask.load)
+    load = with_time_and_memory_limits(host, began + seconds, ask.load)
     probes = ask.probe(host)
     tried = []
     for kept in manifest.objects:
         used = frozenset(program.name for program in kept.used)
-        content = why_no_evidence(kept) or object_store.recall(host, kept.digest)
+        content = why_no_evidence(kept) or object_store.read_stored_object(host, kept.digest)
         result = content if isinstance(content, Unknown) else load(content, kept.name, used)
         tried.append(Tried(name=kept.name, digest=kept.digest, result=result))
     return LoadTest(
@@ -116,13 +120,13 @@ def run(host: Host, *, seconds: float, ask: Kernels = THIS_KERNEL) -> LoadTest:
     )  # fmt: skip
 
 
-def judge(host: Host) -> Check:
+def judge_stored_result(host: Host) -> Check:
     """Return the check of this boot, from what is kept and the result of its load test."""
     manifest, test = MANIFEST.load(host), RESULT.load(host)
-    return load_check(manifest, test, host.boot_id())
+    return judge_load_test(manifest, test, host.boot_id())
 
 
-def read_running(host: Host) -> Kernel:
+def read_running_kernel(host: Host) -> Kernel:
     """Return the kernel that runs. Raises `HostError`."""
     running = kernel.read_kernel(host)
     if isinstance(running, Unknown):
@@ -130,25 +134,25 @@ def read_running(host: Host) -> Kernel:
     return running
 
 
-def is_tried_on(manifest: Manifest, running: Kernel) -> bool:
+def was_tested_on_kernel(manifest: Manifest, running: Kernel) -> bool:
     """Return whether the objects were tried on this kernel."""
     return (manifest.release, manifest.version) == (running.release, running.version)
 
 
-def with_limits(host: Host, until: float, load: Load) -> Load:
+def with_time_and_memory_limits(host: Host, until: float, load: Load) -> Load:
     """Return a function that calls `load` only while there is time and enough memory."""
 
     def load_within_limits(content: bytes, name: str, only: frozenset[str]) -> Result:
         if host.monotonic() > until:
             return Unknown("the time for the load test was up before its turn")
-        if _available_memory(host) < _MIN_AVAILABLE_MIB:
+        if _available_memory_mib(host) < _MIN_AVAILABLE_MIB:
             return Unknown(f"less than {_MIN_AVAILABLE_MIB} MiB of memory are available")
         return load(content, name, only)
 
     return load_within_limits
 
 
-def _available_memory(host: Host) -> int:
+def _available_memory_mib(host: Host) -> int:
     """Return MemAvailable in MiB; 0 if it cannot be read."""
     try:
         match = _MEM_AVAILABLE.search(host.read_text("/proc/meminfo"))

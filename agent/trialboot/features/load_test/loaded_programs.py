@@ -8,23 +8,23 @@ import struct
 from functools import cache
 
 from trialboot.core.verify.cni import KERNEL_KEEPS
-from trialboot.features.load_test.rules.bpf_elf import text
+from trialboot.features.load_test.rules.bpf_elf import read_c_string
 from trialboot.features.load_test.rules.btf import read_types
 from trialboot.features.load_test.rules.in_use import LoadedProgram
 from trialboot.host import bpf
 
 
-def read_loaded(syscall: bpf.Syscall = bpf.bpf) -> tuple[LoadedProgram, ...]:
+def read_loaded_programs(syscall: bpf.Syscall = bpf.bpf) -> tuple[LoadedProgram, ...]:
     """Return all programs that are loaded now. Raises `OSError`."""
-    names = cache(lambda btf: _names(bpf.read_btf(syscall, btf) or b""))
+    names = cache(lambda btf: _btf_names_by_type_id(bpf.read_btf(syscall, btf) or b""))
     programs = []
-    for id_ in bpf.ids(syscall, bpf.PROGRAMS):
+    for id_ in bpf.iter_object_ids(syscall, bpf.PROGRAMS):
         info = bpf.read_info(syscall, bpf.PROGRAMS, id_)
         if info is None:
             continue
         name = whole = bpf.program_name(info)
         if len(name) == KERNEL_KEEPS:
-            btf, type_ = bpf.function_type(syscall, id_) or (None, 0)
+            btf, type_ = bpf.read_btf_and_function_type_ids(syscall, id_) or (None, 0)
             whole = names(btf).get(type_, "") if btf else ""
         kind, tag = bpf.program_kind(info), bpf.program_tag(info)
         is_cut = bool(name) and not whole
@@ -32,9 +32,11 @@ def read_loaded(syscall: bpf.Syscall = bpf.bpf) -> tuple[LoadedProgram, ...]:
     return tuple(programs)
 
 
-def _names(types: bytes) -> dict[int, str]:
+def _btf_names_by_type_id(types: bytes) -> dict[int, str]:
     try:
         found, strings = read_types(types, 0)
     except (ValueError, struct.error):
         return {}
-    return {number: text(types, strings + one.name_at) for number, one in enumerate(found)}
+    return {
+        number: read_c_string(types, strings + one.name_at) for number, one in enumerate(found)
+    }

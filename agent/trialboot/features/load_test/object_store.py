@@ -10,7 +10,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.places import STATE
 from trialboot.features.load_test.rules.result import Manifest
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as, write_durably
+from trialboot.host.files import reraise_oserror_as, write_durably
 from trialboot.host.records import Record
 
 FOLDER: Final = f"{STATE}/objects"
@@ -18,18 +18,18 @@ MANIFEST: Final = Record(f"{STATE}/objects.json", Manifest)
 """The kept objects, and their results on the kernel that they were tried on."""
 
 
-def keep(host: Host, content: bytes) -> str:
+def store_object(host: Host, content: bytes) -> str:
     """Store an object, and return its SHA-256. Raises `StoreError`."""
     digest = hashlib.sha256(content).hexdigest()
     path = host.path(FOLDER) / digest
-    with errors_as(StoreError, f"{FOLDER}/{digest} cannot be written"):
+    with reraise_oserror_as(StoreError, f"{FOLDER}/{digest} cannot be written"):
         path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-        if recall(host, digest) != content:
+        if read_stored_object(host, digest) != content:
             write_durably(path, content)
     return digest
 
 
-def recall(host: Host, digest: str) -> bytes | Unknown:
+def read_stored_object(host: Host, digest: str) -> bytes | Unknown:
     """Return the stored object with this SHA-256, after checking it."""
     try:
         content = (host.path(FOLDER) / digest).read_bytes()
@@ -40,7 +40,7 @@ def recall(host: Host, digest: str) -> bytes | Unknown:
     return content
 
 
-def forget_others(host: Host, digests: Collection[str]) -> None:
+def delete_objects_except(host: Host, digests: Collection[str]) -> None:
     """Delete all copies but these. The next call deletes what cannot be deleted now."""
     with suppress(OSError):
         for path in host.path(FOLDER).iterdir():

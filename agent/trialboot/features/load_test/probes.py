@@ -14,7 +14,7 @@ from typing import Final
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.places import RUN
-from trialboot.features.load_test.rules.load_log import last_lines
+from trialboot.features.load_test.rules.load_log import verifier_log_tail
 from trialboot.features.load_test.rules.result import Accepted, Probe, RefusedProgram
 from trialboot.host import confined
 from trialboot.host.bpf import ProgramRefusedError, Syscall, bpf, create_map, load_program
@@ -39,46 +39,56 @@ _MARK_MEMORY: Final = 1 << 30
 _MAX_OUTPUT: Final = 4096  # bytes
 
 
-def _instruction(code: int, register: int = 0, *, source: int = 0, number: int = 0) -> bytes:
+def _encode_instruction(
+    code: int, register: int = 0, *, source: int = 0, number: int = 0
+) -> bytes:
     return struct.pack("=BBhi", code, source << 4 | register, 0, number)
 
 
-def _move(register: int, number: int) -> bytes:
-    return _instruction(0xB7, register, number=number)
+def _encode_move(register: int, number: int) -> bytes:
+    return _encode_instruction(0xB7, register, number=number)
 
 
-def _call(function: int) -> bytes:
-    return _instruction(0x85, number=function)
+def _encode_call(function: int) -> bytes:
+    return _encode_instruction(0x85, number=function)
 
 
-def _map_address(register: int, descriptor: int) -> bytes:
+def _encode_map_address_load(register: int, descriptor: int) -> bytes:
     """Return the code that loads a map's address (BPF_PSEUDO_MAP_FD): two instructions wide."""
-    return _instruction(0x18, register, source=1, number=descriptor) + _instruction(0)
+    return _encode_instruction(0x18, register, source=1, number=descriptor) + _encode_instruction(
+        0
+    )
 
 
-_EXIT: Final = _instruction(0x95)
+_EXIT: Final = _encode_instruction(0x95)
 
 
-def read_probes(host: Host, syscall: Syscall = bpf) -> tuple[Probe, ...]:
+def run_feature_probes(host: Host, syscall: Syscall = bpf) -> tuple[Probe, ...]:
     """Run all probes. Needs the capabilities to load programs."""
-    set_retval = _call(_SET_RETVAL) + _move(0, 0) + _EXIT
+    set_retval = _encode_call(_SET_RETVAL) + _encode_move(0, 0) + _EXIT
     probes: tuple[tuple[str, Callable[[], None]], ...] = (
-        ("a tc program", lambda: _load(syscall, _SCHED_CLS, _move(0, -1) + _EXIT)),
+        (
+            "a tc program",
+            lambda: _load_and_unload(syscall, _SCHED_CLS, _encode_move(0, -1) + _EXIT),
+        ),
         # cilium/cilium: pkg/datapath/linux/probes; kernels from 7.2 on want a number there
-        ("bpf_set_retval as Cilium asks for it", lambda: _load(syscall, _CGROUP_SOCK, set_retval)),
+        (
+            "bpf_set_retval as Cilium asks for it",
+            lambda: _load_and_unload(syscall, _CGROUP_SOCK, set_retval),
+        ),
         # projectcalico/calico#11302: refused from 6.12.57 on
-        ("one prog array for two kinds of sock_addr", lambda: _share_array(syscall)),
+        ("one prog array for two kinds of sock_addr", lambda: _probe_shared_prog_array(syscall)),
     )
     no_btf = RefusedProgram(program="probe", error="ENOENT", log=(f"there is no {_BTF}",))
     return (
-        *(Probe(name=name, result=_run(probe)) for name, probe in probes),
+        *(Probe(name=name, result=_run_probe(probe)) for name, probe in probes),
         Probe(name="BTF of the kernel", result=Accepted() if host.exists(_BTF) else no_btf),
         # Ubuntu's kernels 5.15.0-127 and 6.8.0-56 lacked it: no Service was reachable over IPv6
-        Probe(name="MARK of ip6tables", result=_ip6tables_mark(host)),
+        Probe(name="MARK of ip6tables", result=_probe_ip6tables_mark(host)),
     )
 
 
-def _run(probe: Callable[[], None]) -> Accepted | RefusedProgram | Unknown:
+def _run_probe(probe: Callable[[], None]) -> Accepted | RefusedProgram | Unknown:
     try:
         probe()
     except ProgramRefusedError as error:
@@ -86,36 +96,44 @@ def _run(probe: Callable[[], None]) -> Accepted | RefusedProgram | Unknown:
         if not lines:
             return Unknown(f"the kernel said {error.strerror}, and its verifier logged nothing")
         word = errno.errorcode.get(error.errno or 0, str(error.errno))
-        return RefusedProgram(program="probe", error=word, log=last_lines(lines))
+        return RefusedProgram(program="probe", error=word, log=verifier_log_tail(lines))
     except OSError as error:
         return Unknown(f"{error.filename}: {error.strerror}")
     return Accepted()
 
 
-def _load(syscall: Syscall, kind: int, code: bytes) -> None:
+def _load_and_unload(syscall: Syscall, kind: int, code: bytes) -> None:
     os.close(load_program(syscall, kind, code))
 
 
-def _share_array(syscall: Syscall) -> None:
-    with _closed(create_map(syscall, _PROG_ARRAY, key=4, value=4, entries=1)) as array:
-        code = _map_address(2, array) + _move(3, 0) + _call(_TAIL_CALL) + _move(0, 1) + _EXIT
-        with _closed(load_program(syscall, _SOCK_ADDR, code, expected_attach=_INET4_CONNECT)):
+def _probe_shared_prog_array(syscall: Syscall) -> None:
+    with _closing_descriptor(create_map(syscall, _PROG_ARRAY, key=4, value=4, entries=1)) as array:
+        code = (
+            _encode_map_address_load(2, array)
+            + _encode_move(3, 0)
+            + _encode_call(_TAIL_CALL)
+            + _encode_move(0, 1)
+            + _EXIT
+        )
+        with _closing_descriptor(
+            load_program(syscall, _SOCK_ADDR, code, expected_attach=_INET4_CONNECT)
+        ):
             os.close(load_program(syscall, _SOCK_ADDR, code, expected_attach=_UDP4_SENDMSG))
 
 
 @contextmanager
-def _closed(descriptor: int) -> Iterator[int]:
+def _closing_descriptor(descriptor: int) -> Iterator[int]:
     try:
         yield descriptor
     finally:
         os.close(descriptor)
 
 
-def _ip6tables_mark(host: Host) -> Accepted | RefusedProgram | Unknown:
+def _probe_ip6tables_mark(host: Host) -> Accepted | RefusedProgram | Unknown:
     """Add rules in a new network namespace, which ends with the process that adds them."""
     try:
-        refusal = confined.call(
-            lambda: _refusal_of_mark(host).encode(),
+        refusal = confined.call_in_child(
+            lambda: _why_mark_target_refused(host).encode(),
             seconds=_MARK_SECONDS, memory=_MARK_MEMORY, namespaces=confined.NEW_NETWORK,
         )  # fmt: skip
     except HostError as error:
@@ -125,25 +143,25 @@ def _ip6tables_mark(host: Host) -> Accepted | RefusedProgram | Unknown:
     return Accepted()
 
 
-def _refusal_of_mark(host: Host) -> str:
+def _why_mark_target_refused(host: Host) -> str:
     """Return the error line if the kernel lacks MARK; empty if the kernel has it.
 
     ip6tables prints the same error if the kernel lacks nf_tables, nft_compat or ip6_tables, so it
     counts as a refusal only if another rule is accepted. Raises `HostError` otherwise.
     """
-    answer = _add_rule(host, _MARK)
+    answer = _try_add_ip6tables_rule(host, _MARK)
     if not answer:
         return ""
     line = next((line for line in answer if any(words in line for words in _NO_MARK)), "")
     if not line:
         raise HostError(answer[0])
-    other = _add_rule(host, _CONTROL_RULE)
+    other = _try_add_ip6tables_rule(host, _CONTROL_RULE)
     if other:
         raise HostError(f"it accepts no other rule either: {other[0]}")
     return line
 
 
-def _add_rule(host: Host, rule: tuple[str, ...]) -> list[str]:
+def _try_add_ip6tables_rule(host: Host, rule: tuple[str, ...]) -> list[str]:
     """Add a rule; return the output of ip6tables if it fails. Raises `HostError`."""
     ran = host.run_check(
         (*_ADD_RULE, *rule),

@@ -14,7 +14,7 @@ from trialboot.core.facts import Unknown
 from trialboot.features.notify.rules.notification import Delivery
 from trialboot.host import records
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as, remove_durably, write_durably
+from trialboot.host.files import remove_durably, reraise_oserror_as, write_durably
 
 FOLDER: Final = "/var/lib/trialboot/notices"
 BESIDE: Final = "/run/trialboot/notices"
@@ -24,7 +24,7 @@ MAX_NOTICES: Final = 256
 
 
 @dataclass(frozen=True, slots=True)
-class Queued:
+class QueuedDelivery:
     """A delivery, and the file that holds it."""
 
     path: Path
@@ -33,18 +33,18 @@ class Queued:
     """When it was stored, in seconds since 1970."""
 
 
-def add(host: Host, deliveries: Iterable[Delivery]) -> None:
+def enqueue_deliveries(host: Host, deliveries: Iterable[Delivery]) -> None:
     """Append deliveries to the queue. Raises `StoreError`."""
-    waiting = _paths(host)
+    waiting = _list_queue_files(host)
     number = int(waiting[-1].stem) if waiting else 0
     for delivery in deliveries:
         number += 1
-        _write(host, f"{number:012}.json", records.as_record(delivery))
-    for path in _paths(host)[:-MAX_NOTICES]:
+        _write_queue_file(host, f"{number:012}.json", records.serialize_record(delivery))
+    for path in _list_queue_files(host)[:-MAX_NOTICES]:
         path.unlink(missing_ok=True)
 
 
-def _write(host: Host, name: str, content: bytes) -> None:
+def _write_queue_file(host: Host, name: str, content: bytes) -> None:
     why = ""
     for folder in (FOLDER, BESIDE):
         path = host.path(folder) / name
@@ -58,40 +58,40 @@ def _write(host: Host, name: str, content: bytes) -> None:
     raise StoreError(f"a notification cannot be stored: {why}; tried again after the next verdict")
 
 
-def is_any_waiting(host: Host) -> bool:
+def has_pending_deliveries(host: Host) -> bool:
     """Return whether a notification is queued.
 
     True if the queue cannot be read, so that the worker runs and reports why.
     """
     try:
-        return bool(_paths(host))
+        return bool(_list_queue_files(host))
     except OSError:
         return True
 
 
-def first(host: Host, without: Iterable[str] = ()) -> Queued | None:
+def oldest_delivery(host: Host, without: Iterable[str] = ()) -> QueuedDelivery | None:
     """Return the oldest delivery that is not for a program in `without`; None if there is none.
 
     A file that cannot be read is renamed, and never deleted.
     """
     held = frozenset(without)
-    for path in _paths(host):
+    for path in _list_queue_files(host):
         found = records.load_file(path, Delivery, path.name)
         if isinstance(found, Unknown):
             records.set_aside(host, f"/{path.relative_to(host.root)}")
         elif found and found.program not in held:
             with suppress(FileNotFoundError):  # the daemon has just deleted the oldest
-                return Queued(path, found, path.stat().st_mtime)
+                return QueuedDelivery(path, found, path.stat().st_mtime)
     return None
 
 
-def remove(queued: Queued) -> None:
+def remove_delivery(queued: QueuedDelivery) -> None:
     """Delete a delivery: its program is not started for this event again. Raises `StoreError`."""
-    with errors_as(StoreError, f"{queued.path} cannot be removed"):
+    with reraise_oserror_as(StoreError, f"{queued.path} cannot be removed"):
         remove_durably(queued.path)
 
 
-def _paths(host: Host) -> list[Path]:
+def _list_queue_files(host: Host) -> list[Path]:
     """Return the files of all deliveries, the oldest first."""
     folders = (host.path(FOLDER), host.path(BESIDE))
     found = (path for folder in folders for path in folder.glob("*.json"))

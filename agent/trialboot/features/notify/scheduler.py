@@ -9,11 +9,11 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.errors import StoreError, TrialbootError
-from trialboot.core.trial.after_downgrade import only_reports
+from trialboot.core.trial.after_downgrade import is_placeholder_record
 from trialboot.core.trial.values import Decision
-from trialboot.daemon.jobs import Tools
+from trialboot.daemon.jobs import DaemonContext
 from trialboot.features.notify import queue
-from trialboot.features.notify.rules.notification import Delivery, Known, is_open
+from trialboot.features.notify.rules.notification import Delivery, Known, has_pending_keep_or_pin
 from trialboot.host.records import Record
 from trialboot.readers.operator_programs import read_notifiers
 from trialboot.writers import store
@@ -28,10 +28,10 @@ KNOWN: Final = Record(f"{store.STATE}/notified.json", Known)
 """The state at the last event, so that a decision just before a power cut is reported after it."""
 
 
-class Notices:
+class NotificationScheduler:
     """Queues events, and schedules their delivery."""
 
-    def __init__(self, tools: Tools, decision: Decision) -> None:
+    def __init__(self, tools: DaemonContext, decision: Decision) -> None:
         """`decision` is the stored one: if no older state is known, events are counted from it."""
         self._host, loop, self._publisher, self._jobs = tools
         self._next = loop.timer(self.start)
@@ -39,7 +39,7 @@ class Notices:
         known = KNOWN.load(self._host)
         # A record that is restored after a downgrade holds no new events.
         if not isinstance(known, Known) or (
-            only_reports(known.trial) and decision.trial.known_good
+            is_placeholder_record(known.trial) and decision.trial.known_good
         ):
             known = Known(trial=decision.trial)
         self._known = known
@@ -52,16 +52,16 @@ class Notices:
         """
         lost = self._known.damage if damage is None else damage
         after = replace(self._known, trial=decision.trial, damage=lost)
-        if after == self._known or is_open(decision):
+        if after == self._known or has_pending_keep_or_pin(decision):
             return
         try:
-            self._known = self._queue(self._known, after)
+            self._known = self._queue_events_between(self._known, after)
         except Exception as error:  # noqa: BLE001  no error here may stop the trial
             self._publisher.set_trouble("notices", str(error) or type(error).__name__)
         else:
             self._publisher.clear_trouble("notices")
 
-    def _queue(self, before: Known, after: Known) -> Known:
+    def _queue_events_between(self, before: Known, after: Known) -> Known:
         """Queue the events between two states; return the later one, with `alarmed` updated."""
         programs = read_notifiers(self._host)
         if not programs:
@@ -69,11 +69,14 @@ class Notices:
             self._host.path(KNOWN).unlink(missing_ok=True)
             return replace(after, alarmed=False)
         # Few hosts have programs.
-        from trialboot.features.notify.rules.events import is_alarmed, notifications  # noqa: PLC0415
+        from trialboot.features.notify.rules.events import (  # noqa: PLC0415
+            derive_notifications,
+            has_unresolved_problem,
+        )
 
-        events = notifications(before, after, self._host.moment())
+        events = derive_notifications(before, after, self._host.moment())
         if events:
-            queue.add(
+            queue.enqueue_deliveries(
                 self._host,
                 (
                     Delivery(program=program.name, notification=event)
@@ -83,14 +86,14 @@ class Notices:
             )
             self._pause = FIRST_PAUSE
             self._next.set(0)
-        after = replace(after, alarmed=is_alarmed(before, after, events))
+        after = replace(after, alarmed=has_unresolved_problem(before, after, events))
         with suppress(StoreError):  # at worst the next process queues them once more
             KNOWN.save(self._host, after)
         return after
 
     def start(self) -> None:
         """Start the worker if any event is still undelivered."""
-        if queue.is_any_waiting(self._host):
+        if queue.has_pending_deliveries(self._host):
             self._next.set(LONGEST_PAUSE)  # its end may be missed
             self._jobs.start(NOTIFY)
 
@@ -101,14 +104,14 @@ class Notices:
             self._pause = FIRST_PAUSE
         else:
             self._publisher.add_worker_trouble("notify", result, None)
-        if queue.is_any_waiting(self._host):
+        if queue.has_pending_deliveries(self._host):
             self._next.set(self._pause)
             self._pause = min(_BACKOFF_FACTOR * self._pause, LONGEST_PAUSE)
         self._publisher.write()
 
-    def hurry(self) -> None:
+    def deliver_before_reboot(self) -> None:
         """Deliver pending events before a reboot, for a few seconds at most. Never raises."""
-        if not queue.is_any_waiting(self._host):
+        if not queue.has_pending_deliveries(self._host):
             return
         try:
             self._jobs.run(NOTIFY, BEFORE_REBOOT)

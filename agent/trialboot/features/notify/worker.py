@@ -15,11 +15,11 @@ from trialboot.features.notify.rules.notification import (
     Notification,
     NotifiedEvent,
     document_of,
-    line_of,
+    format_notification_line,
 )
 from trialboot.host.door import Host
 from trialboot.host.files import write_durably
-from trialboot.host.output import say
+from trialboot.host.output import print_line
 from trialboot.readers.operator_programs import OperatorProgram, read_notifiers
 from trialboot.writers import store
 
@@ -40,23 +40,23 @@ def work(host: Host) -> None:
     """Run the programs for all queued events. Raises `HostError` with those that failed."""
     name = host.read_text("/proc/sys/kernel/hostname").strip()
     programs = {program.name: program for program in read_notifiers(host)}
-    _add_test(host, tuple(programs))
+    _queue_test_event_if_requested(host, tuple(programs))
     until = host.monotonic() + MAX_SECONDS
     failed: dict[str, str] = {}
-    while host.monotonic() < until and (queued := queue.first(host, failed)):
+    while host.monotonic() < until and (queued := queue.oldest_delivery(host, failed)):
         delivery = queued.delivery
         program = programs.get(delivery.program)
-        why = _deliver(host, program, delivery.notification, name) if program else "is gone"
-        say(f"{delivery.notification.event}: {delivery.program} {why or 'has taken it'}")
-        if program and why and _age(host, queued) < GIVEN_UP:
+        why = _run_notifier(host, program, delivery.notification, name) if program else "is gone"
+        print_line(f"{delivery.notification.event}: {delivery.program} {why or 'has taken it'}")
+        if program and why and _seconds_in_queue(host, queued) < GIVEN_UP:
             failed[delivery.program] = why
         else:
-            queue.remove(queued)
+            queue.remove_delivery(queued)
     if failed:
         raise HostError("; ".join(f"{program} {why}" for program, why in failed.items()))
 
 
-def _age(host: Host, queued: queue.Queued) -> float:
+def _seconds_in_queue(host: Host, queued: queue.QueuedDelivery) -> float:
     """Return for how many seconds an event has certainly waited: at most the uptime.
 
     Otherwise a clock that is ahead until it is synchronised could make all events look years old.
@@ -64,7 +64,9 @@ def _age(host: Host, queued: queue.Queued) -> float:
     return min(host.now().timestamp() - queued.since, host.uptime())
 
 
-def _deliver(host: Host, program: OperatorProgram, notification: Notification, name: str) -> str:
+def _run_notifier(
+    host: Host, program: OperatorProgram, notification: Notification, name: str
+) -> str:
     """Run a program for an event; return why it failed, or an empty string."""
     if program.refusal:
         return f"was not run: {program.refusal}"
@@ -77,7 +79,7 @@ def _deliver(host: Host, program: OperatorProgram, notification: Notification, n
             [
                 *("/bin/sh", "-c", 'document=$1; shift; exec "$@" <"$document"', "sh"),
                 *(str(document), str(program.path)),
-                *(str(notification.event), line_of(notification, name)),
+                *(str(notification.event), format_notification_line(notification, name)),
             ],
             seconds=SECONDS,
             most_bytes=_MAX_OUTPUT_BYTES,
@@ -93,7 +95,7 @@ def _deliver(host: Host, program: OperatorProgram, notification: Notification, n
     return result.why
 
 
-def _add_test(host: Host, programs: tuple[str, ...]) -> None:
+def _queue_test_event_if_requested(host: Host, programs: tuple[str, ...]) -> None:
     """Queue a test event for all programs, if the operator has asked for one."""
     if not host.exists(TEST):
         return
@@ -105,4 +107,6 @@ def _add_test(host: Host, programs: tuple[str, ...]) -> None:
         boot=host.boot_id(),
         kernel=host.read_text("/proc/sys/kernel/osrelease").strip(),
     )
-    queue.add(host, (Delivery(program=each, notification=notification) for each in programs))
+    queue.enqueue_deliveries(
+        host, (Delivery(program=each, notification=notification) for each in programs)
+    )

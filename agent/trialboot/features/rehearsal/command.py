@@ -7,14 +7,18 @@ from trialboot.cli.daemon import call_daemon
 from trialboot.cli.refresh import read_latest_state
 from trialboot.cli.terminal import print_json, print_screen, progress_line
 from trialboot.core.errors import HostError
-from trialboot.core.nextboot.objection import objection_of
+from trialboot.core.nextboot.objection import objection_for_change
 from trialboot.core.record import plain
 from trialboot.features.rehearsal.last_result import RECORD, has_qemu
-from trialboot.features.rehearsal.rules.result import Rehearsal, rows_of, sentence_of
+from trialboot.features.rehearsal.rules.result import (
+    Rehearsal,
+    rehearsal_to_changes,
+    summarize_rehearsal,
+)
 from trialboot.host import systemd
 from trialboot.host.door import Host
 from trialboot.report.layout import Block, Headline, Table, Tone
-from trialboot.report.rows import labeled, minutes
+from trialboot.report.rows import format_minutes, labeled_rows
 from trialboot.writers import store
 
 _UNIT: Final = "trialboot-rehearse.service"
@@ -35,15 +39,15 @@ def rehearse(host: Host, *, as_json: bool) -> int:
         raise HostError("nothing can be rehearsed on this architecture yet")
     if not has_qemu(host):
         raise HostError(f"{guest.qemu} is not installed: on Debian, apt install {guest.package}")
-    if why := _why_too_early(host):
+    if why := _why_snapshot_outdated(host):
         raise HostError(f"nothing was rehearsed: {why}")
     before = RECORD.load(host)
     took = before.seconds if isinstance(before, Rehearsal) else 0
-    usual = f"the last one took {minutes(took)}" if took else "without KVM it takes minutes"
+    usual = f"the last one took {format_minutes(took)}" if took else "without KVM it takes minutes"
     with progress_line() as show:
         text = f"rehearsing in a small virtual machine; {usual}"
-        result = systemd.run_unit(host, _UNIT, _LIMIT, lambda at: show(minutes(at), text))
-    trouble = store.trouble_of("rehearse").load(host)
+        result = systemd.run_unit(host, _UNIT, _LIMIT, lambda at: show(format_minutes(at), text))
+    trouble = store.trouble_record("rehearse").load(host)
     if result != "success":
         why = trouble.why if isinstance(trouble, store.Trouble) else result
         raise HostError(f"nothing was rehearsed: {why}")
@@ -61,7 +65,7 @@ def rehearse(host: Host, *, as_json: bool) -> int:
     return code_of(found)
 
 
-def _why_too_early(host: Host) -> str:
+def _why_snapshot_outdated(host: Host) -> str:
     """Wait for a snapshot of the latest change; return why there is none, or an empty string."""
     try:
         following = read_latest_state(host)["next"]
@@ -82,8 +86,8 @@ def rehearsal_screen(found: Rehearsal) -> list[Block]:
 
     Without an answer from the guest, refusals of the initrd or from an earlier run still count.
     """
-    rows = rows_of(found)
-    reasons = [objection_of(row) or f"{row.subject}: {row.why}" for row in rows]
-    result = ("result", sentence_of(found).removeprefix("Rehearsed: "))
+    rows = rehearsal_to_changes(found)
+    reasons = [objection_for_change(row) or f"{row.subject}: {row.why}" for row in rows]
+    result = ("result", summarize_rehearsal(found).removeprefix("Rehearsed: "))
     headline = Headline(*_RESULTS[code_of(found)], found.release)
-    return [headline, "", Table([result, *labeled("refused", reasons)])]
+    return [headline, "", Table([result, *labeled_rows("refused", reasons)])]

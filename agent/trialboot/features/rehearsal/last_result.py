@@ -8,17 +8,17 @@ from trialboot.core.candidate import Candidate
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ConfigError
 from trialboot.core.facts import Unknown
-from trialboot.core.nextboot.change import Change, ordered
+from trialboot.core.nextboot.change import Change, sort_by_risk
 from trialboot.core.words import Said
-from trialboot.features.fleet.stored_state import read_answer
+from trialboot.features.fleet.stored_state import read_last_fleet_answer
 from trialboot.features.load_test import object_store
 from trialboot.features.load_test.rules.result import Manifest
 from trialboot.features.rehearsal.rules.result import (
     Rehearsal,
-    has_taken_all,
-    is_due,
-    rows_of,
-    sentence_of,
+    has_accepted_all_programs,
+    is_rehearsal_due,
+    rehearsal_to_changes,
+    summarize_rehearsal,
 )
 from trialboot.host.door import Host
 from trialboot.host.installed import find_program
@@ -30,7 +30,7 @@ RECORD: Final = Record(f"{store.STATE}/rehearsal.json", Rehearsal, mode=0o644)
 
 
 @dataclass(frozen=True, slots=True)
-class Rehearsed:
+class RehearsedChanges:
     """The changes of the next boot, with what its rehearsal has shown."""
 
     rows: tuple[Change, ...] | Unknown
@@ -40,32 +40,34 @@ class Rehearsed:
     """As in `Outlook`."""
 
 
-def read_rehearsed(
+def read_rehearsed_changes(
     host: Host,
     wanted: Fingerprint,
     rows: tuple[Change, ...],
     candidate: Candidate | None,
     *,
     runs: Fingerprint | None = None,
-) -> Rehearsed:
+) -> RehearsedChanges:
     """Return the changes that `wanted` brings, with what its rehearsal has shown.
 
     `candidate` is the same boot set as other nodes know it. If `wanted` is the running boot set
     (`runs`), it needs no rehearsal, because the next boot changes only settings.
     """
     if wanted == runs:
-        return Rehearsed(rows)
+        return RehearsedChanges(rows)
     known = read_rehearsal(host, wanted)
     manifest = object_store.MANIFEST.load(host)
     programs = manifest.seen if isinstance(manifest, Manifest) else ""
-    due = can_rehearse(host) and is_due(known, programs, host.moment())
+    due = can_rehearse(host) and is_rehearsal_due(known, programs, host.moment())
     if known is None:
-        return Rehearsed(rows, is_due=due)
-    return Rehearsed(
-        rows=ordered((*rows, *rows_of(known, proven=_proven_by(host, candidate)))),
-        sentence=sentence_of(known),
+        return RehearsedChanges(rows, is_due=due)
+    return RehearsedChanges(
+        rows=sort_by_risk(
+            (*rows, *rehearsal_to_changes(known, proven=_find_node_that_proved(host, candidate)))
+        ),
+        sentence=summarize_rehearsal(known),
         is_due=due,
-        taken_with=known.programs if has_taken_all(known) else "",
+        taken_with=known.programs if has_accepted_all_programs(known) else "",
     )
 
 
@@ -90,9 +92,9 @@ def has_qemu(host: Host) -> bool:
     return bool(program and find_program(host, program))
 
 
-def _proven_by(host: Host, candidate: Candidate | None) -> str:
+def _find_node_that_proved(host: Host, candidate: Candidate | None) -> str:
     """Return a node like this one that has proven the same change; empty if none is known."""
-    asked = read_answer(host)
+    asked = read_last_fleet_answer(host)
     entries = asked.entries if asked and candidate else ()
     sound = (entry for entry in entries if entry.said is Said.SOUND)
     return next((entry.node for entry in sound if entry.candidate == candidate), "")

@@ -4,9 +4,13 @@ from functools import lru_cache
 from typing import Final
 
 from trialboot.core.errors import HostError
-from trialboot.features.rehearsal.rules.guest import Needs, Step
-from trialboot.features.rehearsal.rules.network_needs import modules_of, own_modules, steps_of
-from trialboot.features.rehearsal.saved_network import read_saved
+from trialboot.features.rehearsal.rules.guest import NetworkNeeds, Step
+from trialboot.features.rehearsal.rules.network_needs import (
+    build_network_steps,
+    out_of_tree_modules,
+    select_modules_to_load,
+)
+from trialboot.features.rehearsal.saved_network import dump_network_state
 from trialboot.host.door import Host
 from trialboot.host.installed import find_program
 
@@ -21,41 +25,45 @@ _MAX_MODULE_BYTES: Final = 16 << 20
 """The maximum size of a module file, in bytes. Larger ones are graphics drivers."""
 
 
-def read_needs(host: Host, release: str) -> Needs:
+def read_network_needs(host: Host, release: str) -> NetworkNeeds:
     """Return the modules to load and the steps to run under the kernel of a release.
 
     Empty if its modules cannot be found, because a refusal would show only that they are missing.
     """
     tree = f"/lib/modules/{release}"
     steps = _read_steps(host)
-    programs = _programs(host, steps)
+    programs = _files_needed_by_steps(host, steps)
     if not (host.exists(_LOADED) or host.exists(tree)):  # neither kernel has modules
-        return Needs(steps=steps, programs=programs)
+        return NetworkNeeds(steps=steps, programs=programs)
     try:
         loaded = host.read_text(_LOADED) if host.exists(_LOADED) else ""
-        files = own_modules(host.read_text(f"{tree}/modules.dep"))
+        files = out_of_tree_modules(host.read_text(f"{tree}/modules.dep"))
     except HostError:
-        return Needs()
+        return NetworkNeeds()
     small = [
-        name for name, path in files.items() if _size(host, f"{tree}/{path}") <= _MAX_MODULE_BYTES
+        name
+        for name, path in files.items()
+        if _file_size_or_zero(host, f"{tree}/{path}") <= _MAX_MODULE_BYTES
     ]
-    return Needs(modules=modules_of(loaded, small), steps=steps, programs=programs, tree=tree)
+    return NetworkNeeds(
+        modules=select_modules_to_load(loaded, small), steps=steps, programs=programs, tree=tree
+    )
 
 
 @lru_cache(maxsize=1)
 def _read_steps(host: Host) -> tuple[Step, ...]:
     """Read the host once for all kernels: with 10,000 Services its tools take half a minute."""
-    return steps_of(read_saved(host))
+    return build_network_steps(dump_network_state(host))
 
 
-def _size(host: Host, path: str) -> int:
+def _file_size_or_zero(host: Host, path: str) -> int:
     try:
         return host.path(path).stat().st_size
     except OSError:
         return 0
 
 
-def _programs(host: Host, steps: tuple[Step, ...]) -> tuple[str, ...]:
+def _files_needed_by_steps(host: Host, steps: tuple[Step, ...]) -> tuple[str, ...]:
     """Return the files that the steps use."""
     words = " ".join(word for step in steps for word in step.command).split()
     found = {find_program(host, word) for word in {"sh", *words} if "/" not in word}

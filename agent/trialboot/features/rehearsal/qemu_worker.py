@@ -35,7 +35,7 @@ def run_guest(host: Host, guest: Guest) -> None:
     `StoreError`, and `HostError` if systemd refuses.
     """
     _GUEST.save(host, guest)
-    if systemd.is_systemd_here(host):
+    if systemd.is_booted_with_systemd(host):
         systemd.run_unit(host, _UNIT, guest.seconds + _GRACE)
     else:
         work(host)

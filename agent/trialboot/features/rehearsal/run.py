@@ -12,23 +12,28 @@ from trialboot.core.trial.values import Choice
 from trialboot.features.load_test import object_store
 from trialboot.features.load_test.rules.result import Manifest
 from trialboot.features.rehearsal.guest.root_disk import MAKER
-from trialboot.features.rehearsal.rules.guest import FOLDER, Needs
-from trialboot.features.rehearsal.rules.initrd_check import InitrdTest
-from trialboot.features.rehearsal.rules.result import Rehearsal, is_clean, shown_by, why_wait
-from trialboot.features.rehearsal.rules.root_disk import RootDisk, root_disk
-from trialboot.features.rehearsal.virtual_machines import Machines, Run, read_entry_files
+from trialboot.features.rehearsal.rules.guest import FOLDER, NetworkNeeds
+from trialboot.features.rehearsal.rules.initrd_check import InitrdTestResult
+from trialboot.features.rehearsal.rules.result import (
+    Rehearsal,
+    has_passed_everything,
+    why_rehearsal_must_wait,
+    with_guest_results,
+)
+from trialboot.features.rehearsal.rules.root_disk import RootDisk, choose_root_disk
+from trialboot.features.rehearsal.virtual_machines import GuestRunner, Run, read_entry_files
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as
+from trialboot.host.files import reraise_oserror_as
 from trialboot.host.installed import find_program
-from trialboot.host.mounts import mount_of, udev_words
-from trialboot.host.raid import members_below
+from trialboot.host.mounts import mount_containing, read_udev_properties
+from trialboot.host.raid import raid_members_below
 from trialboot.loaders.menu_files import read_menu
 from trialboot.writers.vault.layout import remove_folder
-from trialboot.writers.vault.room import free_at
+from trialboot.writers.vault.room import free_bytes
 
 
 def rehearse(
-    host: Host, outlook: Outlook, run: Run, read_needs: Callable[[str], Needs]
+    host: Host, outlook: Outlook, run: Run, read_needs: Callable[[str], NetworkNeeds]
 ) -> Rehearsal | None:
     """Rehearse the kernel of the next boot; return None if the next boot changes nothing.
 
@@ -50,18 +55,22 @@ def rehearse(
     )
     places = {name: f"/proc/pressure/{name}" for name in ("memory", "io")}
     pressure = {name: host.read_text(path) for name, path in places.items() if host.exists(path)}
-    if why := why_wait(host.read_text("/proc/meminfo"), pressure, free_at(host, FOLDER)):
+    if why := why_rehearsal_must_wait(
+        host.read_text("/proc/meminfo"), pressure, free_bytes(host, FOLDER)
+    ):
         return replace(found, unknown=why)
-    with _folder(host):
-        found = _ask(host, Machines(host, run, kept, read_needs), kept, found, wanted, running)
+    with _temporary_work_folder(host):
+        found = _run_guests_and_compare(
+            host, GuestRunner(host, run, kept, read_needs), kept, found, wanted, running
+        )
     return replace(found, seconds=round(host.monotonic() - began, 1))
 
 
 @contextmanager
-def _folder(host: Host) -> Iterator[None]:
+def _temporary_work_folder(host: Host) -> Iterator[None]:
     """Create an empty folder, and delete it afterwards: it may hold 100 MiB."""
     folder = host.path(FOLDER)
-    with errors_as(HostError):
+    with reraise_oserror_as(HostError):
         remove_folder(folder)
         folder.mkdir(mode=0o700, parents=True)
         try:
@@ -70,9 +79,9 @@ def _folder(host: Host) -> Iterator[None]:
             remove_folder(folder)
 
 
-def _ask(  # noqa: PLR0917  each has a type of its own
+def _run_guests_and_compare(  # noqa: PLR0917  each has a type of its own
     host: Host,
-    machines: Machines,
+    machines: GuestRunner,
     manifest: Manifest | None,
     found: Rehearsal,
     wanted: Choice,
@@ -87,16 +96,16 @@ def _ask(  # noqa: PLR0917  each has a type of its own
         # The initrd is at fault only if it fails twice and the running one works: some healthy
         # Ubuntu initrds make the kernel complain, and boot anyway.
         control = machines.try_initrd(read_entry_files(host, menu, running), root)
-        test = machines.try_initrd(following, root) if control.works else InitrdTest()
+        test = machines.try_initrd(following, root) if control.works else InitrdTestResult()
     found = replace(found, initrd=test.why_unusable, finds_root=test.finds_root)
     first = machines.ask(following)
     if isinstance(first, Unknown):
         return replace(found, unknown=first.why)
-    if is_clean(manifest, first):
-        return shown_by(found, manifest, first)
+    if has_passed_everything(manifest, first):
+        return with_guest_results(found, manifest, first)
     # Only what the running kernel accepts in the same virtual machine can be lost.
     baseline = machines.ask(read_entry_files(host, menu, running))
-    return shown_by(found, manifest, first, machines.ask(following), baseline)
+    return with_guest_results(found, manifest, first, machines.ask(following), baseline)
 
 
 # --- the root disk ------------------------------------------------------------------------------
@@ -111,18 +120,18 @@ def read_root_disk(host: Host, command_line: str) -> RootDisk | Unknown:
     """Return the disk on which a boot with this command line can be rehearsed."""
     if not find_program(host, MAKER):
         return Unknown(f"{MAKER} is not installed")
-    mount = mount_of(host, "/")
+    mount = mount_containing(host, "/")
     if isinstance(mount, Unknown):
         return mount
-    udev = udev_words(host, mount.device)
+    udev = read_udev_properties(host, mount.device)
     if isinstance(udev, Unknown):
         return udev
-    members = [member.number for member in members_below(host, mount.device)]
-    drivers = (_driver_of(host, number) for number in members or [mount.device])
-    return root_disk(command_line, udev, frozenset(drivers))
+    members = [member.number for member in raid_members_below(host, mount.device)]
+    drivers = (_disk_controller_driver(host, number) for number in members or [mount.device])
+    return choose_root_disk(command_line, udev, frozenset(drivers))
 
 
-def _driver_of(host: Host, number: str) -> str:
+def _disk_controller_driver(host: Host, number: str) -> str:
     """Return the driver of the controller of a disk or partition; empty if it is not known."""
     device = host.path(f"/sys/dev/block/{number}").resolve()
     for folder in (device, *device.parents):

@@ -15,7 +15,7 @@ from trialboot.features.rehearsal.rules.network_needs import (
     LINKS,
     NFT,
     Saved,
-    own_tables,
+    native_nft_tables,
 )
 from trialboot.host.door import Host
 from trialboot.host.installed import find_program
@@ -26,33 +26,33 @@ _MODULES: Final = "/proc/modules"
 _RELEASE: Final = "/proc/sys/kernel/osrelease"
 
 
-def read_saved(host: Host) -> Saved:
+def dump_network_state(host: Host) -> Saved:
     """Return the output of each tool that is installed and whose kernel support is present."""
     found = {
-        subject: _ask(host, command)
+        subject: _run_or_unknown(host, command)
         for subject, (command, is_there) in _TOOLS.items()
         if find_program(host, command[0]) and is_there(host)
     }
     if find_program(host, "nft") and _has_module("nf_tables", host):
-        found[NFT] = _ask_nft(host, found)
+        found[NFT] = _dump_native_nft_tables(host, found)
     return found
 
 
-def _ask(host: Host, command: tuple[str, ...]) -> str | Unknown:
+def _run_or_unknown(host: Host, command: tuple[str, ...]) -> str | Unknown:
     try:
         return host.run(command, timeout=_SECONDS)
     except HostError as error:
         return Unknown(str(error))
 
 
-def _ask_nft(host: Host, saved: Saved) -> str | Unknown:
+def _dump_native_nft_tables(host: Host, saved: Saved) -> str | Unknown:
     """Return the tables that iptables did not save; the saved ones have most of the rules."""
-    listed = _ask(host, ("nft", "list", "tables"))
+    listed = _run_or_unknown(host, ("nft", "list", "tables"))
     if isinstance(listed, Unknown):
         return listed
     texts = []
-    for table in own_tables(listed, saved):
-        text = _ask(host, (*_NFT_TABLE, *table))
+    for table in native_nft_tables(listed, saved):
+        text = _run_or_unknown(host, (*_NFT_TABLE, *table))
         if isinstance(text, Unknown):
             return text
         texts.append(text)
@@ -72,7 +72,7 @@ def _has_module(name: str, host: Host) -> bool:
         return False
 
 
-def _has_tables(path: str, host: Host) -> bool:
+def _has_legacy_iptables(path: str, host: Host) -> bool:
     """Return whether the kernel has a table of the legacy iptables."""
     try:
         return bool(host.read_text(path).strip())
@@ -90,10 +90,10 @@ _TOOLS: Final[Mapping[str, tuple[tuple[str, ...], Callable[[Host], bool]]]] = {
     "iptables-nft": (("iptables-nft-save",), _nf_tables),
     "ip6tables-nft": (("ip6tables-nft-save",), _nf_tables),
     "iptables-legacy": (
-        ("iptables-legacy-save",), partial(_has_tables, "/proc/net/ip_tables_names")
+        ("iptables-legacy-save",), partial(_has_legacy_iptables, "/proc/net/ip_tables_names")
     ),
     "ip6tables-legacy": (
-        ("ip6tables-legacy-save",), partial(_has_tables, "/proc/net/ip6_tables_names")
+        ("ip6tables-legacy-save",), partial(_has_legacy_iptables, "/proc/net/ip6_tables_names")
     ),
     IPSET: (("ipset", "save"), partial(_has_module, "ip_set")),
     IPVS: (("ipvsadm", "--save", "--numeric"), lambda host: host.exists("/proc/net/ip_vs")),

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import Final
 
 from trialboot.core.trial.outlook import Outlook
-from trialboot.daemon.jobs import Tools
+from trialboot.daemon.jobs import DaemonContext
 
 REHEARSE: Final = "trialboot-rehearse.service"
 _PAUSE: Final = 60.0
@@ -13,10 +13,10 @@ _TRY_AGAIN: Final = 3600.0
 """Seconds after which a rehearsal that failed, or had to wait, is started again."""
 
 
-class Rehearsals:
+class RehearsalScheduler:
     """Schedules the rehearsal worker."""
 
-    def __init__(self, tools: Tools, may_begin: Callable[[], bool]) -> None:
+    def __init__(self, tools: DaemonContext, may_begin: Callable[[], bool]) -> None:
         """`may_begin` returns whether this boot has its verdict, and no package run is active."""
         self._host, loop, self._publisher, self._jobs = tools
         self._next = loop.timer(self.begin)

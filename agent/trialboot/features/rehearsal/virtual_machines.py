@@ -12,29 +12,29 @@ from trialboot.core.loaders.menu import Menu
 from trialboot.core.trial.values import Choice
 from trialboot.features.load_test import object_store
 from trialboot.features.load_test.rules.result import Manifest
-from trialboot.features.rehearsal.guest.image import Contents, write_image
+from trialboot.features.rehearsal.guest.image import GuestContents, write_initramfs
 from trialboot.features.rehearsal.guest.modules import GuestModules
 from trialboot.features.rehearsal.guest.root_disk import write_root_disk
 from trialboot.features.rehearsal.rules.guest import (
     FOLDER,
     Guest,
-    Needs,
+    NetworkNeeds,
     Plan,
     Report,
-    last_words,
+    console_failure_line,
     parse_report,
 )
 from trialboot.features.rehearsal.rules.initrd_check import (
     NO_PROGRAM,
-    InitrdTest,
-    read_initrd_test,
-    words_for,
+    InitrdTestResult,
+    kernel_args_for_root_disk,
+    parse_initrd_test_result,
 )
 from trialboot.features.rehearsal.rules.root_disk import RootDisk
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as
-from trialboot.host.trees import copy_part
-from trialboot.nextboot.detail import files_of
+from trialboot.host.files import reraise_oserror_as
+from trialboot.host.trees import copy_byte_range
+from trialboot.nextboot.detail import entry_file_paths
 from trialboot.nextboot.read_errors import try_read
 from trialboot.writers import store
 
@@ -73,7 +73,7 @@ def read_entry_files(
     entry = next((each for each in menu.entries if each.id == choice.entry), None)
     if entry is None:
         return Unknown(f"the boot menu has no entry «{choice.entry}»")
-    files = try_read(lambda: files_of(host, entry))
+    files = try_read(lambda: entry_file_paths(host, entry))
     if isinstance(files, Unknown):
         return files
     if len(files) <= len(entry.initrds):
@@ -81,21 +81,25 @@ def read_entry_files(
     if entry.image is not None:
         image, place = host.path(files[0]), "".join(c if c.isalnum() else "-" for c in entry.id)
         files = [f"{FOLDER}/{name}-of-{place}" for name in entry.image.files]
-        with errors_as(HostError):
+        with reraise_oserror_as(HostError):
             for file, part in zip(files, entry.image.files.values(), strict=True):
-                copy_part(image, part, host.path(file))
+                copy_byte_range(image, part, host.path(file))
     return EntryFiles(release=choice.boot_set.release, kernel=files[0], initrds=tuple(files[1:]))
 
 
-class Machines:
+class GuestRunner:
     """The guests of one rehearsal. Each is built from files of this host."""
 
     def __init__(
-        self, host: Host, run: Run, manifest: Manifest | None, read_needs: Callable[[str], Needs]
+        self,
+        host: Host,
+        run: Run,
+        manifest: Manifest | None,
+        read_needs: Callable[[str], NetworkNeeds],
     ) -> None:
         self._host = host
         self._run = run
-        self._kept = _kept_files(host, manifest) if manifest else {}
+        self._kept = _kept_object_files_for_guest(host, manifest) if manifest else {}
         self._read_needs = read_needs
 
     def ask(self, files: EntryFiles | Unknown) -> Report | Unknown:
@@ -110,63 +114,72 @@ class Machines:
             steps=needs.steps,
         )
         tree = GuestModules(release=files.release, folder=needs.tree) if needs.tree else None
-        write_image(
+        write_initramfs(
             self._host,
             _IMAGE,
-            Contents(plan=plan, files=self._kept, taken=needs.programs, modules=tree),
+            GuestContents(plan=plan, files=self._kept, taken=needs.programs, modules=tree),
         )
         why = ""
         guest = Guest(kernel=files.kernel, initrd=_IMAGE)
         for _ in range(_TRIES):
             began = self._host.monotonic()
-            self._start(guest)
-            report = parse_report(self._read("result"), plan.nonce)
+            self._run_with_kvm_or_emulation(guest)
+            report = parse_report(self._read_guest_output("result"), plan.nonce)
             if isinstance(report, Report):
                 return report
             if self._host.monotonic() - began >= guest.seconds:
                 return Unknown(f"this host had no time for {files.release} in a virtual machine")
-            why = f"{report.why}: {last_words(self._read('console')) or 'no console output'}"
+            line = console_failure_line(self._read_guest_output("console"))
+            why = f"{report.why}: {line or 'no console output'}"
         return Unknown(f"{files.release} in the virtual machine: {why}")
 
-    def try_initrd(self, files: EntryFiles | Unknown, root: RootDisk | Unknown) -> InitrdTest:
+    def try_initrd(
+        self, files: EntryFiles | Unknown, root: RootDisk | Unknown
+    ) -> InitrdTestResult:
         """Boot a kernel with its own initrd, which is to find this root.
 
         Without a root it is only unpacked. Raises `TrialbootError`.
         """
         if isinstance(files, Unknown) or not files.initrds:
-            return InitrdTest()
-        path = files.initrds[0] if len(files.initrds) == 1 else self._joined(files.initrds)
+            return InitrdTestResult()
+        path = (
+            files.initrds[0]
+            if len(files.initrds) == 1
+            else self._concatenate_initrds(files.initrds)
+        )
         guest = Guest(kernel=files.kernel, initrd=path, words=NO_PROGRAM)
         if isinstance(root, RootDisk):
             disk = write_root_disk(self._host, FOLDER, root)
-            guest = replace(guest, words=words_for(root), disk=disk, driver=root.driver)
-        self._start(guest)
-        return read_initrd_test(self._read("console"))
+            guest = replace(
+                guest, words=kernel_args_for_root_disk(root), disk=disk, driver=root.driver
+            )
+        self._run_with_kvm_or_emulation(guest)
+        return parse_initrd_test_result(self._read_guest_output("console"))
 
-    def _joined(self, initrds: tuple[str, ...]) -> str:
+    def _concatenate_initrds(self, initrds: tuple[str, ...]) -> str:
         """Write several initrds into one file, as a boot loader does in memory."""
-        with errors_as(HostError), self._host.path(_INITRD).open("wb") as whole:
+        with reraise_oserror_as(HostError), self._host.path(_INITRD).open("wb") as whole:
             for path in initrds:
                 whole.write(bytes(-whole.tell() % 4))  # the kernel finds only an aligned archive
                 whole.write(self._host.path(path).read_bytes())
         return _INITRD
 
-    def _start(self, guest: Guest) -> None:
+    def _run_with_kvm_or_emulation(self, guest: Guest) -> None:
         """Run a guest with KVM if that works here, otherwise on an emulated processor."""
         if self._host.exists(_KVM) and not self._host.exists(_NO_KVM):
-            self._run_fresh(replace(guest, native=True, seconds=guest.seconds / 4))
-            if self._read("console").strip():
+            self._clear_output_and_run(replace(guest, native=True, seconds=guest.seconds / 4))
+            if self._read_guest_output("console").strip():
                 return
             # /dev/kvm can exist on a host that cannot run a guest.
             self._host.path(_NO_KVM).touch()
-        self._run_fresh(guest)
+        self._clear_output_and_run(guest)
 
-    def _run_fresh(self, guest: Guest) -> None:
+    def _clear_output_and_run(self, guest: Guest) -> None:
         for name in ("console", "result"):
             self._host.path(f"{FOLDER}/{name}").unlink(missing_ok=True)
         self._run(guest)
 
-    def _read(self, name: str) -> str:
+    def _read_guest_output(self, name: str) -> str:
         """Return what the guest wrote to one of its ports."""
         try:
             return self._host.read_text(f"{FOLDER}/{name}")
@@ -174,13 +187,13 @@ class Machines:
             return ""
 
 
-def _kept_files(host: Host, manifest: Manifest) -> dict[str, bytes]:
+def _kept_object_files_for_guest(host: Host, manifest: Manifest) -> dict[str, bytes]:
     """Return the kept objects, and their manifest as if another kernel had loaded them."""
     files: dict[str, bytes] = {
         object_store.MANIFEST: store.as_record(replace(manifest, release="", version=""))
     }
     for kept in manifest.objects:
-        content = object_store.recall(host, kept.digest)
+        content = object_store.read_stored_object(host, kept.digest)
         if isinstance(content, bytes):
             files[f"{object_store.FOLDER}/{kept.digest}"] = content
     return files

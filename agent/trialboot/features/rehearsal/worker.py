@@ -5,29 +5,34 @@ from functools import partial
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice
 from trialboot.features.rehearsal.last_result import RECORD, read_rehearsal
-from trialboot.features.rehearsal.network_needs import read_needs
+from trialboot.features.rehearsal.network_needs import read_network_needs
 from trialboot.features.rehearsal.qemu_worker import run_guest
-from trialboot.features.rehearsal.rules.result import remembered, sentence_of
+from trialboot.features.rehearsal.rules.result import (
+    merge_with_previous_result,
+    summarize_rehearsal,
+)
 from trialboot.features.rehearsal.run import rehearse
 from trialboot.host.door import Host
-from trialboot.host.output import say
+from trialboot.host.output import print_line
 from trialboot.nextboot.outlook import read_outlook_now
 from trialboot.writers import store
 
 
 def work(host: Host) -> None:
     """Rehearse the boot set of the last snapshot, and store the result for the next snapshot."""
-    outlook = _outlook(host)
-    found = rehearse(host, outlook, partial(run_guest, host), partial(read_needs, host))
+    outlook = _load_or_read_outlook(host)
+    found = rehearse(host, outlook, partial(run_guest, host), partial(read_network_needs, host))
     if found is None or not isinstance(outlook.wanted, Choice):
-        say("the next boot changes nothing: there is nothing to rehearse")
+        print_line("the next boot changes nothing: there is nothing to rehearse")
         return
-    stored = remembered(read_rehearsal(host, outlook.wanted.boot_set.fingerprint), found)
+    stored = merge_with_previous_result(
+        read_rehearsal(host, outlook.wanted.boot_set.fingerprint), found
+    )
     RECORD.save(host, stored)
-    say(sentence_of(stored))
+    print_line(summarize_rehearsal(stored))
 
 
-def _outlook(host: Host) -> Outlook:
+def _load_or_read_outlook(host: Host) -> Outlook:
     """Return this boot's stored outlook; without one, read it now. Raises `HostError`."""
     outlook = store.OUTLOOK.load(host)
     if isinstance(outlook, Outlook) and outlook.boot == host.boot_id():

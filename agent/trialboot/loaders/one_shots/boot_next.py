@@ -24,30 +24,34 @@ from trialboot.core.loaders.efi import (
     TRIAL_FOLDER,
     LoadOption,
     Partition,
-    boot_number,
-    format_number,
-    format_option,
-    format_order,
-    free_number,
-    is_ours,
+    format_boot_number,
+    format_boot_order,
+    format_load_option,
+    is_own_load_option,
+    lowest_free_boot_number,
+    parse_boot_variable_name,
 )
-from trialboot.core.loaders.esp_images import Image, read_by_firmware
+from trialboot.core.loaders.esp_images import LoaderImage, find_firmware_partition
 from trialboot.core.loaders.menu import BOOT_NEXT, NOT_STARTED
 from trialboot.host import efi_variables
 from trialboot.host.files import make_folder, sync_folder, write_durably
-from trialboot.host.mounts import Mount, mount_of
-from trialboot.loaders.errors import known, naming
+from trialboot.host.mounts import Mount, mount_containing
+from trialboot.loaders.errors import naming, require_known
 from trialboot.loaders.esps import (
-    find_image,
-    is_on_array,
-    is_read_from,
-    members_of_esp,
-    partitions_of,
+    esp_partitions,
+    esp_raid_members,
+    find_loader_image,
+    is_esp_backed_by,
+    is_on_md_raid,
 )
-from trialboot.loaders.firmware_entries import read_number, read_numbers, read_options
-from trialboot.loaders.found_disks import read_twin
-from trialboot.loaders.one_shots.own_block import against_partition
-from trialboot.loaders.one_shots.trial_block import ONCE, TrialBlock
+from trialboot.loaders.firmware_entries import (
+    read_boot_number,
+    read_boot_order_numbers,
+    read_load_options,
+)
+from trialboot.loaders.found_disks import find_device_with_same_uuid
+from trialboot.loaders.one_shots.own_block import why_partition_not_writable
+from trialboot.loaders.one_shots.trial_block import ONCE, TrialEnvCarrier
 
 _SOURCE: Final = "trialboot_source"
 """The key that names the folder of the ESP that the copy of GRUB was made from."""
@@ -57,7 +61,7 @@ _MAX_FILE_SIZE: Final = 64 << 20
 """The maximum size of a GRUB file, in bytes; real ones are less than a tenth of this."""
 
 
-class BootNext(TrialBlock):
+class BootNext(TrialEnvCarrier):
     """BootNext, our entry outside BootOrder, and GRUB's copy on the ESP mounted at `folder`."""
 
     kind: ClassVar[str] = BOOT_NEXT
@@ -67,7 +71,7 @@ class BootNext(TrialBlock):
     def description(self) -> str:
         """A description for the operator."""
         copy = f"UEFI's BootNext and a second copy of GRUB on {self.folder}"
-        members = members_of_esp(self.host, self.folder)
+        members = esp_raid_members(self.host, self.folder)
         if isinstance(members, Unknown):
             return copy
         disks = " or ".join(member.device for member in members)
@@ -76,7 +80,7 @@ class BootNext(TrialBlock):
     @property
     def is_on_array(self) -> bool:
         """Whether the ESP is on a RAID1, where GRUB clears no one-shot."""
-        return is_on_array(self.host, self.folder)
+        return is_on_md_raid(self.host, self.folder)
 
     def words(self) -> Mapping[str, str]:
         """Return the folder, which only we need, and a flag that GRUB must not write to a RAID."""
@@ -86,7 +90,7 @@ class BootNext(TrialBlock):
     def against(self) -> tuple[str, ...]:
         """Return why it cannot be used on this host."""
         try:
-            return self._against_room(self._find_grub()[0])
+            return self._free_space_obstacles(self._find_grub()[0])
         except LoaderError as error:
             return (str(error),)
         except OSError as error:
@@ -97,20 +101,20 @@ class BootNext(TrialBlock):
         self.check_usable()
         with naming("BootNext"):
             image, partition = self._find_grub()
-            if taken := self.why_taken():
+            if taken := self.why_boot_next_in_use():
                 raise LoaderError(taken)
-            self._copy(image)
+            self._copy_grub(image)
             self.write({ONCE: entry, _SOURCE: image.folder})
             number = self._write_entry(f"/{TRIAL_FOLDER}/{image.files[0]}", partition)
             self._remove_from_order()
-            efi_variables.write(self.host, "BootNext", format_number(number))
+            efi_variables.write(self.host, "BootNext", format_boot_number(number))
         if self.pending() != entry:
             raise LoaderError("BootNext does not hold what was written")
 
     def forget(self) -> None:
         """Delete a one-shot: BootNext if it is ours, and the file that names the entry."""
         with naming("BootNext"):
-            if self._our_next():
+            if self._own_boot_next_option():
                 efi_variables.remove(self.host, "BootNext")
             self._remove_from_order()
             block = self.host.path(self.place)
@@ -124,35 +128,35 @@ class BootNext(TrialBlock):
         with naming("BootNext"):
             for name in self._own_entries():
                 efi_variables.remove(self.host, name)
-            copies = [f"{self.own_folder}/{name}" for name in self._copied()]
+            copies = [f"{self.own_folder}/{name}" for name in self._own_file_names()]
         self.remove_files(copies)
 
     # --- what the next boot follows ---------------------------------------------------------
 
-    def read_followed(self) -> dict[str, str] | Unknown:
+    def read_effective_variables(self) -> dict[str, str] | Unknown:
         """Return the variables of the block if the firmware starts a copy of GRUB that is current.
 
         A GRUB upgrade replaces its modules, so GRUB must be copied again before the copy may be
         started. The partition of our entry may have left the ESP's RAID, or be the twin of the
         mounted ESP; the entry must then name another one.
         """
-        ours = self._our_next()
+        ours = self._own_boot_next_option()
         # With twin ESPs a doubt counts as set: an overlooked one-shot boots without permission.
-        if ours is None or self._is_elsewhere(ours, in_doubt=self.is_on_array):
+        if ours is None or self._is_on_other_partition(ours, in_doubt=self.is_on_array):
             return {}
         values = self.read()
-        if isinstance(values, Unknown) or self._is_current(values.get(_SOURCE, "")):
+        if isinstance(values, Unknown) or self._is_grub_copy_current(values.get(_SOURCE, "")):
             return values
         return {}
 
-    def why_hidden(self) -> str:
+    def why_one_shot_uncertain(self) -> str:
         """Return why the one-shot is uncertain, or that it will no longer be booted."""
-        return NOT_STARTED if self._is_not_started() else super().why_hidden()
+        return NOT_STARTED if self._was_dropped_unstarted() else super().why_one_shot_uncertain()
 
     def may_be_set(self) -> bool:
         """Return whether BootNext is ours, or cannot be read."""
         try:
-            return self._our_next() is not None
+            return self._own_boot_next_option() is not None
         except OSError:
             return True
 
@@ -163,28 +167,30 @@ class BootNext(TrialBlock):
         `OSError`.
         """
         entries = self._own_entries()
-        if not entries and (self.is_on_array or read_twin(self.host, self.folder)):
+        if not entries and (
+            self.is_on_array or find_device_with_same_uuid(self.host, self.folder)
+        ):
             return "the firmware has lost the entry that BootNext was to start"
         if self.is_on_array:
             return ""
-        if any(map(self._is_elsewhere, entries.values())):
+        if any(map(self._is_on_other_partition, entries.values())):
             return f"its one-shot was on another ESP than the one on {self.folder} now"
-        return NOT_STARTED if self._is_not_started() else super().why_perhaps_lost()
+        return NOT_STARTED if self._was_dropped_unstarted() else super().why_perhaps_lost()
 
-    def has_lost(self) -> bool:
+    def has_lost_one_shot(self) -> bool:
         """Return whether the firmware has dropped a one-shot unstarted. Raises `OSError`."""
         if self.is_on_array:
             return self.has_entry() and not self._own_entries()
-        return self._is_not_started()
+        return self._was_dropped_unstarted()
 
-    def _is_elsewhere(self, entry: LoadOption, *, in_doubt: bool = True) -> bool:
+    def _is_on_other_partition(self, entry: LoadOption, *, in_doubt: bool = True) -> bool:
         """Return whether an entry starts from a partition that lacks what is written here."""
-        has_several = self.is_on_array or bool(read_twin(self.host, self.folder))
-        return has_several and not is_read_from(
+        has_several = self.is_on_array or bool(find_device_with_same_uuid(self.host, self.folder))
+        return has_several and not is_esp_backed_by(
             self.host, self.folder, entry.partition, in_doubt=not in_doubt
         )
 
-    def _is_not_started(self) -> bool:
+    def _was_dropped_unstarted(self) -> bool:
         """Return whether BootNext is gone, and GRUB's copy has not cleared the one-shot.
 
         Always False on a RAID, where GRUB never clears it.
@@ -192,88 +198,94 @@ class BootNext(TrialBlock):
         if self.is_on_array:
             return False
         try:
-            return self.has_entry() and not self._our_next()
+            return self.has_entry() and not self._own_boot_next_option()
         except OSError:
             return False  # `read_once` reports the error
 
-    def _our_next(self) -> LoadOption | None:
+    def _own_boot_next_option(self) -> LoadOption | None:
         """Return our entry if BootNext names it."""
-        number = read_number(self.host, "BootNext")
+        number = read_boot_number(self.host, "BootNext")
         entries = self._own_entries().items()
-        return next((option for name, option in entries if boot_number(name) == number), None)
+        return next(
+            (option for name, option in entries if parse_boot_variable_name(name) == number), None
+        )
 
-    def _is_current(self, source: str) -> bool:
+    def _is_grub_copy_current(self, source: str) -> bool:
         """Return whether GRUB's copy still equals its original, in this folder of the ESP."""
         copies = sorted(self.host.path(self.own_folder).glob("*.[eE][fF][iI]"))
         origin = self.host.path(f"{self.folder}/{source}")
         return bool(source and copies) and all(
-            (origin / copy.name).is_file() and _are_same_files(copy, origin / copy.name)
+            (origin / copy.name).is_file() and _have_same_content(copy, origin / copy.name)
             for copy in copies
         )
 
     # --- what this host has -----------------------------------------------------------------
 
-    def _find_grub(self) -> tuple[Image, Partition]:
+    def _find_grub(self) -> tuple[LoaderImage, Partition]:
         """Return the GRUB to copy, and the partition from which it is started."""
-        options = read_options(self.host)
+        options = read_load_options(self.host)
         if not options:
             raise LoaderError(
                 "this host was not started by UEFI, or its firmware shows no variables"
             )
-        mount = mount_of(self.host, self.folder)
+        mount = mount_containing(self.host, self.folder)
         if isinstance(mount, Unknown) or mount.place != self.folder:
             raise LoaderError(f"no ESP is mounted on {self.folder}")
-        partitions = self._partitions(mount)
-        numbers = known(read_numbers(self.host))
-        current = read_number(self.host, "BootCurrent")
+        partitions = self._require_esp_partitions(mount)
+        numbers = require_known(read_boot_order_numbers(self.host))
+        current = read_boot_number(self.host, "BootCurrent")
         none = Unknown("no such entry")
         started = options.get(current, none) if isinstance(current, int) else none
         order = [options[number] for number in numbers if number in options]
-        image = known(find_image(self.host, self.folder, started, order, partitions))
-        return image, read_by_firmware(started, order, partitions)
+        image = require_known(
+            find_loader_image(self.host, self.folder, started, order, partitions)
+        )
+        return image, find_firmware_partition(started, order, partitions)
 
-    def _partitions(self, mount: Mount) -> list[Partition]:
+    def _require_esp_partitions(self, mount: Mount) -> list[Partition]:
         """Return the ESP's partition, or those of the RAID's members that are in sync."""
         if mount.file_system != "vfat":
             raise LoaderError(f"{self.folder} is not an ESP: {mount.file_system}")
         if mount.is_read_only:
             raise LoaderError(f"{self.folder} is mounted read-only")
-        if not self.is_on_array and (reason := against_partition(self.host, mount)):
+        if not self.is_on_array and (reason := why_partition_not_writable(self.host, mount)):
             raise LoaderError(reason)
-        return known(partitions_of(self.host, mount))
+        return require_known(esp_partitions(self.host, mount))
 
-    def _copied(self) -> list[str]:
+    def _own_file_names(self) -> list[str]:
         """Return the names of all files in our folder; only we write there."""
         folder = self.host.path(self.own_folder)
         return sorted(path.name for path in folder.iterdir()) if folder.is_dir() else []
 
     def _own_entries(self) -> dict[str, LoadOption]:
         """Return our entries, by the names of their variables."""
-        options = efi_variables.options(self.host).items()
-        return {name: o for name, o in options if isinstance(o, LoadOption) and is_ours(o)}
+        options = efi_variables.read_boot_options(self.host).items()
+        return {
+            name: o for name, o in options if isinstance(o, LoadOption) and is_own_load_option(o)
+        }
 
-    def why_taken(self) -> str:
+    def why_boot_next_in_use(self) -> str:
         """Return a reason if another program, such as a firmware updater, has set BootNext.
 
         The next boot consumes it. Until then no other carrier would help. Raises `OSError`.
         """
-        other = self._other_next()
+        other = self._describe_foreign_boot_next()
         taken = f"BootNext is taken: the firmware starts {other} next"
         return f"{taken}; «efibootmgr -N» clears it" if other else ""
 
-    def _other_next(self) -> str:
+    def _describe_foreign_boot_next(self) -> str:
         """Return what BootNext starts if somebody else has set it; otherwise empty."""
-        number = read_number(self.host, "BootNext")
-        if number is None or self._our_next():
+        number = read_boot_number(self.host, "BootNext")
+        if number is None or self._own_boot_next_option():
             return ""
         if isinstance(number, Unknown):
             return f"something that is not understood ({number.why})"
-        entry, name = read_options(self.host).get(number), f"Boot{number:04X}"
+        entry, name = read_load_options(self.host).get(number), f"Boot{number:04X}"
         return f"«{entry.description}» ({name})" if isinstance(entry, LoadOption) else name
 
-    def _against_room(self, image: Image) -> tuple[str, ...]:
-        needed = sum(source.stat().st_size for source, _ in self._pairs(image))
-        present = sum(t.stat().st_size for _, t in self._pairs(image) if t.is_file())
+    def _free_space_obstacles(self, image: LoaderImage) -> tuple[str, ...]:
+        needed = sum(source.stat().st_size for source, _ in self._files_to_copy(image))
+        present = sum(t.stat().st_size for _, t in self._files_to_copy(image) if t.is_file())
         room = os.statvfs(self.host.path(self.folder))
         if needed - present + _SPARE <= room.f_bavail * room.f_frsize:
             return ()
@@ -281,42 +293,46 @@ class BootNext(TrialBlock):
 
     # --- what is written --------------------------------------------------------------------
 
-    def _pairs(self, image: Image) -> list[tuple[Path, Path]]:
+    def _files_to_copy(self, image: LoaderImage) -> list[tuple[Path, Path]]:
         """Return each file to be copied with the path of its copy."""
         source = self.host.path(f"{self.folder}/{image.folder}")
         target = self.host.path(self.own_folder)
         return [(source / name, target / name) for name in image.files]
 
-    def _copy(self, image: Image) -> None:
+    def _copy_grub(self, image: LoaderImage) -> None:
         folder = self.host.path(self.own_folder)
         make_folder(folder)
-        for source, target in self._pairs(image):
-            if not (target.is_file() and _are_same_files(source, target)):
+        for source, target in self._files_to_copy(image):
+            if not (target.is_file() and _have_same_content(source, target)):
                 write_durably(target, source.read_bytes(), mode=None)
-        for name in self._copied():
+        for name in self._own_file_names():
             if name.lower().endswith(".efi") and name not in image.files:
                 (folder / name).unlink()
 
     def _write_entry(self, file: str, partition: Partition) -> int:
         """Write our only entry, and return its number."""
-        free = known(free_number([*read_options(self.host), *known(read_numbers(self.host))]))
+        free = require_known(
+            lowest_free_boot_number(
+                [*read_load_options(self.host), *require_known(read_boot_order_numbers(self.host))]
+            )
+        )
         name = next(iter(self._own_entries()), f"Boot{free:04X}")
         option = LoadOption(description=TRIAL_ENTRY, partition=partition, file=file)
-        efi_variables.write(self.host, name, format_option(option))
+        efi_variables.write(self.host, name, format_load_option(option))
         return int(name.removeprefix("Boot"), 16)
 
     def _remove_from_order(self) -> None:
         """Remove our entry from BootOrder: some firmware adds each entry that it finds."""
-        order = read_numbers(self.host)
+        order = read_boot_order_numbers(self.host)
         if isinstance(order, Unknown):
             return
-        ours = {boot_number(name) for name in self._own_entries()}
+        ours = {parse_boot_variable_name(name) for name in self._own_entries()}
         kept = [number for number in order if number not in ours]
         if len(kept) != len(order):
-            efi_variables.write(self.host, "BootOrder", format_order(kept))
+            efi_variables.write(self.host, "BootOrder", format_boot_order(kept))
 
 
-def _are_same_files(first: Path, second: Path) -> bool:
+def _have_same_content(first: Path, second: Path) -> bool:
     """Return whether two files have the same content. Raises `OSError`."""
     sizes = {path.stat().st_size for path in (first, second)}
     return (

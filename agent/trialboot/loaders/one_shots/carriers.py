@@ -15,24 +15,24 @@ from trialboot.core.loaders.menu import (
     Menu,
 )
 from trialboot.host.door import Host
-from trialboot.loaders.boot_files import known_mounts
+from trialboot.loaders.boot_files import mounts_or_empty
 from trialboot.loaders.one_shots import efi_variable
 from trialboot.loaders.one_shots.boot_next import BootNext
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
-from trialboot.loaders.one_shots.kexec import Kexec
-from trialboot.loaders.one_shots.lost import read_lost, record_lost
-from trialboot.loaders.one_shots.own_block import OwnBlock
-from trialboot.loaders.one_shots.raid_member import raid_members
-from trialboot.loaders.one_shots.trial_block import SET_IN_THIS_BOOT, TrialBlock
+from trialboot.loaders.one_shots.kexec import KexecCarrier
+from trialboot.loaders.one_shots.lost import read_failed_carriers, record_failed_carrier
+from trialboot.loaders.one_shots.own_block import PartitionCarrier
+from trialboot.loaders.one_shots.raid_member import raid_member_carriers
+from trialboot.loaders.one_shots.trial_block import SET_IN_THIS_BOOT, TrialEnvCarrier
 
-OneShot: TypeAlias = EnvironmentBlock | TrialBlock
+OneShot: TypeAlias = EnvironmentBlock | TrialEnvCarrier
 """A carrier of one-shots: GRUB's own block, or one of ours."""
 _ESP: Final = ("/boot/efi", "/efi", "/boot")
 _HAS_LEFT: Final = "its one-shot was on a disk that has left its RAID"
-_IN_FOLDER: Final = {kind.kind: kind for kind in (BootNext, OwnBlock, Kexec)}
+_IN_FOLDER: Final = {kind.kind: kind for kind in (BootNext, PartitionCarrier, KexecCarrier)}
 
 
-def carrier_for(host: Host) -> OneShot | Unknown:
+def choose_carrier(host: Host) -> OneShot | Unknown:
     """Return the first carrier that works, or Unknown with the reasons why none does.
 
     One that has lost a one-shot comes after all others. Without a carrier, GRUB refuses each
@@ -44,8 +44,10 @@ def carrier_for(host: Host) -> OneShot | Unknown:
     if not block.against():
         return block
     reasons: dict[str, None] = {}
-    losses = {carrier: place for place, carrier in enumerate(read_lost(host))}
-    for carrier in sorted(_others(host), key=lambda each: losses.get(each.carrier, -1)):
+    losses = {carrier: place for place, carrier in enumerate(read_failed_carriers(host))}
+    for carrier in sorted(
+        _alternative_carriers(host), key=lambda each: losses.get(each.carrier, -1)
+    ):
         against = carrier.against()
         if not against:
             return carrier
@@ -57,11 +59,11 @@ def carrier_for(host: Host) -> OneShot | Unknown:
     )
 
 
-def carrier_in(host: Host, menu: Menu) -> OneShot:
+def carrier_used_by_menu(host: Host, menu: Menu) -> OneShot:
     """Return the carrier from which the menu on disk reads a one-shot."""
     if menu.carrier is None:
         return EnvironmentBlock(host)
-    for carrier in _others(host):
+    for carrier in _alternative_carriers(host):
         if carrier.carrier == menu.carrier:
             return carrier
     if menu.carrier.kind == RAID_MEMBER:
@@ -70,20 +72,22 @@ def carrier_in(host: Host, menu: Menu) -> OneShot:
     raise LoaderError(f"the menu takes one-shots from {where}: mount it, or run update-grub")
 
 
-def other_carriers(host: Host, menu: Menu | Unknown) -> list[TrialBlock]:
+def installed_extra_carriers(host: Host, menu: Menu | Unknown) -> list[TrialEnvCarrier]:
     """Return the carriers that have files on this host, without GRUB's own block.
 
     The menu's carrier is always among them, mounted or not: BootNext is in the firmware.
     """
     used = menu.carrier if isinstance(menu, Menu) else None
-    return [each for each in _others(host) if each.carrier == used or each.has_files()]
+    return [
+        each for each in _alternative_carriers(host) if each.carrier == used or each.has_files()
+    ]
 
 
-def read_once(host: Host, carrier: Carrier) -> tuple[str | Unknown, str]:
+def read_carrier_one_shot(host: Host, carrier: Carrier) -> tuple[str | Unknown, str]:
     """Return what a menu's carrier boots once, and why that is not certain; both may be empty."""
-    found = _find(host, carrier)
+    found = _find_carrier(host, carrier)
     if found:
-        return found.read_once(), found.why_hidden()
+        return found.read_once(), found.why_one_shot_uncertain()
     has_left = (
         "the one-shot is stored on a disk that has left its RAID: add it and wait for the "
         "rebuild, or take it out of the machine"
@@ -91,60 +95,60 @@ def read_once(host: Host, carrier: Carrier) -> tuple[str | Unknown, str]:
     return "", has_left if host.exists(SET_IN_THIS_BOOT) else ""
 
 
-def why_perhaps_lost(host: Host, menu: Menu, entry: EntryId) -> str:
+def why_one_shot_may_be_lost(host: Host, menu: Menu, entry: EntryId) -> str:
     """Return why the one-shot for an entry may never have been booted; empty if it was."""
     try:
         if menu.loader == SYSTEMD_BOOT:
-            return efi_variable.why_perhaps_lost(host, entry)
+            return efi_variable.why_variable_may_be_lost(host, entry)
         if menu.carrier is None:
             return ""
-        carrier = _find(host, menu.carrier)
+        carrier = _find_carrier(host, menu.carrier)
         return carrier.why_perhaps_lost() if carrier else _HAS_LEFT
     except OSError as error:
         return f"whether it was booted cannot be read: {error.strerror}"
 
 
-def record_loss(host: Host, menu: Menu | Unknown) -> None:
+def record_if_one_shot_lost(host: Host, menu: Menu | Unknown) -> None:
     """Record that the menu's carrier has lost a one-shot, if so, before the evidence is deleted.
 
     A failure is ignored, because it must not prevent a rollback: the carrier is then used again.
     """
     if isinstance(menu, Menu) and menu.carrier:
         with suppress(LoaderError, OSError):
-            carrier = _find(host, menu.carrier)
-            if carrier and carrier.has_lost():
-                record_lost(host, menu.carrier)
+            carrier = _find_carrier(host, menu.carrier)
+            if carrier and carrier.has_lost_one_shot():
+                record_failed_carrier(host, menu.carrier)
 
 
-def retire(host: Host, carrier: Carrier) -> None:
+def remove_unused_carrier(host: Host, carrier: Carrier) -> None:
     """Remove what a carrier has left, now that the menu no longer reads it.
 
     A failure is ignored: the remains boot nothing, and disarming removes them or reports why not.
     """
     with suppress(LoaderError, OSError):
-        if found := _find(host, carrier):
+        if found := _find_carrier(host, carrier):
             found.remove()
 
 
-def _find(host: Host, carrier: Carrier) -> TrialBlock | None:
+def _find_carrier(host: Host, carrier: Carrier) -> TrialEnvCarrier | None:
     """Return the carrier that a menu names; None for a disk that has left its RAID."""
     if carrier.kind == RAID_MEMBER:
-        return next((each for each in raid_members(host) if each.carrier == carrier), None)
+        return next((each for each in raid_member_carriers(host) if each.carrier == carrier), None)
     return _IN_FOLDER[carrier.kind](host, carrier.folder)
 
 
-def _others(host: Host) -> tuple[TrialBlock, ...]:
+def _alternative_carriers(host: Host) -> tuple[TrialEnvCarrier, ...]:
     """Return the carriers besides GRUB's own block; the one that depends on least comes first.
 
     A block on a disk needs GRUB alone. The ESP is the last place for one, because the firmware and
     other programs write there too. BootNext also needs the firmware and a second copy of GRUB.
     """
-    places = dict.fromkeys(mount.place for mount in known_mounts(host))
+    places = dict.fromkeys(mount.place for mount in mounts_or_empty(host))
     folders = [place for place in places if place == "/efi" or place.startswith("/boot/")]
     return (
-        *(OwnBlock(host, folder) for folder in folders if folder not in _ESP),
-        *raid_members(host),
-        *(OwnBlock(host, folder) for folder in folders if folder in _ESP),
+        *(PartitionCarrier(host, folder) for folder in folders if folder not in _ESP),
+        *raid_member_carriers(host),
+        *(PartitionCarrier(host, folder) for folder in folders if folder in _ESP),
         *(BootNext(host, folder) for folder in _ESP),
-        Kexec(host),
+        KexecCarrier(host),
     )

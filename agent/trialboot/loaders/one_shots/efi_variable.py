@@ -9,7 +9,7 @@ from typing import Final
 
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import EntryId
-from trialboot.core.loaders.systemd_boot import LOADER_VENDOR, format_text
+from trialboot.core.loaders.systemd_boot import LOADER_VENDOR, encode_string_variable
 from trialboot.host import efi_variables
 from trialboot.host.door import Host
 from trialboot.loaders.errors import naming
@@ -21,7 +21,7 @@ _TRACE: Final = "TrialbootOnce"
 _REFUSED: Final = "{}: the firmware refused"
 
 
-def set_once(host: Host, pattern: str, entry: EntryId) -> None:
+def set_one_shot(host: Host, pattern: str, entry: EntryId) -> None:
     """Boot the entry that a pattern names the next time only. Raises `LoaderError`.
 
     The trace is written last: while it exists, the firmware has kept the one-shot, too.
@@ -31,14 +31,14 @@ def set_once(host: Host, pattern: str, entry: EntryId) -> None:
         efi_variables.write(host, _TRACE, entry.encode(), _VENDOR)
 
 
-def forget_once(host: Host) -> None:
+def clear_one_shot(host: Host) -> None:
     """Delete the one-shot, then its trace. Raises `LoaderError`."""
     set_variable(host, ONE_SHOT, "")
     with naming(_REFUSED.format(_TRACE)):
         efi_variables.remove(host, _TRACE, _VENDOR)
 
 
-def why_perhaps_lost(host: Host, entry: EntryId) -> str:
+def why_variable_may_be_lost(host: Host, entry: EntryId) -> str:
     """Return why the one-shot for an entry may never have been booted. Raises `OSError`."""
     trace = efi_variables.read(host, _TRACE, _VENDOR)
     lost = "the firmware has lost the variable that was to boot it once"
@@ -50,7 +50,7 @@ def set_variable(host: Host, name: str, value: str) -> None:
     try:
         with naming(_REFUSED.format(name)):
             if value:
-                efi_variables.write(host, name, format_text(value), LOADER_VENDOR)
+                efi_variables.write(host, name, encode_string_variable(value), LOADER_VENDOR)
             else:
                 efi_variables.remove(host, name, LOADER_VENDOR)
     except UnicodeEncodeError as error:

@@ -8,32 +8,35 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import HostError, LoaderError
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.grub_environment import (
-    BlockBefore,
+    EnvironmentBackup,
     edit_environment,
-    format_block_before,
-    given_back,
+    format_environment_backup,
     has_our_default,
-    parse_block_before,
-    variables_of,
+    parse_environment_backup,
+    parse_variables_or_empty,
+    restore_host_environment,
 )
-from trialboot.core.loaders.saved_entry import with_once, without_any_once
-from trialboot.core.safety import ENVIRONMENT_BLOCK, against_environment_block
+from trialboot.core.loaders.saved_entry import with_one_shot, without_any_one_shot
+from trialboot.core.safety import ENVIRONMENT_BLOCK, grubenv_write_obstacles
 from trialboot.host.door import Host
 from trialboot.host.files import remove_draft, remove_durably, sync_folder, write_durably
-from trialboot.host.journals import checkpoint_journal, write_block_file
-from trialboot.host.mounts import device_kind, mount_of
+from trialboot.host.journals import checkpoint_journal, write_environment_block
+from trialboot.host.mounts import block_device_kind, mount_containing
 from trialboot.loaders.boot_files import (
     BLOCK_LIMIT,
     BOOT_SETS,
     GRUB_CFG,
     GRUB_ENVIRONMENT,
     GRUB_FOLDER,
-    read_block,
     read_environment,
+    read_own_env_block,
     read_text,
 )
-from trialboot.loaders.errors import known, naming
-from trialboot.loaders.one_shots.second_block import against_second_block, forget_second_once
+from trialboot.loaders.errors import naming, require_known
+from trialboot.loaders.one_shots.second_block import (
+    clear_second_block_one_shot,
+    second_block_obstacles,
+)
 
 BEFORE: Final = f"{BOOT_SETS}/grubenv-before.json"
 """A copy of the block from before our default replaced the host's."""
@@ -52,26 +55,26 @@ class EnvironmentBlock:
 
     def against(self) -> tuple[str, ...]:
         """Return why GRUB cannot clear a one-shot in it."""
-        return against_block(self.host, GRUB_ENVIRONMENT)
+        return env_block_obstacles(self.host, GRUB_ENVIRONMENT)
 
     def against_default(self) -> str:
         """Return why not even the default can be set in it; empty if it can."""
-        where = mount_of(self.host, GRUB_FOLDER)
+        where = mount_containing(self.host, GRUB_FOLDER)
         if isinstance(where, Unknown) or not where.is_read_only:
             return ""
         return f"{where.place} is mounted read-only: GRUB's environment cannot be written"
 
     def set(self, entry: EntryId) -> None:
         """Boot this entry the next time only."""
-        self.write(with_once(self.values(), entry))
+        self.write(with_one_shot(self.values(), entry))
 
     def forget(self) -> None:
         """Delete a one-shot."""
         values = self.values()
-        others = without_any_once(values)
+        others = without_any_one_shot(values)
         if any(values[name] for name in values.keys() - others.keys()):
             self.write(others)
-        forget_second_once(self.host, GRUB_CFG, values)
+        clear_second_block_one_shot(self.host, GRUB_CFG, values)
 
     def words(self) -> Mapping[str, str]:
         """Return no variables: 00_header finds this one-shot by itself."""
@@ -80,7 +83,7 @@ class EnvironmentBlock:
     def values(self) -> dict[str, str]:
         """Return the values in the block. Raises `LoaderError` if we do not know its layout."""
         with naming(GRUB_ENVIRONMENT):
-            return known(read_block(self.host, GRUB_ENVIRONMENT))
+            return require_known(read_own_env_block(self.host, GRUB_ENVIRONMENT))
 
     def write(self, values: Mapping[str, str]) -> None:
         """Set the block to exactly these variables."""
@@ -92,15 +95,15 @@ class EnvironmentBlock:
         give_back(self.host, GRUB_ENVIRONMENT)
 
 
-def against_block(host: Host, path: str | Unknown) -> tuple[str, ...]:
+def env_block_obstacles(host: Host, path: str | Unknown) -> tuple[str, ...]:
     """Return why GRUB cannot clear a one-shot in the environment block at a path."""
     if isinstance(path, Unknown):
-        return against_environment_block(path, path)
-    where = mount_of(host, path)
+        return grubenv_write_obstacles(path, path)
+    where = mount_containing(host, path)
     if isinstance(where, Unknown):
-        return against_environment_block(where, where)
-    against = against_environment_block(where.file_system, device_kind(host, where.device))
-    return (*against, *against_second_block(read_environment(host, path)))
+        return grubenv_write_obstacles(where, where)
+    against = grubenv_write_obstacles(where.file_system, block_device_kind(host, where.device))
+    return (*against, *second_block_obstacles(read_environment(host, path)))
 
 
 def write_block(host: Host, shown: str, values: Mapping[str, str]) -> None:
@@ -110,16 +113,21 @@ def write_block(host: Host, shown: str, values: Mapping[str, str]) -> None:
     """
     path = host.path(shown)
     with naming(shown):
-        present = _read(path)
+        present = _read_if_exists(path)
         if present is None and not values:
             return
         block = edit_environment(present or b"", values)
-        if has_our_default(values) and not has_our_default(variables_of(present or b"")):
-            before, kept = BlockBefore(boot=_boot(host), block=present), host.path(BEFORE)
+        if has_our_default(values) and not has_our_default(
+            parse_variables_or_empty(present or b"")
+        ):
+            before, kept = (
+                EnvironmentBackup(boot=_boot_id_or_empty(host), block=present),
+                host.path(BEFORE),
+            )
             kept.parent.mkdir(mode=0o700, exist_ok=True)
-            write_durably(kept, format_block_before(before).encode(), mode=0o644)
-        _replace(host, path, present, block)
-        back = variables_of(path.read_bytes())
+            write_durably(kept, format_environment_backup(before).encode(), mode=0o644)
+        _replace_block_file(host, path, present, block)
+        back = parse_variables_or_empty(path.read_bytes())
     if back != dict(values):
         raise LoaderError(f"{shown} does not hold what was written")
 
@@ -128,41 +136,41 @@ def give_back(host: Host, shown: str) -> None:
     """Restore the host's own block, keeping its later changes. Raises `LoaderError`."""
     path = host.path(shown)
     with naming(shown):
-        present = _read(path)
+        present = _read_if_exists(path)
         if present is not None:
-            block = given_back(present, _read_before(host), _boot(host))
+            block = restore_host_environment(present, _read_backup(host), _boot_id_or_empty(host))
             if block is None:
                 path.unlink()
                 sync_folder(path.parent)
                 checkpoint_journal(host, path.parent)
             else:
-                _replace(host, path, present, block)
+                _replace_block_file(host, path, present, block)
         remove_draft(path)
         remove_durably(host.path(BEFORE))
 
 
-def _read(path: Path) -> bytes | None:
+def _read_if_exists(path: Path) -> bytes | None:
     try:
         return path.read_bytes()
     except FileNotFoundError:
         return None
 
 
-def _replace(host: Host, path: Path, present: bytes | None, block: bytes) -> None:
+def _replace_block_file(host: Host, path: Path, present: bytes | None, block: bytes) -> None:
     if block != present:
         mode = 0o644 if present is None else path.stat().st_mode & 0o777
-        write_block_file(host, path, block, mode)
+        write_environment_block(host, path, block, mode)
     checkpoint_journal(host, path.parent)
 
 
-def _read_before(host: Host) -> BlockBefore | None:
+def _read_backup(host: Host) -> EnvironmentBackup | None:
     """Return the host's block from before ours; None if the copy is missing or invalid."""
     text = read_text(host.path(BEFORE), BEFORE, limit=8 * BLOCK_LIMIT)
-    before = text if isinstance(text, Unknown) else parse_block_before(text)
+    before = text if isinstance(text, Unknown) else parse_environment_backup(text)
     return None if isinstance(before, Unknown) else before
 
 
-def _boot(host: Host) -> str:
+def _boot_id_or_empty(host: Host) -> str:
     try:
         return host.boot_id()
     except HostError:

@@ -12,7 +12,7 @@ from contextlib import suppress
 from typing import ClassVar, Final
 
 from trialboot.config import read_config
-from trialboot.core.command_line import word_of
+from trialboot.core.command_line import argument_value
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ConfigError, HostError, LoaderError
 from trialboot.core.facts import Unknown
@@ -20,9 +20,9 @@ from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.menu import KEXEC, KEXEC_WORD
 from trialboot.core.regex import regex
 from trialboot.host.door import Host
-from trialboot.host.mounts import mount_of
+from trialboot.host.mounts import mount_containing
 from trialboot.loaders.boot_files import GRUB_FOLDER
-from trialboot.loaders.one_shots.trial_block import ONCE, TrialBlock
+from trialboot.loaders.one_shots.trial_block import ONCE, TrialEnvCarrier
 
 KNOWN_BY: Final = "trialboot_token"
 """The token of the kernel that kexec has started; it is set when the one-shot is consumed."""
@@ -38,7 +38,7 @@ _SNIPPET: Final = regex(r"[A-Za-z0-9_-]+")
 _STARTED_BY: Final = "/proc/sys/kernel/bootloader_type"
 
 
-def against_tools(host: Host) -> str:
+def why_kexec_tools_conflict(host: Host) -> str:
     """Return a reason if kexec-tools load their own kernel at each reboot; otherwise empty.
 
     Their script sources all these files, and tests for the value `true`. It does nothing without
@@ -57,7 +57,7 @@ def against_tools(host: Host) -> str:
 
 
 @dataclass(frozen=True, slots=True)
-class Kexec(TrialBlock):
+class KexecCarrier(TrialEnvCarrier):
     """The block that names the candidate for the shutdown, next to GRUB's menu.
 
     Any process that may read the menu may read the block.
@@ -79,7 +79,11 @@ class Kexec(TrialBlock):
                 return ("boot.by_kexec is not set",)
         except ConfigError as error:
             return (f"whether kexec is allowed is not known: {error}",)
-        why = self._against_kernel() or against_tools(self.host) or self._against_place()
+        why = (
+            self._why_kernel_cannot_kexec()
+            or why_kexec_tools_conflict(self.host)
+            or self._why_folder_not_writable()
+        )
         return (why,) if why else ()
 
     def consume(self, token: str) -> None:
@@ -91,7 +95,7 @@ class Kexec(TrialBlock):
         if self.pending():
             raise LoaderError(f"{self.place} still has the one-shot that was used")
 
-    def why_hidden(self) -> str:
+    def why_one_shot_uncertain(self) -> str:
         """Return an empty reason: the block is where the menu is."""
         return ""
 
@@ -101,7 +105,7 @@ class Kexec(TrialBlock):
         A token is valid for one start: the next one-shot replaces it. If an operator copies a
         command line with the token, the same kernel starts with the same arguments.
         """
-        token = word_of(kernel.command_line, KEXEC_WORD)
+        token = argument_value(kernel.command_line, KEXEC_WORD)
         if not kernel.by_kexec or isinstance(token, Unknown):
             return False
         try:
@@ -110,7 +114,7 @@ class Kexec(TrialBlock):
             return Unknown(f"{self.place}: {error.strerror}")
         return values if isinstance(values, Unknown) else values.get(KNOWN_BY) == token
 
-    def _against_kernel(self) -> str:
+    def _why_kernel_cannot_kexec(self) -> str:
         """Return what the running kernel lacks (Documentation/admin-guide/sysctl/kernel.rst)."""
         if not self.host.exists(_STARTED_BY):
             return "only x86 kernels report what started them"
@@ -122,8 +126,8 @@ class Kexec(TrialBlock):
             return str(error)
         return "kernel.kexec_load_disabled is set" if disabled else ""
 
-    def _against_place(self) -> str:
-        mount = mount_of(self.host, self.folder)
+    def _why_folder_not_writable(self) -> str:
+        mount = mount_containing(self.host, self.folder)
         if isinstance(mount, Unknown):
             return mount.why
         return f"{mount.place} is mounted read-only" if mount.is_read_only else ""

@@ -13,7 +13,7 @@ LOST_BY: Final = f"{BOOT_SETS}/carriers.lost"
 """One `KIND:FOLDER` per line; the latest loss is last."""
 
 
-def read_lost(host: Host) -> tuple[Carrier, ...]:
+def read_failed_carriers(host: Host) -> tuple[Carrier, ...]:
     """Return the carriers that have lost a one-shot, the latest last.
 
     They only change the order of preference, so a file that cannot be read names none.
@@ -26,15 +26,15 @@ def read_lost(host: Host) -> tuple[Carrier, ...]:
     return tuple(Carrier(kind, folder) for kind, _, folder in parts)
 
 
-def record_lost(host: Host, carrier: Carrier) -> None:
+def record_failed_carrier(host: Host, carrier: Carrier) -> None:
     """Record a carrier as the latest that has lost a one-shot. Raises `LoaderError`."""
-    earlier = (each for each in read_lost(host) if each != carrier)
+    earlier = (each for each in read_failed_carriers(host) if each != carrier)
     text = "".join(f"{each.kind}:{each.folder}\n" for each in (*earlier, carrier))
     with naming(LOST_BY):
         write_durably(host.path(LOST_BY), text.encode("utf-8", "surrogateescape"), mode=0o644)
 
 
-def forget_lost(host: Host) -> None:
+def clear_failed_carriers(host: Host) -> None:
     """Delete the record. Raises `LoaderError`."""
     with naming(LOST_BY):
         remove_durably(host.path(LOST_BY))

@@ -9,17 +9,17 @@ from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import OWN_BLOCK
 from trialboot.core.regex import regex
 from trialboot.host.door import Host
-from trialboot.host.mounts import Mount, device_kind, mount_of, udev_words
-from trialboot.loaders.errors import known
-from trialboot.loaders.found_disks import read_twin
-from trialboot.loaders.one_shots.trial_block import TrialBlock
+from trialboot.host.mounts import Mount, block_device_kind, mount_containing, read_udev_properties
+from trialboot.loaders.errors import require_known
+from trialboot.loaders.found_disks import find_device_with_same_uuid
+from trialboot.loaders.one_shots.trial_block import TrialEnvCarrier
 
 _WRITABLE: Final = frozenset({"vfat", "ext2", "ext3", "ext4"})
 """Not xfs: GRUB does not replay its log, and would write to the file's old place."""
 _UUID: Final = regex(r"[0-9A-Fa-f-]{4,40}", re.ASCII)
 
 
-class OwnBlock(TrialBlock):
+class PartitionCarrier(TrialEnvCarrier):
     """The block `trialboot/trial.env` on the partition that is mounted at `folder`."""
 
     kind: ClassVar[str] = OWN_BLOCK
@@ -31,36 +31,36 @@ class OwnBlock(TrialBlock):
 
     def against(self) -> tuple[str, ...]:
         """Return why GRUB cannot clear a one-shot there."""
-        mount = mount_of(self.host, self.folder)
+        mount = mount_containing(self.host, self.folder)
         if isinstance(mount, Unknown) or mount.place != self.folder:
             return (f"no partition is mounted on {self.folder}",)
-        if reason := against_partition(self.host, mount):
+        if reason := why_partition_not_writable(self.host, mount):
             return (reason,)
         if mount.file_system not in _WRITABLE:
             return (f"GRUB cannot write on {self.folder}: {mount.file_system}",)
         try:
-            self._uuid()
+            self._file_system_uuid()
         except LoaderError as error:
             return (str(error),)
-        if twin := read_twin(self.host, self.folder):
+        if twin := find_device_with_same_uuid(self.host, self.folder):
             return (f"{twin} has the same UUID as {self.folder}: GRUB may find either",)
         return ()
 
     def words(self) -> Mapping[str, str]:
         """Return the file system's UUID for GRUB, and the folder for us."""
-        return {**super().words(), "CARRIER_UUID": self._uuid()}
+        return {**super().words(), "CARRIER_UUID": self._file_system_uuid()}
 
-    def _uuid(self) -> str:
-        mount = known(mount_of(self.host, self.folder))
-        uuid = known(udev_words(self.host, mount.device)).get("ID_FS_UUID", "")
+    def _file_system_uuid(self) -> str:
+        mount = require_known(mount_containing(self.host, self.folder))
+        uuid = require_known(read_udev_properties(self.host, mount.device)).get("ID_FS_UUID", "")
         if not _UUID.fullmatch(uuid):
             raise LoaderError(f"udev reports no UUID of the file system on {self.folder}")
         return uuid
 
 
-def against_partition(host: Host, mount: Mount) -> str:
+def why_partition_not_writable(host: Host, mount: Mount) -> str:
     """Return why GRUB, the firmware or we cannot write a mounted file system; empty if all can."""
-    kind = device_kind(host, mount.device)
+    kind = block_device_kind(host, mount.device)
     if isinstance(kind, Unknown):
         return f"the device of {mount.place} is not known: {kind.why}"
     if kind != "partition":

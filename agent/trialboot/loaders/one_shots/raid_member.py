@@ -12,21 +12,21 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.formats.small_fat import SmallFat, format_small_fat, parse_small_fat
 from trialboot.core.loaders.grub import format_environment
-from trialboot.core.loaders.grub_environment import variables_of
+from trialboot.core.loaders.grub_environment import parse_variables_or_empty
 from trialboot.core.loaders.menu import RAID_MEMBER
 from trialboot.core.regex import regex
 from trialboot.host.door import Host
-from trialboot.host.mounts import block_size, mount_of, udev_words
+from trialboot.host.mounts import block_size, mount_containing, read_udev_properties
 from trialboot.host.raid import (
     BOOT_SECTORS,
     ArrayMember,
-    members_below,
+    raid_members_below,
     read_boot_sectors,
     write_boot_sectors,
 )
 from trialboot.loaders.boot_files import GRUB_FOLDER
 from trialboot.loaders.errors import naming
-from trialboot.loaders.one_shots.trial_block import TrialBlock
+from trialboot.loaders.one_shots.trial_block import TrialEnvCarrier
 
 _METADATA: Final = "1.2"
 _BLOCK: Final = 512
@@ -36,7 +36,7 @@ _REMEDY: Final = "«Old bytes in a RAID member» in one-shots.md"
 
 
 @dataclass(frozen=True, slots=True)
-class RaidMember(TrialBlock):
+class RaidMemberCarrier(TrialEnvCarrier):
     """The environment block in the boot sectors of one member.
 
     `folder` is the serial number of our file system there; empty if it is not known.
@@ -57,10 +57,10 @@ class RaidMember(TrialBlock):
 
     def against(self) -> tuple[str, ...]:
         """Return why GRUB cannot clear a one-shot there."""
-        why = self._against_member() or self._against_content()
+        why = self._why_member_unusable() or self._why_sectors_unavailable()
         return (why,) if why else ()
 
-    def why_hidden(self) -> str:
+    def why_one_shot_uncertain(self) -> str:
         """Return an empty reason: the disk is in the array."""
         return ""
 
@@ -70,13 +70,13 @@ class RaidMember(TrialBlock):
 
     def read(self) -> dict[str, str] | Unknown:
         """Return the variables that GRUB sees in the block. Raises `OSError`."""
-        ours = self._read_ours()
-        return {} if ours is None else variables_of(ours.content)
+        ours = self._read_own_fat()
+        return {} if ours is None else parse_variables_or_empty(ours.content)
 
     def write(self, values: Mapping[str, str]) -> None:
         """Replace the whole file system. Raises `LoaderError`."""
         with naming(self.member.device):
-            present = self._read_ours()
+            present = self._read_own_fat()
             # If udev no longer knows the disk, use the serial number that is stored on it.
             serial = self.folder or (present.serial if present else "")
             ours = SmallFat(serial, format_environment(values))
@@ -84,7 +84,7 @@ class RaidMember(TrialBlock):
 
     def has_block(self) -> bool:
         """Return whether the boot sectors are ours. Raises `OSError`."""
-        return self._read_ours() is not None
+        return self._read_own_fat() is not None
 
     def has_files(self) -> bool:
         """Return whether the boot sectors are ours, or cannot be read."""
@@ -96,14 +96,14 @@ class RaidMember(TrialBlock):
     def remove(self) -> None:
         """Fill the boot sectors with zeros again, if they are ours."""
         with naming(self.member.device):
-            if self._read_ours():
+            if self._read_own_fat():
                 write_boot_sectors(self.host, self.member, bytes(BOOT_SECTORS))
 
-    def _read_ours(self) -> SmallFat | None:
+    def _read_own_fat(self) -> SmallFat | None:
         """Return our file system; None without one. Raises `OSError`."""
         return parse_small_fat(read_boot_sectors(self.host, self.member))
 
-    def _against_member(self) -> str:
+    def _why_member_unusable(self) -> str:
         member = self.member
         if member.metadata != _METADATA:
             return f"{member.array} has metadata {member.metadata}: only 1.2 leaves room for us"
@@ -116,27 +116,27 @@ class RaidMember(TrialBlock):
         serial = _read_serial(self.host, member)
         return serial.why if isinstance(serial, Unknown) else ""
 
-    def _against_content(self) -> str:
+    def _why_sectors_unavailable(self) -> str:
         try:
-            if self._read_ours() or not any(read_boot_sectors(self.host, self.member)):
+            if self._read_own_fat() or not any(read_boot_sectors(self.host, self.member)):
                 return ""
         except OSError as error:
             return f"{self.member.device}: {error.strerror}"
         return f"something else is in {self.place}: {_REMEDY}"
 
 
-def raid_members(host: Host) -> list[RaidMember]:
+def raid_member_carriers(host: Host) -> list[RaidMemberCarrier]:
     """Return the members of the arrays that GRUB reads its menu from: it sees their disks.
 
     A disk that has failed stays a member until somebody removes it. If it can no longer be read,
     it counts as having left the array.
     """
-    mount = mount_of(host, GRUB_FOLDER)
-    members = () if isinstance(mount, Unknown) else members_below(host, mount.device)
+    mount = mount_containing(host, GRUB_FOLDER)
+    members = () if isinstance(mount, Unknown) else raid_members_below(host, mount.device)
     present = (member for member in members if member.is_in_sync or _is_readable(host, member))
     serials = ((member, _read_serial(host, member)) for member in present)
     return [
-        RaidMember(host, "" if isinstance(serial, Unknown) else serial, member)
+        RaidMemberCarrier(host, "" if isinstance(serial, Unknown) else serial, member)
         for member, serial in serials
     ]
 
@@ -153,7 +153,7 @@ def _read_serial(host: Host, member: ArrayMember) -> str | Unknown:
 
     It comes from the member's own UUID, which a disk that replaces it does not have.
     """
-    words = udev_words(host, member.number)
+    words = read_udev_properties(host, member.number)
     if isinstance(words, Unknown):
         return words
     uuid = _UUID.match(words.get("ID_FS_UUID_SUB", "").upper())

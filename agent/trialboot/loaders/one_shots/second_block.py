@@ -17,12 +17,12 @@ from trialboot.core.loaders.grub import Script
 from trialboot.core.loaders.grub_environment import (
     SECOND_BLOCK,
     edit_environment,
-    sectors_of,
-    variables_of,
+    parse_block_list,
+    parse_variables_or_empty,
 )
 from trialboot.core.loaders.saved_entry import ONCE
 from trialboot.host.door import Host
-from trialboot.host.mounts import mount_of
+from trialboot.host.mounts import mount_containing
 from trialboot.host.sectors import read_sectors, write_sectors
 from trialboot.loaders.errors import naming
 
@@ -34,7 +34,7 @@ _NO_CARRIER: Final = (
 
 
 @dataclass(frozen=True, slots=True)
-class _Found:
+class _SecondBlock:
     """The second block, and where it is."""
 
     device: str
@@ -42,7 +42,7 @@ class _Found:
     content: bytes
 
 
-def with_second_block(
+def merge_second_block(
     host: Host, scripts: Sequence[Script], environment: Mapping[str, str]
 ) -> Mapping[str, str] | Unknown:
     """Return the variables of both blocks, as the menu sees them after its first lines."""
@@ -51,28 +51,32 @@ def with_second_block(
     file = {name: value for name, value in environment.items() if name != SECOND_BLOCK}
     if not any(SECOND_BLOCK in script.text for script in scripts):
         return file
-    found = _find(host, scripts[0].name, environment[SECOND_BLOCK])
-    return found if isinstance(found, Unknown) else {**file, **variables_of(found.content)}
+    found = _read_second_block(host, scripts[0].name, environment[SECOND_BLOCK])
+    return (
+        found
+        if isinstance(found, Unknown)
+        else {**file, **parse_variables_or_empty(found.content)}
+    )
 
 
-def against_second_block(environment: Mapping[str, str] | Unknown) -> tuple[str, ...]:
+def second_block_obstacles(environment: Mapping[str, str] | Unknown) -> tuple[str, ...]:
     """Return why no one-shot of ours can be in grubenv or in the second block, if there is one."""
     if isinstance(environment, Unknown) or not environment.get(SECOND_BLOCK):
         return ()
     return (_NO_CARRIER,)
 
 
-def forget_second_once(host: Host, cfg: str, environment: Mapping[str, str]) -> None:
+def clear_second_block_one_shot(host: Host, cfg: str, environment: Mapping[str, str]) -> None:
     """Delete a one-shot from the second block. Raises `LoaderError`.
 
     `cfg` is the path of the menu, and `environment` the content of grubenv. If the block cannot be
     read, the menu is unknown too, and reports why.
     """
     place = environment.get(SECOND_BLOCK)
-    found = _find(host, cfg, place) if place else Unknown("there is none")
+    found = _read_second_block(host, cfg, place) if place else Unknown("there is none")
     if isinstance(found, Unknown):
         return
-    values = variables_of(found.content)
+    values = parse_variables_or_empty(found.content)
     if not values.get(ONCE):
         return
     # Leave it empty, as GRUB does: an empty value also overrides one in grubenv.
@@ -86,8 +90,8 @@ def forget_second_once(host: Host, cfg: str, environment: Mapping[str, str]) -> 
         raise LoaderError(f"{_NAME} on {found.device} does not hold what was written")
 
 
-def _find(host: Host, cfg: str, place: str) -> _Found | Unknown:
-    sectors, mount = sectors_of(place), mount_of(host, cfg)
+def _read_second_block(host: Host, cfg: str, place: str) -> _SecondBlock | Unknown:
+    sectors, mount = parse_block_list(place), mount_containing(host, cfg)
     if isinstance(sectors, Unknown):
         return sectors
     if isinstance(mount, Unknown):
@@ -96,7 +100,7 @@ def _find(host: Host, cfg: str, place: str) -> _Found | Unknown:
     if _has_several_disks(host, device):
         return Unknown(f"{_NAME} is on one disk of several: which of them GRUB reads is not known")
     try:
-        return _Found(device, offset, read_sectors(host, device, offset, size))
+        return _SecondBlock(device, offset, read_sectors(host, device, offset, size))
     except OSError as error:
         return Unknown(f"{_NAME} on {device}: {error.strerror}")
 

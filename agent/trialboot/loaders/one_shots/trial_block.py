@@ -16,8 +16,8 @@ from trialboot.core.loaders.menu import Carrier
 from trialboot.host.door import Host
 from trialboot.host.files import make_folder, remove_if_empty, sync_folder, write_durably
 from trialboot.host.journals import checkpoint_journal
-from trialboot.loaders.boot_files import known_mounts, read_block
-from trialboot.loaders.errors import known, naming
+from trialboot.loaders.boot_files import mounts_or_empty, read_own_env_block
+from trialboot.loaders.errors import naming, require_known
 
 ONCE: Final = "trialboot_once"
 """The key that names the entry; GRUB empties it."""
@@ -26,7 +26,7 @@ SET_IN_THIS_BOOT: Final = "/run/trialboot/one-shot-set"
 
 
 @dataclass(frozen=True, slots=True)
-class TrialBlock(ABC):
+class TrialEnvCarrier(ABC):
     """A carrier with a block of ours, on the file system that is mounted at `folder`.
 
     Calls may be repeated; all may raise `LoaderError`.
@@ -97,26 +97,26 @@ class TrialBlock(ABC):
 
     def pending(self) -> str:
         """Return the entry that is booted once; empty for none."""
-        return known(self.read_once())
+        return require_known(self.read_once())
 
     def read_once(self) -> str | Unknown:
         """Return the entry that is booted once, or Unknown if the block cannot be read."""
         try:
-            values = self.read_followed()
+            values = self.read_effective_variables()
         except OSError as error:
             return Unknown(f"the one-shot of {self.kind}: {error.strerror}")
         return values if isinstance(values, Unknown) else values.get(ONCE, "")
 
-    def read_followed(self) -> dict[str, str] | Unknown:
+    def read_effective_variables(self) -> dict[str, str] | Unknown:
         """Return the variables that the next boot follows. Raises `OSError`."""
         return self.read()
 
-    def why_hidden(self) -> str:
+    def why_one_shot_uncertain(self) -> str:
         """Return why it is not certain what is booted once; empty if it is.
 
         GRUB finds the file system without a mount.
         """
-        is_mounted = any(mount.place == self.folder for mount in known_mounts(self.host))
+        is_mounted = any(mount.place == self.folder for mount in mounts_or_empty(self.host))
         if is_mounted or not self.may_be_set():
             return ""
         return f"the one-shot is stored on {self.folder}, which is not mounted: mount it"
@@ -133,7 +133,7 @@ class TrialBlock(ABC):
         """
         return "" if self.has_block() else f"nothing is left of its one-shot in {self.place}"
 
-    def has_lost(self) -> bool:
+    def has_lost_one_shot(self) -> bool:
         """Return whether a one-shot was set here and a boot has passed it by. Raises `OSError`."""
         return self.is_marked and self.has_entry() and not self.host.exists(SET_IN_THIS_BOOT)
 
@@ -141,13 +141,13 @@ class TrialBlock(ABC):
 
     def read(self) -> dict[str, str] | Unknown:
         """Return the variables that GRUB sees in the block. Raises `OSError`."""
-        return read_block(self.host, self.place)
+        return read_own_env_block(self.host, self.place)
 
     def write(self, values: Mapping[str, str]) -> None:
         """Replace the block durably. Raises `LoaderError`, also if the file is not a block."""
         path = self.host.path(self.place)
         with naming(self.place):
-            known(self.read())
+            require_known(self.read())
             make_folder(path.parent)
             # No mode: vfat has none, and refuses to set one.
             write_durably(path, format_environment(values), mode=None)

@@ -8,10 +8,19 @@ from trialboot.core.facts import Unknown
 from trialboot.core.verify.cni import AGENT_OF, AGENTS, NAMESPACES
 from trialboot.core.verify.facts import Agent
 from trialboot.host.door import Host
-from trialboot.host.processes import Running, matching, running
+from trialboot.host.processes import (
+    RunningProcess,
+    find_live_processes,
+    find_processes_by_pid_filter,
+)
 from trialboot.host.systemd import unit_property
 from trialboot.readers.cni import pods
-from trialboot.readers.cni.containers import Container, ProcessPlace, read_container, read_place
+from trialboot.readers.cni.containers import (
+    CgroupMembership,
+    Container,
+    read_cgroup_membership,
+    read_container,
+)
 from trialboot.readers.cni.logs import read_log_refusals
 
 
@@ -22,52 +31,52 @@ def read_agents(host: Host) -> tuple[Agent, ...] | Unknown:
     pod outside `NAMESPACES` is not an agent, whatever its name.
     """
     try:
-        boot = pods.read_this_boot(host)
-        processes = running(host, AGENTS)
+        boot = pods.read_boot_time_span(host)
+        processes = find_live_processes(host, AGENTS)
     except HostError as error:
         return Unknown(str(error))
-    agents = _Agents(host, boot).read(processes)
+    agents = _AgentReader(host, boot).read(processes)
     return tuple(sorted(agents, key=lambda a: (a.name, -a.age, a.image, a.restarts or 0)))
 
 
-class _Agents:
+class _AgentReader:
     """Reads agents from their processes and logs."""
 
-    def __init__(self, host: Host, boot: pods.ThisBoot) -> None:
+    def __init__(self, host: Host, boot: pods.BootTimeSpan) -> None:
         self._host = host
         self._boot = boot
-        self._pods = pods.read_pods(host)
+        self._pods = pods.read_pods_with_logs(host)
         self._running: set[tuple[str, str]] = set()
         """Pod and container of each agent that runs."""
 
-    def read(self, processes: tuple[Running, ...]) -> Iterator[Agent]:
-        for (name, place), age in _oldest(self._host, processes).items():
+    def read(self, processes: tuple[RunningProcess, ...]) -> Iterator[Agent]:
+        for (name, place), age in _oldest_process_ages(self._host, processes).items():
             pod = self._pods.get(place.pod)
             if pod is None:
-                yield self._read_service(name, place, age)
+                yield self._read_service_agent(name, place, age)
             elif NAMESPACES.fullmatch(pod.namespace):
                 container = self._identify_container(name, place, pod)
                 self._running.add((pod.uid, container.name))
                 yield self._read_agent(name, age, pod, container)
-        yield from self._read_crashed()
+        yield from self._read_agents_known_from_logs()
 
-    def _read_service(self, name: str, place: ProcessPlace, age: float) -> Agent:
+    def _read_service_agent(self, name: str, place: CgroupMembership, age: float) -> Agent:
         """Read an agent that is a service, or whose pod has no logs."""
         image = read_container(self._host, place.container).image
         restarts = _unit_restarts(self._host, place.unit)
         return Agent(name=name, age=age, restarts=restarts, image=image, pod=place.pod)
 
     def _identify_container(
-        self, agent: str, place: ProcessPlace, pod: pods.LoggedPod
+        self, agent: str, place: CgroupMembership, pod: pods.LoggedPod
     ) -> Container:
         """Return the container of an agent, with its usual name if the runtime gives none."""
         container = read_container(self._host, place.container)
         if container.name:
             return container
-        usual = (name for name in pods.read_containers(pod) if AGENT_OF.get(name) == agent)
+        usual = (name for name in pods.list_container_names(pod) if AGENT_OF.get(name) == agent)
         return Container(name=next(usual, agent), image=container.image)
 
-    def _read_crashed(self) -> Iterator[Agent]:
+    def _read_agents_known_from_logs(self) -> Iterator[Agent]:
         """Read the agents without a process of a known name: most are crashing, some are up.
 
         Between two runs an agent shows only in its logs. Calico's process has a different name
@@ -76,25 +85,27 @@ class _Agents:
         for pod in self._pods.values():
             if not NAMESPACES.fullmatch(pod.namespace):
                 continue
-            for name in AGENT_OF.keys() & set(pods.read_containers(pod)):
-                ran = any(log.this_boot for log in pods.read_logs(pod, name, self._boot))
+            for name in AGENT_OF.keys() & set(pods.list_container_names(pod)):
+                ran = any(log.this_boot for log in pods.list_container_logs(pod, name, self._boot))
                 if ran and (pod.uid, name) not in self._running:
-                    age, container = self._find_process(pod, name)
+                    age, container = self._find_oldest_container_process(pod, name)
                     yield self._read_agent(AGENT_OF[name], age, pod, container)
 
-    def _find_process(self, pod: pods.LoggedPod, name: str) -> tuple[float, Container]:
+    def _find_oldest_container_process(
+        self, pod: pods.LoggedPod, name: str
+    ) -> tuple[float, Container]:
         """Return the age of a container's oldest process, whatever its name; 0 if it has none."""
         containers: dict[int, Container] = {}
 
         def is_in_container(pid: int) -> bool:
-            place = read_place(self._host, pid)
+            place = read_cgroup_membership(self._host, pid)
             if place is None or place.pod != pod.uid:
                 return False
             containers[pid] = read_container(self._host, place.container)
             return containers[pid].name == name
 
         with suppress(HostError):
-            processes = matching(self._host, is_in_container)
+            processes = find_processes_by_pid_filter(self._host, is_in_container)
             if processes:
                 oldest = max(processes, key=lambda process: process.age)
                 return oldest.age, containers[oldest.pid]
@@ -103,8 +114,8 @@ class _Agents:
     def _read_agent(
         self, name: str, age: float, pod: pods.LoggedPod, container: Container
     ) -> Agent:
-        logs = pods.read_logs(pod, container.name, self._boot)
-        starts = pods.read_starts(self._host, pod, container.name, self._boot)
+        logs = pods.list_container_logs(pod, container.name, self._boot)
+        starts = pods.count_container_starts(self._host, pod, container.name, self._boot)
         refusals, streaks = read_log_refusals(self._host, logs, self._boot)
         return Agent(
             name=name,
@@ -117,11 +128,13 @@ class _Agents:
         )
 
 
-def _oldest(host: Host, processes: tuple[Running, ...]) -> dict[tuple[str, ProcessPlace], float]:
+def _oldest_process_ages(
+    host: Host, processes: tuple[RunningProcess, ...]
+) -> dict[tuple[str, CgroupMembership], float]:
     """Return the age of the oldest process of each name and place; younger ones may be probes."""
-    ages: dict[tuple[str, ProcessPlace], float] = {}
+    ages: dict[tuple[str, CgroupMembership], float] = {}
     for process in processes:
-        place = read_place(host, process.pid)
+        place = read_cgroup_membership(host, process.pid)
         if place is not None:
             key = (process.name, place)
             ages[key] = max(process.age, ages.get(key, 0.0))

@@ -21,7 +21,7 @@ from typing import Any, Final
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.facts import CniConfiguration
 from trialboot.host.door import Host
-from trialboot.host.reading import printable, read_whole
+from trialboot.host.reading import read_with_size_limit, sanitize_line
 
 _K3S: Final = "/var/lib/rancher/k3s/agent/etc/cni/net.d"
 _K3S_RUNTIME: Final = "/var/lib/rancher/k3s/agent/etc/containerd/config.toml"
@@ -50,38 +50,38 @@ def read_configuration(host: Host) -> CniConfiguration | Unknown | None:
     An invalid file is Unknown, unless the runtime skips it and a later file is valid.
     """
     folders = (folder for folder in _FOLDERS if folder != _K3S or _may_k3s_use_its_folder(host))
-    configurations = (_read_folder(host, folder) for folder in folders)
+    configurations = (_read_first_config_in_folder(host, folder) for folder in folders)
     return next(filter(None, configurations), None)
 
 
 def parse_configuration(path: str, raw: bytes) -> CniConfiguration | Unknown:
     """Parse one file: a `.conflist` has a list of plugins, any other file is a single plugin."""
-    shown = printable(path)
+    shown = sanitize_line(path)
     try:
-        plugins = _plugins(path, raw)
+        plugins = _parse_plugin_list(path, raw)
         types = tuple(_plugin_type(plugin) for plugin in plugins)
     except (ValueError, RecursionError) as error:
-        return Unknown(f"{shown}: it is not JSON: {printable(str(error))}")
+        return Unknown(f"{shown}: it is not JSON: {sanitize_line(str(error))}")
     except (KeyError, TypeError):
         return Unknown(f"{shown}: it is not a CNI configuration")
     if not types:
         return Unknown(f"{shown}: it names no plugin")
-    held = (kind for plugin in plugins for kind in _delegates_in(plugin))
+    held = (kind for plugin in plugins for kind in _multus_delegate_types(plugin))
     digest = hashlib.sha256(raw).hexdigest()
-    return CniConfiguration(path=shown, plugins=_joined(types, held), digest=digest)
+    return CniConfiguration(path=shown, plugins=_append_delegate_types(types, held), digest=digest)
 
 
-def _plugins(path: str, raw: bytes) -> Any:
+def _parse_plugin_list(path: str, raw: bytes) -> Any:
     content = json.loads(raw)
     return content["plugins"] if path.endswith(".conflist") else [content]
 
 
-def _joined(types: tuple[str, ...], delegates: Iterable[str]) -> tuple[str, ...]:
+def _append_delegate_types(types: tuple[str, ...], delegates: Iterable[str]) -> tuple[str, ...]:
     """Return the plugin types, followed by the delegates' types without duplicates."""
     return (*types, *(kind for kind in dict.fromkeys(delegates) if kind not in types))
 
 
-def _delegates_in(plugin: Mapping[str, Any]) -> Iterator[str]:
+def _multus_delegate_types(plugin: Mapping[str, Any]) -> Iterator[str]:
     """Yield the types of the delegates in Multus' configuration, if it uses them."""
     delegates = plugin.get("delegates")
     if _plugin_type(plugin) not in _MULTUS or plugin.get("clusterNetwork"):
@@ -95,39 +95,43 @@ def _delegates_in(plugin: Mapping[str, Any]) -> Iterator[str]:
 def _may_k3s_use_its_folder(host: Host) -> bool:
     """Return False if k3s has left its folder for another CNI; flannel's file stays behind."""
     try:
-        return b"/agent/etc/cni/net.d" in read_whole(host.path(_K3S_RUNTIME), _MAX_BYTES)
+        return b"/agent/etc/cni/net.d" in read_with_size_limit(host.path(_K3S_RUNTIME), _MAX_BYTES)
     except OSError:
         return True
 
 
-def _read_folder(host: Host, folder: str) -> CniConfiguration | Unknown | None:
+def _read_first_config_in_folder(host: Host, folder: str) -> CniConfiguration | Unknown | None:
     try:
-        names = _files(host, folder)
+        names = _list_config_files(host, folder)
     except OSError as error:
-        return Unknown(f"{printable(folder)}: {error.strerror}")
-    first = _read_file(host, folder, names[0]) if names else None
+        return Unknown(f"{sanitize_line(folder)}: {error.strerror}")
+    first = _read_config_with_delegate(host, folder, names[0]) if names else None
     skips_broken = any(host.path(socket).exists() for socket in _SKIPPING_RUNTIMES)
     if not isinstance(first, Unknown) or not skips_broken:
         return first
-    others = (_read_file(host, folder, name) for name in names[1:])
+    others = (_read_config_with_delegate(host, folder, name) for name in names[1:])
     return next((found for found in others if not isinstance(found, Unknown)), first)
 
 
-def _read_file(host: Host, folder: str, name: str) -> CniConfiguration | Unknown:
+def _read_config_with_delegate(host: Host, folder: str, name: str) -> CniConfiguration | Unknown:
     path = f"{folder}/{name}"
     try:
-        raw = read_whole(str(host.path(path)), _MAX_BYTES)
+        raw = read_with_size_limit(str(host.path(path)), _MAX_BYTES)
     except OSError as error:
-        return Unknown(f"{printable(path)}: {error.strerror}")
+        return Unknown(f"{sanitize_line(path)}: {error.strerror}")
     found = parse_configuration(path, raw)
     if isinstance(found, Unknown) or _MULTUS.isdisjoint(found.plugins):
         return found
-    multus = next(plugin for plugin in _plugins(path, raw) if _plugin_type(plugin) in _MULTUS)
+    multus = next(
+        plugin for plugin in _parse_plugin_list(path, raw) if _plugin_type(plugin) in _MULTUS
+    )
     delegate = _read_delegate(host, folder, multus)
     if delegate is None:
         return found
     both = hashlib.sha256(f"{found.digest} {delegate.digest}".encode()).hexdigest()
-    return replace(found, plugins=_joined(found.plugins, delegate.plugins), digest=both)
+    return replace(
+        found, plugins=_append_delegate_types(found.plugins, delegate.plugins), digest=both
+    )
 
 
 def _read_delegate(host: Host, folder: str, multus: Mapping[str, Any]) -> CniConfiguration | None:
@@ -141,9 +145,13 @@ def _read_delegate(host: Host, folder: str, multus: Mapping[str, Any]) -> CniCon
     by_path = "/" in wanted
     own = multus.get("confDir")
     folders = (own if isinstance(own, str) else _MULTUS_FOLDER, folder)
-    for path in _paths(host, wanted, folder) if by_path else _paths_in(host, *folders):
+    for path in (
+        _host_paths_for_multus_path(host, wanted, folder)
+        if by_path
+        else _config_paths_in_folders(host, *folders)
+    ):
         with suppress(OSError, ValueError, RecursionError):
-            raw = read_whole(str(host.path(path)), _MAX_BYTES)
+            raw = read_with_size_limit(str(host.path(path)), _MAX_BYTES)
             found = parse_configuration(path, raw)
             if isinstance(found, Unknown) or not _MULTUS.isdisjoint(found.plugins):
                 continue
@@ -152,19 +160,19 @@ def _read_delegate(host: Host, folder: str, multus: Mapping[str, Any]) -> CniCon
     return None
 
 
-def _paths(host: Host, wanted: str, folder: str) -> Iterator[str]:
+def _host_paths_for_multus_path(host: Host, wanted: str, folder: str) -> Iterator[str]:
     """Yield the possible host paths of a file or folder path in Multus' pod."""
     for path in (wanted, wanted.removeprefix(_IN_POD)):
         yield path
-        yield from islice(_paths_in(host, path), 1)
+        yield from islice(_config_paths_in_folders(host, path), 1)
     yield f"{folder}/{wanted.rpartition('/')[2]}"
 
 
-def _paths_in(host: Host, *folders: str) -> Iterator[str]:
+def _config_paths_in_folders(host: Host, *folders: str) -> Iterator[str]:
     """Yield the paths of all configurations in these folders; skip unreadable folders."""
     for folder in folders:
         with suppress(OSError, ValueError):
-            yield from (f"{folder}/{name}" for name in _files(host, folder))
+            yield from (f"{folder}/{name}" for name in _list_config_files(host, folder))
 
 
 def _plugin_type(plugin: Any) -> str:
@@ -172,10 +180,10 @@ def _plugin_type(plugin: Any) -> str:
     kind = plugin["type"]
     if not isinstance(kind, str) or not kind:
         raise TypeError
-    return printable(kind)
+    return sanitize_line(kind)
 
 
-def _files(host: Host, folder: str) -> list[str]:
+def _list_config_files(host: Host, folder: str) -> list[str]:
     """Return a folder's configuration files, sorted; empty if missing. Raises `OSError`."""
     try:
         entries = os.scandir(host.path(folder))

@@ -7,7 +7,7 @@ from typing import Any, Final
 from trialboot.core.dataclass import dataclass
 from trialboot.core.regex import regex
 from trialboot.host.door import Host
-from trialboot.host.reading import printable, read_whole
+from trialboot.host.reading import read_with_size_limit, sanitize_line
 
 _POD: Final = regex(
     r"pod([0-9a-f]{8}(?:[-_][0-9a-f]{4}){3}[-_][0-9a-f]{12}|[0-9a-f]{32})(?![0-9a-f])"
@@ -37,7 +37,7 @@ _MAX_BYTES: Final = 1 << 20
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ProcessPlace:
+class CgroupMembership:
     """Pod, container and service of a process, from its control groups; empty if none."""
 
     pod: str = ""
@@ -53,25 +53,27 @@ class Container:
     image: str = ""
 
 
-def read_place(host: Host, pid: int) -> ProcessPlace | None:
+def read_cgroup_membership(host: Host, pid: int) -> CgroupMembership | None:
     """Read the control groups of a process; None if it has ended."""
     path = str(host.path(f"/proc/{pid}/cgroup"))
     try:
-        return parse_place(read_whole(path, 64 << 10).decode(errors="replace"))
+        return parse_cgroup_membership(
+            read_with_size_limit(path, 64 << 10).decode(errors="replace")
+        )
     except (FileNotFoundError, ProcessLookupError):
         return None
     except OSError:
-        return ProcessPlace()
+        return CgroupMembership()
 
 
-def parse_place(text: str) -> ProcessPlace:
+def parse_cgroup_membership(text: str) -> CgroupMembership:
     """Parse /proc/PID/cgroup (cgroups(7)): one line, or with v1 one line for each hierarchy."""
     pod = ["", *_POD.findall(text)][-1].replace("_", "-")
     container = ["", *_CONTAINER.findall(text)][-1]
     paths = (line.split(":", 2)[-1] for line in text.splitlines())
     system = (path for path in paths if not path.startswith("/user.slice/"))
-    units = [printable(unit) for path in system for unit in _UNIT.findall(path)]
-    return ProcessPlace(
+    units = [sanitize_line(unit) for path in system for unit in _UNIT.findall(path)]
+    return CgroupMembership(
         pod=pod, container=container, unit="" if pod or container else ["", *units][-1]
     )
 
@@ -81,7 +83,7 @@ def read_container(host: Host, identity: str) -> Container:
     for specification in _SPECIFICATIONS if identity else ():
         with suppress(OSError):
             path = str(host.path(specification.format(identity)))
-            return parse_container(read_whole(path, _MAX_BYTES))
+            return parse_container(read_with_size_limit(path, _MAX_BYTES))
     return Container()
 
 
@@ -91,18 +93,20 @@ def parse_container(raw: bytes) -> Container:
         specification = json.loads(raw)
     except (ValueError, RecursionError):
         return Container()
-    docker = _object(specification, "Config")
-    labels = {**_object(docker, "Labels"), **_object(specification, "annotations")}
+    docker = _dict_or_empty(specification, "Config")
+    labels = {**_dict_or_empty(docker, "Labels"), **_dict_or_empty(specification, "annotations")}
     labels.setdefault("Image", docker.get("Image"))
-    names = (name for name in _texts(labels, _NAMES) if _NAME.fullmatch(name))
-    images = sorted(_texts(labels, _IMAGES), key=lambda image: "@" not in image)  # digests first
-    return Container(name=next(names, ""), image=printable(next(iter(images), "")))
+    names = (name for name in _nonempty_label_values(labels, _NAMES) if _NAME.fullmatch(name))
+    images = sorted(
+        _nonempty_label_values(labels, _IMAGES), key=lambda image: "@" not in image
+    )  # digests first
+    return Container(name=next(names, ""), image=sanitize_line(next(iter(images), "")))
 
 
-def _object(parent: Any, key: str) -> dict[str, Any]:
+def _dict_or_empty(parent: Any, key: str) -> dict[str, Any]:
     value = parent.get(key) if isinstance(parent, dict) else None
     return value if isinstance(value, dict) else {}
 
 
-def _texts(labels: dict[str, Any], keys: tuple[str, ...]) -> list[str]:
+def _nonempty_label_values(labels: dict[str, Any], keys: tuple[str, ...]) -> list[str]:
     return [labels[key] for key in keys if isinstance(labels.get(key), str) and labels[key]]

@@ -16,12 +16,12 @@ from trialboot.core.verify.refusals import (
     MAX_QUOTES,
     RefusalStreak,
     best_quotes,
-    quote_of,
-    streaks_of,
+    extract_refusal_quote,
+    find_refusal_streaks,
 )
 from trialboot.host.door import Host
-from trialboot.host.reading import printable, read_tail
-from trialboot.readers.cni.pods import Log, ThisBoot
+from trialboot.host.reading import read_tail, sanitize_line
+from trialboot.readers.cni.pods import BootTimeSpan, ContainerLog
 
 _NEWEST: Final = 2
 _TAIL: Final = 256 << 10
@@ -33,27 +33,27 @@ _TIMESTAMP: Final = regex(
 
 
 def read_log_refusals(
-    host: Host, logs: Sequence[Log], boot: ThisBoot
+    host: Host, logs: Sequence[ContainerLog], boot: BootTimeSpan
 ) -> tuple[tuple[str, ...], tuple[RefusalStreak, ...]]:
     """Return the refusals at the ends of a container's newest logs: quotes, and their streaks."""
     found: list[tuple[float | None, str]] = []
     for log in [log for log in reversed(logs) if log.this_boot][:_NEWEST]:
         with suppress(OSError):
-            found += parse_refusals(_tail(host, log.path).decode(errors="replace"), boot)
+            found += parse_refusals(_read_log_tail(host, log.path).decode(errors="replace"), boot)
     dated = ((at, quote) for at, quote in found if at is not None and boot.includes(at))
-    streaks = streaks_of((boot.now - at, quote) for at, quote in dated)
+    streaks = find_refusal_streaks((boot.now - at, quote) for at, quote in dated)
     return best_quotes(quote for _, quote in found), streaks
 
 
-def parse_refusals(text: str, boot: ThisBoot) -> list[tuple[float | None, str]]:
+def parse_refusals(text: str, boot: BootTimeSpan) -> list[tuple[float | None, str]]:
     """Return the time and the quote of each refusal of this boot, the newest first."""
     entries = [_parse_line(line) for line in text.split("\n") if REFUSAL.search(line)]
     current = ((at, line) for at, line in reversed(entries) if at is None or at >= boot.began)
-    quotes = ((at, printable(quote_of(line))) for at, line in current)
+    quotes = ((at, sanitize_line(extract_refusal_quote(line))) for at, line in current)
     return [(at, quote) for at, quote in quotes if quote]
 
 
-def read_splats(host: Host) -> tuple[str, ...]:
+def read_verifier_kernel_warnings(host: Host) -> tuple[str, ...]:
     """Return the newest lines in the kernel's log of this boot that show a broken verifier.
 
     Starts a process, so call it only if a check fails. The lines decide nothing, so an unreadable
@@ -65,11 +65,11 @@ def read_splats(host: Host) -> tuple[str, ...]:
     except HostError:
         return ()
     matches = filter(None, map(SPLAT.search, reversed(log.splitlines())))
-    quotes = (printable(match.string[match.start() :]) for match in matches)
+    quotes = (sanitize_line(match.string[match.start() :]) for match in matches)
     return tuple(dict.fromkeys(quotes))[:MAX_QUOTES]
 
 
-def _tail(host: Host, path: str) -> bytes:
+def _read_log_tail(host: Host, path: str) -> bytes:
     """Read the end of a log, following a link only if it leads to one of docker's logs."""
     try:
         return read_tail(path, _TAIL)
@@ -88,14 +88,14 @@ def _parse_line(line: str) -> tuple[float | None, str]:
     """
     marked = _CRI.fullmatch(line)
     if marked:
-        return _unix_seconds(marked[1]), marked[2]
+        return _parse_rfc3339_to_unix(marked[1]), marked[2]
     with suppress(ValueError, RecursionError, KeyError, TypeError):
         entry = json.loads(line)
-        return _unix_seconds(str(entry["time"])), str(entry["log"])
+        return _parse_rfc3339_to_unix(str(entry["time"])), str(entry["log"])
     return None, line
 
 
-def _unix_seconds(text: str) -> float | None:
+def _parse_rfc3339_to_unix(text: str) -> float | None:
     parts = _TIMESTAMP.fullmatch(text)
     with suppress(ValueError, OverflowError):
         if parts:

@@ -16,7 +16,7 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.regex import regex
 from trialboot.host.door import Host
-from trialboot.host.reading import read_whole
+from trialboot.host.reading import read_with_size_limit
 
 _LOGS: Final = "/var/log/pods"
 _POD_FOLDERS: Final = (
@@ -39,7 +39,7 @@ _SLACK: Final = 30.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ThisBoot:
+class BootTimeSpan:
     """The time from the start of this boot until now, by the wall clock, in Unix seconds.
 
     Logs of earlier boots are kept, and the kubelet keeps counting across reboots.
@@ -67,7 +67,7 @@ class LoggedPod:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
-class Log:
+class ContainerLog:
     """The log of one run of a container."""
 
     attempt: int
@@ -75,32 +75,34 @@ class Log:
     path: str
 
 
-def read_this_boot(host: Host) -> ThisBoot:
+def read_boot_time_span(host: Host) -> BootTimeSpan:
     """Read the wall clock and the uptime. Raises `HostError`."""
     now = host.now().timestamp()
-    return ThisBoot(began=now - host.uptime(), now=now)
+    return BootTimeSpan(began=now - host.uptime(), now=now)
 
 
-def read_pods(host: Host) -> dict[str, LoggedPod]:
+def read_pods_with_logs(host: Host) -> dict[str, LoggedPod]:
     """Return the pods that have logs, by their UID; empty if the folder cannot be read."""
     root = os.fspath(host.path(_LOGS))
     pods = {}
-    for name in _folders(root, _MAX_PODS):
+    for name in _list_subfolders(root, _MAX_PODS):
         parts = _FOLDER.fullmatch(name)
         if parts:
             pods[parts[2]] = LoggedPod(namespace=parts[1], uid=parts[2], folder=f"{root}/{name}")
     return pods
 
 
-def read_bound_pods(host: Host) -> int | Unknown:
+def count_bound_pods(host: Host) -> int | Unknown:
     """Count the pods of the pod network that are bound to this node, by the kubelet's folders.
 
     The API server is not asked. A pod that has not started yet has no /etc/hosts, and counts.
     If no pod with logs has a folder, the kubelet keeps its folders elsewhere.
     """
     roots = [root for root in _POD_FOLDERS if host.path(root).is_dir()]
-    folders = {uid: root for root in roots for uid in _folders(str(host.path(root)), _MAX_PODS)}
-    with_logs = read_pods(host).keys()
+    folders = {
+        uid: root for root in roots for uid in _list_subfolders(str(host.path(root)), _MAX_PODS)
+    }
+    with_logs = read_pods_with_logs(host).keys()
     if not roots or (with_logs and with_logs.isdisjoint(folders)):
         return Unknown("the kubelet's folders of pods were not found")
     return sum(not _is_in_host_network(host, f"{folders[uid]}/{uid}") for uid in folders)
@@ -108,18 +110,20 @@ def read_bound_pods(host: Host) -> int | Unknown:
 
 def _is_in_host_network(host: Host, folder: str) -> bool:
     try:
-        hosts = read_whole(str(host.path(f"{folder}/etc-hosts")), _MAX_HOSTS_BYTES)
+        hosts = read_with_size_limit(str(host.path(f"{folder}/etc-hosts")), _MAX_HOSTS_BYTES)
     except OSError:
         return False
     return hosts.startswith(_IN_HOST_NETWORK)
 
 
-def read_containers(pod: LoggedPod) -> list[str]:
+def list_container_names(pod: LoggedPod) -> list[str]:
     """Return the names of the containers of a pod that have logs."""
-    return _folders(pod.folder, _MAX_LOGS)
+    return _list_subfolders(pod.folder, _MAX_LOGS)
 
 
-def read_logs(pod: LoggedPod, container: str, boot: ThisBoot) -> tuple[Log, ...]:
+def list_container_logs(
+    pod: LoggedPod, container: str, boot: BootTimeSpan
+) -> tuple[ContainerLog, ...]:
     """Return the logs of a container by attempt. A log belongs to the boot that last wrote to it.
 
     No container outlives a reboot, so no log has lines of two boots. After a rotation the newest
@@ -127,25 +131,29 @@ def read_logs(pod: LoggedPod, container: str, boot: ThisBoot) -> tuple[Log, ...]
     """
     folder = f"{pod.folder}/{container}"
     logs = []
-    for name, changed in _mtimes(folder, _MAX_LOGS):
+    for name, changed in _list_entries_with_mtime(folder, _MAX_LOGS):
         number = _LOG.fullmatch(name)
         if number:
             path = f"{folder}/{name}"
-            logs.append(Log(attempt=int(number[1]), this_boot=boot.includes(changed), path=path))
+            logs.append(
+                ContainerLog(attempt=int(number[1]), this_boot=boot.includes(changed), path=path)
+            )
     return tuple(sorted(logs))
 
 
-def read_starts(host: Host, pod: LoggedPod, container: str, boot: ThisBoot) -> int | None:
+def count_container_starts(
+    host: Host, pod: LoggedPod, container: str, boot: BootTimeSpan
+) -> int | None:
     """Count the starts of a container in this boot; None if the kubelet's files do not show it."""
     for root in _POD_FOLDERS:
         folder = os.fspath(host.path(f"{root}/{pod.uid}/containers/{container}"))
-        changes = [changed for _, changed in _mtimes(folder, _MAX_STARTS)]
+        changes = [changed for _, changed in _list_entries_with_mtime(folder, _MAX_STARTS)]
         if changes:
             return sum(map(boot.includes, changes)) if len(changes) < _MAX_STARTS else None
     return None
 
 
-def count_restarts(logs: Collection[Log], starts: int | None) -> int | None:
+def count_restarts(logs: Collection[ContainerLog], starts: int | None) -> int | None:
     """Return how often a container was restarted in this boot; None if nothing shows it.
 
     Exact if the last log of the previous boot still exists. Otherwise the logs give a lower bound;
@@ -161,7 +169,7 @@ def count_restarts(logs: Collection[Log], starts: int | None) -> int | None:
     return max(least, min(starts - 1, max(now)))
 
 
-def _folders(folder: str, most: int) -> list[str]:
+def _list_subfolders(folder: str, most: int) -> list[str]:
     try:
         with os.scandir(folder) as entries:
             return [e.name for e in islice(entries, most) if e.is_dir(follow_symlinks=False)]
@@ -169,7 +177,7 @@ def _folders(folder: str, most: int) -> list[str]:
         return []
 
 
-def _mtimes(folder: str, most: int) -> list[tuple[str, float]]:
+def _list_entries_with_mtime(folder: str, most: int) -> list[tuple[str, float]]:
     """Return name and mtime of each entry of a folder; links are not followed."""
     changes = []
     try:

@@ -6,26 +6,26 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.cluster_view import ClusterView, NodePod, PodContainer
 from trialboot.host.door import Host
-from trialboot.host.processes import matching
+from trialboot.host.processes import find_processes_by_pid_filter
 from trialboot.readers.cni import pods
-from trialboot.readers.cni.containers import read_place
+from trialboot.readers.cni.containers import read_cgroup_membership
 
 
-def with_runs(host: Host, view: ClusterView) -> ClusterView | Unknown:
+def with_container_age_and_restarts(host: Host, view: ClusterView) -> ClusterView | Unknown:
     """Return the view with the age and the restarts that this host shows of each container."""
     if not view.pods:
         return view
     try:
-        ages, boot = _read_ages(host), pods.read_this_boot(host)
+        ages, boot = _read_container_ages(host), pods.read_boot_time_span(host)
     except HostError as error:
         return Unknown(f"containers: {error}")
-    logged = pods.read_pods(host)
+    logged = pods.read_pods_with_logs(host)
 
     def complete(pod: NodePod, container: PodContainer) -> PodContainer:
         restarts = None
-        if pod.uid in logged and container.name in pods.read_containers(logged[pod.uid]):
-            logs = pods.read_logs(logged[pod.uid], container.name, boot)
-            starts = pods.read_starts(host, logged[pod.uid], container.name, boot)
+        if pod.uid in logged and container.name in pods.list_container_names(logged[pod.uid]):
+            logs = pods.list_container_logs(logged[pod.uid], container.name, boot)
+            starts = pods.count_container_starts(host, logged[pod.uid], container.name, boot)
             restarts = pods.count_restarts(logs, starts)
         age = ages.get(container.identity)
         return replace(
@@ -39,14 +39,16 @@ def with_runs(host: Host, view: ClusterView) -> ClusterView | Unknown:
     return replace(view, pods=tuple(completed))
 
 
-def _read_ages(host: Host) -> dict[str, float]:
+def _read_container_ages(host: Host) -> dict[str, float]:
     """Return the age of each container's oldest process, by the container's id."""
     containers: dict[int, str] = {}
 
     def is_in_container(pid: int) -> bool:
-        place = read_place(host, pid)
+        place = read_cgroup_membership(host, pid)
         containers[pid] = place.container if place else ""
         return bool(containers[pid])
 
-    youngest_first = sorted(matching(host, is_in_container), key=lambda process: process.age)
+    youngest_first = sorted(
+        find_processes_by_pid_filter(host, is_in_container), key=lambda process: process.age
+    )
     return {containers[process.pid]: process.age for process in youngest_first}

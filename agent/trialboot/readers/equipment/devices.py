@@ -33,7 +33,7 @@ _NO_VERSION: Final = regex(r"(?:0x)?0*|N/A|\?[?.]*", re.IGNORECASE)
 
 
 @dataclass(frozen=True, slots=True)
-class _Files:
+class _TolerantFileReader:
     """Reads files and folders; missing ones are empty, and errors are collected in `unread`."""
 
     host: Host
@@ -48,7 +48,7 @@ class _Files:
             return ""
 
     def line(self, path: str) -> str:
-        return _plain(self.text(path))
+        return _sanitize_line(self.text(path))
 
     def names(self, folder: str) -> tuple[str, ...]:
         try:
@@ -62,8 +62,14 @@ class _Files:
 
 def read_devices(host: Host) -> tuple[tuple[Device, ...], tuple[str, ...]]:
     """Return the devices of all sources, and a sentence for each file that cannot be read."""
-    files = _Files(host)
-    sources = (_bios, _microcode, _listed, _amdgpu, _nvidia)
+    files = _TolerantFileReader(host)
+    sources = (
+        _read_bios_version,
+        _read_microcode_version,
+        _read_disk_and_ib_firmware,
+        _read_amdgpu_firmware,
+        _read_nvidia_firmware,
+    )
     devices = tuple(device for source in sources for device in source(files))
     return devices, tuple(files.unread)
 
@@ -78,24 +84,24 @@ def parse_nvidia(text: str) -> dict[str, str]:
 
     Values that the driver does not know (`N/A`, `??`) are left out.
     """
-    rows = {key: _plain(value) for key, value in _NVIDIA_LINE.findall(text)}
+    rows = {key: _sanitize_line(value) for key, value in _NVIDIA_LINE.findall(text)}
     return {key: value for key, value in rows.items() if not _NO_VERSION.fullmatch(value)}
 
 
-def _bios(files: _Files) -> Iterator[Device]:
+def _read_bios_version(files: _TolerantFileReader) -> Iterator[Device]:
     version, date = files.line(f"{_DMI}/bios_version"), files.line(f"{_DMI}/bios_date")
     running = f"{version} ({date})" if version and date else version or date
     if running:
         yield Device(kind="bios", name=files.line(f"{_DMI}/bios_vendor"), running=running)
 
 
-def _microcode(files: _Files) -> Iterator[Device]:
+def _read_microcode_version(files: _TolerantFileReader) -> Iterator[Device]:
     revisions = parse_microcode(files.text("/proc/cpuinfo"))
     if revisions:
         yield Device(kind="microcode", name="CPU", running=", ".join(revisions))
 
 
-def _listed(files: _Files) -> Iterator[Device]:
+def _read_disk_and_ib_firmware(files: _TolerantFileReader) -> Iterator[Device]:
     for kind, folder, device, file in _LISTED:
         for name in files.names(folder):
             running = files.line(f"{folder}/{name}{device}/{file}")
@@ -105,7 +111,7 @@ def _listed(files: _Files) -> Iterator[Device]:
                 yield Device(kind=kind, name=shown, running=running)
 
 
-def _amdgpu(files: _Files) -> Iterator[Device]:
+def _read_amdgpu_firmware(files: _TolerantFileReader) -> Iterator[Device]:
     cards = (name for name in files.names("/sys/class/drm") if _CARD.fullmatch(name))
     for card in cards:
         device = f"/sys/class/drm/{card}/device"
@@ -118,7 +124,7 @@ def _amdgpu(files: _Files) -> Iterator[Device]:
                 yield Device(kind="gpu", name=f"{card} {part}", running=running)
 
 
-def _nvidia(files: _Files) -> Iterator[Device]:
+def _read_nvidia_firmware(files: _TolerantFileReader) -> Iterator[Device]:
     for bus in files.names(_NVIDIA):
         information = parse_nvidia(files.text(f"{_NVIDIA}/{bus}/information"))
         for part in ("Video BIOS", "GPU Firmware"):
@@ -128,7 +134,7 @@ def _nvidia(files: _Files) -> Iterator[Device]:
                 yield Device(kind="gpu", name=name, running=information[part])
 
 
-def _plain(text: str) -> str:
+def _sanitize_line(text: str) -> str:
     """Return a text that is safe to show: on one line, printable, and cut to `_MAX_LENGTH`."""
     words = " ".join(text.split())[:_MAX_LENGTH]
     return "".join(letter if letter.isprintable() else "?" for letter in words)

@@ -11,7 +11,7 @@ from typing import Final
 from trialboot.core.nextboot.facts import Device
 from trialboot.host import netlink
 
-ask_generic_netlink: Final = partial(netlink.exchange, protocol=16)  # NETLINK_GENERIC
+ask_generic_netlink: Final = partial(netlink.send_and_receive, protocol=16)  # NETLINK_GENERIC
 _HEADER: Final = 4
 """The size of struct genlmsghdr, in bytes: command, version, reserved."""
 _CONTROLLER, _GET_FAMILY, _FAMILY_ID, _FAMILY_NAME = 0x10, 3, 1, 2
@@ -30,25 +30,29 @@ def read_devlink(
     name = b"devlink\0"
     request = struct.pack("=BBHHH", _GET_FAMILY, 1, 0, 4 + len(name), _FAMILY_NAME) + name
     try:
-        answer = b"".join(netlink.ask(exchange, _CONTROLLER, request)[:1])
+        answer = b"".join(netlink.request_with_ack(exchange, _CONTROLLER, request)[:1])
         (family,) = netlink.unpack(
             "=H", netlink.parse_attributes(answer, _HEADER).get(_FAMILY_ID, b"")
         )
-        found = netlink.ask(exchange, family, struct.pack("=BBH", _GET_INFO, 1, 0), flags=_DUMP)
-        return tuple(device for body in found for device in _devices(body)), ()
+        found = netlink.request_with_ack(
+            exchange, family, struct.pack("=BBH", _GET_INFO, 1, 0), flags=_DUMP
+        )
+        return tuple(device for body in found for device in _parse_device_versions(body)), ()
     except FileNotFoundError:
         return (), ()
     except OSError as error:
         return (), (f"devlink: {error.strerror or error}",)
 
 
-def _devices(body: bytes) -> Iterator[Device]:
+def _parse_device_versions(body: bytes) -> Iterator[Device]:
     """Yield each running version of a device, with the stored version if that differs."""
-    attributes = list(_attributes(body))
+    attributes = list(_iter_attributes(body))
     single = dict(attributes)
-    device = f"{_printable(single.get(_BUS, b''))}/{_printable(single.get(_NAME, b''))}"
+    device = (
+        f"{_decode_printable(single.get(_BUS, b''))}/{_decode_printable(single.get(_NAME, b''))}"
+    )
     running, stored = (
-        dict(_version(value) for kind, value in attributes if kind == wanted)
+        dict(_parse_version_attribute(value) for kind, value in attributes if kind == wanted)
         for wanted in (_RUNNING, _STORED)
     )
     for name, version in running.items():
@@ -61,21 +65,23 @@ def _devices(body: bytes) -> Iterator[Device]:
         )
 
 
-def _attributes(body: bytes) -> Iterator[tuple[int, bytes]]:
+def _iter_attributes(body: bytes) -> Iterator[tuple[int, bytes]]:
     """Yield type and value of each attribute: a device has one for each version."""
     at = _HEADER
     while at < len(body):
         length, kind = netlink.unpack("=HH", body[at:])
         if not 4 <= length <= len(body) - at:  # noqa: PLR2004  the header's own length
-            raise netlink.cut_short()
+            raise netlink.truncated_reply_error()
         yield kind & 0x3FFF, body[at + 4 : at + length]
         at += (length + 3) & ~3
 
 
-def _version(raw: bytes) -> tuple[str, str]:
+def _parse_version_attribute(raw: bytes) -> tuple[str, str]:
     parts = netlink.parse_attributes(raw)
-    return _printable(parts.get(_VERSION_NAME, b"")), _printable(parts.get(_VERSION_VALUE, b""))
+    return _decode_printable(parts.get(_VERSION_NAME, b"")), _decode_printable(
+        parts.get(_VERSION_VALUE, b"")
+    )
 
 
-def _printable(raw: bytes) -> str:
-    return "".join(filter(str.isprintable, netlink.text(raw))).strip()
+def _decode_printable(raw: bytes) -> str:
+    return "".join(filter(str.isprintable, netlink.decode_c_string(raw))).strip()

@@ -14,7 +14,7 @@ _WAITING: Final = frozenset({1, 4})
 """FwupdUpdateState: PENDING, NEEDS_REBOOT (https://fwupd.github.io/libfwupd/)."""
 
 
-def read_pending(host: Host) -> tuple[tuple[Device, ...], tuple[str, ...]]:
+def read_pending_firmware_updates(host: Host) -> tuple[tuple[Device, ...], tuple[str, ...]]:
     """Return the devices with a pending update, and a sentence if fwupd cannot be queried.
 
     fwupd is never started for this: if it does not run, the result is empty.
@@ -24,12 +24,12 @@ def read_pending(host: Host) -> tuple[tuple[Device, ...], tuple[str, ...]]:
     try:
         if not host.call(*_BUS, "NameHasOwner", _FWUPD[0]):
             return (), ()
-        return parse_pending(host.call(*_FWUPD, "GetDevices")), ()
+        return parse_pending_firmware_updates(host.call(*_FWUPD, "GetDevices")), ()
     except HostError as error:
         return (), (f"fwupd: {error}",)
 
 
-def parse_pending(rows: object) -> tuple[Device, ...]:
+def parse_pending_firmware_updates(rows: object) -> tuple[Device, ...]:
     """Return the devices in the answer to GetDevices (`aa{sv}`) that have a pending update."""
     devices = []
     for row in rows if isinstance(rows, list | tuple) else ():
@@ -37,15 +37,15 @@ def parse_pending(rows: object) -> tuple[Device, ...]:
         if isinstance(state, int) and state in _WAITING:
             device = Device(
                 kind="fwupd",
-                name=_text(row, "Name") or _text(row, "DeviceId"),
-                running=_text(row, "Version"),
-                stored=_text(row, "UpdateVersion") or "an update",
+                name=_printable_field(row, "Name") or _printable_field(row, "DeviceId"),
+                running=_printable_field(row, "Version"),
+                stored=_printable_field(row, "UpdateVersion") or "an update",
             )
             devices.append(device)
     return tuple(sorted(devices))
 
 
-def _text(row: dict[object, object], key: str) -> str:
+def _printable_field(row: dict[object, object], key: str) -> str:
     value = row.get(key, "")
     text = str(value) if isinstance(value, str) else ""  # not dbus.String: it goes into a record
     return "".join(letter for letter in text if letter.isprintable())

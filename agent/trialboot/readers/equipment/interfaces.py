@@ -48,7 +48,7 @@ _IPV6: Final = regex(
 )
 
 
-def ask_driver(name: str) -> bytes:
+def query_ethtool_driver_info(name: str) -> bytes:
     """Return an interface's ETHTOOL_GDRVINFO; needs no privilege. Raises `OSError`.
 
     Sockets of every family accept this request; AF_UNIX is the one that a sandbox allows.
@@ -60,7 +60,9 @@ def ask_driver(name: str) -> bytes:
     return answer.raw
 
 
-def read_interfaces(host: Host, *, ask: AskDriver = ask_driver) -> tuple[Interface, ...] | Unknown:
+def read_interfaces(
+    host: Host, *, ask: AskDriver = query_ethtool_driver_info
+) -> tuple[Interface, ...] | Unknown:
     """Read the interfaces of this network namespace, sorted by name.
 
     `driver` is the module's name if /sys shows it, otherwise the name that the driver reports.
@@ -70,11 +72,11 @@ def read_interfaces(host: Host, *, ask: AskDriver = ask_driver) -> tuple[Interfa
     try:
         ipv4, ipv6 = "/proc/net/route", "/proc/net/ipv6_route"
         routes6 = host.read_text(ipv6) if host.exists(ipv6) else ""  # gone with ipv6.disable=1
-        needed = _with_lower_links(host, parse_default_links(host.read_text(ipv4), routes6))
+        needed = _with_lower_links(host, parse_default_route_links(host.read_text(ipv4), routes6))
         folder = host.path(_FOLDER)
         # bonding_masters is a file among the folders.
         names = sorted(path.name for path in folder.iterdir() if path.is_dir())
-        return tuple(_interface(host, name, name in needed, ask) for name in names)
+        return tuple(_read_interface(host, name, name in needed, ask) for name in names)
     except HostError as error:
         return Unknown(str(error))
     except OSError as error:
@@ -83,11 +85,13 @@ def read_interfaces(host: Host, *, ask: AskDriver = ask_driver) -> tuple[Interfa
 
 def parse_driver_info(raw: bytes) -> tuple[str, str, str]:
     """Return driver, firmware and bus in a `struct ethtool_drvinfo`, each empty where not set."""
-    driver, _, firmware, bus = (_text(raw[at : at + _SIZE]) for at in range(4, 4 * _SIZE, _SIZE))
+    driver, _, firmware, bus = (
+        _decode_drvinfo_field(raw[at : at + _SIZE]) for at in range(4, 4 * _SIZE, _SIZE)
+    )
     return driver, firmware, bus
 
 
-def parse_default_links(ipv4: str, ipv6: str) -> frozenset[str]:
+def parse_default_route_links(ipv4: str, ipv6: str) -> frozenset[str]:
     """Return the links of default routes in `/proc/net/route` and `/proc/net/ipv6_route`.
 
     Of a route with several next hops the kernel shows only the first.
@@ -98,7 +102,7 @@ def parse_default_links(ipv4: str, ipv6: str) -> frozenset[str]:
     )
 
 
-def _interface(host: Host, name: str, default_route: bool, ask: AskDriver) -> Interface:  # noqa: FBT001  a field passed on
+def _read_interface(host: Host, name: str, default_route: bool, ask: AskDriver) -> Interface:  # noqa: FBT001  a field passed on
     try:
         driver, firmware, bus = parse_driver_info(ask(name))
     except OSError as error:
@@ -108,14 +112,14 @@ def _interface(host: Host, name: str, default_route: bool, ask: AskDriver) -> In
     device = host.path(f"{_FOLDER}/{name}/device")
     return Interface(
         name=name,
-        driver=_target(device / "driver/module").replace("-", "_") or driver,
+        driver=_symlink_target_name(device / "driver/module").replace("-", "_") or driver,
         firmware=firmware,
-        bus=bus or _target(device),
+        bus=bus or _symlink_target_name(device),
         default_route=default_route,
     )
 
 
-def _target(link: Path) -> str:
+def _symlink_target_name(link: Path) -> str:
     """Return the name of the file that a link of sysfs points to; empty if there is no link."""
     try:
         return link.readlink().name if link.is_symlink() else ""
@@ -137,7 +141,7 @@ def _with_lower_links(host: Host, links: Iterable[str]) -> set[str]:
     return needed
 
 
-def _text(raw: bytes) -> str:
+def _decode_drvinfo_field(raw: bytes) -> str:
     text = raw.partition(b"\0")[0].decode(errors="replace")
     word = "".join(letter for letter in text if letter.isprintable()).strip()
     return "" if word == "N/A" else word

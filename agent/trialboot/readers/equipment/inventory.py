@@ -5,18 +5,25 @@ from trialboot.host.door import Host
 from trialboot.host.netlink import Netlink
 from trialboot.readers.equipment.devices import read_devices
 from trialboot.readers.equipment.devlink import ask_generic_netlink, read_devlink
-from trialboot.readers.equipment.fwupd import read_pending
-from trialboot.readers.equipment.interfaces import AskDriver, ask_driver, read_interfaces
+from trialboot.readers.equipment.fwupd import read_pending_firmware_updates
+from trialboot.readers.equipment.interfaces import (
+    AskDriver,
+    query_ethtool_driver_info,
+    read_interfaces,
+)
 
 
 def read_equipment(
-    host: Host, *, ask: AskDriver = ask_driver, exchange: Netlink = ask_generic_netlink
+    host: Host,
+    *,
+    ask: AskDriver = query_ethtool_driver_info,
+    exchange: Netlink = ask_generic_netlink,
 ) -> Equipment:
     """Read interfaces and devices; a source that cannot be read only adds a sentence to `unread`.
 
     `ask` (ioctl) and `exchange` (netlink) call the kernel; tests replace them.
     """
-    results = (read_devices(host), read_devlink(exchange), read_pending(host))
+    results = (read_devices(host), read_devlink(exchange), read_pending_firmware_updates(host))
     return Equipment(
         interfaces=read_interfaces(host, ask=ask),
         devices=tuple(sorted(device for devices, _ in results for device in devices)),

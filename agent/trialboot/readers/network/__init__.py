@@ -52,7 +52,7 @@ def read_network(
     host: Host,
     attachments: tuple[Attachment, ...] | Unknown,
     *,
-    exchange: netlink.Netlink = netlink.exchange,
+    exchange: netlink.Netlink = netlink.send_and_receive,
 ) -> Network:
     """Read each part of the network separately; one that cannot be read is Unknown.
 
@@ -61,7 +61,7 @@ def read_network(
     """
 
     def read(subject: str, dump: _Read[_T]) -> tuple[_T, ...] | Unknown:
-        return _or_unknown(subject, lambda: dump(exchange, host.sleep))
+        return _read_or_unknown(subject, lambda: dump(exchange, host.sleep))
 
     addresses = read("addresses", rtnetlink.read_addresses)
     routes, rules = read("routes", dump_routes), read("rules", dump_rules)
@@ -69,21 +69,23 @@ def read_network(
     tunnel_ends = read("forwarding tables", rtnetlink.read_tunnel_ends)
     links = read("links", rtnetlink.read_links)
     names = links if isinstance(links, Unknown) else {link.number: link.name for link in links}
-    found = _facts("routes", routes, names, partial(parse_route, objects=_objects(host, exchange)))
-    gateways = _facts("neighbours", neighbours, names, _gateway)
+    found = _parse_dump(
+        "routes", routes, names, partial(parse_route, objects=_make_nexthop_lookup(host, exchange))
+    )
+    gateways = _parse_dump("neighbours", neighbours, names, _gateway)
     if isinstance(found, Unknown):
         gateways = found
     elif not isinstance(gateways, Unknown):  # other neighbours were asked, too
         known = _default_gateways(found)
         gateways = tuple(one for one in gateways if (one.link, one.address) in known)
-    mac_origin = partial(_mac_origin, os.fsencode(host.path("/sys/class/net")))
+    mac_origin = partial(_read_mac_origin, os.fsencode(host.path("/sys/class/net")))
     return Network(
-        links=_facts("links", links, names, partial(_link, mac_origin=mac_origin)),
-        addresses=_facts("addresses", addresses, names, _address),
+        links=_parse_dump("links", links, names, partial(_link, mac_origin=mac_origin)),
+        addresses=_parse_dump("addresses", addresses, names, _address),
         routes=found,
-        rules=_facts("rules", rules, {}, parse_rule),
-        neighbours=_facts("neighbours", neighbours, names, _neighbour),
-        tunnels=_facts("forwarding tables", tunnel_ends, names, _tunnel),
+        rules=_parse_dump("rules", rules, {}, parse_rule),
+        neighbours=_parse_dump("neighbours", neighbours, names, _neighbour),
+        tunnels=_parse_dump("forwarding tables", tunnel_ends, names, _tunnel),
         gateways=gateways,
         attachments=attachments,
     )
@@ -131,7 +133,9 @@ def _gateway(entry: NeighbourEntry, names: Names) -> Iterable[Gateway]:
         yield Gateway(link=names[entry.link], address=entry.address, answers=answers)
 
 
-def ask_gateways(network: Network, *, exchange: netlink.Netlink = netlink.exchange) -> None:
+def trigger_gateway_resolution(
+    network: Network, *, exchange: netlink.Netlink = netlink.send_and_receive
+) -> None:
     """Ask default gateways for their MAC, as the first packet through them would.
 
     On an idle node nothing may have resolved the gateway, or not since it became reachable: the
@@ -151,7 +155,7 @@ def _default_gateways(routes: Iterable[Route]) -> set[tuple[str, str]]:
     return {(route.link, route.gateway) for route in defaults if route.gateway}
 
 
-def _facts(
+def _parse_dump(
     subject: str,
     entries: tuple[_T, ...] | Unknown,
     names: Names | Unknown,
@@ -162,19 +166,19 @@ def _facts(
         return entries
     if isinstance(names, Unknown):
         return names
-    return _or_unknown(
-        subject, lambda: _sorted([fact for one in entries for fact in convert(one, names)])
+    return _read_or_unknown(
+        subject, lambda: _sort_by_fields([fact for one in entries for fact in convert(one, names)])
     )
 
 
-def _sorted(facts: list[_Fact]) -> tuple[_Fact, ...]:
+def _sort_by_fields(facts: list[_Fact]) -> tuple[_Fact, ...]:
     """Sort facts by their fields, as `sorted` does, but read the fields of each fact only once."""
     if facts:
         facts.sort(key=attrgetter(*(field.name for field in fields(facts[0]))))
     return tuple(facts)
 
 
-def _or_unknown(subject: str, read: Callable[[], _T]) -> _T | Unknown:
+def _read_or_unknown(subject: str, read: Callable[[], _T]) -> _T | Unknown:
     try:
         return read()
     except InterruptedError as error:
@@ -183,7 +187,7 @@ def _or_unknown(subject: str, read: Callable[[], _T]) -> _T | Unknown:
         return Unknown(f"netlink {subject}: {error.strerror or error}")
 
 
-def _mac_origin(links: bytes, name: bytes) -> str:
+def _read_mac_origin(links: bytes, name: bytes) -> str:
     """Return where the MAC of a link comes from: netlink does not show it, but /sys does.
 
     Empty if the link went away, or if /sys shows another network namespace.
@@ -195,7 +199,7 @@ def _mac_origin(links: bytes, name: bytes) -> str:
     return _MAC_ORIGINS.get(origin.strip(), "")
 
 
-def _objects(host: Host, exchange: netlink.Netlink) -> Callable[[int], Iterable[Hop]]:
+def _make_nexthop_lookup(host: Host, exchange: netlink.Netlink) -> Callable[[int], Iterable[Hop]]:
     """Return a function that returns the hops of a nexthop object by its number.
 
     The objects are read when the first one is asked for. One that is gone has no hops.

@@ -74,17 +74,17 @@ _INVERTED: Final = 0x2  # FIB_RULE_INVERT
 
 def dump_routes(exchange: netlink.Netlink, sleep: Callable[[float], None]) -> tuple[bytes, ...]:
     """Return the RTM_NEWROUTE messages of all tables. Like all below, it raises `OSError`."""
-    return netlink.dump(exchange, _GET_ROUTE, bytes(12), sleep)
+    return netlink.request_dump(exchange, _GET_ROUTE, bytes(12), sleep)
 
 
 def dump_rules(exchange: netlink.Netlink, sleep: Callable[[float], None]) -> tuple[bytes, ...]:
     """Return all RTM_NEWRULE messages."""
-    return netlink.dump(exchange, _GET_RULE, bytes(12), sleep)
+    return netlink.request_dump(exchange, _GET_RULE, bytes(12), sleep)
 
 
 def dump_next_hops(exchange: netlink.Netlink, sleep: Callable[[float], None]) -> tuple[bytes, ...]:
     """Return all RTM_NEWNEXTHOP messages."""
-    return netlink.dump(exchange, _GET_NEXT_HOP, bytes(8), sleep)
+    return netlink.request_dump(exchange, _GET_NEXT_HOP, bytes(8), sleep)
 
 
 def parse_route(
@@ -100,11 +100,11 @@ def parse_route(
     if family not in netlink.FAMILIES or flags & _CLONED:
         return ()
     attributes = netlink.parse_attributes(body, 12)
-    table = netlink.number_in(attributes, RTA_TABLE, table)  # the header holds 255 tables only
+    table = netlink.u32_attribute(attributes, RTA_TABLE, table)  # the header holds 255 tables only
     if table == _TABLE_LOCAL and protocol == _PROTOCOL_KERNEL:
         return ()
-    destination = _prefix(family, attributes.get(RTA_DST, b""), length) or "default"
-    origin = _prefix(family, attributes.pop(RTA_SRC, b""), source)
+    destination = _format_cidr(family, attributes.get(RTA_DST, b""), length) or "default"
+    origin = _format_cidr(family, attributes.pop(RTA_SRC, b""), source)
     shared = (*([f"tos {tos:#x}"] if tos else []), *([f"from {origin}"] if origin else []))
     (lifetime,) = netlink.unpack("=8xi", attributes.get(RTA_CACHEINFO, _NO_CACHE_INFO))
     return tuple(
@@ -113,24 +113,24 @@ def parse_route(
             destination=destination,
             table=table,
             link=names.get(index, ""),
-            gateway=_gateway(family, hop),
+            gateway=_hop_gateway_address(family, hop),
             protocol=protocol,
             kind=_ROUTE_KINDS.get(kind) or f"type {kind}",
-            more=shared + _route_extras({**attributes, **hop}),
+            more=shared + _format_other_route_attributes({**attributes, **hop}),
             expires=bool(lifetime),
         )
-        for index, hop in _hops(attributes, objects)
+        for index, hop in _route_hops(attributes, objects)
         if index in names or index == _NO_LINK
     )
 
 
-def _route_extras(attributes: netlink.Attributes) -> tuple[str, ...]:
+def _format_other_route_attributes(attributes: netlink.Attributes) -> tuple[str, ...]:
     """Return a route's attributes that have no field, in the syntax of ip-route(8)."""
     words = []
     for kind in sorted(attributes.keys() - _ROUTE_ATTRIBUTES - _VOLATILE):
         value = attributes[kind]
         if kind == RTA_METRICS:  # all but the MTU only tune performance
-            mtu = netlink.number_in(netlink.parse_attributes(value), RTAX_MTU)
+            mtu = netlink.u32_attribute(netlink.parse_attributes(value), RTAX_MTU)
             words += [f"mtu {mtu}"] if mtu else []
         elif kind == RTA_ENCAP_TYPE:
             (number,) = netlink.unpack("=H", value)
@@ -147,31 +147,31 @@ def parse_rule(body: bytes, _names: Names) -> tuple[Rule, ...]:
     if family not in netlink.FAMILIES:
         return ()
     attributes = netlink.parse_attributes(body, 12)
-    mark, mask = (netlink.number_in(attributes, kind) for kind in (FRA_FWMARK, FRA_FWMASK))
+    mark, mask = (netlink.u32_attribute(attributes, kind) for kind in (FRA_FWMARK, FRA_FWMASK))
     name = _RULE_ACTIONS.get(action, f"action {action}")
     inverted = ("not",) if flags & _INVERTED else ()
     served = (f"tos {tos:#x}",) if tos else ()
     rule = Rule(
         family=family,
-        priority=netlink.number_in(attributes, FRA_PRIORITY),  # missing if it is 0
-        source=_prefix(family, attributes.get(FRA_SRC, b""), from_length),
-        destination=_prefix(family, attributes.get(FRA_DST, b""), to_length),
+        priority=netlink.u32_attribute(attributes, FRA_PRIORITY),  # missing if it is 0
+        source=_format_cidr(family, attributes.get(FRA_SRC, b""), from_length),
+        destination=_format_cidr(family, attributes.get(FRA_DST, b""), to_length),
         mark=f"{mark:#x}/{mask:#x}" if mark or mask else "",
-        input_link=netlink.text(attributes.get(FRA_IIFNAME, b"")),
-        table=netlink.number_in(attributes, FRA_TABLE, table),
-        action=f"{name} {netlink.number_in(attributes, FRA_GOTO)}" if name == "goto" else name,
-        more=inverted + served + _rule_extras(attributes),
+        input_link=netlink.decode_c_string(attributes.get(FRA_IIFNAME, b"")),
+        table=netlink.u32_attribute(attributes, FRA_TABLE, table),
+        action=f"{name} {netlink.u32_attribute(attributes, FRA_GOTO)}" if name == "goto" else name,
+        more=inverted + served + _format_other_rule_attributes(attributes),
     )
     return (rule,)
 
 
-def _rule_extras(attributes: netlink.Attributes) -> tuple[str, ...]:
+def _format_other_rule_attributes(attributes: netlink.Attributes) -> tuple[str, ...]:
     """Return a rule's attributes that have no field, in the syntax of ip-rule(8)."""
     words = []
     for kind in sorted(attributes.keys() - _RULE_ATTRIBUTES):
         value = attributes[kind]
         if kind == FRA_OIFNAME:
-            words.append(f"oif {netlink.text(value)}")
+            words.append(f"oif {netlink.decode_c_string(value)}")
         elif kind in _RULE_EXTRAS:
             name, layout = _RULE_EXTRAS[kind]
             words.append(f"{name} {'-'.join(map(str, netlink.unpack(layout, value)))}")
@@ -180,24 +180,24 @@ def _rule_extras(attributes: netlink.Attributes) -> tuple[str, ...]:
     return tuple(word for word in words if word not in _UNSET)
 
 
-def _hops(
+def _route_hops(
     attributes: netlink.Attributes, objects: Callable[[int], Iterable[Hop]]
 ) -> Iterable[Hop]:
     """Return the hops of a route: one, several, or those of a nexthop object."""
     if RTA_MULTIPATH in attributes:
-        return _listed_hops(attributes[RTA_MULTIPATH])
+        return _parse_multipath_hops(attributes[RTA_MULTIPATH])
     if RTA_NH_ID in attributes and RTA_OIF not in attributes:
-        return objects(netlink.number_in(attributes, RTA_NH_ID))
-    return [(netlink.number_in(attributes, RTA_OIF), attributes)]
+        return objects(netlink.u32_attribute(attributes, RTA_NH_ID))
+    return [(netlink.u32_attribute(attributes, RTA_OIF), attributes)]
 
 
-def _listed_hops(chain: bytes) -> list[Hop]:
+def _parse_multipath_hops(chain: bytes) -> list[Hop]:
     """Split RTA_MULTIPATH: struct rtnexthop (length, flags, hops, ifindex), then attributes."""
     hops = []
     while chain:
         length, index = netlink.unpack("=HxxI", chain)
         if not _HOP <= length <= len(chain):
-            raise netlink.cut_short()
+            raise netlink.truncated_reply_error()
         hops.append((index, netlink.parse_attributes(chain[:length], _HOP)))
         chain = chain[(length + 3) & ~3 :]
     return hops
@@ -210,7 +210,7 @@ def parse_next_hops(bodies: Iterable[bytes]) -> Mapping[int, list[Hop]]:
     for body in bodies:
         (family,) = netlink.unpack("=B", body)
         attributes = netlink.parse_attributes(body, 8)
-        number = netlink.number_in(attributes, NHA_ID)
+        number = netlink.u32_attribute(attributes, NHA_ID)
         if NHA_GROUP in attributes:
             groups[number] = attributes[NHA_GROUP]
             continue
@@ -218,21 +218,21 @@ def parse_next_hops(bodies: Iterable[bytes]) -> Mapping[int, list[Hop]]:
         hop = {new: attributes[old] for old, new in in_routes.items() if old in attributes}
         if NHA_GATEWAY in attributes:  # it may be of the other family
             hop[RTA_VIA] = struct.pack("=H", family) + attributes[NHA_GATEWAY]
-        hops[number] = [(netlink.number_in(attributes, NHA_OIF), hop)]
+        hops[number] = [(netlink.u32_attribute(attributes, NHA_OIF), hop)]
     for number, members in groups.items():  # struct nexthop_grp: id, weight
         ids = [netlink.unpack("=I", members[at : at + 8])[0] for at in range(0, len(members), 8)]
         hops[number] = [hop for one in ids for hop in hops.get(one, [])]
     return hops
 
 
-def _gateway(family: int, hop: netlink.Attributes) -> str:
+def _hop_gateway_address(family: int, hop: netlink.Attributes) -> str:
     if RTA_GATEWAY in hop:
-        return netlink.address_in(family, hop[RTA_GATEWAY])
+        return netlink.decode_ip_address(family, hop[RTA_GATEWAY])
     if RTA_VIA not in hop:  # a gateway of the other family
         return ""
     (other,) = netlink.unpack("=H", hop[RTA_VIA])
-    return netlink.address_in(other, hop[RTA_VIA][2:])
+    return netlink.decode_ip_address(other, hop[RTA_VIA][2:])
 
 
-def _prefix(family: int, address: bytes, length: int) -> str:
-    return f"{netlink.address_in(family, address)}/{length}" if length else ""
+def _format_cidr(family: int, address: bytes, length: int) -> str:
+    return f"{netlink.decode_ip_address(family, address)}/{length}" if length else ""

@@ -10,38 +10,47 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import HostError, VaultError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import Menu
-from trialboot.core.words import shown
+from trialboot.core.words import short_fingerprint
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as, read_again, remove_if_empty, sync_folder
+from trialboot.host.files import (
+    read_with_one_retry,
+    remove_if_empty,
+    reraise_oserror_as,
+    sync_folder,
+)
 from trialboot.host.hashes import Cache, file_sha256
-from trialboot.host.trees import link_file, paths_of, remove_tree
+from trialboot.host.trees import link_file, list_tree_files, remove_tree
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
-from trialboot.loaders.menu_files import KEPT_FIRMWARE, boot_sets, read_menu
+from trialboot.loaders.menu_files import KEPT_FIRMWARE, kept_boot_sets_dir, read_menu
 from trialboot.writers.vault import fips, manifest
 from trialboot.writers.vault.layout import (
     DEVICETREE,
     KERNEL,
     copy_files,
-    draft_of,
+    draft_path,
     initrd_names,
     link_or_copy_tree,
     modules_folder,
     overwrites_initrds,
     sync_file_system,
 )
-from trialboot.writers.vault.linked_modules import fill_draft
+from trialboot.writers.vault.linked_modules import resolve_links_in_draft
 from trialboot.writers.vault.manifest import KeptBootSet
-from trialboot.writers.vault.module_trees import copy_mark, delete_module_drafts, delete_restored
-from trialboot.writers.vault.own_files import own_initrds
-from trialboot.writers.vault.parts import boot_folder, check, read_manifest, tree_folder
-from trialboot.writers.vault.second_initrd import write_second
+from trialboot.writers.vault.module_trees import (
+    copy_restored_marker,
+    delete_module_drafts,
+    delete_restored_modules,
+)
+from trialboot.writers.vault.own_files import unshare_initrds
+from trialboot.writers.vault.parts import boot_folder, read_manifest, tree_folder, verify_hashes
+from trialboot.writers.vault.second_initrd import write_second_initrd
 
 _DAMAGED: Final = ".damaged.draft"
 """The suffix of damaged trees while they are being replaced."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Sources:
+class BootSetSources:
     """Where the parts of a boot set are now, as paths of the host; empty for a part it lacks."""
 
     kernel: str
@@ -53,23 +62,27 @@ class Sources:
     """The folder of its kernel release in /lib/modules."""
 
 
-def keep(host: Host, boot_set: BootSet, sources: Sources, cache: Cache | None = None) -> None:
+def keep_boot_set(
+    host: Host, boot_set: BootSet, sources: BootSetSources, cache: Cache | None = None
+) -> None:
     """Keep a boot set. If it is kept already, verify it, and replace it only if it is damaged.
 
     Files in the cache are not read again, and their new hard links are added to it. Raises
     `VaultError`; then nothing incomplete stays under the name of the boot set.
     """
     fingerprint = boot_set.fingerprint
-    if fingerprint in kept(host):
+    if fingerprint in list_kept(host):
         with suppress(VaultError):
             verify(host, fingerprint)
-            own_initrds(host, fingerprint)
+            unshare_initrds(host, fingerprint)
             return
     try:
-        _build(host, boot_set, sources, {} if cache is None else cache)
+        _assemble_boot_set(host, boot_set, sources, {} if cache is None else cache)
     except OSError as error:
-        why = f"{error.filename or boot_sets(host)}: {error.strerror}"
-        raise VaultError(f"the boot set {shown(fingerprint)} is not kept: {why}") from error
+        why = f"{error.filename or kept_boot_sets_dir(host)}: {error.strerror}"
+        raise VaultError(
+            f"the boot set {short_fingerprint(fingerprint)} is not kept: {why}"
+        ) from error
     finally:
         _delete_drafts(host)
 
@@ -83,11 +96,13 @@ def verify(host: Host, fingerprint: Fingerprint) -> None:
     if isinstance(kept_set, Unknown):
         raise VaultError(kept_set.why)
     if kept_set.boot_set.fingerprint != fingerprint:
-        raise VaultError(f"the manifest of {shown(fingerprint)} is of another boot set")
+        raise VaultError(
+            f"the manifest of {short_fingerprint(fingerprint)} is of another boot set"
+        )
     folders = boot_folder(host, fingerprint), tree_folder(host, fingerprint)
-    with errors_as(VaultError):
-        read_again(lambda: check(*folders, kept_set, {}))
-        if why := fips.why_it_halts(host, kept_set):
+    with reraise_oserror_as(VaultError):
+        read_with_one_retry(lambda: verify_hashes(*folders, kept_set, {}))
+        if why := fips.why_fips_boot_would_halt(host, kept_set):
             raise VaultError(why)
 
 
@@ -97,31 +112,33 @@ def load(host: Host, fingerprint: Fingerprint) -> BootSet | Unknown:
     return kept_set if isinstance(kept_set, Unknown) else kept_set.boot_set
 
 
-def kept(host: Host) -> tuple[Fingerprint, ...]:
+def list_kept(host: Host) -> tuple[Fingerprint, ...]:
     """Return the fingerprints of all kept boot sets."""
-    manifests = host.path(boot_sets(host)).glob(f"*/{manifest.NAME}")
+    manifests = host.path(kept_boot_sets_dir(host)).glob(f"*/{manifest.NAME}")
     names = (path.parent.name for path in manifests)
     return tuple(sorted(Fingerprint(name) for name in names if not name.startswith(".")))
 
 
-def stored(host: Host) -> tuple[Fingerprint, ...]:
+def list_including_partial(host: Host) -> tuple[Fingerprint, ...]:
     """Return the fingerprints of all boot sets that have any files in the vault.
 
     A power cut during `keep` or `drop` can leave trees of a boot set that is not kept.
     """
     trees = (path.name for path in host.path(KEPT_FIRMWARE).glob("[!.]*") if path.is_dir())
-    return tuple(sorted({*kept(host), *(Fingerprint(name) for name in trees)}))
+    return tuple(sorted({*list_kept(host), *(Fingerprint(name) for name in trees)}))
 
 
-def drop(host: Host, fingerprint: Fingerprint, cache: Cache | None = None) -> None:
+def delete_boot_set(host: Host, fingerprint: Fingerprint, cache: Cache | None = None) -> None:
     """Delete a boot set, unless the menu's known-good entry boots it. Raises `VaultError`."""
     try:
-        with errors_as(VaultError):
-            if _is_booted_by_entry(host, fingerprint):
-                raise VaultError(f"{shown(fingerprint)} is what the known-good entry boots")
+        with reraise_oserror_as(VaultError):
+            if _is_used_by_known_good_entry(host, fingerprint):
+                raise VaultError(
+                    f"{short_fingerprint(fingerprint)} is what the known-good entry boots"
+                )
             folder, tree = boot_folder(host, fingerprint), tree_folder(host, fingerprint)
             delete_module_drafts(host)
-            delete_restored(host, tree)
+            delete_restored_modules(host, tree)
             # The folder below /boot first: a boot set that has one is complete.
             for draft in [_rename_to_draft(path) for path in (folder, tree) if path.exists()]:
                 remove_tree(draft, {} if cache is None else cache)
@@ -130,7 +147,7 @@ def drop(host: Host, fingerprint: Fingerprint, cache: Cache | None = None) -> No
         raise VaultError(str(error)) from error
 
 
-def _is_booted_by_entry(host: Host, fingerprint: Fingerprint) -> bool:
+def _is_used_by_known_good_entry(host: Host, fingerprint: Fingerprint) -> bool:
     """Return whether the menu's known-good entry boots it, by our own file or by the menu itself.
 
     The two differ after a power cut between their writes.
@@ -142,15 +159,17 @@ def _is_booted_by_entry(host: Host, fingerprint: Fingerprint) -> bool:
     return isinstance(menu, Menu) and menu.known_good == fingerprint
 
 
-def _build(host: Host, boot_set: BootSet, sources: Sources, cache: Cache) -> None:
+def _assemble_boot_set(
+    host: Host, boot_set: BootSet, sources: BootSetSources, cache: Cache
+) -> None:
     """Keep a boot set: create drafts of its folders, check them, and rename them into place."""
     _delete_drafts(host)
     final_boot = boot_folder(host, boot_set.fingerprint)
     final_tree = tree_folder(host, boot_set.fingerprint)
-    boot, tree = draft_of(final_boot), draft_of(final_tree)
+    boot, tree = draft_path(final_boot), draft_path(final_tree)
     boot.mkdir(parents=True, mode=0o700)
     (tree / "firmware").mkdir(parents=True)
-    copy_mark(final_tree, tree)
+    copy_restored_marker(final_tree, tree)
     _link_or_copy_boot_files(host, sources, boot, cache)
     # A host without firmware may not have the folder: then an empty one is kept.
     if sources.firmware and host.exists(sources.firmware):
@@ -160,19 +179,19 @@ def _build(host: Host, boot_set: BootSet, sources: Sources, cache: Cache) -> Non
         modules_folder(host, boot_set)  # raises if the release is not a valid folder name
         modules = tree / "modules" / boot_set.release
         link_or_copy_tree(host, host.path(sources.modules), modules, cache)
-        module_files = fill_draft(host, boot_set, sources.modules, modules, cache)
+        module_files = resolve_links_in_draft(host, boot_set, sources.modules, modules, cache)
     earlier = read_manifest(host, boot_set.fingerprint)
     hmac = "" if isinstance(earlier, Unknown) else earlier.hmac
     kept_set = KeptBootSet(
         boot_set=boot_set,
         initrds=tuple(file_sha256(boot / name) for name in initrd_names(len(sources.initrds))),
-        second=write_second(host, boot) if sources.firmware or sources.modules else "",
+        second=write_second_initrd(host, boot) if sources.firmware or sources.modules else "",
         firmware=bool(sources.firmware),
         modules=boot_set.release if sources.modules else "",
         module_files=module_files,
         hmac=fips.keep_hmac(host, boot_set, (sources.kernel, sources.modules), boot, hmac),
     )
-    check(boot, tree, kept_set, cache)
+    verify_hashes(boot, tree, kept_set, cache)
     manifest.write(boot, kept_set, host.now())
     sync_file_system(tree)
     sync_file_system(boot)
@@ -180,7 +199,9 @@ def _build(host: Host, boot_set: BootSet, sources: Sources, cache: Cache) -> Non
     _replace_boot_files(boot, final_boot)
 
 
-def _link_or_copy_boot_files(host: Host, sources: Sources, boot: Path, cache: Cache) -> None:
+def _link_or_copy_boot_files(
+    host: Host, sources: BootSetSources, boot: Path, cache: Cache
+) -> None:
     names = (KERNEL, *initrd_names(len(sources.initrds)))
     files = [*zip((sources.kernel, *sources.initrds), names, strict=True)]
     files += [(sources.devicetree, DEVICETREE)] if sources.devicetree else []
@@ -188,7 +209,7 @@ def _link_or_copy_boot_files(host: Host, sources: Sources, boot: Path, cache: Ca
     pairs = [(host.path(source).resolve(strict=True), boot / name) for source, name in files]
     linked = 1 if overwrites_initrds(host) else len(pairs)
     refused = [pair for pair in pairs[:linked] if not link_file(*pair, cache)]
-    copy_files(host, boot_sets(host), [*refused, *pairs[linked:]])
+    copy_files(host, kept_boot_sets_dir(host), [*refused, *pairs[linked:]])
 
 
 def _replace_trees(draft: Path, final: Path) -> None:
@@ -207,14 +228,14 @@ def _replace_boot_files(draft: Path, final: Path) -> None:
     next to old ones: each is intact, or its hash shows that it is damaged.
     """
     try:
-        before = paths_of(final)
+        before = list_tree_files(final)
     except OSError:  # missing or unlistable: either way no boot loader finds files in it
         if final.exists():
             final.rename(final.with_name(f".{final.name}{_DAMAGED}"))
         draft.rename(final)
         sync_folder(final.parent)
         return
-    names = sorted(paths_of(draft), key=lambda name: name == manifest.NAME)
+    names = sorted(list_tree_files(draft), key=lambda name: name == manifest.NAME)
     for name in names:
         (draft / name).replace(final / name)
     sync_folder(final)
@@ -224,14 +245,14 @@ def _replace_boot_files(draft: Path, final: Path) -> None:
 
 def _rename_to_draft(final: Path) -> Path:
     """Rename a folder to a draft, which `_delete_drafts` deletes if its removal is interrupted."""
-    draft = final.rename(draft_of(final))
+    draft = final.rename(draft_path(final))
     sync_folder(final.parent)
     return draft
 
 
-def finish_interrupted(host: Host) -> None:
+def clean_up_after_interruption(host: Host) -> None:
     """Clean up after a `keep` or `drop` that a power cut interrupted. Raises `VaultError`."""
-    with errors_as(VaultError):
+    with reraise_oserror_as(VaultError):
         _delete_drafts(host)
 
 
@@ -247,7 +268,7 @@ def _delete_drafts(host: Host) -> None:
         if not final.exists():
             damaged.rename(final)
             sync_folder(final.parent)
-    for root in (boot_sets(host), KEPT_FIRMWARE):
+    for root in (kept_boot_sets_dir(host), KEPT_FIRMWARE):
         for draft in host.path(root).glob(".*.draft"):
             shutil.rmtree(draft, ignore_errors=True)
         remove_if_empty(host.path(root))

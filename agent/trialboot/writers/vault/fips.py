@@ -7,11 +7,11 @@ from trialboot.core.boot_set import BootSet
 from trialboot.core.command_line import is_fips
 from trialboot.core.errors import VaultError
 from trialboot.core.sha256 import sha256
-from trialboot.core.words import shown
+from trialboot.core.words import short_fingerprint
 from trialboot.host.door import Host
 from trialboot.host.hashes import file_sha256
 from trialboot.loaders.fips import hmac_files, needs_hmac, read_hmac, why_no_hmac
-from trialboot.writers.vault.layout import HMAC, KERNEL, modules_of
+from trialboot.writers.vault.layout import HMAC, KERNEL, kept_modules_path
 from trialboot.writers.vault.manifest import KeptBootSet
 
 
@@ -25,7 +25,7 @@ def keep_hmac(
     """
     if not is_fips(boot_set.command_line):
         return ""
-    files = _files(host, boot_set, *sources)
+    files = _find_hmac_files(host, boot_set, *sources)
     if not earlier and not needs_hmac(host, boot_set.command_line, files):
         return ""
     for content in filter(None, (read_hmac(file, KERNEL) for file in files)):
@@ -33,20 +33,22 @@ def keep_hmac(
             (boot / HMAC).write_bytes(content)
             return sha256(content)
     why = why_no_hmac(f"vmlinuz-{boot_set.release}")
-    raise VaultError(f"the boot set {shown(boot_set.fingerprint)} would halt in FIPS mode: {why}")
+    raise VaultError(
+        f"the boot set {short_fingerprint(boot_set.fingerprint)} would halt in FIPS mode: {why}"
+    )
 
 
-def why_it_halts(host: Host, kept: KeptBootSet) -> str:
+def why_fips_boot_would_halt(host: Host, kept: KeptBootSet) -> str:
     """Return why a boot set that an earlier release kept would halt; empty if it would not."""
     boot_set = kept.boot_set
     if kept.hmac or not is_fips(boot_set.command_line):
         return ""
-    files = _files(host, boot_set, "", modules_of(boot_set))
+    files = _find_hmac_files(host, boot_set, "", kept_modules_path(boot_set))
     lacks = needs_hmac(host, boot_set.command_line, files)
     return f"the kept kernel has no {HMAC}, and would halt in FIPS mode" if lacks else ""
 
 
-def _files(host: Host, boot_set: BootSet, kernel: str, modules: str) -> list[Path]:
+def _find_hmac_files(host: Host, boot_set: BootSet, kernel: str, modules: str) -> list[Path]:
     """Return the host's HMAC files for the kernel of a boot set."""
     kernels = [kernel] if kernel else []
     installed = f"/boot/vmlinuz-{boot_set.release}"

@@ -10,26 +10,26 @@ from typing import Final
 
 from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.errors import VaultError
-from trialboot.host.c_library import LIBC, checked
+from trialboot.host.c_library import LIBC, raise_on_errno
 from trialboot.host.door import Host
-from trialboot.host.files import opened
+from trialboot.host.files import open_fd
 from trialboot.host.hashes import Cache
 from trialboot.host.trees import link_tree
 from trialboot.loaders.boot_files import has_dracut
 from trialboot.loaders.menu_files import KEPT_FIRMWARE
-from trialboot.writers.vault.room import check_room
+from trialboot.writers.vault.room import check_free_space
 
 KERNEL: Final = "vmlinuz"
 HMAC: Final = f".{KERNEL}.hmac"
 DEVICETREE: Final = "devicetree.dtb"
 
 
-def firmware_of(fingerprint: Fingerprint) -> str:
+def kept_firmware_path(fingerprint: Fingerprint) -> str:
     """Return the path of the kept firmware tree of a boot set."""
     return f"{KEPT_FIRMWARE}/{fingerprint}/firmware"
 
 
-def modules_of(boot_set: BootSet) -> str:
+def kept_modules_path(boot_set: BootSet) -> str:
     """Return the path of the kept module tree of a boot set."""
     return f"{KEPT_FIRMWARE}/{boot_set.fingerprint}/modules/{boot_set.release}"
 
@@ -42,7 +42,7 @@ def modules_folder(host: Host, boot_set: BootSet) -> Path:
     """
     if "/" in boot_set.release or boot_set.release.startswith("."):
         raise VaultError(f"«{boot_set.release}» is not the name of a module tree")
-    return host.path(modules_of(boot_set))
+    return host.path(kept_modules_path(boot_set))
 
 
 def initrd_names(count: int) -> tuple[str, ...]:
@@ -52,7 +52,7 @@ def initrd_names(count: int) -> tuple[str, ...]:
     return tuple(f"initrd-{number}.img" for number in range(1, count + 1))
 
 
-def draft_of(final: Path) -> Path:
+def draft_path(final: Path) -> Path:
     """Return the path of a draft, which is renamed to `final` once it is complete."""
     return final.with_name(f".{final.name}.draft")
 
@@ -85,12 +85,12 @@ def copy_files(host: Host, place: str, pairs: list[tuple[Path, Path]]) -> None:
 
     Raises `VaultRoomError` if there is no room for all of them.
     """
-    check_room(host, place, sum(source.stat().st_size for source, _ in pairs))
+    check_free_space(host, place, sum(source.stat().st_size for source, _ in pairs))
     for source, target in pairs:
         shutil.copy2(source, target)
 
 
 def sync_file_system(folder: Path) -> None:
     """Flush only the file system of a folder: sync(2) would wait for a dead NFS server."""
-    with opened(folder, os.O_DIRECTORY) as descriptor:
-        checked(LIBC.syncfs(descriptor), str(folder))
+    with open_fd(folder, os.O_DIRECTORY) as descriptor:
+        raise_on_errno(LIBC.syncfs(descriptor), str(folder))

@@ -15,9 +15,9 @@ from trialboot.core.facts import Unknown
 from trialboot.core.file_tree import Tree, tree_identity
 from trialboot.host.bind_mounts import MODULES
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as
-from trialboot.host.hashes import MODULE_ENDINGS, Cache, read_tree
-from trialboot.host.module_links import linked_modules, with_linked
+from trialboot.host.files import reraise_oserror_as
+from trialboot.host.hashes import MODULE_ENDINGS, Cache, hash_tree
+from trialboot.host.module_links import find_external_module_links, resolve_external_module_links
 from trialboot.host.trees import link_file
 from trialboot.loaders.menu_files import KEPT_FIRMWARE
 from trialboot.writers.vault import manifest
@@ -28,7 +28,7 @@ _STAGED: Final = ".linked-module"
 """The temporary name of a module. It is next to the kept tree, so that it is never part of it."""
 
 
-def identity_of(
+def module_tree_identity(
     host: Host, kept: Iterable[Fingerprint], release: str, tree: Tree, whole: Tree
 ) -> str:
     """Return the identity of a host's module tree, under the name by which it may be kept.
@@ -48,18 +48,21 @@ def identity_of(
     return by_text if is_kept else identity
 
 
-def is_tree_of(host: Host, boot_set: BootSet, folder: str, cache: Cache) -> bool:
+def matches_boot_set_modules(host: Host, boot_set: BootSet, folder: str, cache: Cache) -> bool:
     """Return whether a folder has the modules of a boot set. Raises `OSError`."""
-    tree = read_tree(host.path(folder), cache=cache, endings=MODULE_ENDINGS)
+    tree = hash_tree(host.path(folder), cache=cache, endings=MODULE_ENDINGS)
     added = _recorded_identity(host, boot_set)
-    if tree_identity(with_linked(host, folder, tree, cache)) in {boot_set.modules, added}:
+    if tree_identity(resolve_external_module_links(host, folder, tree, cache)) in {
+        boot_set.modules,
+        added,
+    }:
         return True
     return not added and tree_identity(tree) == boot_set.modules
 
 
-def damage_of(host: Host, boot_set: BootSet, kept: Tree) -> str:
+def why_kept_modules_damaged(host: Host, boot_set: BootSet, kept: Tree) -> str:
     """Return why kept modules must be repaired; empty if they are intact."""
-    linked = linked_modules(host, f"{MODULES}/{boot_set.release}", kept)
+    linked = find_external_module_links(host, f"{MODULES}/{boot_set.release}", kept)
     bare = next((name for name, place in linked.items() if place), "")
     if bare:
         return f"the kept {bare} is only a link to a module of another kernel"
@@ -68,32 +71,38 @@ def damage_of(host: Host, boot_set: BootSet, kept: Tree) -> str:
     return "" if is_whole else "the kept modules have changed since they were kept"
 
 
-def fill_draft(host: Host, boot_set: BootSet, source: str, draft: Path, cache: Cache) -> str:
+def resolve_links_in_draft(
+    host: Host, boot_set: BootSet, source: str, draft: Path, cache: Cache
+) -> str:
     """Replace the links in a draft of the module tree `source` by their modules.
 
     Returns what the manifest must have as `module_files`. Raises `VaultRoomError`, `OSError`.
     """
-    tree = read_tree(draft, cache=cache, endings=MODULE_ENDINGS)
+    tree = hash_tree(draft, cache=cache, endings=MODULE_ENDINGS)
     if tree_identity(tree) == boot_set.modules:
         return ""
-    _replace_links(host, draft, linked_modules(host, source, tree), cache)
+    _replace_links(host, draft, find_external_module_links(host, source, tree), cache)
     added = _recorded_identity(host, boot_set)
-    return added if tree_identity(with_linked(host, source, tree, cache)) == added else ""
+    return (
+        added
+        if tree_identity(resolve_external_module_links(host, source, tree, cache)) == added
+        else ""
+    )
 
 
-def add_linked(host: Host, boot_set: BootSet, cache: Cache) -> None:
+def keep_linked_modules(host: Host, boot_set: BootSet, cache: Cache) -> None:
     """Add to a kept boot set the modules to which it has only links. Raises `VaultError`."""
     folder, used = modules_folder(host, boot_set), f"{MODULES}/{boot_set.release}"
     kept = read_manifest(host, boot_set.fingerprint)
     if isinstance(kept, Unknown) or not folder.is_dir():
         return
-    with errors_as(VaultError):
-        tree = read_tree(folder, cache=cache, endings=MODULE_ENDINGS)
-        linked = linked_modules(host, used, tree)
+    with reraise_oserror_as(VaultError):
+        tree = hash_tree(folder, cache=cache, endings=MODULE_ENDINGS)
+        linked = find_external_module_links(host, used, tree)
         if not any(linked.values()):
             return
         # The manifest first: until the modules are added, the tree still matches its old identity.
-        whole = tree_identity(with_linked(host, used, tree, cache))
+        whole = tree_identity(resolve_external_module_links(host, used, tree, cache))
         boot = boot_folder(host, boot_set.fingerprint)
         manifest.write(boot, replace(kept, module_files=whole), host.now())
         _replace_links(host, folder, linked, cache)

@@ -11,23 +11,23 @@ from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import HostError, VaultError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import KNOWN_GOOD
-from trialboot.core.words import shown
+from trialboot.core.words import short_fingerprint
 from trialboot.host.bind_mounts import MODULES
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as, sync_folder
-from trialboot.host.hashes import Cache, is_module
-from trialboot.host.trees import link_file, paths_of
-from trialboot.loaders.boot_files import is_there
-from trialboot.loaders.menu_files import KEPT_FIRMWARE, host_path, read_menu
+from trialboot.host.files import reraise_oserror_as, sync_folder
+from trialboot.host.hashes import Cache, is_kernel_module_path
+from trialboot.host.trees import link_file, list_tree_files
+from trialboot.loaders.boot_files import path_exists
+from trialboot.loaders.menu_files import KEPT_FIRMWARE, read_menu, to_host_path
 from trialboot.writers.vault.layout import (
     copy_files,
-    draft_of,
+    draft_path,
     link_or_copy_tree,
     modules_folder,
     remove_folder,
     sync_file_system,
 )
-from trialboot.writers.vault.linked_modules import is_tree_of
+from trialboot.writers.vault.linked_modules import matches_boot_set_modules
 from trialboot.writers.vault.parts import tree_folder
 
 _INDEX: Final = "modules.dep"
@@ -55,36 +55,38 @@ def missing_modules(
     tree, if the caller has read them. Raises `VaultError`.
     """
     kept, used = modules_folder(host, boot_set), host.path(f"{MODULES}/{boot_set.release}")
-    with errors_as(VaultError):
+    with reraise_oserror_as(VaultError):
         if names is None:
-            names = paths_of(kept) if kept.is_dir() else (_INDEX,)
-        missing = _missing(used, names)
-    is_installed = bool(missing) and (used / _OWN).is_dir() and _has_kernel(host, boot_set.release)
+            names = list_tree_files(kept) if kept.is_dir() else (_INDEX,)
+        missing = _missing_files(used, names)
+    is_installed = (
+        bool(missing) and (used / _OWN).is_dir() and _is_kernel_installed(host, boot_set.release)
+    )
     return tuple(
         name
         for name in missing
         if name not in _BUILD_LINKS
-        and (not is_installed or not is_module(name) or name.startswith(f"{_OWN}/"))
+        and (not is_installed or not is_kernel_module_path(name) or name.startswith(f"{_OWN}/"))
     )
 
 
-def _has_kernel(host: Host, release: str) -> bool:
+def _is_kernel_installed(host: Host, release: str) -> bool:
     """Return whether the host itself has this kernel; True if its boot menu is unknown.
 
     kernel-install may put it into a folder of its own, which only its boot entry names.
     """
-    if is_there(host, f"/boot/vmlinuz-{release}"):
+    if path_exists(host, f"/boot/vmlinuz-{release}"):
         return True
     menu = read_menu(host)
     return isinstance(menu, Unknown) or any(
         entry.id != KNOWN_GOOD
         and release in entry.kernel
-        and isinstance(host_path(host, entry.kernel), str)
+        and isinstance(to_host_path(host, entry.kernel), str)
         for entry in menu.entries
     )
 
 
-def _missing(used: Path, names: Iterable[str]) -> list[str]:
+def _missing_files(used: Path, names: Iterable[str]) -> list[str]:
     """Return the names that are missing from a tree. Raises `OSError`."""
     wanted: dict[str, list[str]] = {}
     for name in names:
@@ -113,11 +115,12 @@ def restore_modules(host: Host, boot_set: BootSet, cache: Cache | None = None) -
         return ""
     if not modules_folder(host, boot_set).is_dir():
         raise VaultError(
-            f"{MODULES}/{boot_set.release} is incomplete, and {shown(boot_set.fingerprint)} was "
+            f"{MODULES}/{boot_set.release} is incomplete, and "
+            f"{short_fingerprint(boot_set.fingerprint)} was "
             "kept without its modules: install its kernel's package again"
         )
     try:
-        with errors_as(VaultError):
+        with reraise_oserror_as(VaultError):
             (tree_folder(host, boot_set.fingerprint) / _RESTORED).touch()
             if host.path(f"{MODULES}/{boot_set.release}").exists():
                 return _restore_files(host, boot_set, missing, hashes)
@@ -128,19 +131,19 @@ def restore_modules(host: Host, boot_set: BootSet, cache: Cache | None = None) -
 
 def _restore_tree(host: Host, boot_set: BootSet, cache: Cache) -> str:
     kept, used = modules_folder(host, boot_set), host.path(f"{MODULES}/{boot_set.release}")
-    draft = draft_of(used)
+    draft = draft_path(used)
     remove_folder(draft)
     try:
         link_or_copy_tree(host, kept, draft, cache)
-        if not is_tree_of(host, boot_set, f"{MODULES}/{draft.name}", cache):
-            label = shown(boot_set.fingerprint)
+        if not matches_boot_set_modules(host, boot_set, f"{MODULES}/{draft.name}", cache):
+            label = short_fingerprint(boot_set.fingerprint)
             raise VaultError(f"the kept module tree is not what {label} holds")
         sync_file_system(draft)
         draft.rename(used)
     finally:
         remove_folder(draft)  # the disk may be full because of it
     sync_folder(used.parent)
-    count = sum(map(is_module, paths_of(used)))
+    count = sum(map(is_kernel_module_path, list_tree_files(used)))
     return f"{MODULES}/{boot_set.release} was gone and is put back: {count} modules"
 
 
@@ -148,18 +151,18 @@ def _restore_files(host: Host, boot_set: BootSet, missing: tuple[str, ...], cach
     kept, used = modules_folder(host, boot_set), host.path(f"{MODULES}/{boot_set.release}")
     refused = [name for name in missing if not _link_file(kept, used, name, cache)]
     # Copy to drafts: existing files are never replaced, so a truncated copy would stay for good.
-    copy_files(host, MODULES, [(kept / name, draft_of(used / name)) for name in refused])
+    copy_files(host, MODULES, [(kept / name, draft_path(used / name)) for name in refused])
     sync_file_system(used)
     for name in refused:
-        draft_of(used / name).replace(used / name)
+        draft_path(used / name).replace(used / name)
     if (used / _INDEX).read_bytes() != (kept / _INDEX).read_bytes():
         # Somebody ran depmod while the files were missing.
         host.run(["depmod", boot_set.release], timeout=_DEPMOD_SECONDS)
     sync_file_system(used)
     summary = f"{len(missing)} files were gone from {MODULES}/{boot_set.release} and are put back"
-    if is_tree_of(host, boot_set, f"{MODULES}/{boot_set.release}", cache):
+    if matches_boot_set_modules(host, boot_set, f"{MODULES}/{boot_set.release}", cache):
         return summary
-    label = shown(boot_set.fingerprint)
+    label = short_fingerprint(boot_set.fingerprint)
     return f"{summary}; others there are not those of {label} and were left alone"
 
 
@@ -178,29 +181,29 @@ def _link_file(kept: Path, used: Path, name: str, cache: Cache) -> bool:
     return True
 
 
-def copy_mark(old_tree: Path, new_tree: Path) -> None:
+def copy_restored_marker(old_tree: Path, new_tree: Path) -> None:
     """Copy the mark of restored modules to the new folder of a boot set that is kept again."""
     if (old_tree / _RESTORED).exists():
         (new_tree / _RESTORED).touch()
 
 
-def delete_restored(host: Host, tree: Path) -> None:
+def delete_restored_modules(host: Host, tree: Path) -> None:
     """Delete the module tree that we restored for a kept boot set, if nothing else needs it."""
     if not (tree / _RESTORED).exists():
         return
     for kept in tree.glob("modules/*"):
-        if not _is_needed(host, kept):
+        if not _is_module_tree_needed(host, kept):
             remove_folder(host.path(f"{MODULES}/{kept.name}"))
 
 
-def _is_needed(host: Host, kept: Path) -> bool:
+def _is_module_tree_needed(host: Host, kept: Path) -> bool:
     """Return whether the kernel of a kept module tree runs, is installed, or is kept elsewhere."""
     release = kept.name
     others = host.path(KEPT_FIRMWARE).glob(f"*/modules/{escape(release)}")
     lists = host.path(_PACKAGE_LISTS).glob(f"*-{escape(release)}*.list")
     folder = f"/lib/modules/{release}/"
     return (
-        _has_kernel(host, release)
+        _is_kernel_installed(host, release)
         or host.read_text("/proc/sys/kernel/osrelease").strip() == release
         or any(other != kept for other in others)
         or any(folder in path.read_text(errors="replace") for path in lists)
@@ -213,8 +216,8 @@ def delete_module_drafts(host: Host) -> None:
     Only those of kept releases: everything else in /lib/modules belongs to the host. Raises
     `VaultError`.
     """
-    with errors_as(VaultError):
+    with reraise_oserror_as(VaultError):
         for release in {kept.name for kept in host.path(KEPT_FIRMWARE).glob("[!.]*/modules/*")}:
             used = host.path(f"{MODULES}/{release}")
-            remove_folder(draft_of(used))
+            remove_folder(draft_path(used))
             remove_folder(used.with_name(f".{release}{_HOOK_DRAFT}"))

@@ -10,38 +10,40 @@ from pathlib import Path
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import VaultError
 from trialboot.core.facts import Unknown
-from trialboot.core.words import shown
+from trialboot.core.words import short_fingerprint
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as, sync_folder
+from trialboot.host.files import reraise_oserror_as, sync_folder
 from trialboot.host.hashes import file_sha256
-from trialboot.loaders.menu_files import boot_sets
-from trialboot.writers.vault.layout import draft_of, initrd_names, overwrites_initrds
+from trialboot.loaders.menu_files import kept_boot_sets_dir
+from trialboot.writers.vault.layout import draft_path, initrd_names, overwrites_initrds
 from trialboot.writers.vault.parts import boot_folder, read_manifest
-from trialboot.writers.vault.room import check_room
+from trialboot.writers.vault.room import check_free_space
 
 
-def shared_initrds(host: Host, fingerprint: Fingerprint) -> tuple[Path, ...]:
+def hard_linked_initrds(host: Host, fingerprint: Fingerprint) -> tuple[Path, ...]:
     """Return the kept initrds that dracut could overwrite, because they have another hard link."""
-    return tuple(path for path, _ in _shared(host, fingerprint))
+    return tuple(path for path, _ in _linked_initrds_with_hashes(host, fingerprint))
 
 
-def own_initrds(host: Host, fingerprint: Fingerprint) -> None:
-    """Replace the initrds of `shared_initrds` by copies.
+def unshare_initrds(host: Host, fingerprint: Fingerprint) -> None:
+    """Replace the initrds of `hard_linked_initrds` by copies.
 
     One that has changed since it was kept stays as it is. Raises `VaultError`, `VaultRoomError`.
     """
-    with errors_as(VaultError):
-        shared = _shared(host, fingerprint)
+    with reraise_oserror_as(VaultError):
+        shared = _linked_initrds_with_hashes(host, fingerprint)
         for path, _ in shared:  # after a power cut, package-hook's draft wastes a copy's space
             path.with_name(f".{path.name}.package-hook").unlink(missing_ok=True)
         if shared:
-            check_room(host, boot_sets(host), sum(path.stat().st_size for path, _ in shared))
+            check_free_space(
+                host, kept_boot_sets_dir(host), sum(path.stat().st_size for path, _ in shared)
+            )
         for path, sha256 in shared:
             _replace_by_copy(path, sha256, fingerprint)
 
 
-def _shared(host: Host, fingerprint: Fingerprint) -> list[tuple[Path, str]]:
-    """Return the paths of `shared_initrds`, each with its SHA-256."""
+def _linked_initrds_with_hashes(host: Host, fingerprint: Fingerprint) -> list[tuple[Path, str]]:
+    """Return the paths of `hard_linked_initrds`, each with its SHA-256."""
     manifest = read_manifest(host, fingerprint)
     if isinstance(manifest, Unknown) or not overwrites_initrds(host):
         return []
@@ -53,12 +55,14 @@ def _shared(host: Host, fingerprint: Fingerprint) -> list[tuple[Path, str]]:
 
 def _replace_by_copy(path: Path, sha256: str, fingerprint: Fingerprint) -> None:
     """Replace a file by its copy in one step, so that a power cut leaves a complete file."""
-    draft = draft_of(path)
+    draft = draft_path(path)
     try:
         shutil.copy2(path, draft)
         # The copy is hashed, not the original: dracut may be writing to that at this moment.
         if file_sha256(draft) != sha256:
-            raise VaultError(f"{path.name} is not what {shown(fingerprint)} holds: it changed")
+            raise VaultError(
+                f"{path.name} is not what {short_fingerprint(fingerprint)} holds: it changed"
+            )
         with draft.open("rb") as file:
             os.fsync(file.fileno())
         draft.replace(path)

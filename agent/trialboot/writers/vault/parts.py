@@ -9,19 +9,19 @@ from trialboot.core.facts import Unknown
 from trialboot.core.file_tree import tree_identity
 from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.core.loaders.menu import BOOT_WORD, FIRMWARE_WORD, MODULES_WORD
-from trialboot.core.words import shown
+from trialboot.core.words import short_fingerprint
 from trialboot.host.door import Host
-from trialboot.host.files import read_again
-from trialboot.host.hashes import MODULE_ENDINGS, Cache, file_sha256, read_tree
-from trialboot.loaders.menu_files import KEPT_FIRMWARE, boot_sets
+from trialboot.host.files import read_with_one_retry
+from trialboot.host.hashes import MODULE_ENDINGS, Cache, file_sha256, hash_tree
+from trialboot.loaders.menu_files import KEPT_FIRMWARE, kept_boot_sets_dir
 from trialboot.writers.vault import manifest
 from trialboot.writers.vault.layout import (
     DEVICETREE,
     HMAC,
     KERNEL,
-    firmware_of,
     initrd_names,
-    modules_of,
+    kept_firmware_path,
+    kept_modules_path,
 )
 from trialboot.writers.vault.manifest import KeptBootSet
 
@@ -31,7 +31,7 @@ SECOND: Final = "firmware.cpio"
 
 def boot_folder(host: Host, fingerprint: Fingerprint) -> Path:
     """Return the folder of a kept boot set that the boot loader reads."""
-    return host.path(f"{boot_sets(host)}/{fingerprint}")
+    return host.path(f"{kept_boot_sets_dir(host)}/{fingerprint}")
 
 
 def tree_folder(host: Host, fingerprint: Fingerprint) -> Path:
@@ -42,11 +42,13 @@ def tree_folder(host: Host, fingerprint: Fingerprint) -> Path:
 def read_manifest(host: Host, fingerprint: Fingerprint) -> KeptBootSet | Unknown:
     """Return the manifest of a kept boot set."""
     try:
-        return read_again(lambda: manifest.read(boot_folder(host, fingerprint)))
+        return read_with_one_retry(lambda: manifest.read(boot_folder(host, fingerprint)))
     except OSError as error:
-        return Unknown(f"the boot set {shown(fingerprint)} is not kept: {error.strerror}")
+        return Unknown(
+            f"the boot set {short_fingerprint(fingerprint)} is not kept: {error.strerror}"
+        )
     except ValueError as error:
-        return Unknown(f"the manifest of {shown(fingerprint)} cannot be read: {error}")
+        return Unknown(f"the manifest of {short_fingerprint(fingerprint)} cannot be read: {error}")
 
 
 def boot_files(host: Host, fingerprint: Fingerprint) -> KeptBoot:
@@ -54,14 +56,14 @@ def boot_files(host: Host, fingerprint: Fingerprint) -> KeptBoot:
     kept = read_manifest(host, fingerprint)
     if isinstance(kept, Unknown):
         raise VaultError(kept.why)
-    folder = f"{boot_sets(host)}/{fingerprint}"
+    folder = f"{kept_boot_sets_dir(host)}/{fingerprint}"
     names = initrd_names(len(kept.initrds))
     # Only an initrd of the boot set itself runs the scripts of the second one.
     uses_second = bool(kept.second and names)
     words = {
         BOOT_WORD: fingerprint,
-        FIRMWARE_WORD: firmware_of(fingerprint) if kept.firmware and uses_second else "",
-        MODULES_WORD: modules_of(kept.boot_set) if kept.modules and uses_second else "",
+        FIRMWARE_WORD: kept_firmware_path(fingerprint) if kept.firmware and uses_second else "",
+        MODULES_WORD: kept_modules_path(kept.boot_set) if kept.modules and uses_second else "",
     }
     return KeptBoot(
         boot_set=kept.boot_set,
@@ -72,44 +74,46 @@ def boot_files(host: Host, fingerprint: Fingerprint) -> KeptBoot:
     )
 
 
-def boot_parts(host: Host, fingerprint: Fingerprint) -> tuple[tuple[str, str], ...] | Unknown:
+def boot_file_hashes(
+    host: Host, fingerprint: Fingerprint
+) -> tuple[tuple[str, str], ...] | Unknown:
     """Return the files of a kept boot set that the loader reads, each with its SHA-256."""
     kept = read_manifest(host, fingerprint)
     if isinstance(kept, Unknown):
         return kept
-    folder = f"{boot_sets(host)}/{fingerprint}"
-    return tuple((f"{folder}/{name}", sha256) for name, sha256 in _files(kept))
+    folder = f"{kept_boot_sets_dir(host)}/{fingerprint}"
+    return tuple((f"{folder}/{name}", sha256) for name, sha256 in _expected_file_hashes(kept))
 
 
-def initrds_of(host: Host, boot_set: BootSet) -> tuple[str, ...] | Unknown:
+def kept_initrd_paths(host: Host, boot_set: BootSet) -> tuple[str, ...] | Unknown:
     """Return the initrds of a kept boot set in the order of loading, without the second initrd."""
     kept = read_manifest(host, boot_set.fingerprint)
     if isinstance(kept, Unknown):
         return kept
-    folder = f"{boot_sets(host)}/{boot_set.fingerprint}"
+    folder = f"{kept_boot_sets_dir(host)}/{boot_set.fingerprint}"
     return tuple(f"{folder}/{name}" for name in initrd_names(len(kept.initrds)))
 
 
-def check(boot: Path, tree: Path, kept: KeptBootSet, cache: Cache) -> None:
+def verify_hashes(boot: Path, tree: Path, kept: KeptBootSet, cache: Cache) -> None:
     """Check the parts of a boot set against their hashes. Raises `VaultError`, `OSError`."""
-    label = shown(kept.boot_set.fingerprint)
-    for name, sha256 in _files(kept):
+    label = short_fingerprint(kept.boot_set.fingerprint)
+    for name, sha256 in _expected_file_hashes(kept):
         if file_sha256(boot / name) != sha256:
             raise VaultError(f"{name} is not what the boot set {label} holds: it changed")
     if initrd_identity(kept.initrds) != kept.boot_set.initrd:
         names = " + ".join(initrd_names(len(kept.initrds))) or "no initrd"
         raise VaultError(f"{names} is not what the boot set {label} holds: it changed")
     if kept.firmware:
-        firmware = read_tree(tree / "firmware", cache=cache)
+        firmware = hash_tree(tree / "firmware", cache=cache)
         if tree_identity(firmware) != kept.boot_set.firmware:
             raise VaultError(f"the firmware tree is not what {label} holds: it changed")
     if kept.modules:
-        modules = read_tree(tree / "modules" / kept.modules, cache=cache, endings=MODULE_ENDINGS)
+        modules = hash_tree(tree / "modules" / kept.modules, cache=cache, endings=MODULE_ENDINGS)
         if tree_identity(modules) not in {kept.boot_set.modules, kept.module_files}:
             raise VaultError(f"the module tree is not what {label} holds: it changed")
 
 
-def _files(kept: KeptBootSet) -> list[tuple[str, str]]:
+def _expected_file_hashes(kept: KeptBootSet) -> list[tuple[str, str]]:
     """Return the names of the files below /boot, each with its SHA-256."""
     initrds = zip(initrd_names(len(kept.initrds)), kept.initrds, strict=True)
     second = [(SECOND, kept.second)] if kept.second else []

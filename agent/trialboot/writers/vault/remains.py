@@ -8,51 +8,59 @@ from trialboot.core.boot_set import BootSet, initrd_identity
 from trialboot.core.facts import Unknown
 from trialboot.core.file_tree import Tree, tree_identity
 from trialboot.host.door import Host
-from trialboot.host.hashes import Cache, cached_sha256, read_tree
-from trialboot.loaders.menu_files import boot_sets
-from trialboot.writers.vault.boot_sets import Sources
+from trialboot.host.hashes import Cache, cached_sha256, hash_tree
+from trialboot.loaders.menu_files import kept_boot_sets_dir
+from trialboot.writers.vault.boot_sets import BootSetSources
 from trialboot.writers.vault.layout import (
     DEVICETREE,
     KERNEL,
-    firmware_of,
     initrd_names,
-    modules_of,
+    kept_firmware_path,
+    kept_modules_path,
 )
-from trialboot.writers.vault.linked_modules import is_tree_of
+from trialboot.writers.vault.linked_modules import matches_boot_set_modules
 from trialboot.writers.vault.parts import boot_folder, read_manifest
 
 _FIRMWARE, _MODULES = "firmware files", "module tree"
 _NO_FIRMWARE: Final = tree_identity(Tree(files=(), newest_change=0))
 
 
-def kept_sources(host: Host, boot_set: BootSet) -> Sources:
+def kept_sources(host: Host, boot_set: BootSet) -> BootSetSources:
     """Return where the vault has the parts of a boot set, intact or not, without its manifest."""
-    folder = f"{boot_sets(host)}/{boot_set.fingerprint}"
+    folder = f"{kept_boot_sets_dir(host)}/{boot_set.fingerprint}"
     count = 0
     with suppress(OSError):  # a folder that cannot be listed has lost all that was in it
         count = len(list(boot_folder(host, boot_set.fingerprint).glob("initrd*.img")))
-    return Sources(
+    return BootSetSources(
         kernel=f"{folder}/{KERNEL}",
         initrds=tuple(f"{folder}/{name}" for name in initrd_names(count)),
         devicetree=f"{folder}/{DEVICETREE}" if boot_set.devicetree else "",
-        firmware=firmware_of(boot_set.fingerprint),
-        modules=modules_of(boot_set),
+        firmware=kept_firmware_path(boot_set.fingerprint),
+        modules=kept_modules_path(boot_set),
     )
 
 
-def remaining(
-    host: Host, boot_set: BootSet, places: Sequence[Sources], read: Cache
-) -> Sources | Unknown:
+def find_intact_sources(
+    host: Host, boot_set: BootSet, places: Sequence[BootSetSources], read: Cache
+) -> BootSetSources | Unknown:
     """Return the first place of each part that is still intact; Unknown names the lost parts.
 
     `read` caches the hashes of files that were read for this call. Older hashes must not be in it:
     a file can be damaged without a change of its time stamps.
     """
-    kernels = (p.kernel for p in places if _is_file(host, p.kernel, boot_set.kernel, read))
-    trees = (p.devicetree for p in places if _is_devicetree(host, p.devicetree, boot_set, read))
-    initrd_lists = (p.initrds for p in places if _are_initrds(host, p.initrds, boot_set, read))
-    firmwares = (p.firmware for p in places if _is_firmware(host, p.firmware, boot_set, read))
-    module_trees = (p.modules for p in places if _are_modules(host, p.modules, boot_set, read))
+    kernels = (p.kernel for p in places if _file_has_hash(host, p.kernel, boot_set.kernel, read))
+    trees = (
+        p.devicetree for p in places if _is_devicetree_intact(host, p.devicetree, boot_set, read)
+    )
+    initrd_lists = (
+        p.initrds for p in places if _are_initrds_intact(host, p.initrds, boot_set, read)
+    )
+    firmwares = (
+        p.firmware for p in places if _is_firmware_intact(host, p.firmware, boot_set, read)
+    )
+    module_trees = (
+        p.modules for p in places if _are_modules_intact(host, p.modules, boot_set, read)
+    )
     kernel, initrds = next(kernels, None), next(initrd_lists, None)
     firmware, modules = next(firmwares, None), next(module_trees, None)
     devicetree = next(trees, None)
@@ -63,11 +71,11 @@ def remaining(
         _FIRMWARE: firmware,
         _MODULES: modules,
     }
-    never_kept = _never_kept(host, boot_set)
+    never_kept = _trees_never_kept(host, boot_set)
     lost = [name for name, part in parts.items() if part is None and name not in never_kept]
     if lost:
         return Unknown(", ".join(lost))
-    return Sources(
+    return BootSetSources(
         kernel=kernel or "",
         initrds=initrds or (),
         devicetree=devicetree or "",
@@ -76,7 +84,7 @@ def remaining(
     )
 
 
-def _never_kept(host: Host, boot_set: BootSet) -> tuple[str, ...]:
+def _trees_never_kept(host: Host, boot_set: BootSet) -> tuple[str, ...]:
     """Return the trees that were not kept with the boot set: older versions kept fewer."""
     kept = read_manifest(host, boot_set.fingerprint)
     if isinstance(kept, Unknown):
@@ -85,7 +93,7 @@ def _never_kept(host: Host, boot_set: BootSet) -> tuple[str, ...]:
     return tuple(name for name in is_kept if not is_kept[name])
 
 
-def _is_file(host: Host, path: str, sha256: str, read: Cache) -> bool:
+def _file_has_hash(host: Host, path: str, sha256: str, read: Cache) -> bool:
     file = host.path(path)
     try:
         return file.is_file() and cached_sha256(file, read) == sha256
@@ -93,11 +101,13 @@ def _is_file(host: Host, path: str, sha256: str, read: Cache) -> bool:
         return False
 
 
-def _is_devicetree(host: Host, path: str, boot_set: BootSet, read: Cache) -> bool:
-    return not boot_set.devicetree or _is_file(host, path, boot_set.devicetree, read)
+def _is_devicetree_intact(host: Host, path: str, boot_set: BootSet, read: Cache) -> bool:
+    return not boot_set.devicetree or _file_has_hash(host, path, boot_set.devicetree, read)
 
 
-def _are_initrds(host: Host, paths: tuple[str, ...], boot_set: BootSet, read: Cache) -> bool:
+def _are_initrds_intact(
+    host: Host, paths: tuple[str, ...], boot_set: BootSet, read: Cache
+) -> bool:
     try:
         identities = [cached_sha256(host.path(path), read) for path in paths]
     except OSError:
@@ -105,18 +115,18 @@ def _are_initrds(host: Host, paths: tuple[str, ...], boot_set: BootSet, read: Ca
     return initrd_identity(identities) == boot_set.initrd
 
 
-def _is_firmware(host: Host, folder: str, boot_set: BootSet, read: Cache) -> bool:
+def _is_firmware_intact(host: Host, folder: str, boot_set: BootSet, read: Cache) -> bool:
     if folder and not host.exists(folder):
         return boot_set.firmware == _NO_FIRMWARE  # a host may have no firmware at all
     try:
-        files = read_tree(host.path(folder), cache=read) if folder else None
+        files = hash_tree(host.path(folder), cache=read) if folder else None
     except OSError:
         return False
     return files is not None and tree_identity(files) == boot_set.firmware
 
 
-def _are_modules(host: Host, folder: str, boot_set: BootSet, read: Cache) -> bool:
+def _are_modules_intact(host: Host, folder: str, boot_set: BootSet, read: Cache) -> bool:
     try:
-        return bool(folder) and is_tree_of(host, boot_set, folder, read)
+        return bool(folder) and matches_boot_set_modules(host, boot_set, folder, read)
     except OSError:
         return False

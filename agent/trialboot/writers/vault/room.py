@@ -7,7 +7,7 @@ from typing import Final
 
 from trialboot.core.errors import VaultRoomError
 from trialboot.host.door import Host
-from trialboot.loaders.menu_files import KEPT_FIRMWARE, boot_sets
+from trialboot.loaders.menu_files import KEPT_FIRMWARE, kept_boot_sets_dir
 
 MEBIBYTE: Final = 1 << 20
 MAX_BYTES: Final = 4096 * MEBIBYTE
@@ -18,7 +18,7 @@ _SMALL_FILES: Final = MEBIBYTE
 """Size of the other files that we write below /boot: manifest, second initrd, menu entry."""
 
 
-def check_room(host: Host, place: str, needed: int) -> None:
+def check_free_space(host: Host, place: str, needed: int) -> None:
     """Check that a folder of the vault has room for `needed` bytes of copies.
 
     Links need no room. The folders and small files that come with each boot set are added here.
@@ -30,58 +30,63 @@ def check_room(host: Host, place: str, needed: int) -> None:
     where = place if place == KEPT_FIRMWARE else place.rpartition("/")[0]
     if wanted > free:
         raise VaultRoomError(
-            f"the vault needs {_mebibytes(wanted)} MiB, {where} has {free // MEBIBYTE} MiB free: "
+            f"the vault needs {_to_mib_rounded_up(wanted)} MiB, {where} has {free // MEBIBYTE} "
+            "MiB free: "
             "remove old kernels, or what else fills its file system",
             place,
             wanted - free,
         )
-    check_share(host, needed)
+    check_size_limit(host, needed)
 
 
-def free_at(host: Host, place: str) -> int:
+def free_bytes(host: Host, place: str) -> int:
     """Return the free bytes of a file system. The folder on it need not exist any more."""
     path = host.path(place)
     status = os.statvfs(next(above for above in (path, *path.parents) if above.exists()))
     return status.f_bavail * status.f_frsize
 
 
-def check_share(host: Host, needed: int) -> None:
+def check_size_limit(host: Host, needed: int) -> None:
     """Check that the vault may grow by `needed` bytes. Raises `VaultRoomError`."""
-    has = own_size(host) if needed else 0
+    has = vault_exclusive_bytes(host) if needed else 0
     if has + needed > MAX_BYTES:
         raise VaultRoomError(
-            f"the vault may take {MAX_BYTES // MEBIBYTE} MiB: it has {_mebibytes(has)} MiB, and "
-            f"{_mebibytes(needed)} MiB would be added by copies"
+            f"the vault may take {MAX_BYTES // MEBIBYTE} MiB: it has {_to_mib_rounded_up(has)} "
+            "MiB, and "
+            f"{_to_mib_rounded_up(needed)} MiB would be added by copies"
         )
 
 
-def against_packages(good: Path, before: Path) -> str:
+def why_no_space_for_updates(good: Path, before: Path) -> str:
     """Return why the boot set `before` leaves packages too little space; empty if it does not.
 
     It does if there is no room for another kernel and initrd as large as those of `good`, and
     deleting `before` would free some. Both are the folders that the boot loader reads.
     Raises `OSError`.
     """
-    freed = _own_size(_statuses(before))
+    freed = _exclusive_bytes(_stat_all_files(before))
     if freed <= _SMALL_FILES:
         return ""
     status = os.statvfs(before)
-    free, needed = status.f_bavail * status.f_frsize, sum(f.st_size for f in _statuses(good))
+    free, needed = status.f_bavail * status.f_frsize, sum(f.st_size for f in _stat_all_files(good))
     if free >= needed:
         return ""
     return (
-        f"a kernel takes {_mebibytes(needed)} MiB, {free // MEBIBYTE} MiB are free, and it alone "
+        f"a kernel takes {_to_mib_rounded_up(needed)} MiB, {free // MEBIBYTE} MiB are free, and "
+        "it alone "
         f"holds {freed // MEBIBYTE} MiB"
     )
 
 
-def own_size(host: Host) -> int:
+def vault_exclusive_bytes(host: Host) -> int:
     """Return the bytes that only the vault uses, without files that packages have, too."""
-    roots = (boot_sets(host), KEPT_FIRMWARE)
-    return _own_size(status for root in roots for status in _statuses(host.path(root)))
+    roots = (kept_boot_sets_dir(host), KEPT_FIRMWARE)
+    return _exclusive_bytes(
+        status for root in roots for status in _stat_all_files(host.path(root))
+    )
 
 
-def _own_size(statuses: Iterable[os.stat_result]) -> int:
+def _exclusive_bytes(statuses: Iterable[os.stat_result]) -> int:
     """Return the bytes on disk of files that have no hard link outside of `statuses`."""
     links: dict[tuple[int, int], int] = {}
     total = 0
@@ -93,11 +98,11 @@ def _own_size(statuses: Iterable[os.stat_result]) -> int:
     return total
 
 
-def _statuses(root: Path) -> Iterator[os.stat_result]:
+def _stat_all_files(root: Path) -> Iterator[os.stat_result]:
     for folder, _, names in os.walk(root):
         for name in names:
             yield os.lstat(f"{folder}/{name}")
 
 
-def _mebibytes(count: int) -> int:
+def _to_mib_rounded_up(count: int) -> int:
     return -(-count // MEBIBYTE)

@@ -13,11 +13,11 @@ from typing import Final
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import VaultError
 from trialboot.core.facts import Unknown
-from trialboot.core.formats.newc import archive
+from trialboot.core.formats.newc import build_archive
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as, write_durably
+from trialboot.host.files import reraise_oserror_as, write_durably
 from trialboot.host.hashes import file_sha256
-from trialboot.host.trees import paths_of
+from trialboot.host.trees import list_tree_files
 from trialboot.writers.vault import manifest
 from trialboot.writers.vault.layout import initrd_names
 from trialboot.writers.vault.parts import SECOND, boot_folder, read_manifest
@@ -31,20 +31,20 @@ _PLAIN: Final = b"070701"
 _ALIGNMENT: Final = 4
 
 
-def write_second(host: Host, boot: Path) -> str:
+def write_second_initrd(host: Host, boot: Path) -> str:
     """Write the second initrd to a folder; return its SHA-256."""
     folder = host.path(INITRAMFS)
     files = {
         name: ((folder / name).stat().st_mode & 0o777, (folder / name).read_bytes())
-        for name in paths_of(folder)
+        for name in list_tree_files(folder)
     }
     first, second = _DRACUT_HOOKS
     hooks = {name: file for name, file in files.items() if name.startswith(first)}
     files |= {f"{second}{name.removeprefix(first)}": file for name, file in hooks.items()}
-    return _write(boot, archive(files))
+    return _write_compressed(boot, build_archive(files))
 
 
-def is_misplaced(host: Host, fingerprint: Fingerprint) -> bool:
+def is_second_initrd_misaligned(host: Host, fingerprint: Fingerprint) -> bool:
     """Return whether systemd-boot puts a kept second initrd where the kernel does not find it."""
     kept = read_manifest(host, fingerprint)
     if isinstance(kept, Unknown) or not kept.second:
@@ -55,20 +55,20 @@ def is_misplaced(host: Host, fingerprint: Fingerprint) -> bool:
         return before % _ALIGNMENT != 0 and file.read(len(_PLAIN)) == _PLAIN
 
 
-def compress_misplaced(host: Host, fingerprint: Fingerprint) -> None:
-    """Compress a kept second initrd that `is_misplaced`. Raises `VaultError`.
+def compress_if_misaligned(host: Host, fingerprint: Fingerprint) -> None:
+    """Compress a kept second initrd that `is_second_initrd_misaligned`. Raises `VaultError`.
 
     After a power cut between the two writes, the boot set counts as damaged and is kept again.
     """
-    with errors_as(VaultError):
+    with reraise_oserror_as(VaultError):
         kept = read_manifest(host, fingerprint)
-        if isinstance(kept, Unknown) or not is_misplaced(host, fingerprint):
+        if isinstance(kept, Unknown) or not is_second_initrd_misaligned(host, fingerprint):
             return
         folder = boot_folder(host, fingerprint)
-        sha256 = _write(folder, (folder / SECOND).read_bytes())
+        sha256 = _write_compressed(folder, (folder / SECOND).read_bytes())
         manifest.write(folder, replace(kept, second=sha256), host.now())
 
 
-def _write(folder: Path, plain: bytes) -> str:
+def _write_compressed(folder: Path, plain: bytes) -> str:
     write_durably(folder / SECOND, gzip.compress(plain, mtime=0))
     return file_sha256(folder / SECOND)

@@ -19,7 +19,7 @@ def keys(tmp_path_factory: pytest.TempPathFactory) -> PKI:
 
 
 @pytest.mark.parametrize("days", [1, 365 * 40])
-def test_a_certificate_tells_its_node_and_its_end(keys: PKI, days: int) -> None:
+def test_common_name_and_expiry_are_parsed(keys: PKI, days: int) -> None:
     """From 2050 on, the time has another form."""
     keys.issue_node("node-a", days=days)
     found = parse_certificate(b"".join(part.read_bytes() for part in keys.client))
@@ -27,12 +27,12 @@ def test_a_certificate_tells_its_node_and_its_end(keys: PKI, days: int) -> None:
     assert abs(found.until - time.time() - days * DAY) < 600
 
 
-def test_a_subject_may_have_no_common_name(keys: PKI) -> None:
+def test_subject_without_common_name_gives_empty_name(keys: PKI) -> None:
     keys.issue("group", "/O=system:nodes")
     assert parse_certificate(keys.pair("group")[0].read_bytes()).common_name == ""
 
 
-def test_the_end_is_the_one_that_openssl_tells(keys: PKI) -> None:
+def test_parsed_expiry_matches_openssl_enddate(keys: PKI) -> None:
     told = subprocess.run(
         ["openssl", "x509", "-in", keys.ca, "-noout", "-enddate"],
         check=True,
@@ -43,7 +43,7 @@ def test_the_end_is_the_one_that_openssl_tells(keys: PKI) -> None:
     assert time.strftime("notAfter=%b %e %H:%M:%S %Y GMT\n", time.gmtime(until)) == told
 
 
-def test_what_is_damaged_is_an_error(keys: PKI) -> None:
+def test_truncated_certificate_raises_value_error(keys: PKI) -> None:
     with pytest.raises(ValueError, match="no certificate"):
         parse_certificate(b"-----BEGIN CERTIFICATE-----\nMIIB")
     whole = base64.b64decode("".join(keys.ca.read_text().splitlines()[1:-1]))

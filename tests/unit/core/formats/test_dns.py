@@ -2,17 +2,17 @@
 
 import pytest
 
-from trialboot.core.formats.dns import response_error, reverse_query
+from trialboot.core.formats.dns import build_ptr_query, response_error
 
 
-def test_the_query_asks_for_the_name_of_an_address() -> None:
+def test_ipv4_reverse_query_is_encoded_as_ptr_question() -> None:
     header = bytes.fromhex("1234 0100 0001 0000 0000 0000")
     question = b"\x0210\x010\x0296\x0210\x07in-addr\x04arpa\x00" + bytes.fromhex("000c 0001")
-    assert reverse_query("10.96.0.10", 0x1234) == header + question
+    assert build_ptr_query("10.96.0.10", 0x1234) == header + question
 
 
-def test_an_ipv6_address_is_asked_nibble_by_nibble() -> None:
-    name = reverse_query("fd00::a", 1)[12:-4]
+def test_ipv6_reverse_query_uses_nibble_format() -> None:
+    name = build_ptr_query("fd00::a", 1)[12:-4]
     assert name == b"\x01a" + b"\x010" * 29 + b"\x01d\x01f\x03ip6\x04arpa\x00"
 
 
@@ -29,5 +29,7 @@ def test_an_ipv6_address_is_asked_nibble_by_nibble() -> None:
         pytest.param("1234 8580", None, id="cut short"),
     ],
 )
-def test_only_our_response_with_a_record_counts(packet: str, error: str | None) -> None:
+def test_only_matching_response_with_answer_record_is_success(
+    packet: str, error: str | None
+) -> None:
     assert response_error(bytes.fromhex(packet), 0x1234) == error

@@ -40,7 +40,7 @@ def row(number: int, field: int) -> int:
     return int(table) + 64 * number + (0, 4, 8, 16, 24, 32)[field]
 
 
-def test_wanted_sections_are_given_and_no_others() -> None:
+def test_only_requested_sections_are_returned() -> None:
     assert sections(FILE, ".modinfo", ".note", ".bss") == {
         ".modinfo": b"license=GPL\0",
         ".note": b"n",
@@ -48,7 +48,7 @@ def test_wanted_sections_are_given_and_no_others() -> None:
     assert sections(FILE) == {}
 
 
-def test_only_the_wanted_pieces_are_read() -> None:
+def test_only_headers_and_requested_sections_are_read() -> None:
     asked: list[tuple[int, int]] = []
 
     def piece(length: int, offset: int) -> bytes:
@@ -64,12 +64,12 @@ def test_only_the_wanted_pieces_are_read() -> None:
     ]
 
 
-def test_of_two_sections_of_one_name_the_first_counts() -> None:
+def test_first_section_wins_when_names_are_duplicated() -> None:
     raw = elf64({".modinfo": b"first", ".modinfx": b"second"}).replace(b".modinfx", b".modinfo")
     assert sections(raw, ".modinfo") == {".modinfo": b"first"}
 
 
-def test_a_section_without_bytes_in_the_file_is_not_there() -> None:
+def test_nobits_section_is_omitted() -> None:
     assert sections(changed(row(2, 1), "<I", 8), ".modinfo") == {}
 
 
@@ -92,7 +92,7 @@ def test_a_section_without_bytes_in_the_file_is_not_there() -> None:
         (changed(row(2, 4), "<Q", (1 << 64) - 1), "it is cut short: .modinfo is not whole"),
     ],
 )  # fmt: skip
-def test_a_file_that_is_not_understood_is_unknown(raw: bytes, why: str) -> None:
+def test_malformed_file_gives_unknown_with_reason(raw: bytes, why: str) -> None:
     assert sections(raw, ".modinfo") == Unknown(why)
 
 
@@ -103,7 +103,7 @@ def test_a_file_that_shrinks_while_it_is_read_is_unknown() -> None:
     assert elf.read_sections(piece, len(FILE), (".modinfo",)) == Unknown(NO_TABLE)
 
 
-def test_no_section_is_so_large_that_reading_it_costs_memory() -> None:
+def test_oversized_section_is_rejected_without_being_read() -> None:
     asked: list[int] = []
 
     def piece(length: int, offset: int) -> bytes:
@@ -123,11 +123,11 @@ def test_modinfo_keeps_the_values_of_each_key_in_their_order() -> None:
     }
 
 
-def test_parameters_are_named_once_with_or_without_a_text() -> None:
+def test_module_parameters_are_listed_once_with_or_without_description() -> None:
     modinfo = b"parm=b:text: more\0parmtype=b:int\0parmtype=a:bool\0"  # codespell:ignore parm
     words = elf.parse_modinfo(modinfo)
-    assert elf.parse_parameters(words) == ("a", "b")
-    assert elf.parse_parameters({}) == ()
+    assert elf.parse_module_parameters(words) == ("a", "b")
+    assert elf.parse_module_parameters({}) == ()
 
 
 @pytest.mark.parametrize(
@@ -146,14 +146,14 @@ def test_a_build_id_is_found_among_the_notes(notes: bytes, answer: str) -> None:
 
 
 @pytest.mark.parametrize("kept", [1, 11, 12, 15, 16, 35])
-def test_a_note_that_is_cut_short_is_unknown(kept: int) -> None:
+def test_truncated_note_gives_unknown_build_id(kept: int) -> None:
     assert elf.parse_build_id(note(b"i" * 20)[:kept]) == Unknown("its notes are cut short")
 
 
-def test_what_a_program_needs_is_named_in_its_dynamic_section() -> None:
+def test_needed_libraries_are_parsed_from_dynamic_section() -> None:
     strings = b"\0libc.so.6\0libelf.so.1\0"
     entries = ((1, 1), (5, 0), (1, 11), (0, 0))
     dynamic = b"".join(struct.pack("<QQ", *entry) for entry in entries)
-    assert elf.parse_needed(dynamic, strings) == ("libc.so.6", "libelf.so.1")
-    assert elf.parse_needed(dynamic[:20], strings) == ("libc.so.6",)
-    assert elf.parse_needed(b"", b"") == ()
+    assert elf.parse_needed_libraries(dynamic, strings) == ("libc.so.6", "libelf.so.1")
+    assert elf.parse_needed_libraries(dynamic[:20], strings) == ("libc.so.6",)
+    assert elf.parse_needed_libraries(b"", b"") == ()

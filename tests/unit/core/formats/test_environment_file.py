@@ -26,5 +26,5 @@ from trialboot.core.formats.environment_file import parse_environment_file
         ("A=b\nA=c", {"A": "c"}),
     ],
 )
-def test_variables_are_read(text: str, found: dict[str, str]) -> None:
+def test_variables_are_parsed_with_systemd_quoting_rules(text: str, found: dict[str, str]) -> None:
     assert parse_environment_file(text) == found

@@ -6,9 +6,9 @@ from tests.fakes.kernel_images import gzip_image, kernel_image, plain_image, zbo
 from tests.unit.boot_hosts import image_parts
 from trialboot.core.facts import Unknown
 from trialboot.core.formats.kernel_image import (
-    Packed,
-    banner_in,
-    find_packed,
+    CompressedKernel,
+    find_compressed_kernel,
+    find_version_banner,
     is_plain_image,
     kernel_offset,
     parse_x86_banner,
@@ -18,12 +18,12 @@ RELEASE = "6.12.117+deb13-arm64"
 
 
 @pytest.mark.parametrize("release", ["6.1.0-56-amd64", "6.8.0-31-generic"])
-def test_an_image_of_x86_says_where_its_banner_is(release: str) -> None:
+def test_version_banner_is_parsed_from_x86_image(release: str) -> None:
     found = parse_x86_banner(kernel_image(release))
     assert found == f"{release} (debian-kernel@lists.debian.org) #1 SMP"
 
 
-def test_a_banner_without_an_end_is_cut() -> None:
+def test_unterminated_banner_is_truncated() -> None:
     image = bytearray(kernel_image("6.1"))
     image[0x400:0x600] = b"6.1 " + b"x" * 0x1FC
     image[0x600:0x700] = b"x" * 0x100
@@ -41,25 +41,27 @@ def test_a_banner_without_an_end_is_cut() -> None:
         (kernel_image("../6.1"), "the kernel image has no version banner"),
     ],
 )
-def test_an_image_that_says_nothing_is_unknown(image: bytes, why: str) -> None:
+def test_image_without_valid_banner_gives_unknown(image: bytes, why: str) -> None:
     assert parse_x86_banner(image) == Unknown(why)
 
 
-def test_a_plain_image_is_searched_for_the_banner_that_has_the_build() -> None:
+def test_banner_with_build_number_is_found_in_uncompressed_image() -> None:
     image = plain_image(RELEASE, "#1 SMP Debian 6.12.117-1")
     assert is_plain_image(image)
-    assert find_packed(image) is None
-    found = banner_in(image)
+    assert find_compressed_kernel(image) is None
+    found = find_version_banner(image)
     assert found.startswith(f"{RELEASE} (debian-kernel@")
     assert found.endswith(") #1 SMP Debian 6.12.117-1")
 
 
 @pytest.mark.parametrize("release", ["../6.1", "6" * 65, ""])
-def test_what_can_be_no_folder_is_no_release(release: str) -> None:
-    assert banner_in(plain_image(release)) == Unknown("the kernel image has no version banner")
+def test_release_that_is_invalid_as_directory_name_is_rejected(release: str) -> None:
+    assert find_version_banner(plain_image(release)) == Unknown(
+        "the kernel image has no version banner"
+    )
 
 
-def test_a_kernel_is_found_in_a_stub_that_brings_no_initrd_or_arguments() -> None:
+def test_kernel_is_located_only_in_efi_stub_without_initrd_or_cmdline() -> None:
     assert kernel_offset(image_parts(osrel=b"ID=ubuntu", linux=b"kernel")) == 1536
     assert kernel_offset(image_parts(linux=b"kernel", initrd=b"own")) == 0
     assert kernel_offset(image_parts(linux=b"kernel", cmdline=b"own")) == 0
@@ -67,8 +69,10 @@ def test_a_kernel_is_found_in_a_stub_that_brings_no_initrd_or_arguments() -> Non
     assert kernel_offset(gzip_image(RELEASE)) == 0
 
 
-def test_a_packed_kernel_is_found() -> None:
-    assert find_packed(gzip_image(RELEASE)) == Packed("gzip", 0, None)
-    assert find_packed(zboot_image(b"packed", "zstd22")) == Packed("zstd22", 0x200, 6)
-    assert find_packed(kernel_image(RELEASE)) is None
+def test_compressed_kernel_is_located_in_gzip_and_zboot_images() -> None:
+    assert find_compressed_kernel(gzip_image(RELEASE)) == CompressedKernel("gzip", 0, None)
+    assert find_compressed_kernel(zboot_image(b"packed", "zstd22")) == CompressedKernel(
+        "zstd22", 0x200, 6
+    )
+    assert find_compressed_kernel(kernel_image(RELEASE)) is None
     assert not is_plain_image(kernel_image(RELEASE))

@@ -2,22 +2,28 @@
 
 import pytest
 
-from trialboot.core.formats.newc import HEADER, Member, archive, member_at, name_of
+from trialboot.core.formats.newc import (
+    HEADER,
+    CpioMember,
+    build_archive,
+    decode_member_name,
+    parse_member_header,
+)
 
 
 def members(raw: bytes) -> list[tuple[str, bytes]]:
     found, at = [], 0
-    while isinstance(member := member_at(raw[at : at + HEADER], at), Member):
-        name = name_of(raw[member.name_at : member.name_at + member.name_size])
+    while isinstance(member := parse_member_header(raw[at : at + HEADER], at), CpioMember):
+        name = decode_member_name(raw[member.name_at : member.name_at + member.name_size])
         found.append((name, raw[member.content_at : member.content_at + member.size]))
-        at = member.next_at
+        at = member.next_offset
     return found
 
 
-def test_folders_that_the_initrd_before_it_has_as_links_are_not_packed() -> None:
+def test_archive_omits_directories_that_are_symlinks_in_base_initrd() -> None:
     hooks = ("usr/lib/dracut/hooks/a.sh", "var/lib/dracut/hooks/a.sh")
     files = {**dict.fromkeys(hooks, (0o755, b"x")), "scripts/b": (0o755, b"y")}
-    assert members(archive(files)) == [
+    assert members(build_archive(files)) == [
         ("scripts", b""),
         ("scripts/b", b"y"),
         *((hook, b"x") for hook in hooks),
@@ -33,16 +39,16 @@ def header(
 
 
 def test_offsets_count_from_the_start_of_the_initrd() -> None:
-    assert member_at(header(magic=b"070702"), 512) == Member(
+    assert parse_member_header(header(magic=b"070702"), 512) == CpioMember(
         name_at=622, name_size=2, content_at=624, size=1
     )
     for shortest_and_longest in (b"00000001", b"00001000"):
-        assert isinstance(member_at(header(name=shortest_and_longest), 0), Member)
+        assert isinstance(parse_member_header(header(name=shortest_and_longest), 0), CpioMember)
 
 
 @pytest.mark.parametrize("raw", [b"", b"\0" * HEADER, b"\x28\xb5\x2f\xfd" * 40, b"07070"])
-def test_what_has_no_magic_is_no_archive(raw: bytes) -> None:
-    assert member_at(raw, 0) is None
+def test_data_without_cpio_magic_yields_no_member(raw: bytes) -> None:
+    assert parse_member_header(raw, 0) is None
 
 
 @pytest.mark.parametrize(
@@ -56,5 +62,5 @@ def test_what_has_no_magic_is_no_archive(raw: bytes) -> None:
         header(name=b"ffffffff"),
     ],
 )
-def test_a_damaged_header_is_told_with_its_place(raw: bytes) -> None:
-    assert "byte 512" in member_at(raw, 512).why
+def test_damaged_header_is_reported_with_byte_offset(raw: bytes) -> None:
+    assert "byte 512" in parse_member_header(raw, 512).why

@@ -1,6 +1,6 @@
 import pytest
 
-from trialboot.core.formats.quotes import unquoted
+from trialboot.core.formats.quotes import strip_quotes
 
 
 @pytest.mark.parametrize(
@@ -15,5 +15,5 @@ from trialboot.core.formats.quotes import unquoted
         ("", ""),
     ],
 )
-def test_only_a_pair_of_quotes_around_a_value_is_taken_off(value, plain):
-    assert unquoted(value) == plain
+def test_only_matching_outer_quotes_are_stripped(value, plain):
+    assert strip_quotes(value) == plain

@@ -22,7 +22,7 @@ from trialboot.core.formats.rpm_header import parse_header
 INT32 = 4
 
 
-def test_a_package_says_who_it_is() -> None:
+def test_name_version_and_architecture_are_parsed() -> None:
     assert parse_header(header(*KERNEL)) == Package(
         name="kernel-core", version="6.12.0-55.el10", architecture="x86_64"
     )
@@ -31,18 +31,18 @@ def test_a_package_says_who_it_is() -> None:
 @pytest.mark.parametrize(
     ("epoch", "version"), [(0, "6.12.0-55.el10"), (2, "2:6.12.0-55.el10"), (2**32 - 1, None)]
 )
-def test_an_epoch_is_told_where_it_counts(epoch: int, version: str | None) -> None:
+def test_version_includes_epoch_only_if_nonzero(epoch: int, version: str | None) -> None:
     found = parse_header(with_entry((EPOCH, INT32, 1, struct.pack(">I", epoch))))
     assert found.version == (version or "4294967295:6.12.0-55.el10")
 
 
-def test_what_has_no_architecture_is_still_named() -> None:
+def test_header_without_architecture_is_accepted() -> None:
     key = parse_header(header(*(entry for entry in KERNEL if entry[0] != ARCHITECTURE)))
     assert key.architecture == ""
 
 
 @pytest.mark.parametrize("tag", [NAME, VERSION, RELEASE])
-def test_a_package_without_name_version_or_release_is_none(tag: int) -> None:
+def test_header_without_name_version_or_release_gives_unknown(tag: int) -> None:
     without = header(*(entry for entry in KERNEL if entry[0] != tag))
     assert parse_header(without) == Unknown("an rpm header has no name, version or release")
     assert parse_header(with_entry((tag, STRING, 1, b"\0"))) == Unknown(
@@ -61,7 +61,7 @@ def test_a_package_without_name_version_or_release_is_none(tag: int) -> None:
         (EPOCH, INT32, 1, b"\0\0"),
     ],
 )
-def test_an_entry_that_is_not_what_rpm_writes_is_unknown(entry: Entry) -> None:
+def test_malformed_tag_entry_gives_unknown(entry: Entry) -> None:
     tag = entry[0]
     assert parse_header(with_entry(entry)) == Unknown(f"an rpm header's tag {tag} cannot be read")
 
@@ -77,10 +77,10 @@ def test_an_entry_that_is_not_what_rpm_writes_is_unknown(entry: Entry) -> None:
         header(*KERNEL, count=1 << 16) + b"\0" * (1 << 21),
     ],
 )
-def test_what_is_no_whole_header_is_unknown(raw: bytes) -> None:
+def test_truncated_or_oversized_header_gives_unknown(raw: bytes) -> None:
     assert isinstance(parse_header(raw), Unknown)
 
 
-def test_bytes_that_are_no_text_are_marked() -> None:
+def test_invalid_utf8_becomes_replacement_character() -> None:
     found = parse_header(with_entry((NAME, STRING, 1, b"caf\xe9\0")))
     assert found.name == "caf\N{REPLACEMENT CHARACTER}"

@@ -8,7 +8,7 @@ from trialboot.core.formats.sbat import (
     parse_automatic_level,
     parse_generations,
     parse_version,
-    revoked_by,
+    why_revoked,
 )
 
 GRUB = sbat("grub,4,2.06", "grub.debian,4,2.06-3~deb11u6", "grub.peimage,2,2.06-3").decode()
@@ -18,42 +18,42 @@ OLD, NEW = (
 )
 
 
-def test_a_program_tells_its_generations_and_its_version() -> None:
+def test_generations_and_version_are_parsed() -> None:
     assert parse_generations(GRUB) == (("grub", 4), ("grub.debian", 4), ("grub.peimage", 2))
     assert parse_version(GRUB) == "2.06-3~deb11u6"
 
 
-def test_the_project_names_the_version_where_no_distribution_does() -> None:
+def test_upstream_version_is_used_without_distribution_entry() -> None:
     assert parse_version(sbat("grub,4,2.06").decode()) == "2.06"
 
 
 @pytest.mark.parametrize(
     "text", ["", "sbat,1,x,sbat,1,u\n", "grub\n", "grub,x\n,1\n", "\0grub,4", "\x1b,4"]
 )
-def test_what_tells_nothing_has_neither(text: str) -> None:
+def test_empty_or_malformed_sbat_gives_no_generations_or_version(text: str) -> None:
     assert (parse_generations(text), parse_version(text)) == ((), "")
 
 
-def test_a_version_that_no_screen_can_show_is_none() -> None:
+def test_version_with_control_characters_is_discarded() -> None:
     assert parse_version("grub,4,x,grub,2\x1b[2J,u\n") == ""
 
 
-def test_a_level_refuses_what_is_older() -> None:
+def test_sbat_level_revokes_only_older_generations() -> None:
     generations = parse_generations(GRUB)
-    assert revoked_by(OLD, generations) == ""
-    assert revoked_by(NEW, generations) == "grub 4, not 5"
-    assert revoked_by("", generations) == ""
+    assert why_revoked(OLD, generations) == ""
+    assert why_revoked(NEW, generations) == "grub 4, not 5"
+    assert why_revoked("", generations) == ""
 
 
-def test_shim_tells_the_level_that_it_sets_by_itself() -> None:
+def test_automatic_level_is_parsed_from_shim_section() -> None:
     assert parse_automatic_level(sbat_level(NEW)) == NEW
 
 
 @pytest.mark.parametrize("section", [b"", b"\1" + sbat_level(NEW)[1:], sbat_level("no level")])
-def test_what_is_no_level_is_none(section: bytes) -> None:
+def test_malformed_level_section_gives_empty_level(section: bytes) -> None:
     assert parse_automatic_level(section) == ""
 
 
-def test_the_newer_level_counts() -> None:
+def test_newer_of_two_sbat_levels_is_chosen() -> None:
     assert newer_level(OLD, NEW) == newer_level(NEW, OLD) == newer_level("", NEW) == NEW
     assert newer_level(OLD, "") == OLD

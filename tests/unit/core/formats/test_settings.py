@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from trialboot.core.formats.settings import fill, flat, read_settings
+from trialboot.core.formats.settings import build_settings, flatten_settings, read_settings
 from trialboot.core.formats.toml_file import parse_document
 from trialboot.core.language import Word
 
@@ -42,12 +42,12 @@ def told(text):
     return [(each.line, each.why) for each in mistakes]
 
 
-def test_each_key_is_read_and_the_others_have_their_defaults():
+def test_given_keys_are_read_and_missing_keys_get_defaults():
     values, mistakes = read_settings(House, parse_document(WHOLE.encode()))
     house = House(2.0, "here", Door(Colour.LIGHT_BLUE, open=True, names=("a", "b")))
-    assert (fill(House, values), mistakes) == (house, [])
-    assert dict(flat(house)) == values
-    assert fill(House, {"door.open": True}) == House(door=Door(open=True))
+    assert (build_settings(House, values), mistakes) == (house, [])
+    assert dict(flatten_settings(house)) == values
+    assert build_settings(House, {"door.open": True}) == House(door=Door(open=True))
 
 
 @pytest.mark.parametrize(
@@ -77,16 +77,16 @@ def test_each_key_is_read_and_the_others_have_their_defaults():
         (f"label = {[1] * 90}", f"label must be text in quotes, not {str([1] * 90)[:80]}..."),
     ],
 )
-def test_a_mistake_has_its_line_and_the_right_form(text, why):
+def test_invalid_setting_is_reported_with_line_and_correction(text, why):
     assert told(f"\n{text}") == [(2, why)]
 
 
 @pytest.mark.parametrize("seconds", [0, 31536000])
-def test_the_shortest_and_the_longest_time_are_taken(seconds):
+def test_minimum_and_maximum_durations_are_accepted(seconds):
     assert told(f"seconds = {seconds}") == []
 
 
-def test_all_mistakes_are_told():
+def test_all_invalid_settings_are_reported():
     assert [line for line, _ in told("a = 1\nseconds = []\n[door]\nopen = 3\nb = 1")] == [
         1,
         2,

@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from trialboot.core.formats.shebang import against_start
+from trialboot.core.formats.shebang import why_not_executable
 
 MARK = b"\xef\xbb\xbf"
 WINDOWS = "has Windows line endings"
@@ -24,14 +24,14 @@ WINDOWS = "has Windows line endings"
         ("#!/bin/sh\n".encode("utf-16"), "it is in UTF-16: save it as UTF-8"),
     ],
 )
-def test_what_windows_saves_is_named(head, why):
-    assert against_start(head).startswith(why)
-    assert bool(against_start(head)) == bool(why)
+def test_crlf_bom_and_utf16_are_diagnosed(head, why):
+    assert why_not_executable(head).startswith(why)
+    assert bool(why_not_executable(head)) == bool(why)
 
 
-def test_the_advice_makes_it_a_script(tmp_path):
+def test_suggested_command_removes_bom_and_crlf(tmp_path):
     script = tmp_path / "10-a"
     script.write_bytes(MARK + b"#!/bin/sh\r\necho fine\r\n")
-    advice = against_start(script.read_bytes()).partition(": ")[2].removesuffix(" repairs it")
+    advice = why_not_executable(script.read_bytes()).partition(": ")[2].removesuffix(" repairs it")
     subprocess.run(["/bin/sh", "-c", f"{advice} {script}"], check=True)
     assert script.read_bytes() == b"#!/bin/sh\necho fine\n"

@@ -26,9 +26,11 @@ from trialboot.core.formats.toml_file import parse_document
         ("mode =", None),
     ],
 )
-def test_the_toml_that_a_line_means(row, right):
+def test_valid_toml_is_suggested_for_mistyped_line(row, right):
     meant = (
-        form for form in suggestions.rows_meant(row) if not parse_document(form.encode()).mistakes
+        form
+        for form in suggestions.suggest_lines(row)
+        if not parse_document(form.encode()).mistakes
     )
     assert next(meant, None) == right
 
@@ -43,7 +45,7 @@ def test_the_toml_that_a_line_means(row, right):
         ("colour", None),
     ],
 )
-def test_the_known_word_that_is_nearest(word, found):
+def test_nearest_known_key_is_suggested_for_typo(word, found):
     assert suggestions.nearest(word, ["mode", "settle_seconds", "verify"]) == found
 
 
@@ -51,7 +53,7 @@ def test_the_known_word_that_is_nearest(word, found):
     ("word", "found"),
     [("ARMED", "armed"), ("armed.", "armed"), ("unarmed", None), ("disarmed", None), (1, None)],
 )
-def test_the_opposite_is_never_proposed(word, found):
+def test_value_with_opposite_meaning_is_never_suggested(word, found):
     assert suggestions.nearest_value(word, ["observe", "armed"]) == found
 
 
@@ -60,11 +62,11 @@ def test_the_opposite_is_never_proposed(word, found):
     [("30", 30), ("2.5 s", 2.5), ("5min", 300), ("1 Hour", 3600), ("2,5", None), ("3 days", None),
      ([], None)],
 )  # fmt: skip
-def test_seconds_with_quotes_or_a_unit(value, meant):
+def test_duration_with_quotes_or_unit_is_converted_to_seconds(value, meant):
     assert suggestions.seconds(value) == meant
 
 
-def test_truth_text_and_names():
+def test_mistyped_values_are_converted_to_bool_string_or_list():
     assert [suggestions.truth(each) for each in ("Yes", 1, "off", "perhaps", [])] == [
         True, True, False, None, None,
     ]  # fmt: skip
@@ -72,10 +74,10 @@ def test_truth_text_and_names():
     assert [suggestions.names(each) for each in ("a, b", 1)] == [["a", "b"], None]
 
 
-def test_a_value_is_written_as_in_toml():
+def test_value_is_formatted_as_toml():
     assert suggestions.as_toml(("a\n", True, 1.5, [2])) == r'["a\n", true, 1.5, [2]]'
     assert suggestions.as_toml(1 << 20000).startswith("0x1000")
 
 
-def test_a_very_long_line_is_no_slip() -> None:
-    assert [*suggestions.rows_meant(f"mode: {'a' * 200}")] == []
+def test_very_long_line_gets_no_suggestion() -> None:
+    assert [*suggestions.suggest_lines(f"mode: {'a' * 200}")] == []

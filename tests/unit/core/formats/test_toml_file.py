@@ -58,7 +58,7 @@ def wrong(text):
         b'a = "x" # caf\xe9\nb = 1',
     ],
 )
-def test_a_file_says_the_same_however_it_was_saved(raw):
+def test_bom_line_endings_and_tabs_do_not_affect_parsing(raw):
     document = toml_file.parse_document(raw)
     assert (document.table, document.mistakes) == ({"a": "x", "b": 1}, ())
 
@@ -66,11 +66,11 @@ def test_a_file_says_the_same_however_it_was_saved(raw):
 @pytest.mark.parametrize(
     "raw", [b"# caf\xe9\r\nb = 1\r\n", MARK + b"a = 1\n", b"a = 1\n", b"", b"a\n\xff\n"]
 )
-def test_a_text_is_encoded_as_its_file_was(raw):
+def test_decode_and_encode_preserve_original_bytes(raw):
     assert toml_file.encode(toml_file.decode(raw), raw) == raw
 
 
-def test_the_line_of_each_key_and_item_is_known():
+def test_line_number_is_found_for_each_key_and_list_item():
     document = toml_file.parse_document(SPREAD.encode())
     assert document.mistakes == ()
     lines = {
@@ -91,12 +91,12 @@ def test_the_line_of_each_key_and_item_is_known():
 
 
 @pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-16-be"])
-def test_utf_16_is_told(encoding):
+def test_utf16_file_is_reported_as_error(encoding):
     told = [(1, "this file is in UTF-16, or damaged: save it as UTF-8")]
     assert wrong('mode = "armed"'.encode(encoding)) == told
 
 
-def test_a_file_that_nobody_has_written_by_hand_is_refused_at_once():
+def test_file_over_128_kib_is_rejected():
     row = b"a = b\n"
     assert wrong(row * 30_000) == [
         (1, "this file has more than 128 KiB: too large for a configuration")
@@ -104,7 +104,7 @@ def test_a_file_that_nobody_has_written_by_hand_is_refused_at_once():
     assert wrong(b"# comment\n" * 13_000) == []
 
 
-def test_a_value_in_another_code_page_is_told_and_a_comment_is_not():
+def test_invalid_utf8_is_reported_in_values_but_not_in_comments():
     told = "a value is misread: this is not in UTF-8; save the file as UTF-8"
     assert wrong(b'a = 1 # \xe9\nb = "\xe9"\n') == [(2, told)]
     broken = "Invalid value: this is not in UTF-8; save the file as UTF-8"
@@ -128,13 +128,13 @@ def test_a_value_in_another_code_page_is_told_and_a_comment_is_not():
         ("]\n", (1, "Invalid statement")),
     ],
 )
-def test_what_is_no_toml_is_told_with_its_line_and_the_right_form(text, told):
+def test_syntax_error_is_reported_with_line_and_correction(text, told):
     (found,) = wrong(text)
     assert found[0] == told[0]
     assert found[1].startswith(told[1])
 
 
-def test_what_follows_a_mistake_is_read():
+def test_parsing_continues_after_syntax_error():
     text = "a: 1\nthis is prose\n[b\nc = 2\n[b]\nc = 3\n[d]\ne = 4\n"
     document = toml_file.parse_document(text.encode())
     assert document.table == {"a": 1, "b": {"c": 2}, "d": {"e": 4}}
@@ -142,23 +142,25 @@ def test_what_follows_a_mistake_is_read():
     assert document.line_of(("d", "e")) == 8
 
 
-def test_the_search_for_mistakes_ends():
+def test_parsing_stops_after_20_errors():
     document = toml_file.parse_document(b"x\n" * 1000)
     assert (len(document.mistakes), document.table) == (20, {})
 
 
-def test_the_first_mistake_is_an_error_that_counts_the_others():
-    toml_file.refuse("/file", [])
+def test_config_error_shows_first_mistake_and_counts_the_rest():
+    toml_file.raise_first_mistake("/file", [])
     with pytest.raises(ConfigError, match=r"^/file:3: why$"):
-        toml_file.refuse("/file", [toml_file.Mistake(3, "why")])
+        toml_file.raise_first_mistake("/file", [toml_file.Mistake(3, "why")])
     with pytest.raises(
         ConfigError, match=r"^/file:3: why \(1 more: «trialboot config --check»\)$"
     ):
-        toml_file.refuse("/file", [toml_file.Mistake(3, "why"), toml_file.Mistake(4, "too")])
+        toml_file.raise_first_mistake(
+            "/file", [toml_file.Mistake(3, "why"), toml_file.Mistake(4, "too")]
+        )
 
 
 @given(st.binary() | st.text(alphabet="[]{}=\"'#\\\n a1.,").map(str.encode))
-def test_any_file_is_parsed_as_the_library_does_or_has_a_mistake(raw):
+def test_arbitrary_input_matches_tomllib_or_reports_error(raw):
     document = toml_file.parse_document(raw)
     if not document.mistakes:
         assert document.table == tomllib.loads(toml_file.decode(raw))

@@ -9,9 +9,14 @@ from tests.unit.core.trial.stalled_trial import GOOD, NEW, OTHER, TRIAL
 from tests.unit.features.fleet.rules.answers import GO, NO
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.gate.armed import armed_since, still_waits
+from trialboot.core.gate.armed import armed_since, is_awaiting_permission
 from trialboot.core.gate.board import Candidate, Claim, Membership, Waiting
-from trialboot.core.gate.turn import GoingDown, Move, Turn, take_turn
+from trialboot.core.gate.turn import (
+    OneShotAction,
+    ShutdownDecision,
+    ShutdownFacts,
+    decide_at_shutdown,
+)
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.actions import BootOnce, Tell
 from trialboot.core.trial.machine import step
@@ -19,7 +24,7 @@ from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.values import Decision, Hold
 from trialboot.core.words import Phase
 
-NOW = GoingDown(
+NOW = ShutdownFacts(
     armed=True,
     asks=True,
     waits=True,
@@ -36,39 +41,49 @@ TOLD = Tell(
 
 
 def test_with_permission_the_candidate_gets_its_one_shot():
-    taken = Turn(Move.TAKE, "this reboot tries 6.1-new: this node tries it first")
-    assert take_turn(NOW) == taken
-    assert take_turn(replace(NOW, once=OTHER.id)) == taken, "armed before there was a fleet"
-    assert take_turn(replace(NOW, asks=False)) == taken, "and now there is none any more"
-    assert take_turn(replace(NOW, decision=Decision(trial=TRIAL, todo=(TOLD,)))) == taken
+    taken = ShutdownDecision(
+        OneShotAction.TAKE, "this reboot tries 6.1-new: this node tries it first"
+    )
+    assert decide_at_shutdown(NOW) == taken
+    assert decide_at_shutdown(replace(NOW, once=OTHER.id)) == taken, (
+        "armed before there was a fleet"
+    )
+    assert decide_at_shutdown(replace(NOW, asks=False)) == taken, "and now there is none any more"
+    assert decide_at_shutdown(replace(NOW, decision=Decision(trial=TRIAL, todo=(TOLD,)))) == taken
 
 
-def test_a_boot_that_somebody_needs_is_no_trial() -> None:
+def test_trial_is_postponed_when_offline_update_needs_next_boot() -> None:
     """On any node, and also where it had permission."""
     words = f"{IDLE}an offline update needs this boot"
-    waits = Turn(Move.TAKE_BACK, words)
+    waits = ShutdownDecision(OneShotAction.TAKE_BACK, words)
     needed = replace(NOW, needed_by="an offline update")
-    assert take_turn(needed) == waits
+    assert decide_at_shutdown(needed) == waits
     alone = replace(needed, asks=False, waits=False, answer=None, once=OTHER.id)
     told = words.replace("this reboot boots", "the next boot is")
-    assert take_turn(alone) == Turn(Move.TAKE_BACK, told)
-    assert take_turn(replace(alone, once=None)) == Turn(Move.TAKE_BACK, told), "taken from us"
-    somebodys = take_turn(replace(alone, once=EntryId("theirs")))
-    assert somebodys.move is Move.STAY
+    assert decide_at_shutdown(alone) == ShutdownDecision(OneShotAction.TAKE_BACK, told)
+    assert decide_at_shutdown(replace(alone, once=None)) == ShutdownDecision(
+        OneShotAction.TAKE_BACK, told
+    ), "taken from us"
+    somebodys = decide_at_shutdown(replace(alone, once=EntryId("theirs")))
+    assert somebodys.move is OneShotAction.STAY
 
 
-def test_a_reboot_right_after_a_hold_is_no_trial() -> None:
+def test_hold_just_before_reboot_withdraws_one_shot() -> None:
     held = Decision(trial=replace(TRIAL, hold=Hold(at=NEVER, why="freeze")))
     now = replace(NOW, decision=held, asks=False, waits=False, answer=None, once=OTHER.id)
     words = f"{IDLE}the operator holds it".replace("this reboot boots", "the next boot is")
-    assert take_turn(now) == Turn(Move.TAKE_BACK, words)
-    assert take_turn(replace(now, once=None)) == Turn(Move.STAY), "it was booted already"
+    assert decide_at_shutdown(now) == ShutdownDecision(OneShotAction.TAKE_BACK, words)
+    assert decide_at_shutdown(replace(now, once=None)) == ShutdownDecision(OneShotAction.STAY), (
+        "it was booted already"
+    )
 
 
-def test_a_boot_that_the_trial_has_not_heard_of_may_be_the_candidates_own() -> None:
+def test_one_shot_is_untouched_if_boot_is_unrecorded_or_host_disarmed() -> None:
     alone = replace(NOW, asks=False, waits=False, once=None, needed_by="an offline update")
-    assert take_turn(replace(alone, learned=False)) == Turn(Move.STAY)
-    assert take_turn(replace(alone, armed=False)) == Turn(Move.STAY)
+    assert decide_at_shutdown(replace(alone, learned=False)) == ShutdownDecision(
+        OneShotAction.STAY
+    )
+    assert decide_at_shutdown(replace(alone, armed=False)) == ShutdownDecision(OneShotAction.STAY)
 
 
 @pytest.mark.parametrize(
@@ -92,32 +107,36 @@ def test_a_boot_that_the_trial_has_not_heard_of_may_be_the_candidates_own() -> N
         ),
     ],
 )
-def test_each_doubt_boots_the_known_good(change, why):
+def test_any_unmet_precondition_boots_known_good_with_reason(change, why):
     now = replace(NOW, **change)
-    assert take_turn(now) == Turn(Move.STAY, IDLE + why)
-    assert take_turn(replace(now, once=OTHER.id)) == Turn(Move.TAKE_BACK, IDLE + why)
+    assert decide_at_shutdown(now) == ShutdownDecision(OneShotAction.STAY, IDLE + why)
+    assert decide_at_shutdown(replace(now, once=OTHER.id)) == ShutdownDecision(
+        OneShotAction.TAKE_BACK, IDLE + why
+    )
 
 
-def test_without_an_answer_the_machine_may_be_switched_off():
+def test_candidate_waits_when_fleet_gave_no_answer():
     words = (
         "the next boot is the known-good 6.1-old, and 6.1-new waits: nobody has given permission"
     )
-    turn = take_turn(replace(NOW, answer=None))
-    assert turn == Turn(Move.STAY, f"{words} for it")
+    turn = decide_at_shutdown(replace(NOW, answer=None))
+    assert turn == ShutdownDecision(OneShotAction.STAY, f"{words} for it")
 
 
-def test_where_a_reset_may_boot_something_else_nothing_is_promised():
+def test_candidate_waits_when_loader_default_is_not_known_good():
     why = "the boot loader's default, «x», is not the known-good"
-    turn = take_turn(replace(NOW, against_default=why))
-    assert turn == Turn(Move.STAY, f"6.1-new waits: {why}")
+    turn = decide_at_shutdown(replace(NOW, against_default=why))
+    assert turn == ShutdownDecision(OneShotAction.STAY, f"6.1-new waits: {why}")
 
 
-def test_somebodys_one_shot_is_left_alone():
-    turn = take_turn(replace(NOW, once=EntryId("old")))
+def test_foreign_or_unreadable_one_shot_is_left_unchanged():
+    turn = decide_at_shutdown(replace(NOW, once=EntryId("old")))
     words = "the next boot is «old», as somebody has set it, and 6.1-new waits"
-    assert turn == Turn(Move.STAY, words)
-    unread = take_turn(replace(NOW, once=Unknown("grubenv: EIO")))
-    assert unread == Turn(Move.STAY, "what the next boot is cannot be read: grubenv: EIO")
+    assert turn == ShutdownDecision(OneShotAction.STAY, words)
+    unread = decide_at_shutdown(replace(NOW, once=Unknown("grubenv: EIO")))
+    assert unread == ShutdownDecision(
+        OneShotAction.STAY, "what the next boot is cannot be read: grubenv: EIO"
+    )
 
 
 @pytest.mark.parametrize(
@@ -130,8 +149,8 @@ def test_somebodys_one_shot_is_left_alone():
         {"decision": Decision(trial=replace(TRIAL, candidate=None))},
     ],
 )
-def test_where_nothing_waits_nothing_is_done_or_told(change):
-    assert take_turn(replace(NOW, **change)) == Turn(Move.STAY)
+def test_no_action_or_message_without_waiting_candidate(change):
+    assert decide_at_shutdown(replace(NOW, **change)) == ShutdownDecision(OneShotAction.STAY)
 
 
 # --- does it still wait? ------------------------------------------------------------------------
@@ -159,10 +178,10 @@ def claimed(fingerprint):
         (replace(WAITING, fingerprint=Fingerprint("x")), claimed(NEW.fingerprint), False),
     ],
 )
-def test_a_candidate_waits_until_a_reboot_with_permission_took_it(waiting, membership, waits):
-    assert still_waits(TRIAL, waiting, membership, asks=membership.seen) is waits
+def test_candidate_waits_until_claimed_by_permitted_reboot(waiting, membership, waits):
+    assert is_awaiting_permission(TRIAL, waiting, membership, asks=membership.seen) is waits
     on_trial = replace(TRIAL, phase=Phase.TRIAL)
-    assert not still_waits(on_trial, waiting, membership, asks=membership.seen)
+    assert not is_awaiting_permission(on_trial, waiting, membership, asks=membership.seen)
 
 
 # --- what it is, and since when -----------------------------------------------------------------
@@ -173,7 +192,7 @@ def seen(trial, at, name):
     return step(trial, event, trials.ARMED).trial
 
 
-def test_a_candidate_is_armed_since_the_law_says_so():
+def test_armed_since_is_time_when_current_candidate_was_first_armed():
     assert armed_since(trials.STEADY) == ""
     first = seen(trials.STEADY, "1", "first")
     assert armed_since(first) == "1"

@@ -11,11 +11,11 @@ from trialboot.core.loaders.bls import (
     BootEntry,
     EntryFile,
     compare_versions,
-    in_order,
-    is_bad,
-    keys_of,
+    has_no_tries_left,
     parse_entry,
-    without_tries,
+    parse_key_values,
+    sort_entries,
+    strip_boot_counters,
 )
 
 FEDORA = """\
@@ -43,7 +43,7 @@ def entry(name, **keys):
     return found
 
 
-def test_the_example_of_the_specification_is_read():
+def test_example_entry_from_specification_is_parsed():
     folder = "/6a9857a393724b7a981ebb5b8495b9ea/3.8.0-2.fc19.x86_64"
     assert parse_entry(EntryFile(name="a.conf", text=FEDORA, folder="/efi")) == BootEntry(
         name="a.conf",
@@ -63,18 +63,18 @@ def test_the_example_of_the_specification_is_read():
 @pytest.mark.parametrize(
     "text", ["", "title a\n", "# linux /a\n", "linux\n", "linux /a\nefi /b\n", "\0\0\0"]
 )
-def test_what_starts_nothing_or_two_things_is_shown_by_no_loader(text):
+def test_entry_without_exactly_one_boot_target_is_ignored(text):
     assert parse_entry(EntryFile(name="a.conf", text=text)) is None
 
 
-def test_a_file_that_was_refused_stays_unknown():
+def test_unreadable_entry_file_stays_unknown():
     refused = Unknown("too large")
     assert parse_entry(EntryFile(name="a.conf", text=refused)) == refused
 
 
-def test_lines_end_in_either_way_and_quotes_come_off_in_pairs():
+def test_crlf_is_accepted_and_only_paired_quotes_are_stripped():
     text = "a 'b c'\r\nd \"e'\n f\t\"\n#g h\n i  j  \n"
-    assert list(keys_of(text)) == [("a", "b c"), ("d", "\"e'"), ("f", '"'), ("i", "j")]
+    assert list(parse_key_values(text)) == [("a", "b c"), ("d", "\"e'"), ("f", '"'), ("i", "j")]
 
 
 @pytest.mark.parametrize(
@@ -90,9 +90,9 @@ def test_lines_end_in_either_way_and_quotes_come_off_in_pairs():
         ("a+99999999999.conf", False, "a+99999999999.conf"),
     ],
 )
-def test_tries_stand_at_the_end_of_the_name(name, bad, plain):
-    assert is_bad(name) is bad
-    assert without_tries(name) == plain
+def test_boot_counter_is_parsed_from_file_name_suffix(name, bad, plain):
+    assert has_no_tries_left(name) is bad
+    assert strip_boot_counters(name) == plain
 
 
 def test_entries_sort_as_the_specification_says():
@@ -108,14 +108,14 @@ def test_entries_sort_as_the_specification_says():
         entry("z+0.conf"),
     ]
     for mixed in (wanted[::-1], wanted[4:] + wanted[:4], sorted(wanted, key=lambda e: e.name)):
-        assert list(in_order(mixed)) == wanted
+        assert list(sort_entries(mixed)) == wanted
 
 
-def test_counters_decide_last_where_ids_have_none():
+def test_sort_order_depends_on_whether_ids_include_boot_counters():
     """systemd-boot up to 256 compares `a-6.12+3` with `a-6.12.5`, and 259 `a-6.12`."""
     mixed = [entry(f"a-6.12{end}.conf") for end in ("+2-1", ".5", "+3")]
     for is_counted, ends in ((True, ["+3", "+2-1", ".5"]), (False, [".5", "+3", "+2-1"])):
-        found = in_order(mixed, is_counted=is_counted)
+        found = sort_entries(mixed, is_counted=is_counted)
         assert [e.name for e in found] == [f"a-6.12{end}.conf" for end in ends]
 
 
@@ -127,8 +127,8 @@ def test_counters_decide_last_where_ids_have_none():
         ["a.conf", "A.conf"],
     ],
 )
-def test_what_compares_equal_keeps_its_order(names):
-    assert [e.name for e in in_order([entry(name) for name in names])] == names
+def test_sort_is_stable_for_equal_entries(names):
+    assert [e.name for e in sort_entries([entry(name) for name in names])] == names
 
 
 CHAIN = [
@@ -148,7 +148,7 @@ CHAIN = [
 
 
 @pytest.mark.parametrize(("left", "right"), list(itertools.combinations(range(len(CHAIN)), 2)))
-def test_the_chain_of_the_version_specification_rises(left, right):
+def test_version_chain_from_specification_sorts_ascending(left, right):
     assert compare_versions(CHAIN[left], CHAIN[right]) < 0
     assert compare_versions(CHAIN[right], CHAIN[left]) > 0
 
@@ -182,19 +182,19 @@ def test_the_chain_of_the_version_specification_rises(left, right):
         ("9" * 5000, "8" * 5000, 1),
     ],
 )
-def test_the_examples_of_the_version_specification_hold(left, right, order):
+def test_version_comparison_matches_specification_examples(left, right, order):
     assert compare_versions(left, right) == order
     assert compare_versions(right, left) == -order
 
 
 @given(st.text("01a.-~^+_B", max_size=12), st.text("01a.-~^+_B", max_size=12))
-def test_versions_compare_the_same_from_both_sides(left, right):
+def test_version_comparison_is_antisymmetric(left, right):
     assert compare_versions(left, right) == -compare_versions(right, left)
     assert compare_versions(left, left) == 0
 
 
 @given(st.text(max_size=300), st.text(max_size=60))
-def test_any_text_is_an_entry_or_none(text, name):
+def test_arbitrary_text_parses_to_entry_or_none(text, name):
     found = parse_entry(EntryFile(name=name, text=f"linux /a\n{text}"))
     assert found is None or (isinstance(found, BootEntry) and found.kind)
-    assert name.startswith(without_tries(name)[:1])
+    assert name.startswith(strip_boot_counters(name)[:1])

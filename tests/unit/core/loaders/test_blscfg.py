@@ -8,7 +8,11 @@ from hypothesis import strategies as st
 
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.bls import EntryFile
-from trialboot.core.loaders.blscfg import blscfg_entries, padded_options, version_of
+from trialboot.core.loaders.blscfg import (
+    blscfg_entries,
+    pad_options_for_grub_bug,
+    version_sort_key,
+)
 from trialboot.core.loaders.menu import MenuEntry
 
 MACHINE = "6a9857a393724b7a981ebb5b8495b9ea"
@@ -38,8 +42,8 @@ KERNELS = [
 
 
 @pytest.mark.parametrize(("left", "right"), list(itertools.combinations(KERNELS, 2)))
-def test_newer_kernels_stand_above_older_ones(left, right):
-    assert version_of(left) < version_of(right)
+def test_newer_kernels_are_listed_first(left, right):
+    assert version_sort_key(left) < version_sort_key(right)
     files = [EntryFile(name=f"{name}.conf", text="linux /l\n") for name in (left, right)]
     found = blscfg_entries(files, {})
     assert [(e.id, e.place) for e in found] == [(right, (0,)), (left, (1,))]
@@ -64,11 +68,11 @@ def test_newer_kernels_stand_above_older_ones(left, right):
     ],
 )
 def test_names_compare_as_rpm_compares_them(left, right, order):
-    one, two = version_of(left), version_of(right)
+    one, two = version_sort_key(left), version_sort_key(right)
     assert (one > two) - (one < two) == order
 
 
-def test_an_entry_has_all_that_its_file_says():
+def test_entry_file_is_converted_to_menu_entry():
     entry = made(
         "title Fedora Linux (6.11) 42",
         "options root=UUID=x ro 'dyndbg=file x.c +p'",
@@ -90,7 +94,7 @@ def test_an_entry_has_all_that_its_file_says():
     assert entry.id == "a-1-2"
 
 
-def test_only_the_first_line_of_a_key_counts_and_an_empty_line_ends_the_file():
+def test_first_duplicate_key_wins_and_empty_line_ends_parsing():
     entry = made("options a", "options b", "title t", "", "initrd /i")
     assert (entry.arguments, entry.title, entry.initrds) == ("a", "t", ())
 
@@ -101,7 +105,7 @@ def test_comments_indents_and_tabs_are_read_as_grub_reads_them():
     assert made("options\ta b").arguments == ""  # the key is «options<tab>a» to GRUB
 
 
-def test_without_a_title_the_kernel_is_the_title():
+def test_title_defaults_to_kernel_path():
     assert made().title == "/vmlinuz"
 
 
@@ -115,17 +119,17 @@ def test_without_a_title_the_kernel_is_the_title():
         ("root=a $tuned_params", {}, "root=a"),
     ],
 )
-def test_variables_of_the_options_get_their_values(options, variables, arguments):
+def test_variables_in_options_are_expanded(options, variables, arguments):
     entry = made(f"options {options}", **variables)
     assert (entry.arguments, entry.doubt) == (arguments, "")
 
 
-def test_without_options_the_default_ones_count():
+def test_default_kernelopts_apply_to_entry_without_options():
     assert made(default_kernelopts="root=a quiet").arguments == "root=a quiet"
     assert made("options b", default_kernelopts="a").arguments == "b"
 
 
-def test_early_initrds_lie_beside_the_first_one():
+def test_early_initrds_are_prepended_from_directory_of_first_initrd():
     entry = made("initrd /sub/initramfs.img", early_initrd="ucode.img acpi.img")
     assert entry.initrds == ("/sub/ucode.img", "/sub/acpi.img", "/sub/initramfs.img")
     assert made(early_initrd="ucode.img").initrds == ("/ucode.img",)
@@ -145,17 +149,17 @@ def test_early_initrds_lie_beside_the_first_one():
         ("initrd $mystery", {}, "«$mystery» is set nowhere"),
     ],
 )
-def test_what_only_the_boot_decides_is_in_doubt(line, variables, doubt):
+def test_entry_with_unpredictable_expansion_is_marked_uncertain(line, variables, doubt):
     assert doubt in made(line, **variables).doubt
 
 
-def test_two_files_that_are_one_name_to_grub_are_in_doubt():
+def test_files_whose_names_compare_equal_give_one_uncertain_entry():
     files = [EntryFile(name=name, text="linux /l\n") for name in ("a-1.conf", "a-01.conf")]
     (entry,) = blscfg_entries(files, {})
     assert "«a-01»" in entry.doubt
 
 
-def test_what_grub_does_not_list_is_not_listed():
+def test_hidden_misnamed_and_kernelless_files_are_skipped():
     nothing = [
         EntryFile(name=".a.conf", text="linux /l\n"),
         EntryFile(name=".conf", text="linux /l\n"),
@@ -167,7 +171,7 @@ def test_what_grub_does_not_list_is_not_listed():
     assert blscfg_entries(nothing, {}) == ()
 
 
-def test_a_file_that_was_refused_keeps_its_place_with_the_reason():
+def test_unreadable_file_keeps_its_menu_position_with_reason():
     files = [
         EntryFile(name="a-2.conf", text=Unknown("too large")),
         EntryFile(name="a-1.conf", text="linux /l\n"),
@@ -176,7 +180,7 @@ def test_a_file_that_was_refused_keeps_its_place_with_the_reason():
     assert (first.id, first.doubt, second.id) == ("a-2", "too large", "a-1")
 
 
-def test_an_angle_in_a_name_is_doubled_as_grub_wants_it():
+def test_greater_than_sign_in_entry_id_is_escaped_by_doubling():
     (entry,) = blscfg_entries([EntryFile(name="a>b.conf", text="linux /l\n")], {})
     assert entry.id == "a>>b"
 
@@ -185,12 +189,12 @@ TEXTS = st.text(max_size=200) | st.text("linuxoptsrd $\\{}'\"\t\n;#/", max_size=
 
 
 @given(st.dictionaries(st.text(max_size=8), TEXTS, max_size=4), TEXTS)
-def test_any_file_is_an_entry_or_none(files, value):
+def test_arbitrary_files_give_consecutively_numbered_entries(files, value):
     given_files = [EntryFile(name=f"{n}.conf", text=f"linux {t}") for n, t in files.items()]
     found = blscfg_entries(given_files, {"kernelopts": value, "early_initrd": value})
     assert [entry.place for entry in found] == [(n,) for n in range(len(found))]
 
 
-def test_options_are_padded_only_if_the_command_fills_its_allocation() -> None:
-    assert padded_options("/k", "ro a=1") == "ro  a=1"
-    assert padded_options("/k", "ro a=12") == "ro a=12"
+def test_options_are_padded_only_at_lengths_that_grub_misreads() -> None:
+    assert pad_options_for_grub_bug("/k", "ro a=1") == "ro  a=1"
+    assert pad_options_for_grub_bug("/k", "ro a=12") == "ro a=12"

@@ -8,17 +8,17 @@ from hypothesis import strategies as st
 
 from tests.unit.core.loaders.raspberry_pi import PI4, UBUNTU
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.booted_entry import entries_of
-from trialboot.core.loaders.config_txt import PiBoot, parse_config_txt
+from trialboot.core.loaders.booted_entry import possible_booted_entries
+from trialboot.core.loaders.config_txt import PiBootFiles, parse_config_txt
 from trialboot.core.loaders.menu import Menu, MenuEntry
 
 PI5 = "Raspberry Pi 5 Model B Rev 1.0"
 RASPBERRY_PI_OS = "# comment\ncamera_auto_detect=1\nauto_initramfs=1\narm_64bit=1\n[cm5]\na=b\n"
 
 
-def test_ubuntus_file_names_kernel_and_initramfs():
+def test_kernel_and_initramfs_are_parsed_from_ubuntu_config():
     found = parse_config_txt(UBUNTU, PI4)
-    assert found == PiBoot(kernels=("vmlinuz",), initramfs=("initrd.img",), has_own=True)
+    assert found == PiBootFiles(kernels=("vmlinuz",), initramfs=("initrd.img",), has_own=True)
 
 
 @pytest.mark.parametrize(
@@ -28,10 +28,10 @@ def test_ubuntus_file_names_kernel_and_initramfs():
         (PI5, ("kernel_2712.img", "kernel8.img"), ("initramfs_2712", "initramfs8")),
     ],
 )
-def test_without_names_the_board_decides(model, kernels, initramfs):
+def test_default_file_names_depend_on_pi_model(model, kernels, initramfs):
     found = parse_config_txt(RASPBERRY_PI_OS, model)
-    assert found == PiBoot(kernels=kernels, initramfs=initramfs)
-    assert parse_config_txt("", model) == PiBoot(kernels=kernels)
+    assert found == PiBootFiles(kernels=kernels, initramfs=initramfs)
+    assert parse_config_txt("", model) == PiBootFiles(kernels=kernels)
 
 
 @pytest.mark.parametrize(
@@ -48,7 +48,7 @@ def test_without_names_the_board_decides(model, kernels, initramfs):
         ("kernel=a\n[gpio4=1]\n[none]\nkernel=b\n", "a"),
     ],
 )
-def test_sections_count_for_their_boards(text, kernel):
+def test_conditional_sections_apply_only_to_matching_model(text, kernel):
     found = parse_config_txt(text, PI4)
     assert (found.kernels, found.doubt) == ((kernel,), "")
 
@@ -65,26 +65,28 @@ def test_sections_count_for_their_boards(text, kernel):
         ("include more.txt\ninclude x\n", PI4, "what «include more.txt» adds is not read yet"),
     ],
 )
-def test_what_is_not_known_is_in_doubt(text, model, why):
+def test_undecidable_filter_or_include_marks_result_uncertain(text, model, why):
     assert parse_config_txt(text, model).doubt == why
 
 
-def test_of_several_models_the_longest_name_fits():
+def test_longest_matching_model_name_selects_section():
     text = "[cm4]\nos_prefix=cm/\n[cm4s]\nos_prefix=cms/\n[pi400]\ncmdline=line.txt\n"
     assert parse_config_txt(text, "Raspberry Pi Compute Module 4S Rev 1.0").prefix == "cms/"
     assert parse_config_txt(text, "Raspberry Pi Compute Module 4 Rev 1.0").prefix == "cm/"
     assert parse_config_txt(text, "Raspberry Pi 400 Rev 1.0").command_line == "line.txt"
 
 
-def test_the_firmware_adds_words_to_the_command_line():
+def test_booted_entry_is_matched_despite_arguments_added_by_firmware():
     entry = MenuEntry(id="config.txt", title="", place=(0,), arguments="root=a ro")
     menu = Menu(entries=(entry,), default_spec="config.txt", loader="config.txt", adds_words=True)
-    assert entries_of(menu, "coherent_pool=1M root=a ro") == ("config.txt",)
-    assert isinstance(entries_of(menu, "root=b ro"), Unknown)
+    assert possible_booted_entries(menu, "coherent_pool=1M root=a ro") == ("config.txt",)
+    assert isinstance(possible_booted_entries(menu, "root=b ro"), Unknown)
     by_try = replace(menu, booted="tryboot.txt")
-    assert entries_of(by_try, "root=a ro") == Unknown("this boot was started by tryboot.txt")
+    assert possible_booted_entries(by_try, "root=a ro") == Unknown(
+        "this boot was started by tryboot.txt"
+    )
 
 
 @given(st.text(max_size=300))
-def test_any_text_boots_something(text):
+def test_arbitrary_text_yields_at_least_one_kernel_name(text):
     assert parse_config_txt(text, PI5).kernels

@@ -6,7 +6,7 @@ from tests.unit.core.loaders.menus import menu_of as grub_menu
 from trialboot.core.architecture import ARCHITECTURES
 from trialboot.core.loaders.bls import EntryFile
 from trialboot.core.loaders.blscfg import blscfg_entries
-from trialboot.core.loaders.systemd_boot import Choices, menu_of
+from trialboot.core.loaders.systemd_boot import EntrySelectionSettings, build_menu
 
 FILE = "title a\nlinux /l\ninitrd /i\ndevicetree /dtb-6.1\noptions ro\n"
 
@@ -23,30 +23,34 @@ def by_grub(body):
         "devicetree /first\n devicetree (${root})/dtb-6.1\n linux /l ro\n",
     ],
 )
-def test_grub_loads_the_last_one_whichever_kernel_it_starts(body):
+def test_last_grub_devicetree_command_wins_before_or_after_linux(body):
     entry = by_grub(body)
     assert (entry.devicetree, entry.doubt) == ("/dtb-6.1", "")
     assert entry.files[-1] == "/dtb-6.1"
 
 
-def test_one_that_the_boot_names_is_in_doubt():
+def test_devicetree_path_with_boot_time_variable_is_marked_uncertain():
     assert "which device tree" in by_grub("linux /l ro\n devicetree /${grub_cpu}.dtb\n").doubt
 
 
-def test_one_without_a_name_takes_it_back():
+def test_devicetree_command_without_argument_clears_device_tree():
     entry = by_grub("devicetree /first\n devicetree\n linux /l ro\n")
     assert (entry.devicetree, entry.doubt) == ("", "")
 
 
-def test_boot_entries_name_theirs():
+def test_devicetree_key_of_bls_entry_is_parsed():
     (entry,) = blscfg_entries([EntryFile(name="a.conf", text=FILE)], {})
     assert (entry.devicetree, entry.doubt) == ("/dtb-6.1", "")
-    (entry,) = menu_of([EntryFile(name="a.conf", text=FILE)], [], Choices()).entries
+    (entry,) = build_menu(
+        [EntryFile(name="a.conf", text=FILE)], [], EntrySelectionSettings()
+    ).entries
     assert (entry.devicetree, entry.doubt) == ("/boot/dtb-6.1", "")
 
 
 def test_systemd_boot_shows_the_entries_of_its_own_architecture():
     texts = {name: f"linux /l\narchitecture {name}\n" for name in ("x64", "AA64")}
     files = [EntryFile(name=f"{name}.conf", text=text) for name, text in texts.items()]
-    shown = menu_of(files, [], Choices(architecture=ARCHITECTURES["aarch64"].efi)).entries
+    shown = build_menu(
+        files, [], EntrySelectionSettings(architecture=ARCHITECTURES["aarch64"].efi)
+    ).entries
     assert [entry.id for entry in shown] == ["aa64.conf"]

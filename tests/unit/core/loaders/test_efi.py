@@ -14,25 +14,25 @@ from trialboot.core.loaders.efi import (
     TRIAL_ENTRY,
     LoadOption,
     Partition,
-    boot_number,
-    format_number,
-    format_option,
-    format_order,
-    free_number,
-    is_ours,
-    option_after,
+    format_boot_number,
+    format_boot_order,
+    format_load_option,
+    format_partuuid,
+    is_own_load_option,
+    lowest_free_boot_number,
+    next_active_option,
+    parse_boot_number,
+    parse_boot_order,
+    parse_boot_variable_name,
     parse_description,
-    parse_number,
-    parse_option,
-    parse_order,
-    partition_name,
+    parse_load_option,
 )
 from trialboot.core.loaders.esp_images import (
-    Image,
-    image_in,
-    image_of,
-    partition_of,
-    read_by_firmware,
+    LoaderImage,
+    find_booted_grub_image,
+    find_firmware_partition,
+    find_grub_image_in,
+    partition_from_udev,
 )
 
 END = b"\x7f\xff\4\0"
@@ -70,13 +70,13 @@ def option(*nodes, description=NAME, more=b""):
     return struct.pack("<IH", 1, len(path)) + description + path + more
 
 
-DISK = format_option(LoadOption(description="x", partition=GPT))[10:-4]
+DISK = format_load_option(LoadOption(description="x", partition=GPT))[10:-4]
 
 
 @pytest.mark.parametrize("known", [DEBIAN, OURS, LoadOption(description="ä", partition=MBR), BARE])
-def test_what_is_written_is_read_again(known):
-    assert parse_option(format_option(known)) == known
-    assert parse_description(format_option(known)) == known.description
+def test_load_option_round_trips(known):
+    assert parse_load_option(format_load_option(known)) == known
+    assert parse_description(format_load_option(known)) == known.description
 
 
 def test_an_option_is_written_as_efibootmgr_writes_it():
@@ -85,30 +85,30 @@ def test_an_option_is_written_as_efibootmgr_writes_it():
     path = "04012a000100000000080000000000000080010000000000"
     path += "007b007b0000000000000000000000000101"
     path += "04041a00" + text("\\EFI\\g.efi").hex() + "7fff0400"
-    assert format_option(known).hex() == "010000004800" + text("d").hex() + path
+    assert format_load_option(known).hex() == "010000004800" + text("d").hex() + path
 
 
-def test_an_entry_that_asks_a_server_is_told_from_one_of_a_disk():
+def test_pxe_and_http_options_are_recognized_as_network_boot():
     """As edk2 makes them for PXE over IPv4, and for HTTP."""
     card = node(3, 0x0B, bytes(33))
     for server in (node(3, 0x0C, bytes(23)), node(3, 0x18, b"")):
-        found = parse_option(option(node(2, 1, bytes(8)), card, server, END))
+        found = parse_load_option(option(node(2, 1, bytes(8)), card, server, END))
         assert found == LoadOption(description="x", by_network=True)
 
 
-def test_a_partition_has_the_name_that_linux_gives_it():
-    assert partition_name(GPT) == "03020100-0504-0706-0809-0a0b0c0d0e0f"
-    assert partition_name(MBR) == "7b007b00-01"
+def test_partition_name_matches_linux_partuuid():
+    assert format_partuuid(GPT) == "03020100-0504-0706-0809-0a0b0c0d0e0f"
+    assert format_partuuid(MBR) == "7b007b00-01"
 
 
-def test_options_of_firmware_itself_are_read():
-    found = parse_option(AUTOMATIC)
+def test_load_options_created_by_firmware_are_parsed():
+    found = parse_load_option(AUTOMATIC)
     assert found == LoadOption(description="UEFI Misc Device")
-    own = known(parse_option(FIRMWARES_OWN))
+    own = known(parse_load_option(FIRMWARES_OWN))
     assert (own.description, own.file, own.partition) == ("UiApp", "", None)
 
 
-def test_a_path_may_have_several_parts_vendors_nodes_alternatives_and_optional_data():
+def test_multi_node_device_path_yields_partition_and_file():
     raw = option(
         node(1, 4, bytes(20)),
         DISK,
@@ -119,7 +119,7 @@ def test_a_path_may_have_several_parts_vendors_nodes_alternatives_and_optional_d
         END,
         more=b"\1\2\3",
     )
-    found = known(parse_option(raw))
+    found = known(parse_load_option(raw))
     assert (found.partition, found.file) == (GPT, "/EFI/fedora/shimx64.efi")
 
 
@@ -144,38 +144,38 @@ def test_a_path_may_have_several_parts_vendors_nodes_alternatives_and_optional_d
         (option(DISK, node(4, 4, text("\x1b")), END), "file name is not plain text"),
     ],
 )
-def test_an_odd_option_is_unknown(raw, why):
-    assert why in why_not(parse_option(raw))
+def test_malformed_load_option_gives_unknown_with_reason(raw, why):
+    assert why in why_not(parse_load_option(raw))
 
 
 @given(st.binary(max_size=300))
-def test_any_bytes_are_an_option_or_unknown(raw):
-    assert isinstance(parse_option(raw), LoadOption | Unknown)
-    assert not is_ours(parse_option(raw))
-    assert isinstance(parse_order(raw), Unknown) == bool(len(raw) % 2)
+def test_arbitrary_bytes_parse_to_load_option_or_unknown(raw):
+    assert isinstance(parse_load_option(raw), LoadOption | Unknown)
+    assert not is_own_load_option(parse_load_option(raw))
+    assert isinstance(parse_boot_order(raw), Unknown) == bool(len(raw) % 2)
 
 
 @given(st.integers(0), st.binary(max_size=8))
-def test_any_spoiled_option_is_an_option_or_unknown(at, other):
-    raw = bytearray(format_option(DEBIAN))
+def test_corrupted_load_option_parses_without_exception(at, other):
+    raw = bytearray(format_load_option(DEBIAN))
     raw[at % len(raw) : at % len(raw) + len(other)] = other
-    assert isinstance(parse_option(bytes(raw)), LoadOption | Unknown)
+    assert isinstance(parse_load_option(bytes(raw)), LoadOption | Unknown)
 
 
 @given(st.lists(st.integers(0, 0xFFFF), max_size=50))
-def test_an_order_is_read_as_it_is_written(order):
-    assert parse_order(format_order(order)) == tuple(order)
-    free = known(free_number(order))
+def test_boot_order_round_trips_and_free_number_is_unused(order):
+    assert parse_boot_order(format_boot_order(order)) == tuple(order)
+    free = known(lowest_free_boot_number(order))
     assert free not in order
-    assert parse_number(format_number(free)) == free
+    assert parse_boot_number(format_boot_number(free)) == free
 
 
-def test_what_has_no_description_is_unknown():
+def test_description_of_truncated_option_is_unknown():
     assert isinstance(parse_description(b"\1"), Unknown)
 
 
-def test_where_all_numbers_are_taken_there_is_none():
-    assert isinstance(free_number(range(0x10000)), Unknown)
+def test_free_number_is_unknown_when_all_boot_numbers_are_used():
+    assert isinstance(lowest_free_boot_number(range(0x10000)), Unknown)
 
 
 @pytest.mark.parametrize(
@@ -190,8 +190,8 @@ def test_where_all_numbers_are_taken_there_is_none():
         ("Boot٠٠٠١", None),
     ],
 )
-def test_names_of_entries(name, number):
-    assert boot_number(name) == number
+def test_boot_number_is_parsed_from_variable_name(name, number):
+    assert parse_boot_variable_name(name) == number
 
 
 @pytest.mark.parametrize(
@@ -204,15 +204,15 @@ def test_names_of_entries(name, number):
         (Unknown("x"), False),
     ],
 )
-def test_an_entry_is_ours_by_name_and_by_file(known, ours):
-    assert is_ours(known) is ours
+def test_trialboot_entry_must_match_both_description_and_path(known, ours):
+    assert is_own_load_option(known) is ours
 
 
 # --- which GRUB, on which partition -------------------------------------------------------------
 
 SIGNED = ["EFI/BOOT/BOOTX64.EFI", "EFI/BOOT/fbx64.efi", "EFI/debian/grubx64.efi"]
 SIGNED += ["EFI/debian/mmx64.efi", "EFI/debian/shimx64.efi", "EFI/trialboot/shimx64.efi"]
-SHIM = Image("EFI/debian", ("shimx64.efi", "grubx64.efi", "mmx64.efi"))
+SHIM = LoaderImage("EFI/debian", ("shimx64.efi", "grubx64.efi", "mmx64.efi"))
 PLAIN = LoadOption(description="debian", partition=GPT, file="/EFI/debian/grubx64.efi")
 OTHER = LoadOption(description="other", partition=MBR, file="/EFI/other/grubx64.efi")
 AUTO = LoadOption(description="UEFI Misc Device")
@@ -223,32 +223,32 @@ NONE = Unknown("none")
     ("started", "order", "image"),
     [
         (DEBIAN, [], SHIM),
-        (PLAIN, [], Image("EFI/debian", ("grubx64.efi",))),
-        (AUTO, [DEBIAN], Image("EFI/BOOT", ("BOOTX64.EFI",))),
+        (PLAIN, [], LoaderImage("EFI/debian", ("grubx64.efi",))),
+        (AUTO, [DEBIAN], LoaderImage("EFI/BOOT", ("BOOTX64.EFI",))),
         (OURS, [DEBIAN], SHIM),
-        (OURS, [AUTO, OTHER], Image("EFI/BOOT", ("BOOTX64.EFI",))),
+        (OURS, [AUTO, OTHER], LoaderImage("EFI/BOOT", ("BOOTX64.EFI",))),
         (NONE, [AUTO, NONE, OTHER, DEBIAN], SHIM),
-        (NONE, [], Image("EFI/BOOT", ("BOOTX64.EFI",))),
+        (NONE, [], LoaderImage("EFI/BOOT", ("BOOTX64.EFI",))),
     ],
 )
-def test_the_grub_of_this_boot_is_found(started, order, image):
+def test_booted_grub_image_is_found_from_boot_entries(started, order, image):
     for partitions in ([GPT], [replace(GPT, signature=bytes(16)), GPT]):  # a RAID1 has two
-        assert image_of(started, order, partitions, SIGNED, X86_64) == image
+        assert find_booted_grub_image(started, order, partitions, SIGNED, X86_64) == image
 
 
-def test_the_loader_of_a_folder_is_its_grub_with_or_without_shim():
+def test_loader_directory_needs_grub_and_may_have_shim():
     shim, grub = "EFI/os/shimx64.efi", "EFI/os/grubx64.efi"
-    assert image_in("EFI/os", [shim, grub], X86_64) == Image(
+    assert find_grub_image_in("EFI/os", [shim, grub], X86_64) == LoaderImage(
         "EFI/os", ("shimx64.efi", "grubx64.efi")
     )
-    assert image_in("EFI/os", [grub], X86_64) == Image("EFI/os", ("grubx64.efi",))
-    assert "has no grubx64.efi beside it" in why_not(image_in("EFI/os", [shim], X86_64))
+    assert find_grub_image_in("EFI/os", [grub], X86_64) == LoaderImage("EFI/os", ("grubx64.efi",))
+    assert "has no grubx64.efi beside it" in why_not(find_grub_image_in("EFI/os", [shim], X86_64))
 
 
-def test_shim_on_the_removable_path_has_its_grub_beside_it():
+def test_removable_path_image_includes_grub_next_to_shim():
     files = ["EFI/BOOT/BOOTX64.EFI", "EFI/boot/GRUBX64.EFI"]
-    found = image_of(NONE, [], [GPT], files, X86_64)
-    assert found == Image("EFI/BOOT", ("BOOTX64.EFI", "GRUBX64.EFI"))
+    found = find_booted_grub_image(NONE, [], [GPT], files, X86_64)
+    assert found == LoaderImage("EFI/BOOT", ("BOOTX64.EFI", "GRUBX64.EFI"))
 
 
 @pytest.mark.parametrize(
@@ -260,9 +260,9 @@ def test_shim_on_the_removable_path_has_its_grub_beside_it():
         ("/EFI/trialboot/shimx64.efi", "not known to be GRUB"),
     ],
 )
-def test_what_is_not_known_to_be_grub_is_not_copied(file, why):
+def test_missing_or_non_grub_loader_is_rejected(file, why):
     option = LoadOption(description="x", partition=GPT, file=file)
-    assert why in why_not(image_of(option, [], [GPT], SIGNED, X86_64))
+    assert why in why_not(find_booted_grub_image(option, [], [GPT], SIGNED, X86_64))
 
 
 ELSEWHERE = LoadOption(
@@ -282,8 +282,8 @@ ELSEWHERE = LoadOption(
         (NONE, [], MBR),
     ],
 )
-def test_of_equal_partitions_one_is_taken_that_the_firmware_reads(started, order, found):
-    assert read_by_firmware(started, order, [MBR, GPT]) == found
+def test_esp_used_by_firmware_is_preferred_among_mirrors(started, order, found):
+    assert find_firmware_partition(started, order, [MBR, GPT]) == found
 
 
 UDEV = {
@@ -296,10 +296,10 @@ UDEV = {
 DOS = {"ID_PART_ENTRY_SCHEME": "dos", "ID_PART_ENTRY_UUID": "7b007b00-01"}
 
 
-def test_a_partition_is_made_from_what_udev_knows():
-    assert partition_of(UDEV, 512) == GPT
-    assert partition_of({**UDEV, **DOS, "ID_PART_ENTRY_SIZE": "98304"}, 512) == MBR
-    large = known(partition_of(UDEV, 4096))
+def test_partition_is_built_from_udev_properties():
+    assert partition_from_udev(UDEV, 512) == GPT
+    assert partition_from_udev({**UDEV, **DOS, "ID_PART_ENTRY_SIZE": "98304"}, 512) == MBR
+    large = known(partition_from_udev(UDEV, 4096))
     assert (large.start, large.size) == (256, 32768)
 
 
@@ -314,15 +314,15 @@ def test_a_partition_is_made_from_what_udev_knows():
         {**UDEV, "ID_PART_ENTRY_SCHEME": "sun"},
     ],
 )
-def test_a_partition_that_udev_does_not_tell_is_unknown(words):
-    assert isinstance(partition_of(words, 512), Unknown)
+def test_missing_or_invalid_udev_properties_give_unknown_partition(words):
+    assert isinstance(partition_from_udev(words, 512), Unknown)
 
 
-def test_numbers_and_the_order_are_written_as_they_are_read():
-    assert parse_number(format_number(0x12)) == 0x12
-    assert parse_order(format_order((3, 0, 0xABC))) == (3, 0, 0xABC)
-    assert isinstance(parse_number(b"\0"), Unknown)
-    assert isinstance(parse_order(b"\0\0\0"), Unknown)
+def test_boot_number_and_order_round_trip_and_reject_odd_length():
+    assert parse_boot_number(format_boot_number(0x12)) == 0x12
+    assert parse_boot_order(format_boot_order((3, 0, 0xABC))) == (3, 0, 0xABC)
+    assert isinstance(parse_boot_number(b"\0"), Unknown)
+    assert isinstance(parse_boot_order(b"\0\0\0"), Unknown)
 
 
 @pytest.mark.parametrize(
@@ -338,6 +338,6 @@ def test_numbers_and_the_order_are_written_as_they_are_read():
         ((), 1, None),
     ],
 )
-def test_the_next_active_option_follows(order, loader, after):
+def test_option_after_loader_is_next_active_entry_in_boot_order(order, loader, after):
     options = {1: DEBIAN, 2: AUTO, 3: replace(BARE, attributes=0), 4: NONE}
-    assert option_after(order, options, loader) == after
+    assert next_active_option(order, options, loader) == after

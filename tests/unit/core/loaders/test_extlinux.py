@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 
 from tests.unit.answers import known
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.booted_entry import entries_of
+from trialboot.core.loaders.booted_entry import possible_booted_entries
 from trialboot.core.loaders.extlinux import parse_extlinux
 from trialboot.core.loaders.menu import Menu, next_entry, wanted_entry
 
@@ -65,11 +65,13 @@ def test_debians_menu_boots_its_first_kernel():
     assert wanted.entry == entry
 
 
-def test_entries_with_the_same_arguments_may_both_have_booted():
+def test_cmdline_matches_all_entries_with_same_arguments():
     menu = menu_of(DEBIAN)
-    assert entries_of(menu, "root=UUID=a ro quiet") == ("l0", "l1")
-    assert entries_of(menu, "BOOT_IMAGE=/l initrd=/i root=UUID=a ro single") == ("l0r",)
-    assert isinstance(entries_of(menu, "root=UUID=b"), Unknown)
+    assert possible_booted_entries(menu, "root=UUID=a ro quiet") == ("l0", "l1")
+    assert possible_booted_entries(menu, "BOOT_IMAGE=/l initrd=/i root=UUID=a ro single") == (
+        "l0r",
+    )
+    assert isinstance(possible_booted_entries(menu, "root=UUID=b"), Unknown)
 
 
 @pytest.mark.parametrize(
@@ -82,18 +84,18 @@ def test_entries_with_the_same_arguments_may_both_have_booted():
         ("default gone\nlabel a\nlinux /a\n", "a"),
     ],
 )
-def test_the_default_is_the_one_that_u_boot_takes(text, entry):
+def test_default_entry_is_chosen_by_u_boot_rules(text, entry):
     assert boots(text).id == entry
 
 
-def test_relative_paths_begin_beside_the_file():
+def test_relative_paths_resolve_against_config_directory():
     entry = boots("label a\nlinux ../Image\ninitrd a.img,/b.img\nfdt board.dtb\n")
     assert entry.kernel == "/Image"
     assert entry.initrds == ("/extlinux/a.img", "/b.img")
     assert entry.devicetree == "/extlinux/board.dtb"
 
 
-def test_what_is_not_read_is_not_guessed():
+def test_include_gives_unknown_and_fit_image_is_marked_uncertain():
     found = parse_extlinux("include /other\nlabel a\nlinux /a\n", "/")
     assert isinstance(found, Unknown)
     (entry,) = menu_of("label a\nlinux /image.fit#conf-1\n").entries
@@ -101,6 +103,6 @@ def test_what_is_not_read_is_not_guessed():
 
 
 @given(st.text(max_size=300))
-def test_any_text_is_a_menu_or_unknown(text):
+def test_arbitrary_text_parses_to_menu_or_unknown(text):
     for each in (text, f"label a\n{text}"):
         assert isinstance(parse_extlinux(each, "/"), Menu | Unknown)

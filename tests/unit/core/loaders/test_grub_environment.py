@@ -7,20 +7,20 @@ from hypothesis import strategies as st
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.grub_environment import (
-    BlockBefore,
+    EnvironmentBackup,
     edit_environment,
-    format_block_before,
-    given_back,
-    parse_block_before,
-    sectors_of,
-    variables_of,
+    format_environment_backup,
+    parse_block_list,
+    parse_environment_backup,
+    parse_variables_or_empty,
+    restore_host_environment,
 )
 from trialboot.core.loaders.menu import ADMIN_SAVED, KNOWN_GOOD
 from trialboot.core.loaders.saved_entry import (
     with_default,
     with_fallback,
-    with_once,
-    without_any_once,
+    with_one_shot,
+    without_any_one_shot,
 )
 
 HEADER = "# GRUB Environment Block\n"
@@ -34,12 +34,12 @@ def block(text, size=1024):
 
 def taken(own):
     """Return the block once the known-good is the default, and a candidate boots once."""
-    values = with_once(with_default(variables_of(own), KNOWN_GOOD), CANDIDATE)
+    values = with_one_shot(with_default(parse_variables_or_empty(own), KNOWN_GOOD), CANDIDATE)
     return edit_environment(own, with_fallback(values))
 
 
 def returned(present, own, boot="a"):
-    return given_back(present, BlockBefore(boot="a", block=own), boot)
+    return restore_host_environment(present, EnvironmentBackup(boot="a", block=own), boot)
 
 
 @pytest.mark.parametrize(
@@ -69,11 +69,11 @@ def returned(present, own, boot="a"):
         (block(DEBIAN, 1023) + b"\n", {"a": "b"}, block(f"{HEADER}a=b\n")),
     ],
 )
-def test_only_variables_are_edited(before, values, after):
+def test_edit_changes_variables_and_preserves_rest_of_block(before, values, after):
     assert edit_environment(before, values) == after
 
 
-def test_a_block_without_room_is_told():
+def test_full_block_raises_loader_error():
     with pytest.raises(LoaderError, match="is full"):
         edit_environment(block(DEBIAN), {"a": 1024 * "b"})
 
@@ -93,18 +93,20 @@ OWN = [
 
 
 @pytest.mark.parametrize("own", [*map(block, OWN), b"", b"\1" * 1024, HEADER.encode()])
-def test_the_host_gets_back_what_it_had(own):
+def test_restore_returns_original_block_byte_for_byte(own):
     armed = taken(own)
-    for spent in (without_any_once, lambda values: {**values, "next_entry": ""}):
-        assert returned(edit_environment(armed, spent(variables_of(armed))), own) == own
+    for spent in (without_any_one_shot, lambda values: {**values, "next_entry": ""}):
+        assert (
+            returned(edit_environment(armed, spent(parse_variables_or_empty(armed))), own) == own
+        )
 
 
-def test_a_file_that_was_made_for_us_goes():
+def test_grubenv_created_by_trialboot_is_removed_unless_host_wrote_to_it():
     armed = taken(b"")
-    booted = edit_environment(armed, {**variables_of(armed), "next_entry": ""})
+    booted = edit_environment(armed, {**parse_variables_or_empty(armed), "next_entry": ""})
     assert returned(edit_environment(armed, {"saved_entry": KNOWN_GOOD}), None) is None
     assert returned(booted, None) is None
-    failed = edit_environment(booted, {**variables_of(booted), "recordfail": "1"})
+    failed = edit_environment(booted, {**parse_variables_or_empty(booted), "recordfail": "1"})
     assert returned(failed, None) == block(f"{HEADER}recordfail=1\n")
 
 
@@ -121,10 +123,10 @@ def test_a_file_that_was_made_for_us_goes():
         ("initrdfail=1\n", {"initrdfail": "2"}, "initrdfail=2\n"),
     ],
 )
-def test_what_the_host_has_changed_since_stays(own, since, after):
+def test_restore_keeps_variables_changed_by_host_since_arming(own, since, after):
     before = block(DEBIAN + own)
-    armed = edit_environment(before, with_default(variables_of(before), KNOWN_GOOD))
-    changed = edit_environment(armed, {**variables_of(armed), **since})
+    armed = edit_environment(before, with_default(parse_variables_or_empty(before), KNOWN_GOOD))
+    changed = edit_environment(armed, {**parse_variables_or_empty(armed), **since})
     assert returned(changed, before) == block(DEBIAN + after)
 
 
@@ -136,15 +138,17 @@ def test_what_the_host_has_changed_since_stays(own, since, after):
         ("next_entry=x\nsaved_entry=y\n", "next_entry=\nsaved_entry=y\n"),
     ],
 )
-def test_what_was_for_the_next_boot_does_not_come_back_after_it(own, after):
+def test_one_shot_variables_are_not_restored_after_reboot(own, after):
     armed = taken(block(HEADER + own))
-    booted = edit_environment(armed, {**variables_of(armed), "next_entry": ""})
+    booted = edit_environment(armed, {**parse_variables_or_empty(armed), "next_entry": ""})
     assert returned(booted, block(HEADER + own), boot="b") == block(HEADER + after)
 
 
-def test_without_what_was_before_only_our_variables_go():
+def test_restore_without_usable_backup_removes_only_trialboot_variables():
     armed = block(f"{DEBIAN}next_entry=\nsaved_entry={KNOWN_GOOD}\n{ADMIN_SAVED}=x\n")
-    assert given_back(armed, None, "a") == block(f"{DEBIAN}next_entry=\nsaved_entry=x\n")
+    assert restore_host_environment(armed, None, "a") == block(
+        f"{DEBIAN}next_entry=\nsaved_entry=x\n"
+    )
     # It is of no use any more if somebody has made a new block since.
     assert returned(block(f"{HEADER}a=1\n"), block(DEBIAN)) == block(f"{HEADER}a=1\n")
 
@@ -153,22 +157,22 @@ def test_without_what_was_before_only_our_variables_go():
     ("place", "sectors"),
     [("512+1", (262144, 512)), ("0+2", (0, 1024)), ("(hd0)1+1", None), ("1", None), ("1+", None)],
 )
-def test_the_place_of_a_second_block_is_read(place, sectors):
-    found = sectors_of(place)
+def test_location_of_external_block_is_parsed_from_blocklist(place, sectors):
+    found = parse_block_list(place)
     assert found == sectors if sectors else isinstance(found, Unknown)
 
 
 @pytest.mark.parametrize("own", [None, b"", block(DEBIAN), b"\xff\0"])
-def test_the_block_from_before_is_stored_whole(own):
-    before = BlockBefore(boot="a", block=own)
-    assert parse_block_before(format_block_before(before)) == before
+def test_backup_of_original_block_round_trips(own):
+    before = EnvironmentBackup(boot="a", block=own)
+    assert parse_environment_backup(format_environment_backup(before)) == before
 
 
 @given(st.binary(max_size=1100))
-def test_any_block_comes_back(own):
-    before = BlockBefore(boot="a", block=own)
-    assert parse_block_before(format_block_before(before)) == before
-    armed = edit_environment(own, with_default(variables_of(own), KNOWN_GOOD))
+def test_arbitrary_block_is_restored_exactly(own):
+    before = EnvironmentBackup(boot="a", block=own)
+    assert parse_environment_backup(format_environment_backup(before)) == before
+    armed = edit_environment(own, with_default(parse_variables_or_empty(own), KNOWN_GOOD))
     assert returned(armed, own) == own
 
 
@@ -176,5 +180,5 @@ def test_any_block_comes_back(own):
     "text",
     ["", "{}", "[]", "null", '{"boot": "", "block": 1}', '{"boot": "", "block": "\\ud800"}'],
 )
-def test_a_damaged_record_is_unknown(text):
-    assert isinstance(parse_block_before(text), Unknown)
+def test_damaged_backup_record_gives_unknown(text):
+    assert isinstance(parse_environment_backup(text), Unknown)

@@ -73,12 +73,12 @@ WRONG = (
 
 
 @pytest.mark.parametrize("text", RIGHT)
-def test_what_grub_can_parse_is_parsed(text):
+def test_valid_grub_syntax_is_accepted(text):
     parse_script(text)
 
 
 @pytest.mark.parametrize("text", WRONG)
-def test_a_syntax_error_to_grub_is_one_to_us(text):
+def test_invalid_grub_syntax_raises_loader_error(text):
     with pytest.raises(LoaderError, match=r"^line [1-4]: .* is a syntax error to GRUB there"):
         parse_script(text)
 
@@ -92,7 +92,7 @@ def test_a_syntax_error_to_grub_is_one_to_us(text):
         ('echo $"Boot"', "line 1: a translated text is not followed"),
     ],
 )
-def test_an_error_tells_its_place(text, why):
+def test_syntax_error_names_line_and_token(text, why):
     with pytest.raises(LoaderError) as error:
         parse_script(text)
     assert str(error.value).startswith(why)

@@ -4,18 +4,18 @@ import pytest
 
 from tests.unit.answers import known
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.grub_image import BuiltIn
+from trialboot.core.loaders.grub_image import EmbeddedConfig
 from trialboot.core.loaders.grub_start import (
     FILE,
     LABEL,
     PARTITION,
     STARTED_FROM,
     UUID,
-    Followed,
-    MenuPlace,
+    MenuLocation,
     MenuStep,
-    first_steps,
-    follow,
+    ScriptTrace,
+    initial_menu_steps,
+    trace_script,
 )
 
 ID = "5f0c6b3e-1111-2222-3333-444455556666"
@@ -64,7 +64,7 @@ def nothing(_):
 
 
 def followed(text, **files):
-    return follow(text, FOLDER, {f"{FOLDER}/{n}.cfg": text for n, text in files.items()}.get)
+    return trace_script(text, FOLDER, {f"{FOLDER}/{n}.cfg": text for n, text in files.items()}.get)
 
 
 def steps(text, **files):
@@ -73,23 +73,23 @@ def steps(text, **files):
 
 
 def uuid(path):
-    return MenuPlace(UUID, ID, path)
+    return MenuLocation(UUID, ID, path)
 
 
 def on_esp(path):
-    return MenuPlace(STARTED_FROM, "", path)
+    return MenuLocation(STARTED_FROM, "", path)
 
 
 # --- scripts on the ESP -------------------------------------------------------------------------
 
 
-def test_each_distribution_leads_to_its_own_menu():
+def test_esp_stub_of_each_distribution_resolves_to_its_grub_cfg():
     for text, folder in ((DEBIAN, "/boot/grub"), (FEDORA, "/grub2"), (OPENSUSE, "/boot/grub2")):
         there = MenuStep(uuid(f"{folder}/grub.cfg"))
-        assert followed(text) == Followed((there,), has_menu=False)
+        assert followed(text) == ScriptTrace((there,), has_menu=False)
 
 
-def test_a_file_beside_the_script_may_tell_the_uuid():
+def test_bootupd_stub_searches_by_uuid_from_bootuuid_cfg_else_by_label():
     both = (
         MenuStep(uuid("/grub2/grub.cfg"), perhaps=True),
         MenuStep(uuid("/boot/grub2/grub.cfg"), perhaps=True),
@@ -101,10 +101,10 @@ def test_a_file_beside_the_script_may_tell_the_uuid():
     assert steps(BY_BOOTUPD) == by_label
 
 
-def test_a_whole_menu_is_told_from_a_script_that_leads_on():
-    assert followed(ENTRY) == Followed((), has_menu=True)
-    assert followed("blscfg\n") == Followed((), has_menu=True)
-    assert followed("# nothing\n") == Followed((), has_menu=False)
+def test_script_counts_as_menu_only_with_menuentry_or_blscfg():
+    assert followed(ENTRY) == ScriptTrace((), has_menu=True)
+    assert followed("blscfg\n") == ScriptTrace((), has_menu=True)
+    assert followed("# nothing\n") == ScriptTrace((), has_menu=False)
 
 
 @pytest.mark.parametrize(
@@ -114,15 +114,15 @@ def test_a_whole_menu_is_told_from_a_script_that_leads_on():
         (f"search --set -u {ID}", uuid("/grub.cfg")),
         (f"search -s root -u {ID}", uuid("/grub.cfg")),
         (f"search -u --set=root --hint hd0,gpt2 --hint-efi hd1 {ID}", uuid("/grub.cfg")),
-        ("search -l --set=root boot", MenuPlace(LABEL, "boot", "/grub.cfg")),
-        ("search --file --set /.disk/info", MenuPlace(FILE, "/.disk/info", "/grub.cfg")),
-        ("search.fs_label boot root", MenuPlace(LABEL, "boot", "/grub.cfg")),
-        ("search.file /x root", MenuPlace(FILE, "/x", "/grub.cfg")),
+        ("search -l --set=root boot", MenuLocation(LABEL, "boot", "/grub.cfg")),
+        ("search --file --set /.disk/info", MenuLocation(FILE, "/.disk/info", "/grub.cfg")),
+        ("search.fs_label boot root", MenuLocation(LABEL, "boot", "/grub.cfg")),
+        ("search.file /x root", MenuLocation(FILE, "/x", "/grub.cfg")),
         ("search --fs-uuid --set=other a", on_esp("/grub.cfg")),
         ("true", on_esp("/grub.cfg")),
     ],
 )
-def test_a_path_without_a_device_is_on_what_was_found_last(search, place):
+def test_path_without_device_resolves_to_root_set_by_search(search, place):
     assert steps(f"{search}\nconfigfile /grub.cfg\n") == (MenuStep(place),)
 
 
@@ -135,34 +135,34 @@ def test_a_path_without_a_device_is_on_what_was_found_last(search, place):
         "configfile (lvm/vg-boot)/grub.cfg\n",
     ],
 )
-def test_a_device_that_only_the_boot_knows_stays_open(text):
+def test_device_determined_at_boot_stays_unresolved(text):
     assert [place.by for place, _ in steps(text)] == [""]
 
 
-def test_a_variable_that_only_the_boot_knows_stays_open():
+def test_path_with_boot_time_variable_stays_unresolved():
     assert steps("configfile ${grub_cpu}/a.cfg\n") == (
-        MenuStep(MenuPlace("", "", "${grub_cpu}/a.cfg")),
+        MenuStep(MenuLocation("", "", "${grub_cpu}/a.cfg")),
     )
 
 
-def test_two_searches_are_told_apart():
+def test_two_searches_resolve_to_separate_devices():
     text = "search -u --set=a 1\nsearch -u --set=b 2\nconfigfile ($b)/x\nconfigfile ($a)/y\n"
     assert steps(text) == (
-        MenuStep(MenuPlace(UUID, "2", "/x")),
-        MenuStep(MenuPlace(UUID, "1", "/y")),
+        MenuStep(MenuLocation(UUID, "2", "/x")),
+        MenuStep(MenuLocation(UUID, "1", "/y")),
     )
 
 
-def test_the_same_search_in_two_branches_finds_the_same():
+def test_identical_search_in_both_branches_resolves_to_one_device():
     text = "if [ -f (hd0)/a ]; then search -l --set=a x; else search -l --set=a x; fi\n"
-    assert steps(f"{text}configfile ($a)/b\n") == (MenuStep(MenuPlace(LABEL, "x", "/b")),)
+    assert steps(f"{text}configfile ($a)/b\n") == (MenuStep(MenuLocation(LABEL, "x", "/b")),)
 
 
-def test_a_syntax_error_is_not_known():
+def test_syntax_error_gives_unknown():
     assert followed("fi\n") == Unknown("line 1: «fi» is a syntax error to GRUB there")
 
 
-def test_a_command_without_a_file_leads_nowhere():
+def test_normal_or_configfile_without_argument_is_ignored():
     assert steps("normal\nconfigfile\n") == ()
 
 
@@ -179,23 +179,35 @@ LOOKS_AROUND = "normal (memdisk)/grub.cfg\n"
     ("image", "expected"),
     [
         (Unknown("no image"), (BESIDE,)),
-        (BuiltIn("", ""), (BESIDE,)),
-        (BuiltIn("/EFI/debian", LOOKS_AROUND), (BESIDE,)),
-        (BuiltIn("/boot/grub", LOOKS_AROUND), (MenuStep(on_esp("/boot/grub/grub.cfg")), BESIDE)),
-        (BuiltIn("/EFI/fedora", ""), (PERHAPS_BESIDE, MenuStep(on_esp("/EFI/fedora/grub.cfg")))),
-        (BuiltIn("/boot/grub", LOAD), (IN_BOOT,)),
-        (BuiltIn("/boot/grub", DEBIAN), (IN_BOOT, IN_BOOT)),
+        (EmbeddedConfig("", ""), (BESIDE,)),
+        (EmbeddedConfig("/EFI/debian", LOOKS_AROUND), (BESIDE,)),
         (
-            BuiltIn("(,gpt2)/boot/grub", ""),
-            (PERHAPS_BESIDE, MenuStep(MenuPlace(PARTITION, "2", "/boot/grub/grub.cfg"))),
+            EmbeddedConfig("/boot/grub", LOOKS_AROUND),
+            (MenuStep(on_esp("/boot/grub/grub.cfg")), BESIDE),
         ),
         (
-            BuiltIn("(lvmid/a/b)/boot/grub", ""),
-            (PERHAPS_BESIDE, MenuStep(MenuPlace("", "", "/boot/grub/grub.cfg"))),
+            EmbeddedConfig("/EFI/fedora", ""),
+            (PERHAPS_BESIDE, MenuStep(on_esp("/EFI/fedora/grub.cfg"))),
         ),
-        (BuiltIn("(memdisk)/boot/grub", ""), Unknown("the image of GRUB has its menu built in")),
-        (BuiltIn("/boot/grub", "fi"), Unknown("line 1: «fi» is a syntax error to GRUB there")),
+        (EmbeddedConfig("/boot/grub", LOAD), (IN_BOOT,)),
+        (EmbeddedConfig("/boot/grub", DEBIAN), (IN_BOOT, IN_BOOT)),
+        (
+            EmbeddedConfig("(,gpt2)/boot/grub", ""),
+            (PERHAPS_BESIDE, MenuStep(MenuLocation(PARTITION, "2", "/boot/grub/grub.cfg"))),
+        ),
+        (
+            EmbeddedConfig("(lvmid/a/b)/boot/grub", ""),
+            (PERHAPS_BESIDE, MenuStep(MenuLocation("", "", "/boot/grub/grub.cfg"))),
+        ),
+        (
+            EmbeddedConfig("(memdisk)/boot/grub", ""),
+            Unknown("the image of GRUB has its menu built in"),
+        ),
+        (
+            EmbeddedConfig("/boot/grub", "fi"),
+            Unknown("line 1: «fi» is a syntax error to GRUB there"),
+        ),
     ],
 )
-def test_the_image_tells_where_grub_looks_first(image, expected):
-    assert first_steps(image, FOLDER, nothing) == expected
+def test_embedded_prefix_and_script_determine_first_config_paths(image, expected):
+    assert initial_menu_steps(image, FOLDER, nothing) == expected

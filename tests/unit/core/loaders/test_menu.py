@@ -15,28 +15,32 @@ from tests.unit.core.loaders.menus import menu_of
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.bls import EntryFile
-from trialboot.core.loaders.booted_entry import entry_of
+from trialboot.core.loaders.booted_entry import find_booted_entry
 from trialboot.core.loaders.grub import (
     Script,
     format_environment,
-    names_boot_entries,
     parse_environment,
     parse_menu,
     sourced_files,
+    uses_blscfg,
 )
-from trialboot.core.loaders.grub_lexer import as_command_line, as_script, commands_of
+from trialboot.core.loaders.grub_lexer import (
+    quote_command_line,
+    split_commands,
+    to_kernel_command_line,
+)
 from trialboot.core.loaders.menu import (
     GRUB,
     GRUB_BLS,
     KNOWN_GOOD,
     NOT_STARTED,
     Menu,
-    Resolved,
-    against_default,
-    has_once,
+    ResolvedEntry,
+    may_have_one_shot,
     next_entry,
-    once_of,
+    one_shot_entry,
     wanted_entry,
+    why_default_not_pinned,
 )
 from trialboot.core.loaders.saved_entry import with_default as with_saved_default
 
@@ -53,7 +57,7 @@ SAVED_DEFAULT = PLAIN.replace('default="0"', 'default="${saved_entry}"')
 
 
 def resolved(answer):
-    assert isinstance(answer, Resolved), answer
+    assert isinstance(answer, ResolvedEntry), answer
     return answer.entry.id, answer.fell_back
 
 
@@ -61,19 +65,19 @@ def with_default(spec):
     return PLAIN.replace('default="0"', f"default='{spec}'")
 
 
-def test_the_default_is_our_entry_by_name_whatever_boots_once():
-    assert against_default(menu_of(OURS, saved_entry=KNOWN_GOOD)) == ""
-    assert against_default(menu_of(OURS, saved_entry=KNOWN_GOOD, next_entry=NEW)) == ""
+def test_default_check_passes_only_if_saved_entry_names_known_good():
+    assert why_default_not_pinned(menu_of(OURS, saved_entry=KNOWN_GOOD)) == ""
+    assert why_default_not_pinned(menu_of(OURS, saved_entry=KNOWN_GOOD, next_entry=NEW)) == ""
     other = "the boot loader's default is no longer the known-good"
-    assert against_default(menu_of(OURS, saved_entry=NEW)) == other
+    assert why_default_not_pinned(menu_of(OURS, saved_entry=NEW)) == other
     # GRUB takes the first entry, which is ours.
     chance = "the boot loader has no default, and takes the first of its menu"
-    assert against_default(menu_of(OURS, saved_entry="gone")) == chance
-    assert against_default(menu_of(OURS)) == chance
-    assert isinstance(against_default(menu_of(OURS, saved_entry="1st")), Unknown)
+    assert why_default_not_pinned(menu_of(OURS, saved_entry="gone")) == chance
+    assert why_default_not_pinned(menu_of(OURS)) == chance
+    assert isinstance(why_default_not_pinned(menu_of(OURS, saved_entry="1st")), Unknown)
 
 
-def test_a_real_menu_is_read_with_its_submenu():
+def test_debian_menu_is_parsed_including_submenu():
     menu = menu_of(PLAIN)
     assert [entry.place for entry in menu.entries] == [(0,), (1, 0), (1, 1), (1, 2), (1, 3)]
     assert menu.submenus[0].id == ADVANCED
@@ -88,7 +92,7 @@ def test_a_real_menu_is_read_with_its_submenu():
     assert (menu.default_spec, menu.host_default, menu.known_good) == ("0", "", "")
 
 
-def test_our_menu_remembers_what_the_host_asked_for():
+def test_armed_menu_boots_known_good_and_records_host_default():
     menu = menu_of(OURS, saved_entry=KNOWN_GOOD)
     assert (menu.default_spec, menu.host_default, menu.known_good) == ("saved", "0", "aaaa")
     assert resolved(next_entry(menu)) == (KNOWN_GOOD, False)
@@ -111,7 +115,7 @@ def test_our_menu_remembers_what_the_host_asked_for():
         (f"{SIMPLE}>2", SIMPLE, False),
     ],
 )
-def test_a_default_is_followed_as_grub_does(spec, entry, fell_back):
+def test_default_is_resolved_by_index_id_or_title_as_in_grub(spec, entry, fell_back):
     assert resolved(next_entry(menu_of(with_default(spec)))) == (entry, bool(fell_back))
 
 
@@ -126,24 +130,24 @@ def test_a_default_is_followed_as_grub_does(spec, entry, fell_back):
         ('if [ -z "$next_entry" ]; then\n set default=1\nfi\n', {}, "custom.cfg, line 2"),
     ],
 )
-def test_a_default_that_is_set_behind_a_one_shot_is_told(more, environment, place):
+def test_default_that_overrides_one_shot_is_reported_with_location(more, environment, place):
     files = [Script("grub.cfg", f"{PLAIN}source $prefix/custom.cfg\n"), Script("custom.cfg", more)]
     menu = known(parse_menu(files, environment))
     assert menu.sets_default == place
 
 
-def test_a_menu_that_knows_no_one_shot_is_told():
+def test_menu_that_ignores_next_entry_is_reported():
     assert menu_of(_entries("a")).sets_default == "grub.cfg"
 
 
-def test_an_empty_default_is_the_first_entry():
+def test_empty_default_falls_back_to_first_entry():
     assert resolved(next_entry(menu_of(SAVED_DEFAULT))) == (SIMPLE, True)
 
 
-def test_a_one_shot_goes_before_the_default():
+def test_one_shot_takes_precedence_over_default():
     answer = next_entry(menu_of(SAVED_DEFAULT, saved_entry=SIMPLE, next_entry=OLD))
     assert resolved(answer) == (OLD, False)
-    assert isinstance(answer, Resolved)
+    assert isinstance(answer, ResolvedEntry)
     assert answer.why.startswith("one-shot")
 
 
@@ -161,19 +165,17 @@ ONCE_MORE = {"saved_entry": OLD, "prev_saved_entry": SIMPLE}
         (SAVED_DEFAULT.replace("${prev_saved_entry}", ""), ONCE_MORE, OLD, OLD),
     ],
 )
-def test_what_replaces_the_saved_default_at_the_next_boot_is_seen(
-    text, environment, then, afterwards
-):
+def test_prev_saved_entry_becomes_default_after_next_boot(text, environment, then, afterwards):
     menu = menu_of(text, **environment)
     assert resolved(next_entry(menu))[0] == then
     assert resolved(next_entry(replace(menu, once="")))[0] == afterwards
 
 
-def test_a_default_that_is_replaced_at_the_next_boot_is_not_ours():
+def test_default_check_fails_while_prev_saved_entry_is_set():
     menu = menu_of(OURS, saved_entry=KNOWN_GOOD, prev_saved_entry=OLD)
-    assert against_default(menu) == "the boot loader's default is no longer the known-good"
+    assert why_default_not_pinned(menu) == "the boot loader's default is no longer the known-good"
     repaired = with_saved_default({"saved_entry": KNOWN_GOOD, "prev_saved_entry": OLD}, KNOWN_GOOD)
-    assert against_default(menu_of(OURS, **repaired)) == ""
+    assert why_default_not_pinned(menu_of(OURS, **repaired)) == ""
 
 
 def _entries(*names):
@@ -214,7 +216,7 @@ SPELLINGS = [
         ("", "a"),
     ],
 )
-def test_an_entry_that_the_boot_may_leave_out_is_not_counted_on(perhaps, spec, entry):
+def test_default_that_depends_on_conditional_entry_is_unknown(perhaps, spec, entry):
     text = f'load_env\n{_entries("a")}{perhaps}{_entries("b")}set default="$saved_entry"\n'
     menu = menu_of(text, saved_entry=spec)
     assert [(known.id, known.perhaps) for known in menu.entries] == [
@@ -231,13 +233,13 @@ def test_an_entry_that_the_boot_may_leave_out_is_not_counted_on(perhaps, spec, e
 
 
 @pytest.mark.parametrize("spec", ["", "0", "nothing", "9"])
-def test_a_first_entry_that_may_be_left_out_is_nothing_to_fall_to(spec):
+def test_fallback_to_conditional_first_entry_is_unknown(spec):
     menu = menu_of(_on_efi(_entries("e")) + _entries("b"), next_entry=spec)
     assert isinstance(next_entry(menu), Unknown)
     assert resolved(next_entry(replace(menu, once="b"))) == ("b", False)
 
 
-def test_a_submenu_counts_its_own_entries():
+def test_conditional_entries_are_evaluated_per_submenu():
     sub = f"submenu 'Sub' --id sub {{\n{_entries('a')}{_on_efi(_entries('e'))}{_entries('b')}}}\n"
     menu = menu_of(_entries("top") + sub + _on_efi(_entries("last")))
     assert resolved(next_entry(replace(menu, once="sub>0")))[0] == "sub>a"
@@ -247,7 +249,7 @@ def test_a_submenu_counts_its_own_entries():
     assert isinstance(next_entry(replace(whole, once="sub>a")), Unknown)
 
 
-def test_what_stands_behind_a_condition_that_is_decided_is_counted_on():
+def test_entries_under_decidable_condition_are_resolved():
     condition = 'load_env\nif [ "${recordfail}" = 1 ]; then\n'
     text = f"{condition}{_entries('a')}else\n{_entries('b')}fi\n"
     assert resolved(next_entry(menu_of(text))) == ("b", False)
@@ -264,7 +266,7 @@ ASKED = 'if [ "${next_entry}" ]; then\n set default="${next_entry}"\nelse\n set 
 @pytest.mark.parametrize(
     "text", [ASKED, ASKED.replace('[ "', '[ -n "'), "set default=1\n", "default=1\n"]
 )
-def test_a_default_beside_the_one_shot_is_decided(text):
+def test_fixed_default_is_found_with_or_without_next_entry_branch(text):
     assert menu_of(text + _entries("a", "b")).default_spec == "1"
 
 
@@ -286,7 +288,7 @@ def test_a_default_beside_the_one_shot_is_decided(text):
         "while [ -f /x ]; do set default=1; done\n",
     ],
 )
-def test_a_default_that_is_set_only_where_the_boot_says_so_is_unevaluable(text):
+def test_default_that_depends_on_boot_time_state_makes_menu_unknown(text):
     menu = parse_menu(text + _entries("a", "b"), {})
     assert isinstance(menu, Unknown)
     assert "depends on the boot" in menu.why
@@ -354,7 +356,7 @@ def test_a_default_that_is_set_only_where_the_boot_says_so_is_unevaluable(text):
         ("set default=b\nsave_env default\nset default=a\nload_env\n", "b"),
     ],
 )
-def test_a_script_is_run_as_grub_runs_it(text, default):
+def test_script_evaluation_follows_grub_semantics(text, default):
     assert resolved(next_entry(menu_of(text + _entries("a", "b"))))[0] == default
 
 
@@ -382,7 +384,7 @@ def test_a_script_is_run_as_grub_runs_it(text, default):
         ),
     ],
 )
-def test_what_is_not_followed_is_told_with_its_line(text, why):
+def test_unsupported_construct_is_reported_with_line_number(text, why):
     menu = parse_menu(_entries("a", "b") + text, {})
     assert isinstance(menu, Unknown)
     assert menu.why.startswith(f"unevaluable grub.cfg, {why}")
@@ -407,7 +409,7 @@ fi
 """
 
 
-def test_an_entry_behind_that_of_the_firmware_is_counted_right():
+def test_index_after_uefi_settings_entry_is_unknown_on_efi_only():
     """Debian 13 asks with `$?` whether the firmware has settings: only the boot knows."""
     text = f"set default=2\n{_entries('a')}{FIRMWARE}{_entries('mine', 'other')}"
     menu = known(parse_menu(text, {}, platform="efi"))
@@ -416,20 +418,20 @@ def test_an_entry_behind_that_of_the_firmware_is_counted_right():
     assert resolved(next_entry(menu))[0] == "other"
 
 
-def test_what_the_firmware_decides_is_known_where_the_firmware_is():
+def test_grub_platform_condition_is_resolved_for_known_platform():
     text = _on_efi(_entries("e")) + _entries("a")
     for platform, first in (("efi", "e"), ("pc", "a")):
         menu = known(parse_menu(text, {}, platform=platform))
         assert resolved(next_entry(menu))[0] == first
 
 
-def test_a_file_that_sources_itself_is_no_trouble():
+def test_file_that_sources_itself_does_not_loop():
     custom = Script("custom.cfg", "set default=b\nsource $prefix/custom.cfg\n")
     menu = known(parse_menu([Script("grub.cfg", _entries("a", "b") + custom.text), custom], {}))
     assert resolved(next_entry(menu))[0] == "b"
 
 
-def test_a_file_that_is_named_without_a_folder_is_missing_to_grub():
+def test_sourced_file_without_directory_is_treated_as_missing():
     for name, default in (("custom.cfg", "a"), ("$prefix/custom.cfg", "b")):
         text = f"{_entries('a', 'b')}source {name}\n"
         menu = known(
@@ -454,24 +456,24 @@ def test_a_file_that_is_named_without_a_folder_is_missing_to_grub():
         ("set root='hd0,gpt2'\n search -u -s root B\n search -u -s root A", "A", ""),
     ],
 )
-def test_the_disk_of_an_entry_is_what_it_searches_for(find, disk, hint):
+def test_entry_disk_is_derived_from_search_or_set_root(find, disk, hint):
     """The device before the search is a hint of the same disk."""
     (entry,) = menu_of(f"menuentry 'a' {{\n {find}\n linux /a\n}}\n").entries
     assert (entry.disk, entry.doubt) == (disk, "")
     assert entry.hint == ((hint, disk) if hint else ("", ""))
 
 
-def test_a_submenu_takes_its_files_from_the_disk_that_was_found_before_it():
+def test_submenu_inherits_root_from_preceding_search():
     menu = menu_of(f"search --fs-uuid --set=root A\nsubmenu 's' {{\n{_entries('a')}}}\n")
     assert [entry.disk for entry in menu.entries] == ["A"]
 
 
-def test_the_files_that_a_script_sources_are_named():
+def test_files_sourced_by_script_are_listed():
     text = 'source "/a b"\nif [ x ]; then source ${prefix}/b.cfg; fi\n. $x/c\nconfigfile /d;'
     assert sourced_files(f"{text} source $config_directory/b.cfg") == ("/a", "b.cfg", "/d")
 
 
-def test_an_entry_that_grub_changes_after_a_failed_boot_is_in_doubt():
+def test_entry_that_changes_with_initrdfail_is_marked_uncertain():
     """Ubuntu's cloud images try it without an initrd first."""
     body = 'if [ "$initrdfail" = 1 ]; then initrd /i; fi\n initrdfail'
     entry = f"menuentry 'a' {{\n linux /a\n {body}\n}}\n"
@@ -482,7 +484,7 @@ def test_an_entry_that_grub_changes_after_a_failed_boot_is_in_doubt():
 
 
 @pytest.mark.parametrize("spec", ["0", "1>2", SIMPLE, OLD, "nothing"])
-def test_what_real_menus_add_at_their_end_does_no_harm(spec):
+def test_trailing_uefi_settings_entry_does_not_affect_default(spec):
     plain = known(next_entry(menu_of(with_default(spec))))
     assert next_entry(menu_of(with_default(spec) + FIRMWARE)) == plain
     armed = menu_of(OURS + FIRMWARE, saved_entry=KNOWN_GOOD)
@@ -490,7 +492,7 @@ def test_what_real_menus_add_at_their_end_does_no_harm(spec):
     assert resolved(wanted_entry(armed)) == (SIMPLE, False)
 
 
-def test_an_empty_menu_boots_nothing_we_know():
+def test_next_entry_of_empty_menu_is_unknown():
     assert isinstance(next_entry(menu_of("")), Unknown)
     assert isinstance(next_entry(menu_of("submenu 'a' --id a {\n true\n}\n")), Unknown)
 
@@ -507,18 +509,18 @@ def test_an_empty_menu_boots_nothing_we_know():
         (KNOWN_GOOD, "", KNOWN_GOOD, SIMPLE),
     ],
 )
-def test_what_the_host_wants_is_counted_without_us(host, admin, saved, entry):
+def test_wanted_entry_ignores_known_good_entry_and_one_shot(host, admin, saved, entry):
     text = OURS.replace("host_default='0'", f"host_default='{host}'")
     menu = menu_of(text, saved_entry=saved, trialboot_admin_saved=admin, next_entry=NEW)
     assert resolved(wanted_entry(menu))[0] == entry
 
 
-def test_a_host_that_saves_its_default_itself_is_asked_itself():
+def test_wanted_entry_of_unarmed_host_is_menu_default():
     assert resolved(wanted_entry(menu_of(SAVED_DEFAULT, saved_entry=OLD))) == (OLD, False)
     assert resolved(wanted_entry(menu_of(with_default("1>2")))) == (OLD, False)
 
 
-def test_our_entry_may_stand_anywhere():
+def test_wanted_entry_is_found_when_known_good_is_not_first():
     moved = "menuentry 'a' --id a {\n linux /a\n}\n" + OURS
     menu = menu_of(moved, saved_entry=KNOWN_GOOD)
     assert resolved(wanted_entry(menu))[0] == "a"
@@ -537,8 +539,8 @@ ONE = f"menuentry 'One' --id one {{\n linux /vmlinuz {ARGUMENTS}\n initrd /initr
         (OURS, "/trialboot/aaaa/vmlinuz quiet trialboot.boot=aaaa", KNOWN_GOOD),
     ],
 )
-def test_a_running_kernel_is_found_in_the_menu(text, line, entry):
-    assert entry_of(menu_of(text), f"BOOT_IMAGE={line}") == entry
+def test_booted_entry_is_identified_from_cmdline(text, line, entry):
+    assert find_booted_entry(menu_of(text), f"BOOT_IMAGE={line}") == entry
 
 
 @pytest.mark.parametrize(
@@ -549,8 +551,8 @@ def test_a_running_kernel_is_found_in_the_menu(text, line, entry):
         ("BOOT_IMAGE=/trialboot/bbbb/vmlinuz trialboot.boot=bbbb", "any more"),
     ],
 )
-def test_a_kernel_that_no_entry_boots_is_not_guessed(line, why):
-    assert why in why_not(entry_of(menu_of(ONE), line))
+def test_cmdline_matching_no_entry_gives_unknown(line, why):
+    assert why in why_not(find_booted_entry(menu_of(ONE), line))
 
 
 @pytest.mark.parametrize(
@@ -562,7 +564,7 @@ def test_a_kernel_that_no_entry_boots_is_not_guessed(line, why):
         ("-x --unknown", "linux /k $#$chosen ${02}", "/k 3a -x"),
     ],
 )
-def test_an_entry_is_given_its_own_words(heading, body, line):
+def test_menuentry_arguments_become_positional_parameters(heading, body, line):
     (entry,) = menu_of(f"menuentry 'A' --id a {heading} {{\n{body}\n}}\n").entries
     assert (entry.id, entry.doubt, f"{entry.kernel} {entry.arguments}") == ("a", "", line)
 
@@ -570,7 +572,7 @@ def test_an_entry_is_given_its_own_words(heading, body, line):
 @pytest.mark.parametrize(
     "heading", ["", "a --help", "a -h", "a --unrestricted=1", "a --id", "a --id -x", "a --users"]
 )
-def test_an_entry_that_grub_refuses_is_not_counted(heading):
+def test_menuentry_with_invalid_options_is_skipped(heading):
     menu = menu_of(f"menuentry {heading} {{\n true\n}}\nmenuentry c\n{_entries('b')}")
     assert [(entry.id, entry.place) for entry in menu.entries] == [("b", (0,))]
 
@@ -590,7 +592,7 @@ def test_an_entry_that_grub_refuses_is_not_counted(heading):
         ("function_of_the_menu { true; }", "what ${block} holds"),
     ],
 )
-def test_what_grub_alone_knows_of_an_entry_is_in_doubt(body, doubt):
+def test_entry_with_unpredictable_kernel_initrd_or_args_is_uncertain(body, doubt):
     function = "function function_of_the_menu {\n linux /a $1\n}\n"
     menu = menu_of(f"{function}menuentry 'a' {{\n{body}\n}}\n")
     assert doubt in menu.entries[0].doubt
@@ -611,7 +613,7 @@ def test_what_grub_alone_knows_of_an_entry_is_in_doubt(body, doubt):
         ("set default=$2", "s", "s>b"),
     ],
 )
-def test_a_submenu_may_have_a_default_of_its_own(setting, spec, entry):
+def test_default_set_inside_submenu_is_honored(setting, spec, entry):
     sub = f"submenu 'S' --id s b {{\n{setting}\n{_entries('a', 'b')}}}\n"
     answer = next_entry(menu_of(f"set default='{spec}'\n{_entries('top')}{sub}"))
     if entry is not None:
@@ -622,29 +624,29 @@ def test_a_submenu_may_have_a_default_of_its_own(setting, spec, entry):
 
 
 @pytest.mark.parametrize("spec", [" 1", "010", "0x1", "1x", "6.1-custom"])
-def test_a_number_that_grub_reads_in_its_own_way_is_not_guessed(spec):
+def test_ambiguous_numeric_default_gives_unknown(spec):
     assert why_not(next_entry(menu_of(f"{_entries('a', 'b')}set default='{spec}'\n"))).endswith(
         "versions differ over names that start with a digit"
     )
 
 
-def test_a_default_that_begins_with_the_sign_of_a_submenu_names_nothing():
+def test_default_starting_with_submenu_separator_boots_first_entry():
     assert resolved(next_entry(menu_of(f"{_entries('a', 'b')}set default='>b'\n"))) == ("a", False)
 
 
-def test_a_submenu_that_waits_for_a_key_leads_nowhere():
+def test_default_in_submenu_that_waits_for_key_gives_unknown():
     sub = f"submenu 'S' --id s {{\nset timeout=-1\n{_entries('a')}}}\n"
     assert why_not(next_entry(menu_of(f"{sub}{_entries('b')}"))).endswith("«S» waits for a key")
     assert resolved(next_entry(menu_of(f"{sub}{_entries('b')}set default=b\n")))[0] == "b"
 
 
-def test_what_nobody_loads_from_the_environment_block_is_not_set():
+def test_grubenv_variables_are_unset_without_load_env():
     text = f'set default="${{saved_entry}}"\n{_entries("a", "b")}'
     assert resolved(next_entry(menu_of(text, saved_entry="b"))) == ("a", True)
     assert resolved(next_entry(menu_of(f"load_env\n{text}", saved_entry="b"))) == ("b", False)
 
 
-def test_a_script_that_compares_its_default_is_given_the_real_one():
+def test_condition_on_default_variable_sees_actual_value():
     """10_linux of Debian writes such conditions for titles of earlier releases."""
     moved = 'if [ "x$default" = xold ]; then default=b; fi\n'
     text = f"{SAVED_DEFAULT}{_entries('a', 'b')}{moved}"
@@ -653,23 +655,23 @@ def test_a_script_that_compares_its_default_is_given_the_real_one():
     assert menu_of(text, saved_entry="a").default_spec == "saved"
 
 
-def test_a_one_shot_that_is_the_default_too_is_a_one_shot():
+def test_one_shot_equal_to_default_is_still_detected():
     assert menu_of(SAVED_DEFAULT, saved_entry=OLD, next_entry=OLD).once == OLD
 
 
-def test_an_entry_that_loads_something_else_when_it_is_booted_once_is_in_doubt():
+def test_entry_that_changes_with_boot_once_is_marked_uncertain():
     entry = 'menuentry a {\n if [ "$boot_once" ]; then linux /x; else linux /a; fi\n}\n'
     menu = menu_of(SAVED_DEFAULT + entry)
     assert [e.id for e in menu.entries if "when it is booted once" in e.doubt] == ["a"]
 
 
-def test_of_two_entries_with_one_id_grub_takes_the_first():
+def test_second_entry_with_duplicate_id_resolves_to_unknown():
     """A stock entry that was copied with its id, and is the host's default by its title."""
     copied = f"menuentry 'Tuned' $menuentry_id_option '{SIMPLE}' {{\n linux /a ro isolcpus=2\n}}\n"
     menu = menu_of(with_default("Tuned") + copied)
     assert "has the same id" in why_not(next_entry(menu))
     assert "«Tuned»: an entry before it has the same id" in why_not(
-        entry_of(menu, "BOOT_IMAGE=/a ro isolcpus=2")
+        find_booted_entry(menu, "BOOT_IMAGE=/a ro isolcpus=2")
     )
     assert resolved(next_entry(menu_of(PLAIN + copied))) == (SIMPLE, False)
 
@@ -678,12 +680,12 @@ def test_of_two_entries_with_one_id_grub_takes_the_first():
     ("line", "known"),
     [(r"by\x2dlabel x=\\y", True), (r"by\\x2dlabel x=\\y", True), (r"by\x2dlabel x=\y", False)],
 )
-def test_a_boot_is_known_by_either_way_in_which_grub_hands_a_hex_escape_over(line, *, known):
+def test_cmdline_matches_hex_escape_with_single_or_double_backslash(line, *, known):
     menu = menu_of("menuentry 'a' {\n linux /a ro by\\\\x2dlabel x=\\\\y\n}\n")
-    assert (entry_of(menu, f"BOOT_IMAGE=/a ro {line}") == "a") == known
+    assert (find_booted_entry(menu, f"BOOT_IMAGE=/a ro {line}") == "a") == known
 
 
-def test_what_lies_below_a_submenu_with_the_id_of_another_is_out_of_reach():
+def test_entries_in_submenu_with_duplicate_id_are_marked_uncertain():
     sub = "submenu 's' --id s {{\n menuentry '{0}' --id {0} {{\n linux /{0} ro\n }}\n}}\n"
     menu = menu_of(sub.format("a") + sub.format("b"))
     assert [(e.id, bool(e.doubt)) for e in menu.entries] == [("s>a", False), ("s>b", True)]
@@ -708,7 +710,7 @@ def test_what_lies_below_a_submenu_with_the_id_of_another_is_out_of_reach():
         ("", "function_of_nobody { true; }\nlinux /a\n", {}, ""),
     ],
 )
-def test_arguments_are_those_that_grub_hands_over(setting, body, environment, arguments):
+def test_kernel_arguments_are_expanded_as_in_grub(setting, body, environment, arguments):
     (entry,) = menu_of(f"{setting}menuentry 'a' {{\n{body}}}\n", **environment).entries
     if arguments is None:
         assert "among its arguments is not known" in entry.doubt
@@ -719,7 +721,7 @@ def test_arguments_are_those_that_grub_hands_over(setting, body, environment, ar
         )
 
 
-def test_titles_and_ids_come_in_all_spellings():
+def test_quoted_and_escaped_titles_and_ids_are_parsed():
     text = (
         "menuentry 'It'\\''s > one' --users root --hotkey=x --id=it {\n linux /a $gone b$gone\n}\n"
         'menuentry "With \\"quotes\\" $x" {\n if [ a ]; then initrd /b; fi\n linux\n}\n'
@@ -736,7 +738,7 @@ def test_titles_and_ids_come_in_all_spellings():
     assert resolved(next_entry(menu_of(text + "set default='Sub>a>>b'\n")))[0] == "Sub>a>>b"
 
 
-def test_the_known_good_without_its_word_has_no_fingerprint():
+def test_known_good_entry_without_trialboot_argument_has_no_fingerprint():
     assert menu_of(f"menuentry 'a' --id {KNOWN_GOOD} {{\n linux /a\n}}\n").known_good == ""
 
 
@@ -796,7 +798,7 @@ def bls_menu(text=BLS, **environment):
         ({"saved_entry": "9" * 5000}, BLS_NEW, True),
     ],
 )
-def test_the_boot_entries_stand_where_blscfg_is_and_names_go_before_numbers(
+def test_bls_entries_are_inserted_at_blscfg_and_default_is_resolved(
     environment,
     entry,
     fell_back,
@@ -811,16 +813,16 @@ def test_kernelopts_come_from_the_environment_else_from_the_menu():
     for environment, line in (({}, "root=UUID=a ro"), ({"kernelopts": "root=b"}, "root=b")):
         menu = known(bls_menu(**environment))
         assert (menu.entries[0].arguments, menu.entries[0].doubt) == (line, "")
-        assert entry_of(menu, f"BOOT_IMAGE=(hd0,gpt2)/{BLS_OLD} {line}") == BLS_OLD
+        assert find_booted_entry(menu, f"BOOT_IMAGE=(hd0,gpt2)/{BLS_OLD} {line}") == BLS_OLD
 
 
-def test_a_value_that_the_boot_decides_is_in_doubt():
+def test_bls_entry_with_boot_dependent_kernelopts_is_marked_uncertain():
     text = "if [ $cmdpath = y ]; then\n set kernelopts=a\nelse\n set kernelopts=b\nfi\n" + BLS
     menu = bls_menu(text)
     assert "depends on the boot" in menu.entries[0].doubt
 
 
-def test_boot_entries_may_stand_in_a_submenu_and_are_taken_once():
+def test_blscfg_works_in_submenu_and_adds_entries_only_once():
     submenu = "submenu 'All' --id all {\n blscfg\n}\nblscfg\n"
     text = f"load_env\nexport kernelopts\n{submenu}set default='all>1'\n"
     menu = bls_menu(text, kernelopts="a")
@@ -839,20 +841,20 @@ def test_boot_entries_may_stand_in_a_submenu_and_are_taken_once():
         (BLS + "source /other.cfg\n", {}, "another file"),
     ],
 )
-def test_a_menu_of_boot_entries_that_the_boot_decides_is_unevaluable(text, environment, why):
+def test_bls_menu_that_depends_on_boot_time_state_is_unknown(text, environment, why):
     menu = bls_menu(text, **environment)
     assert isinstance(menu, Unknown)
     assert why in menu.why
 
 
-def test_a_menu_says_whether_it_needs_boot_entries():
-    assert names_boot_entries(BLS)
-    assert not names_boot_entries(PLAIN)
-    assert not names_boot_entries("# no blscfg here\n")
+def test_use_of_blscfg_is_detected():
+    assert uses_blscfg(BLS)
+    assert not uses_blscfg(PLAIN)
+    assert not uses_blscfg("# no blscfg here\n")
     assert menu_of(PLAIN).loader == GRUB
 
 
-def test_an_entry_without_a_name_breaks_nothing():
+def test_entry_with_empty_title_is_accepted():
     assert resolved(next_entry(menu_of("menuentry '' {\n true\n}\nset default=a\n"))) == ("", True)
 
 
@@ -862,23 +864,23 @@ VALUES = st.text(string.printable + "é#\\\n", max_size=30).map(lambda v: v.repl
 
 @given(st.dictionaries(NAMES, VALUES, max_size=8))
 @example({"saved_entry": "a\\b\nc"})
-def test_an_environment_block_comes_back_as_written(values):
+def test_arbitrary_variables_round_trip_through_environment_block(values):
     content = format_environment(values)
     assert len(content) == 1024
     assert parse_environment(content) == values
 
 
 @given(st.binary(max_size=2048))
-def test_garbage_never_breaks_the_environment(content):
+def test_arbitrary_bytes_parse_to_environment_or_unknown(content):
     assert isinstance(parse_environment(content), Unknown | dict)
 
 
 @pytest.mark.parametrize("content", [b"", b"\0" * 1024, b"saved_entry=a\n"])
-def test_what_grub_would_not_read_is_unknown(content):
+def test_environment_block_without_header_gives_unknown(content):
     assert isinstance(parse_environment(content), Unknown)
 
 
-def test_comments_and_odd_lines_are_skipped():
+def test_comments_and_malformed_lines_in_grubenv_are_skipped():
     content = b"# GRUB Environment Block\n# WARNING: a=b\nodd\nc=d\n####"
     assert parse_environment(content) == {"c": "d"}
 
@@ -891,21 +893,21 @@ WORDS = st.lists(
 @given(WORDS)
 @example(("$vt", "a;b", "{x}", "#c"))
 @example(("it's here", "a  b", 'x={"a": 1}', "a\\b c", "x2d", "\\x2d", "\\\\x2d", "\\x2"))
-def test_what_grub_hands_over_can_be_written_for_it(words):
+def test_kernel_cmdline_round_trips_through_grub_quoting(words):
     """The words of a generated menu, however they are quoted there."""
-    line = as_command_line(words)
-    script = as_script(line)
+    line = to_kernel_command_line(words)
+    script = quote_command_line(line)
     if "${" in line and isinstance(script, Unknown):
         return  # a variable's name to us, letters to GRUB
     assert isinstance(script, str)
-    (command,) = commands_of(f"linux /k {script}")
-    assert as_command_line(command[2:]) == line
+    (command,) = split_commands(f"linux /k {script}")
+    assert to_kernel_command_line(command[2:]) == line
 
 
 @pytest.mark.parametrize("line", ['odd="quote', 'mid"d l"e', "back\\slash", "two  blanks", "a\n"])
-def test_what_grub_cannot_hand_over_is_not_written(line):
-    assert isinstance(as_script(line), Unknown)
-    assert as_script("quiet root=/dev/sda1") == "quiet root=/dev/sda1"
+def test_cmdline_that_grub_cannot_reproduce_is_rejected(line):
+    assert isinstance(quote_command_line(line), Unknown)
+    assert quote_command_line("quiet root=/dev/sda1") == "quiet root=/dev/sda1"
 
 
 @pytest.mark.parametrize(
@@ -919,19 +921,19 @@ def test_what_grub_cannot_hand_over_is_not_written(line):
         ("one \\\n two th\\\nree 'bo\\\nth' \"fi\\\nve\"", "one two three bo\\\\\nth five"),
     ],
 )
-def test_words_are_cut_and_handed_over_as_grub_does(script, line):
-    (command,) = commands_of(f"linux /k {script}")
-    assert as_command_line(command[2:]) == line
+def test_kernel_arguments_are_split_and_quoted_as_in_grub(script, line):
+    (command,) = split_commands(f"linux /k {script}")
+    assert to_kernel_command_line(command[2:]) == line
 
 
 @given(st.text(max_size=200))
-def test_any_text_is_a_menu_or_unknown(text):
+def test_arbitrary_text_parses_to_menu_or_unknown(text):
     assert isinstance(parse_menu(text, {}), Unknown | Menu)
     assert isinstance(parse_menu(f"{BLS}{text}", {}, BLS_FILES), Unknown | Menu)
 
 
 @given(st.data())
-def test_every_listed_entry_can_be_named(data):
+def test_every_entry_can_be_selected_by_id(data):
     titles = st.lists(st.text(string.ascii_letters + " >'", min_size=1), min_size=1, unique=True)
     names = [name for name in data.draw(titles) if name.strip(" >'")]
     body = "".join(
@@ -949,12 +951,12 @@ def test_every_listed_entry_can_be_named(data):
     st.lists(st.booleans(), min_size=1, max_size=5),
     st.one_of(st.integers(0, 6), st.integers(0, 5).map(lambda n: f"id-{n}"), st.just("")),
 )
-def test_what_is_resolved_is_so_whatever_the_boot_decides(perhaps, spec):
+def test_resolved_entry_holds_for_every_outcome_of_conditions(perhaps, spec):
     nodes = [(_entries(f"id-{n}"), unsure) for n, unsure in enumerate(perhaps)]
     text = "".join(_on_efi(node) if unsure else node for node, unsure in nodes)
     answer = next_entry(menu_of(text, next_entry=str(spec)))
     if not any(perhaps):
-        assert isinstance(answer, Resolved)
+        assert isinstance(answer, ResolvedEntry)
     if isinstance(answer, Unknown):
         return
     for there in product(*((True, False) if unsure else (True,) for unsure in perhaps)):
@@ -962,25 +964,25 @@ def test_what_is_resolved_is_so_whatever_the_boot_decides(perhaps, spec):
         assert resolved(next_entry(menu_of(real, next_entry=str(spec))))[0] == answer.entry.id
 
 
-def test_an_environment_is_written_as_it_is_read_and_fits_its_block():
+def test_environment_round_trips_and_overflow_raises_error():
     values = {"saved_entry": "a>b", "next_entry": ""}
     assert parse_environment(format_environment(values)) == values
     with pytest.raises(LoaderError, match="is full"):
         format_environment({"saved_entry": "x" * 1024})
 
 
-def test_a_one_shot_that_is_not_known_may_be_one():
+def test_unreadable_one_shot_counts_as_possibly_set():
     menu = menu_of(PLAIN)
-    assert not has_once(menu)
-    assert not has_once(replace(menu, once_doubt=NOT_STARTED))
-    assert has_once(replace(menu, once=SIMPLE))
+    assert not may_have_one_shot(menu)
+    assert not may_have_one_shot(replace(menu, once_doubt=NOT_STARTED))
+    assert may_have_one_shot(replace(menu, once=SIMPLE))
     unread = replace(menu, once_doubt="the firmware's variables cannot be read")
-    assert has_once(unread)
-    assert next_entry(unread) == once_of(unread) == Unknown(unread.once_doubt)
+    assert may_have_one_shot(unread)
+    assert next_entry(unread) == one_shot_entry(unread) == Unknown(unread.once_doubt)
 
 
-def test_a_one_shot_is_told_by_the_entry_that_it_names_also_where_that_is_not_certain():
+def test_one_shot_is_reported_as_entry_id_or_as_raw_name_if_unresolved():
     menu = menu_of(PLAIN)
-    assert once_of(menu) is None
+    assert one_shot_entry(menu) is None
     for name, entry in ((SIMPLE, SIMPLE), ("0", SIMPLE), ("gone", "gone"), ("1st", "1st")):
-        assert once_of(replace(menu, once=name)) == entry
+        assert one_shot_entry(replace(menu, once=name)) == entry

@@ -11,7 +11,7 @@ from tests.unit.answers import known, why_not
 from tests.unit.core.loaders.menus import ENTRY, HEADER, WITH, WITHOUT
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.bls import EntryFile
-from trialboot.core.loaders.booted_entry import entry_of
+from trialboot.core.loaders.booted_entry import find_booted_entry
 from trialboot.core.loaders.grub import Script, parse_menu
 from trialboot.core.loaders.menu import (
     BOOT_NEXT,
@@ -20,11 +20,11 @@ from trialboot.core.loaders.menu import (
     OWN_BLOCK,
     Carrier,
     Menu,
-    Resolved,
+    ResolvedEntry,
     next_entry,
-    obstacles,
+    unattended_boot_obstacles,
 )
-from trialboot.core.loaders.saved_entry import with_once, without_any_once
+from trialboot.core.loaders.saved_entry import with_one_shot, without_any_one_shot
 
 TIMED = "set timeout=5\n"
 ENTRIES = """
@@ -87,7 +87,9 @@ def against(text, entry, **environment):
 
 
 def obstacles_of(menu, entry):
-    return tuple(obstacles(menu, next(each for each in menu.entries if each.id == entry)))
+    return tuple(
+        unattended_boot_obstacles(menu, next(each for each in menu.entries if each.id == entry))
+    )
 
 
 @pytest.mark.parametrize(
@@ -100,7 +102,7 @@ def obstacles_of(menu, entry):
         ("all>inner", ""),
     ],
 )
-def test_an_entry_that_asks_for_a_password_is_told(entry, asks):
+def test_password_protected_entry_is_obstacle(entry, asks):
     assert against(TIMED + ENTRIES, entry) == ()
     told = against(TIMED + LOCKED + ENTRIES, entry)
     assert asks in "".join(told)
@@ -121,7 +123,7 @@ def test_an_entry_that_asks_for_a_password_is_told(entry, asks):
         ("timeout=0\n", ""),
     ],
 )
-def test_a_menu_that_waits_for_a_key_is_told(timeout, why):
+def test_menu_that_waits_for_key_is_obstacle(timeout, why):
     found = against(timeout + ENTRIES, "open")
     assert why in "".join(found)
     assert bool(found) is bool(why)
@@ -131,13 +133,13 @@ def test_a_menu_that_waits_for_a_key_is_told(timeout, why):
     ("seconds", "failed", "waits"),
     [("30", "1", False), ("30", "", False), ("-1", "1", True), ("-1", "", False)],
 )
-def test_recordfail_counts_only_after_a_boot_that_failed(seconds, failed, waits):
+def test_recordfail_timeout_is_obstacle_only_after_failed_boot(seconds, failed, waits):
     for entry in ("open", KNOWN_GOOD):
         found = against("load_env" + RECORDFAIL % seconds + ENTRIES, entry, recordfail=failed)
         assert bool(found) is waits
 
 
-def test_a_password_of_rhel_counts_where_user_cfg_has_one():
+def test_rhel_password_is_obstacle_only_if_set_in_user_cfg():
     assert against(TIMED + USERS + ENTRIES, "closed") == ()
     user_cfg = Script("user.cfg beside it", "GRUB2_PASSWORD=grub.pbkdf2.sha512.1.2.3\n")
     menu = parse_menu([Script("/boot/grub/grub.cfg", TIMED + USERS + ENTRIES), user_cfg], {})
@@ -153,13 +155,13 @@ def test_a_password_of_rhel_counts_where_user_cfg_has_one():
         ("grub_users root\ngrub_arg --unrestricted\n", "", True),
     ],
 )
-def test_boot_entries_ask_for_a_password_only_where_they_name_users(users, setting, asks):
+def test_bls_entry_needs_password_only_if_grub_users_is_set(users, setting, asks):
     file = EntryFile(name="a.conf", text=f"title A\nlinux /a\noptions ro\n{users}")
     menu = parse_menu(f"{TIMED}{LOCKED}{setting}blscfg\n", {}, [file])
     assert bool(obstacles_of(menu, "a")) is asks
 
 
-def test_what_is_not_understood_is_told_with_file_and_line():
+def test_unevaluable_script_is_reported_with_file_and_line():
     scripts = [
         Script("/boot/grub/grub.cfg", "set a=b\n\nsource $prefix/custom.cfg\n"),
         Script("custom.cfg beside it", "echo 'two\nlines'\nsource /a.cfg\nconfigfile /x\n"),
@@ -176,7 +178,7 @@ def test_what_is_not_understood_is_told_with_file_and_line():
         *((odd, None) for odd in ("", "boot-next:", "boot-next:efi", "tape:/dev/st0")),
     ],
 )
-def test_what_carries_the_one_shots_is_read_or_not_understood(value, carrier):
+def test_one_shot_carrier_variable_is_parsed_or_rejected(value, carrier):
     menu = parse_menu(f"set trialboot_carrier='{value}'\n", {})
     if carrier:
         assert menu.carrier == carrier
@@ -202,25 +204,25 @@ FRAGMENTS = (
     st.lists(st.sampled_from(FRAGMENTS), max_size=40),
     st.dictionaries(st.sampled_from(["next_entry", "saved_entry", "recordfail"]), st.text()),
 )
-def test_any_hand_made_menu_is_understood_or_told_with_its_line(lines, environment):
+def test_arbitrary_menu_is_parsed_or_rejected_with_line_number(lines, environment):
     menu = parse_menu([Script("/boot/grub/grub.cfg", "\n".join(lines))], environment)
     if isinstance(menu, Unknown):
         assert re.match(r"unevaluable /boot/grub/grub\.cfg, line [1-9]\d*: .", menu.why)
         return
-    assert isinstance(next_entry(menu), Resolved | Unknown)
+    assert isinstance(next_entry(menu), ResolvedEntry | Unknown)
     for entry in menu.entries:
-        assert all(obstacles(menu, entry))
+        assert all(unattended_boot_obstacles(menu, entry))
 
 
 @settings(max_examples=100, deadline=None)
 @given(st.data())
-def test_a_menu_that_lost_lines_never_hides_what_waits(data):
+def test_password_obstacle_is_still_found_when_menu_lines_are_missing(data):
     lines = (LOCKED + OURS).splitlines()
     lost = data.draw(st.sets(st.integers(3, len(lines) - 1), max_size=6))
     menu = parse_menu("\n".join(line for n, line in enumerate(lines) if n not in lost), {})
     if isinstance(menu, Menu):
         closed = [entry for entry in menu.entries if not entry.unrestricted]
-        assert all(any(obstacles(menu, entry)) for entry in closed)
+        assert all(any(unattended_boot_obstacles(menu, entry)) for entry in closed)
 
 
 # --- Ubuntu's cloud images start a kernel without an initrd, and then perhaps with one -----------
@@ -255,33 +257,33 @@ def boots(menu):
         ({"saved_entry": "more>c", "initrdfail": "1"}, ("more>c", WITHOUT, ())),
     ],
 )
-def test_the_next_boot_depends_on_the_last_one(environment, boot):
+def test_next_boot_follows_initrdfail_state_of_previous_boot(environment, boot):
     assert boots(menu_of(**environment)) == boot
 
 
-def test_an_entry_can_be_booted_once_unless_its_last_boot_failed():
+def test_initrdless_entry_has_obstacle_only_after_failed_boot():
     for failed, told in (("", []), ("1", [NEEDS_INITRD])):
         menu = menu_of(initrdfail=failed)
         (entry,) = (each for each in menu.entries if each.id == "b")
-        assert list(obstacles(menu, entry)) == told
+        assert list(unattended_boot_obstacles(menu, entry)) == told
 
 
 @pytest.mark.parametrize("failed", ["", "1"])
-def test_a_kernel_that_came_up_at_the_second_try_only_is_told(failed):
+def test_boot_through_initrd_fallback_is_reported_as_needing_initrd(failed):
     menu = menu_of(initrdfail=failed)
-    assert entry_of(menu, f"BOOT_IMAGE=/b {WITH}") == Unknown(NEEDS_INITRD)
+    assert find_booted_entry(menu, f"BOOT_IMAGE=/b {WITH}") == Unknown(NEEDS_INITRD)
 
 
-def test_a_kernel_that_came_up_without_an_initrd_is_known_by_its_arguments():
-    assert entry_of(menu_of(), f"BOOT_IMAGE=/b {WITHOUT}") == "b"
+def test_initrdless_boot_is_identified_by_cmdline():
+    assert find_booted_entry(menu_of(), f"BOOT_IMAGE=/b {WITHOUT}") == "b"
 
 
-def test_a_new_one_shot_comes_before_one_that_grub_would_repeat():
+def test_new_one_shot_overrides_pending_initrdfail_retry():
     failed = {"saved_entry": "a", "initrdfail": "1", "prev_entry": "more>c"}
     assert boots(menu_of(**{**failed, "next_entry": "b"}))[0] == "more>c"
-    assert boots(menu_of(**with_once(failed, "b")))[0] == "b"
+    assert boots(menu_of(**with_one_shot(failed, "b")))[0] == "b"
 
 
-def test_without_a_one_shot_none_is_repeated():
+def test_clearing_one_shot_also_cancels_initrdfail_retry():
     failed = {"saved_entry": "a", "initrdfail": "1", "prev_entry": "b", "next_entry": "b"}
-    assert boots(menu_of(**without_any_once(failed)))[0] == "a"
+    assert boots(menu_of(**without_any_one_shot(failed)))[0] == "a"

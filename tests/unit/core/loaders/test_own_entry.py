@@ -7,11 +7,11 @@ import pytest
 
 from trialboot.core.loaders.menu import GRUB_BLS, SYSTEMD_BOOT
 from trialboot.core.loaders.own_entry import (
-    copied_word,
-    other_arguments,
-    other_commands,
-    other_lines,
-    without_copied_words,
+    describe_argument_changes,
+    describe_changed_keys,
+    find_copied_argument,
+    find_foreign_commands,
+    strip_copied_arguments,
 )
 
 ROOT = Path(__file__).parents[4]
@@ -35,9 +35,9 @@ LINE = 'root=UUID=a ro "dyndbg=file x.c +p" panic=10'
         ("ro root=UUID=a", "has its arguments in another way: «ro root=UUID=a»"),
     ],
 )
-def test_another_command_line_is_told_by_its_words(found, told):
+def test_changed_cmdline_is_reported_as_added_and_missing_arguments(found, told):
     written = "root=UUID=a ro" if found == "ro root=UUID=a" else LINE
-    difference = other_arguments(found, written)
+    difference = describe_argument_changes(found, written)
     assert difference.startswith(told)
     assert bool(difference) == bool(told)
 
@@ -67,20 +67,20 @@ menuentry 'copy' $menuentry_id_option 'trialboot-known-good' {
         ("while badram 1; do\n reboot\ndone\n", ("badram 1", "reboot")),
     ],
 )
-def test_a_command_that_is_not_ours_is_told(line, told):
-    assert other_commands(OURS.replace("\tlinux", f"{line}\tlinux")) == told
+def test_foreign_command_in_known_good_entry_is_reported(line, told):
+    assert find_foreign_commands(OURS.replace("\tlinux", f"{line}\tlinux")) == told
 
 
-def test_a_menu_without_our_entry_has_nothing_to_tell():
-    assert other_commands("function f {\n halt\n}\nf\n") == ()
+def test_menu_without_known_good_entry_reports_no_foreign_commands():
+    assert find_foreign_commands("function f {\n halt\n}\nf\n") == ()
 
 
-def test_all_that_our_script_writes_is_known_to_be_ours():
+def test_entry_generated_by_09_trialboot_has_no_foreign_commands():
     """The entry of 09_trialboot, with the variables of its shell as plain words."""
     script = (ROOT / "packaging/grub/09_trialboot").read_text()
     entry = script[script.index("\nmenuentry ") : script.index("\nEND\n[ -z")]
     entry = re.sub(r"\n\$\(printf[^\n]*", "", entry).replace("\\$", "$")
-    assert other_commands(f"{entry}\n}}\n") == ()
+    assert find_foreign_commands(f"{entry}\n}}\n") == ()
 
 
 @pytest.mark.parametrize(
@@ -98,8 +98,8 @@ def test_all_that_our_script_writes_is_known_to_be_ours():
         ),
     ],
 )
-def test_lines_that_the_loader_heeds_are_told(loader, text, told):
-    assert other_lines(text, loader) == told
+def test_bls_entry_changes_that_affect_loader_are_reported(loader, text, told):
+    assert describe_changed_keys(text, loader) == told
 
 
 WORDS = "trialboot.boot=c386 initrd=\\trialboot\\c386\\firmware.cpio trialboot.firmware=/usr/x"
@@ -117,8 +117,8 @@ WORDS = "trialboot.boot=c386 initrd=\\trialboot\\c386\\firmware.cpio trialboot.f
         ("ro x.trialboot.boot=c386 initrd=\\host\\initrd.img", ""),
     ],
 )
-def test_the_first_copied_word_is_named(text, word):
-    assert copied_word(text) == word
+def test_first_trialboot_argument_copied_into_host_config_is_found(text, word):
+    assert find_copied_argument(text) == word
 
 
 @pytest.mark.parametrize(
@@ -134,5 +134,5 @@ def test_the_first_copied_word_is_named(text, word):
         ("options  \n", "options  \n"),
     ],
 )
-def test_an_entry_keeps_all_but_the_copied_words(entry, clean):
-    assert without_copied_words(entry) == clean
+def test_only_copied_trialboot_arguments_are_removed_from_entry(entry, clean):
+    assert strip_copied_arguments(entry) == clean

@@ -10,7 +10,7 @@ from trialboot.core.loaders.saved_entry import (
     with_default,
     with_fallback,
     without_fallback,
-    without_ours,
+    without_own_settings,
 )
 
 THEIRS = {"theirs": "a"}
@@ -35,7 +35,7 @@ VALUES = st.dictionaries(
         ({"saved_entry": "a", PREVIOUS: KNOWN_GOOD, ADMIN_SAVED: "b"}, {ADMIN_SAVED: "b"}),
     ],
 )
-def test_the_known_good_is_the_default_and_nothing_replaces_it_at_the_next_boot(before, admin):
+def test_pinning_known_good_saves_host_default_and_clears_prev_saved_entry(before, admin):
     assert with_default({**THEIRS, **before}, KNOWN_GOOD) == {
         **THEIRS,
         **admin,
@@ -43,7 +43,7 @@ def test_the_known_good_is_the_default_and_nothing_replaces_it_at_the_next_boot(
     }
 
 
-def test_another_default_forgets_nothing_of_the_hosts():
+def test_setting_another_default_keeps_saved_host_default():
     before = {"saved_entry": KNOWN_GOOD, ADMIN_SAVED: "a", PREVIOUS: "b"}
     assert with_default(before, "c") == {"saved_entry": "c", ADMIN_SAVED: "a"}
 
@@ -68,23 +68,23 @@ C = {"saved_entry": "c"}
         ({**C, "fallback": f"{KNOWN_GOOD} 1"}, {**C, "fallback": "1"}),
     ],
 )
-def test_the_host_gets_its_own_back(before, after):
-    assert without_ours({**THEIRS, **before}) == {**THEIRS, **after}
+def test_removing_trialboot_variables_restores_host_default(before, after):
+    assert without_own_settings({**THEIRS, **before}) == {**THEIRS, **after}
 
 
 @given(VALUES)
-def test_after_us_nothing_leads_to_an_entry_that_is_gone(values):
+def test_restore_leaves_no_reference_to_known_good_entry(values):
     values = {name: value for name, value in values.items() if (name, value) != ADMIN_OURS}
-    left = without_ours(with_default(values, KNOWN_GOOD))
+    left = without_own_settings(with_default(values, KNOWN_GOOD))
     followed = ("saved_entry", PREVIOUS, "next_entry")
     assert KNOWN_GOOD not in {left.get(name) for name in followed}
     assert ADMIN_SAVED not in left
 
 
 @given(VALUES)
-def test_a_one_shot_of_somebody_elses_is_none_of_ours(values):
+def test_foreign_one_shot_survives_pin_and_restore(values):
     once = {name: value for name, value in values.items() if name == "next_entry"}
-    left = without_ours(with_default(values, KNOWN_GOOD))
+    left = without_own_settings(with_default(values, KNOWN_GOOD))
     kept = {} if KNOWN_GOOD in once.values() else once
     assert {name: value for name, value in left.items() if name == "next_entry"} == kept
 
@@ -97,7 +97,7 @@ def test_a_one_shot_of_somebody_elses_is_none_of_ours(values):
         ({"fallback": "2 trialboot-known-good"}, f"{KNOWN_GOOD} 2 {KNOWN_GOOD}"),
     ],
 )
-def test_what_cannot_be_loaded_falls_to_the_known_good_first(own, falls_to):
+def test_known_good_is_prepended_to_fallback_list_reversibly(own, falls_to):
     taken = with_fallback({**THEIRS, **own})
     assert taken == {**THEIRS, "fallback": falls_to} == with_fallback(taken)
     assert without_fallback(taken) == {**THEIRS, **own}

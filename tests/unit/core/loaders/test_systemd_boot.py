@@ -10,12 +10,12 @@ from hypothesis import strategies as st
 from tests.unit.answers import why_not
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.bls import EntryFile
-from trialboot.core.loaders.booted_entry import entry_of
+from trialboot.core.loaders.booted_entry import find_booted_entry
 from trialboot.core.loaders.menu import (
     KNOWN_GOOD,
     SYSTEMD_BOOT,
     MenuEntry,
-    Resolved,
+    ResolvedEntry,
     next_entry,
     wanted_entry,
 )
@@ -23,23 +23,23 @@ from trialboot.core.loaders.systemd_boot import (
     ENTRY_DEFAULT,
     ENTRY_ONE_SHOT,
     OURS,
-    Before,
-    Choices,
+    EntrySelectionSettings,
+    OriginalLoaderSettings,
+    build_menu,
     can_reboot_on_error,
-    format_before,
-    format_text,
-    has_counted_ids,
-    image_of,
-    known_good_file,
-    menu_of,
-    parse_before,
-    parse_default,
+    encode_string_variable,
+    entry_image_path,
+    format_known_good_entry,
+    format_original_settings,
+    ids_have_boot_counters,
+    parse_default_setting,
+    parse_entry_ids,
     parse_features,
-    parse_names,
-    parse_variable,
-    pattern_of,
+    parse_original_settings,
+    parse_string_variable,
+    pattern_for_entry,
     reboots_on_error,
-    why_it_waits,
+    why_menu_waits,
 )
 from trialboot.core.loaders.uki import ImageFile, ImageSection, UnifiedImage
 
@@ -54,19 +54,19 @@ FILES = (file_of(OLD, "initrd /i", "initrd /j"), file_of(NEW, "title New"))
 
 
 def made(files=FILES, images=(), **choices):
-    return menu_of(files, images, Choices(**choices))
+    return build_menu(files, images, EntrySelectionSettings(**choices))
 
 
 def answer(files=FILES, images=(), **choices):
     found = next_entry(made(files, images, **choices))
-    return found.entry.id if isinstance(found, Resolved) else found.why
+    return found.entry.id if isinstance(found, ResolvedEntry) else found.why
 
 
 def variable(text):
     return b"\x07\0\0\0" + text.encode("utf-16-le") + b"\0\0"
 
 
-def test_entries_are_named_by_their_files_and_lie_on_the_host():
+def test_entries_have_file_names_as_ids_and_host_paths():
     menu = made()
     first = MenuEntry(id=NEW, name=NEW, title="New", place=(0,), kernel="/boot/l")
     initrds = ("/boot/i", "/boot/j")
@@ -99,7 +99,7 @@ def test_entries_are_named_by_their_files_and_lie_on_the_host():
         ({"preferred": OLD, "once": NEW}, NEW),
     ],
 )
-def test_settings_are_followed_in_the_loader_s_order(choices, entry):
+def test_default_settings_apply_in_systemd_boot_precedence(choices, entry):
     assert answer(**choices) == entry
 
 
@@ -118,29 +118,29 @@ def test_settings_are_followed_in_the_loader_s_order(choices, entry):
         ("", "4294967295", "LoaderConfigTimeout says timeout 4294967295: "),
     ],
 )
-def test_a_menu_without_an_end_waits_for_a_key(settings, variable, where):
-    assert why_it_waits(settings, variable) == (where and f"{where}the menu waits for a key")
+def test_infinite_timeout_is_reported_as_waiting_for_key(settings, variable, where):
+    assert why_menu_waits(settings, variable) == (where and f"{where}the menu waits for a key")
 
 
-def test_a_path_may_have_the_backslashes_of_uefi():
+def test_backslashes_in_paths_are_converted_to_slashes():
     file = file_of(NEW, "initrd \\a\\initrd", linux="linux \\a\\linux")
-    assert image_of(file) == "/boot/a/linux"
+    assert entry_image_path(file) == "/boot/a/linux"
     (entry,) = made([file]).entries
     assert (entry.kernel, entry.initrds) == ("/boot/a/linux", ("/boot/a/initrd",))
 
 
-def test_what_is_wanted_leaves_a_one_shot_out():
+def test_wanted_entry_ignores_one_shot():
     menu = made(file=OLD, once=NEW)
     found = wanted_entry(menu)
     assert (found.entry.id, found.fell_back, menu.once) == (OLD, False, NEW)
 
 
-def test_a_default_that_names_nothing_is_the_first_entry():
+def test_default_matching_no_entry_is_flagged_as_fallback():
     found = next_entry(made(file="gone"))
     assert found.fell_back
 
 
-def test_an_entry_without_tries_comes_last_but_may_still_be_named():
+def test_entry_with_no_tries_left_sorts_last_but_can_be_selected():
     worn = file_of("debian-9+0-3.conf")
     assert answer([*FILES, worn]) == NEW
     assert answer([*FILES, worn], file="debian-9*") == "debian-9.conf"
@@ -152,7 +152,7 @@ def unread(*names):
     return [ImageFile(name=name, folder="/boot", image=odd) for name in names]
 
 
-def test_where_a_unified_image_may_come_first_nothing_is_said():
+def test_next_entry_is_unknown_if_unreadable_uki_could_sort_first():
     image = unread("Debian-7.efi")
     assert "it is no PE file" in answer(images=image)
     assert "«debian-7.efi»" in answer(images=image, file="debian-*")
@@ -170,7 +170,7 @@ def unified(name, **told):
 def test_a_unified_image_is_sorted_by_its_os_release():
     newer = unified("z+3.efi", sort_key="debian", version="7", title="Debian 7")
     keyed = file_of("a.conf", "sort-key debian", "version 6")
-    menu = menu_of([keyed, *FILES], [newer], Choices())
+    menu = build_menu([keyed, *FILES], [newer], EntrySelectionSettings())
     entry = menu.entries[0]
     assert [e.id for e in menu.entries] == ["z.efi", "a.conf", NEW, OLD]
     assert (entry.kernel, entry.arguments) == ("/efi/EFI/Linux/z+3.efi", "ro x")
@@ -178,13 +178,13 @@ def test_a_unified_image_is_sorted_by_its_os_release():
     assert answer([keyed], [unified("b.efi", sort_key="debian", version="5")]) == "a.conf"
 
 
-def test_entries_that_only_a_counter_tells_apart_are_in_doubt():
+def test_different_entries_named_alike_except_for_counter_are_uncertain():
     twins = [file_of("a.conf"), file_of("a+3.conf")]
     assert "but for the counter of tries" in answer(twins)
     assert answer([*twins, *FILES], file=NEW) == NEW
 
 
-def test_a_counter_beside_the_blessed_entry_of_the_same_boot_set_is_no_doubt():
+def test_identical_entries_with_and_without_counter_are_merged():
     """kernel-install leaves both after it has made an initrd anew."""
     blessed = file_of("a.conf")
     twins = [blessed, replace(blessed, name="a+3.conf")]
@@ -197,11 +197,11 @@ def test_a_counter_beside_the_blessed_entry_of_the_same_boot_set_is_no_doubt():
 OUR_FILES = (("linux", "/trialboot/ab/vmlinuz"), ("initrd", "/trialboot/ab/initrd.img"))
 OUR_FILE = EntryFile(
     name=OURS,
-    text=known_good_file("6.1", OUR_FILES, "root=x trialboot.boot=ab"),
+    text=format_known_good_entry("6.1", OUR_FILES, "root=x trialboot.boot=ab"),
 )
 
 
-def test_our_entry_stands_first_and_goes_by_the_name_that_all_loaders_share():
+def test_known_good_entry_sorts_first_and_has_loader_independent_id():
     menu = made([*FILES, OUR_FILE])
     ours = menu.entries[0]
     assert (ours.id, ours.name, menu.known_good) == (KNOWN_GOOD, OURS, "ab")
@@ -216,47 +216,57 @@ def test_our_entry_stands_first_and_goes_by_the_name_that_all_loaders_share():
 @pytest.mark.parametrize(
     ("choices", "host_default"),
     [
-        (Choices(), NEW),
-        (Choices(default=OURS), NEW),
-        (Choices(default=OURS.upper(), file=OLD), OLD),
-        (Choices(default=OURS, before=Before(default=OLD)), OLD),
-        (Choices(default=OURS, before=Before(default="@saved", last=OLD)), OLD),
-        (Choices(default=OURS, file="@saved", before=Before(last=OLD)), OLD),
-        (Choices(default=OLD, before=Before(default=NEW)), OLD),
-        (Choices(default="@saved", last=OURS), NEW),
-        (Choices(file="trialboot*"), NEW),
+        (EntrySelectionSettings(), NEW),
+        (EntrySelectionSettings(default=OURS), NEW),
+        (EntrySelectionSettings(default=OURS.upper(), file=OLD), OLD),
+        (EntrySelectionSettings(default=OURS, before=OriginalLoaderSettings(default=OLD)), OLD),
+        (
+            EntrySelectionSettings(
+                default=OURS, before=OriginalLoaderSettings(default="@saved", last=OLD)
+            ),
+            OLD,
+        ),
+        (
+            EntrySelectionSettings(
+                default=OURS, file="@saved", before=OriginalLoaderSettings(last=OLD)
+            ),
+            OLD,
+        ),
+        (EntrySelectionSettings(default=OLD, before=OriginalLoaderSettings(default=NEW)), OLD),
+        (EntrySelectionSettings(default="@saved", last=OURS), NEW),
+        (EntrySelectionSettings(file="trialboot*"), NEW),
     ],
 )
-def test_what_the_host_asks_for_is_found_behind_our_default(choices, host_default):
-    menu = menu_of([*FILES, OUR_FILE], [], choices)
+def test_host_default_is_found_while_known_good_is_pinned(choices, host_default):
+    menu = build_menu([*FILES, OUR_FILE], [], choices)
     assert menu.host_default == host_default
     found = wanted_entry(menu)
     assert (found.entry.id, found.fell_back) == (host_default, False)
 
 
-def test_a_host_that_has_nothing_of_ours_has_no_default_behind_ours():
+def test_host_default_is_empty_when_unpinned_or_without_host_entries():
     assert made(file=OLD).host_default == ""
     assert made(default=OURS).host_default == NEW
     assert made([OUR_FILE]).host_default == ""
 
 
-def test_a_default_before_ours_that_the_loader_found_by_itself_is_not_known():
-    before = Before(default="auto-windows")
+def test_wanted_entry_is_unknown_if_previous_default_was_auto_entry():
+    before = OriginalLoaderSettings(default="auto-windows")
     assert "whether it finds this entry" in why_not(
         wanted_entry(made([*FILES, OUR_FILE], default=OURS, before=before))
     )
 
 
 @pytest.mark.parametrize("options", ["a\nlinux /evil", "", " a", '"a"', "a\rb"])
-def test_what_a_boot_entry_cannot_say_is_not_written(options):
+def test_options_that_entry_file_cannot_represent_are_rejected(options):
     with pytest.raises(ValueError, match="no boot entry can say"):
-        known_good_file("6.1", OUR_FILES, options)
+        format_known_good_entry("6.1", OUR_FILES, options)
 
 
 @given(st.text(max_size=80) | st.text("ab =\"'\\\t\n\r#", max_size=20))
-def test_any_command_line_is_written_as_it_is_or_not_at_all(line):
+def test_arbitrary_cmdline_is_written_verbatim_or_rejected(line):
     try:
-        text = known_good_file("6.1", OUR_FILES, line)
+        text = format_known_good_entry("6.1", OUR_FILES, line)
     except ValueError:
         return
     menu = made([EntryFile(name=OURS, text=text)])
@@ -271,7 +281,7 @@ def test_any_command_line_is_written_as_it_is_or_not_at_all(line):
     st.integers(0, 10**8),
     st.sampled_from([".conf", ".CONF"]),
 )
-def test_an_entry_keeps_its_name_while_its_tries_are_counted(name, left, done, ending):
+def test_entry_id_is_stable_as_boot_counter_changes(name, left, done, ending):
     names = [f"{name}+{left + 1}{ending}", f"{name}+{left}-{done}{ending}"]
     menus = [made([file_of(each)], once=each, booted=each) for each in names]
     (first,), (second,) = (menu.entries for menu in menus)
@@ -280,23 +290,23 @@ def test_an_entry_keeps_its_name_while_its_tries_are_counted(name, left, done, e
 
 
 @given(st.text(), st.text())
-def test_what_was_set_before_us_comes_back(default, last):
-    before = Before(default=default, last=last)
-    assert parse_before(format_before(before)) == before
+def test_backup_of_loader_variables_round_trips(default, last):
+    before = OriginalLoaderSettings(default=default, last=last)
+    assert parse_original_settings(format_original_settings(before)) == before
 
 
 @given(st.text(max_size=50) | st.just("[" * 100000))
-def test_any_text_was_written_by_us_or_not(text):
-    assert isinstance(parse_before(text), Before | Unknown)
+def test_arbitrary_text_parses_to_variable_backup_or_unknown(text):
+    assert isinstance(parse_original_settings(text), OriginalLoaderSettings | Unknown)
 
 
-def test_a_preferred_entry_is_not_taken_when_it_is_bad():
+def test_preferred_entry_with_no_tries_left_is_skipped():
     worn = file_of("debian-9+0-3.conf")
     assert answer([*FILES, worn], preferred="debian-9*", default=OLD) == OLD
 
 
-def test_what_the_host_preferred_is_found_behind_ours():
-    before = Before(default=NEW, preferred=OLD)
+def test_preferred_entry_of_host_is_found_while_known_good_is_pinned():
+    before = OriginalLoaderSettings(default=NEW, preferred=OLD)
     menu = made([*FILES, OUR_FILE], default=OURS, preferred=OURS, before=before)
     assert (menu.default_spec, menu.host_default) == (KNOWN_GOOD, OLD)
 
@@ -311,12 +321,12 @@ def test_what_the_host_preferred_is_found_behind_ours():
         ("", (), None),
     ],
 )
-def test_whether_ids_have_counters(info, names, counted):
-    assert has_counted_ids(info, names) is counted
+def test_counters_in_ids_are_detected_from_version_or_entry_names(info, names, counted):
+    assert ids_have_boot_counters(info, names) is counted
 
 
 @pytest.mark.parametrize("setting", ["debian-9+3.conf", "debian-9.conf"])
-def test_an_id_is_what_the_loader_calls_it(setting):
+def test_default_matches_id_with_or_without_counter_as_loader_does(setting):
     files = [*FILES, file_of("debian-9+3.conf")]
     is_counted = "+" in setting
     asked = {"default": setting, "file": OLD}
@@ -334,56 +344,56 @@ def test_an_id_is_what_the_loader_calls_it(setting):
         (("a+3.conf", "ab.conf"), "a+3.conf"),
     ],
 )
-def test_a_pattern_names_one_entry_with_counters_or_without(names, pattern):
+def test_generated_pattern_selects_one_entry_regardless_of_counter(names, pattern):
     files = [file_of(name) for name in names]
     entries = made(files).entries
     entry = next(entry for entry in entries if entry.name == names[0])
-    assert pattern_of(entries, entry) == pattern
-    assert pattern_of(entries, entry, "systemd-boot 250.4") == pattern
-    assert pattern_of(entries, entry, "systemd-boot 249.11-0ubuntu3") == entry.name
+    assert pattern_for_entry(entries, entry) == pattern
+    assert pattern_for_entry(entries, entry, "systemd-boot 250.4") == pattern
+    assert pattern_for_entry(entries, entry, "systemd-boot 249.11-0ubuntu3") == entry.name
     for is_counted in (True, False, None):
         counted = None if "+" in pattern else is_counted
         assert made(files, once=pattern, is_counted=counted).once == entry.id
 
 
-def test_the_loader_names_its_entries():
+def test_entry_names_are_parsed_from_efi_variable():
     raw = b"\7\0\0\0" + "a+3.conf\0b.conf\0".encode("utf-16-le")
-    assert parse_names(raw) == ("a+3.conf", "b.conf")
-    assert parse_names(b"") == ()
+    assert parse_entry_ids(raw) == ("a+3.conf", "b.conf")
+    assert parse_entry_ids(b"") == ()
 
 
-def test_what_we_did_not_write_is_not_believed():
-    older = parse_before('{"default": "a", "last": "b"}')
-    assert older == Before(default="a", last="b")
-    assert isinstance(parse_before("{}"), Unknown)
-    assert isinstance(parse_before("[]"), Unknown)
+def test_variable_backup_accepts_older_format_but_not_other_json():
+    older = parse_original_settings('{"default": "a", "last": "b"}')
+    assert older == OriginalLoaderSettings(default="a", last="b")
+    assert isinstance(parse_original_settings("{}"), Unknown)
+    assert isinstance(parse_original_settings("[]"), Unknown)
 
 
 @given(st.text(st.characters(exclude_characters="\0", exclude_categories=["Cs"]), max_size=99))
-def test_a_variable_says_what_was_written(text):
-    assert parse_variable(b"\7\0\0\0" + format_text(text)) == text
+def test_arbitrary_text_round_trips_through_efi_variable(text):
+    assert parse_string_variable(b"\7\0\0\0" + encode_string_variable(text)) == text
 
 
 @given(st.binary(max_size=20))
-def test_features_are_a_number_of_eight_bytes(raw):
+def test_loader_features_must_be_exactly_eight_bytes(raw):
     found = parse_features(raw)
     assert isinstance(found, int) is (len(raw) == 12)
     assert parse_features(b"\7\0\0\0\x0c" + bytes(7)) == ENTRY_DEFAULT | ENTRY_ONE_SHOT
 
 
-def test_an_entry_that_was_not_read_may_come_first_too():
+def test_next_entry_is_unknown_if_unreadable_entry_could_sort_first():
     refused = EntryFile(name="big.conf", text=Unknown("it is too large"))
     assert "it is too large" in answer([*FILES, refused])
     assert answer([*FILES, refused], file=NEW) == NEW
 
 
 @pytest.mark.parametrize("setting", ["once", "default", "file"])
-def test_what_the_loader_finds_by_itself_is_not_known(setting):
+def test_auto_detected_entry_as_default_or_one_shot_gives_unknown(setting):
     asked: dict[str, Any] = {setting: "auto-windows"}
     assert "whether it finds this entry" in answer(**asked)
 
 
-def test_no_entry_at_all_is_an_empty_menu():
+def test_empty_menu_hints_at_unmounted_esp():
     assert "its partition (the ESP) mounted?" in answer([])
 
 
@@ -397,27 +407,32 @@ def test_no_entry_at_all_is_an_empty_menu():
         file_of("z.conf", "architecture aa64"),
     ],
 )
-def test_what_systemd_boot_hides_is_hidden(hidden):
+def test_entries_ignored_by_systemd_boot_are_skipped(hidden):
     assert answer([*FILES, hidden]) == NEW
 
 
-def test_an_architecture_is_compared_without_case():
+def test_architecture_is_compared_case_insensitively():
     assert answer([*FILES, file_of("z.conf", "architecture X64")]) == "z.conf"
 
 
 @pytest.mark.parametrize("kind", ["efi", "uki", "uki-url"])
-def test_what_is_no_linux_is_in_doubt(kind):
+def test_efi_and_uki_entry_types_are_reported_as_unsupported(kind):
     assert "not understood yet: /grub.efi" in answer(
         [file_of("z.conf", linux=f"{kind} /grub.efi")]
     )
 
 
-def test_the_image_is_told_so_that_the_caller_can_look():
-    assert image_of(EntryFile(name="a.conf", text="linux a/l", folder="/efi")) == "/efi/a/l"
-    assert image_of(EntryFile(name="a.conf", text="efi /a.efi", folder="/efi")) == "/efi/a.efi"
-    assert image_of(EntryFile(name="a.conf", text="uki-url http://a/b")) == ""
-    assert image_of(EntryFile(name="a.conf", text="title a")) == ""
-    assert image_of(EntryFile(name="a.conf", text=Unknown("a"))) == ""
+def test_image_of_returns_local_image_path_or_empty():
+    assert (
+        entry_image_path(EntryFile(name="a.conf", text="linux a/l", folder="/efi")) == "/efi/a/l"
+    )
+    assert (
+        entry_image_path(EntryFile(name="a.conf", text="efi /a.efi", folder="/efi"))
+        == "/efi/a.efi"
+    )
+    assert entry_image_path(EntryFile(name="a.conf", text="uki-url http://a/b")) == ""
+    assert entry_image_path(EntryFile(name="a.conf", text="title a")) == ""
+    assert entry_image_path(EntryFile(name="a.conf", text=Unknown("a"))) == ""
 
 
 @pytest.mark.parametrize(
@@ -451,7 +466,7 @@ def test_the_image_is_told_so_that_the_caller_can_look():
         ("*a" * 200 + "b", "a" * 250 + ".conf", False),
     ],
 )
-def test_patterns_fit_as_efi_fnmatch_has_it(pattern, name, fits):
+def test_patterns_match_like_efi_fnmatch(pattern, name, fits):
     menu = made([file_of(name)], default=pattern)
     assert (menu.default_spec == name) is fits
 
@@ -467,8 +482,8 @@ def test_patterns_fit_as_efi_fnmatch_has_it(pattern, name, fits):
         ("default\n", ""),
     ],
 )
-def test_loader_conf_names_the_default(text, default):
-    assert parse_default(text) == default
+def test_default_is_parsed_from_loader_conf(text, default):
+    assert parse_default_setting(text) == default
 
 
 @pytest.mark.parametrize(
@@ -484,23 +499,23 @@ def test_loader_conf_names_the_default(text, default):
         (variable("a" * 9000), None),
     ],
 )
-def test_variables_are_utf_16_behind_their_attributes(raw, text):
-    found = parse_variable(raw)
+def test_efi_variable_is_decoded_as_utf16_after_attribute_bytes(raw, text):
+    found = parse_string_variable(raw)
     assert isinstance(found, Unknown) if text is None else found == text
 
 
 def booted(menu, command_line):
-    found = entry_of(menu, command_line)
+    found = find_booted_entry(menu, command_line)
     return found.why if isinstance(found, Unknown) else found
 
 
-def test_the_running_kernel_is_found_by_its_arguments():
+def test_booted_entry_is_identified_from_cmdline():
     menu = made()
     assert booted(menu, f"initrd=\\i initrd=\\j root={OLD}") == OLD
     assert "no entry of the menu" in booted(menu, "root=other")
 
 
-def test_of_equal_arguments_the_loader_says_which_it_was():
+def test_selected_entry_variable_decides_between_equal_cmdlines():
     files = [
         EntryFile(name="a+2-1.conf", text="linux /a\noptions initrd=/x ro"),
         EntryFile(name="b.conf", text="linux /b\noptions ro"),
@@ -515,28 +530,30 @@ TEXTS = st.text(max_size=60) | st.text("ab*?[]\\-!.conf", max_size=20)
 
 
 @given(st.lists(st.tuples(TEXTS, TEXTS), max_size=5), st.lists(TEXTS, max_size=3), TEXTS, TEXTS)
-def test_any_files_and_settings_have_an_answer(files, images, first, second):
+def test_arbitrary_files_and_settings_resolve_to_entry_or_unknown(files, images, first, second):
     given_files = [file_of(f"{name}.conf", text) for name, text in files]
     odd = unread(*(f"{name}.efi" for name in images))
-    file = parse_default(f"default {first}")
+    file = parse_default_setting(f"default {first}")
     menu = made(given_files, odd, file=file, default=second, once=first, last=second)
-    assert isinstance(next_entry(menu), Unknown | Resolved)
-    assert isinstance(wanted_entry(menu), Unknown | Resolved)
+    assert isinstance(next_entry(menu), Unknown | ResolvedEntry)
+    assert isinstance(wanted_entry(menu), Unknown | ResolvedEntry)
 
 
 @given(st.binary(max_size=100))
-def test_any_bytes_are_a_variable_or_unknown(raw):
-    assert isinstance(parse_variable(raw), str | Unknown)
+def test_arbitrary_bytes_parse_to_variable_or_unknown(raw):
+    assert isinstance(parse_string_variable(raw), str | Unknown)
 
 
-def test_what_is_written_into_the_loaders_variables_is_read_again():
-    assert parse_variable(b"\7\0\0\0" + format_text("naïve.conf")) == "naïve.conf"
-    before = Before(default="a*.conf", last="")
-    assert parse_before(format_before(before)) == before
-    assert isinstance(parse_before('{"default": "a"}'), Unknown)
+def test_non_ascii_variable_and_variable_backup_round_trip():
+    assert (
+        parse_string_variable(b"\7\0\0\0" + encode_string_variable("naïve.conf")) == "naïve.conf"
+    )
+    before = OriginalLoaderSettings(default="a*.conf", last="")
+    assert parse_original_settings(format_original_settings(before)) == before
+    assert isinstance(parse_original_settings('{"default": "a"}'), Unknown)
 
 
-def test_features_are_the_number_behind_the_attributes():
+def test_loader_features_are_parsed_after_attribute_bytes():
     assert parse_features(b"\7\0\0\0" + b"\5".ljust(8, b"\0")) == 5
     assert isinstance(parse_features(b"\7\0\0\0\5"), Unknown)
 
@@ -545,7 +562,7 @@ def test_features_are_the_number_behind_the_attributes():
     ("info", "can"),
     [("systemd-boot 257.9-1~deb13u1", False), ("systemd-boot 258-1", True), ("GRUB 2.12", False)],
 )
-def test_newer_loaders_can_reboot_after_an_entry_that_fails(info, *, can):
+def test_reboot_on_error_is_supported_from_systemd_boot_258(info, *, can):
     assert can_reboot_on_error(info) is can
 
 
@@ -559,5 +576,5 @@ def test_newer_loaders_can_reboot_after_an_entry_that_fails(info, *, can):
         ("reboot-on-error 0\n", False),
     ],
 )
-def test_only_a_yes_reboots_whatever_entry_fails(settings, *, reboots):
+def test_reboot_on_error_is_enabled_only_if_last_valid_value_is_yes(settings, *, reboots):
     assert reboots_on_error(settings) is reboots

@@ -43,7 +43,7 @@ def test_sections_are_found_by_their_names():
     assert raw[place.offset : place.offset + place.size] == b"i" * 600
 
 
-def test_an_image_says_what_it_boots_and_how_it_sorts():
+def test_cmdline_release_title_and_sort_key_are_parsed():
     found = image(
         command_line=b" root=UUID=a ro\n\0\0", os_release=OS_RELEASE, uname=b"6.12.1-amd64"
     )
@@ -58,14 +58,14 @@ def test_an_image_says_what_it_boots_and_how_it_sorts():
     )
 
 
-def test_an_image_boots_its_kernel_and_its_initrd():
+def test_image_files_are_linux_and_initrd_sections():
     raw = image_parts(linux=b"kernel", initrd=b"initrd", cmdline=b"ro")
     parts = sections(raw)
     found = known(parse_image(parts, b"ro", OS_RELEASE, b""))
     assert found.files == {"linux": parts[".linux"], "initrd": parts[".initrd"]}
 
 
-def test_an_image_of_a_version_of_its_own_sorts_by_that():
+def test_image_id_and_image_version_override_id_and_version():
     told = b"IMAGE_ID='img'\nID=debian\nIMAGE_VERSION=9\nVERSION=1\n"
     found = known(image(os_release=told))
     assert (found.title, found.version, found.sort_key) == ("img", "9", "img")
@@ -82,7 +82,7 @@ def test_an_image_of_a_version_of_its_own_sorts_by_that():
         ({"os_release": b"\xff"}, ".osrel is not UTF-8"),
     ],
 )
-def test_odd_texts_are_refused(texts, because):
+def test_malformed_text_sections_are_rejected(texts, because):
     assert because in why(**texts)
 
 
@@ -90,17 +90,17 @@ def test_odd_texts_are_refused(texts, because):
     ("name", "because"),
     [("profile", "profiles"), ("ucode", "microcode"), ("dtb", "device tree"), ("pcrsig", "TPM")],
 )
-def test_what_changes_the_boot_and_is_not_read_is_refused(name, because):
+def test_unsupported_sections_that_affect_boot_are_rejected(name, because):
     raw = image_parts(linux=b"kernel", **{name: b"x"})
     assert because in why_not(parse_image(sections(raw), b"", OS_RELEASE, b""))
 
 
-def test_an_image_without_a_kernel_boots_nothing():
+def test_image_without_kernel_is_rejected():
     assert why_not(parse_image({}, b"", OS_RELEASE, b"")) == "it holds no kernel"
 
 
 @pytest.mark.parametrize("told", [b"", b"VERSION_ID=13\n", b"NAME=\n"])
-def test_an_image_without_a_name_is_not_in_the_menu(told):
+def test_image_without_os_name_is_omitted_from_menu(told):
     assert image(os_release=told) is None
 
 
@@ -120,7 +120,7 @@ RAW = image_parts(linux=b"kernel")
         RAW.replace(b"\x64\x86\x01\0", b"\x64\x86\x61\0"),
     ],
 )
-def test_what_no_firmware_would_start_has_no_sections(raw):
+def test_invalid_or_foreign_architecture_pe_file_has_no_sections(raw):
     assert sections(raw) == {}
 
 
@@ -141,14 +141,14 @@ def test_a_damaged_file_is_refused(raw, because):
 
 
 @given(st.binary(max_size=300) | st.binary(max_size=200).map(lambda tail: RAW[:0x80] + tail))
-def test_any_bytes_have_sections_inside_the_file_or_none(raw):
+def test_arbitrary_bytes_never_yield_section_outside_file(raw):
     found = parse_sections(raw, len(raw), X86_64)
     if isinstance(found, dict):
         assert all(s.offset + s.size <= len(raw) for s in found.values())
 
 
 @given(st.integers(0, len(RAW) - 1), st.integers(0, 255))
-def test_any_changed_byte_is_read_or_refused(at, value):
+def test_single_byte_corruption_parses_without_exception(at, value):
     raw = RAW[:at] + bytes([value]) + RAW[at + 1 :]
     found = parse_sections(raw, len(raw), X86_64)
     if isinstance(found, dict):
@@ -156,7 +156,7 @@ def test_any_changed_byte_is_read_or_refused(at, value):
 
 
 @given(st.binary(max_size=60), st.binary(max_size=60), st.binary(max_size=30))
-def test_any_texts_are_read_or_refused(line, told, uname):
+def test_arbitrary_text_sections_parse_without_exception(line, told, uname):
     found = image(command_line=line, os_release=told, uname=uname)
     if isinstance(found, UnifiedImage):
         assert found.command_line == found.command_line.strip()

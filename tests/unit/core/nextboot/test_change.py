@@ -1,23 +1,31 @@
 """Long lists of changes are shortened."""
 
-from trialboot.core.nextboot.change import MAX_OF_A_KIND, Change, Kind, change, shortened
+from trialboot.core.nextboot.change import (
+    MAX_OF_A_KIND,
+    Change,
+    Kind,
+    make_change,
+    truncate_changes,
+)
 from trialboot.core.words import Risk
 
-KERNEL = change(Kind.KERNEL_SWITCHED, "kernel", "6.1", "6.2")
+KERNEL = make_change(Kind.KERNEL_SWITCHED, "kernel", "6.1", "6.2")
 
 
 def files(count: int, kind: Kind, risk: Risk) -> tuple[Change, ...]:
-    return tuple(change(kind, f"{number}.bin", "absent", "new", risk) for number in range(count))
+    return tuple(
+        make_change(kind, f"{number}.bin", "absent", "new", risk) for number in range(count)
+    )
 
 
 def test_list_within_the_limit_is_unchanged() -> None:
     rows = (*files(MAX_OF_A_KIND, Kind.FIRMWARE_UNUSED, Risk.NOTICE), KERNEL)
-    assert shortened(rows) == rows
+    assert truncate_changes(rows) == rows
 
 
 def test_rows_beyond_the_limit_become_one_row_with_their_number() -> None:
     unused = files(MAX_OF_A_KIND + 7, Kind.FIRMWARE_UNUSED, Risk.NOTICE)
-    *listed, rest = shortened((KERNEL, *unused))
+    *listed, rest = truncate_changes((KERNEL, *unused))
     assert listed == [KERNEL, *unused[:MAX_OF_A_KIND]]
     assert (rest.subject, rest.kind, rest.risk) == ("7 more", Kind.FIRMWARE_UNUSED, Risk.NOTICE)
 
@@ -25,4 +33,4 @@ def test_rows_beyond_the_limit_become_one_row_with_their_number() -> None:
 def test_dangerous_row_is_not_pushed_out_by_others_of_its_kind() -> None:
     (lost,) = files(1, Kind.FIRMWARE_USED, Risk.DANGER)
     rows = (*files(MAX_OF_A_KIND + 1, Kind.FIRMWARE_USED, Risk.CAUTION), lost)
-    assert shortened(rows)[0] == lost
+    assert truncate_changes(rows)[0] == lost

@@ -19,8 +19,8 @@ from tests.unit.core.nextboot.snapshots import (
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.file_tree import Tree
 from trialboot.core.kernel import Kernel
-from trialboot.core.nextboot.change import Change, Kind, ordered
-from trialboot.core.nextboot.compare import changes, objections
+from trialboot.core.nextboot.change import Change, Kind, sort_by_risk
+from trialboot.core.nextboot.compare import list_boot_changes, list_objections
 from trialboot.core.nextboot.facts import (
     Device,
     Dkms,
@@ -30,17 +30,19 @@ from trialboot.core.nextboot.facts import (
     ModuleFile,
     Setting,
 )
-from trialboot.core.nextboot.snapshot import BootDetail, OtherChanges, Snapshot
+from trialboot.core.nextboot.snapshot import BootDetail, FactsOutsideBootSet, Snapshot
 from trialboot.core.words import Area, Risk
 
 USED = "this host uses it"
 
 
-ALONE = OtherChanges()
+ALONE = FactsOutsideBootSet()
 
 
-def rows(then: BootDetail, taken: Snapshot = USE, ahead: OtherChanges = ALONE) -> list[Change]:
-    return list(changes(BEFORE, then, taken, ahead))
+def rows(
+    then: BootDetail, taken: Snapshot = USE, ahead: FactsOutsideBootSet = ALONE
+) -> list[Change]:
+    return list(list_boot_changes(BEFORE, then, taken, ahead))
 
 
 def told(found: list[Change]) -> list[tuple[str, str, str, str, str]]:
@@ -51,13 +53,13 @@ def of(area: Area, found: list[Change]) -> list[tuple[str, str, str, str]]:
     return [(r.subject, r.before, r.after, str(r.risk)) for r in found if r.area is area]
 
 
-def test_the_same_boot_set_changes_nothing() -> None:
+def test_identical_boot_set_reports_no_changes() -> None:
     assert rows(BEFORE) == []
     assert rows(BEFORE, replace(USE, modules=BLIND)) == []
 
 
 @pytest.mark.parametrize("name", ["lkp_Ubuntu_5_15_0_160_170_generic_113", "kpatch_5_14_0_1_1"])
-def test_live_patch_is_not_missing_from_the_next_kernel(name: str) -> None:
+def test_live_patch_module_is_not_reported_as_missing(name: str) -> None:
     patched = replace(USE, modules=(NIC, VXLAN, SOUND_CARD, Module(name=name, references=1)))
     assert rows(NEXT, patched) == rows(NEXT)
 
@@ -105,7 +107,7 @@ PARTS = {
 
 
 @pytest.mark.parametrize(("then", "row"), PARTS.values(), ids=PARTS)
-def test_each_part_of_a_boot_set_is_told(then: BootDetail, row: tuple[str, ...]) -> None:
+def test_change_in_each_boot_set_part_is_reported(then: BootDetail, row: tuple[str, ...]) -> None:
     assert told(rows(then)) == [(*row, "caution")]
 
 
@@ -123,7 +125,7 @@ MAKE_IT = (
         ("c", "cut short", "cut short", False),
     ],
 )
-def test_an_initrd_that_cannot_work_is_a_danger(
+def test_missing_empty_or_truncated_initrd_is_rated_danger(
     initrd: str,
     damage: str,
     after: str,
@@ -132,24 +134,26 @@ def test_an_initrd_that_cannot_work_is_a_danger(
     then = replace(NEXT, boot_set=replace(NEXT.boot_set, initrd=initrd), initrd_damage=damage)
     found = rows(then)
     assert [(r.after, r.risk) for r in found if r.area is Area.INITRD] == [(after, Risk.DANGER)]
-    assert [why for why in objections(found) if f"initrd of 6.2-new is {after}" in why] == [
+    assert [why for why in list_objections(found) if f"initrd of 6.2-new is {after}" in why] == [
         f"the initrd of 6.2-new is {after}: {MAKE_IT}"
     ] * objected
 
 
-def test_an_initrd_that_grub_leaves_out_is_told_with_the_setting_that_does_it() -> None:
+def test_initrd_omitted_by_grub_is_objection_naming_force_partuuid() -> None:
     then = replace(NEXT, boot_set=replace(NEXT.boot_set, initrd=""), has_second_start=True)
-    (why,) = [why for why in objections(changes(BEFORE, then, USE)) if "initrd" in why]
+    (why,) = [
+        why for why in list_objections(list_boot_changes(BEFORE, then, USE)) if "initrd" in why
+    ]
     assert "without the initrd of 6.2-new, and the host boots with one now" in why
     assert "remove GRUB_FORCE_PARTUUID" in why
 
 
-def test_a_host_that_boots_without_an_initrd_needs_none() -> None:
+def test_missing_initrd_is_not_reported_if_host_boots_without_initrd() -> None:
     before, after = (replace(d, boot_set=replace(d.boot_set, initrd="")) for d in (BEFORE, NEXT))
-    assert of(Area.INITRD, list(changes(before, after, USE))) == []
+    assert of(Area.INITRD, list(list_boot_changes(before, after, USE))) == []
 
 
-def test_microcode_is_told_by_what_the_initrd_holds() -> None:
+def test_microcode_changes_in_initrd_are_reported() -> None:
     amd = ("kernel/x86/microcode/AuthenticAMD.bin", "3" * 64)
     intel = ("kernel/x86/microcode/GenuineIntel.bin", "2" * 64)
     then = replace(BEFORE, microcode=(amd, intel))
@@ -158,7 +162,7 @@ def test_microcode_is_told_by_what_the_initrd_holds() -> None:
         ("GenuineIntel.bin", "1" * 12, "2" * 12, "caution"),
     ]
     assert rows(replace(BEFORE, microcode=BLIND)) == []
-    assert list(changes(replace(BEFORE, microcode=BLIND), then, USE)) == []
+    assert list(list_boot_changes(replace(BEFORE, microcode=BLIND), then, USE)) == []
 
 
 def test_kernel_options_that_a_cni_needs_are_compared_between_kernels() -> None:
@@ -169,10 +173,12 @@ def test_kernel_options_that_a_cni_needs_are_compared_between_kernels() -> None:
         ("NET_SCH_FQ", "m", "y", "notice"),
     ]
     signed = replace(BEFORE, options=(("MODULE_SIG", "y"), ("MODVERSIONS", "y")))
-    found = changes(signed, replace(NEXT, options=()), USE)
+    found = list_boot_changes(signed, replace(NEXT, options=()), USE)
     assert {row.risk for row in found if row.area is Area.OPTIONS} == {Risk.NOTICE}
     assert of(Area.OPTIONS, rows(replace(NEXT, options=BLIND))) == []
-    assert of(Area.OPTIONS, list(changes(replace(BEFORE, options=BLIND), then, USE))) == []
+    assert (
+        of(Area.OPTIONS, list(list_boot_changes(replace(BEFORE, options=BLIND), then, USE))) == []
+    )
     # The same image has the same options, whatever a file beside it says.
     assert rows(replace(BEFORE, options=())) == []
 
@@ -185,7 +191,7 @@ def without(*names: str, drivers: tuple[Driver, ...] | Unknown = TREE.drivers) -
     return replace(NEXT, modules=replace(NEXT.modules, names=left, drivers=drivers))
 
 
-def test_missing_modules_are_told_with_what_hangs_on_them() -> None:
+def test_missing_modules_are_reported_with_dependent_interfaces() -> None:
     found = [r for r in rows(without("mlx5_core", "snd", "vxlan")) if r.area is Area.MODULES]
     assert [(r.subject, r.after, str(r.risk), r.why) for r in found] == [
         ("mlx5_core", "missing", "danger", "drives eth0, which the default route needs"),
@@ -194,9 +200,9 @@ def test_missing_modules_are_told_with_what_hangs_on_them() -> None:
     ]
 
 
-def test_missing_modules_of_the_network_speak_against_the_boot_set() -> None:
-    assert objections(rows(without("snd"))) == ()
-    assert objections(rows(without("snd", "vxlan"))) == (
+def test_missing_network_module_is_objection() -> None:
+    assert list_objections(rows(without("snd"))) == ()
+    assert list_objections(rows(without("snd", "vxlan"))) == (
         (
             "vxlan is missing from the next kernel (drives flannel.1); "
             "is a package such as linux-modules-extra missing?"
@@ -204,15 +210,15 @@ def test_missing_modules_of_the_network_speak_against_the_boot_set() -> None:
     )
 
 
-def test_what_is_built_in_or_has_another_name_is_not_missing() -> None:
+def test_built_in_or_renamed_module_is_not_reported_as_missing() -> None:
     builtin = without("vxlan")
     builtin = replace(builtin, modules=replace(builtin.modules, builtin=("vxlan",)))
     assert of(Area.MODULES, rows(builtin)) == []
     renamed = without("vxlan", drivers=(Driver(alias="vxlan", modules=("vxlan2",)),))
     assert of(Area.MODULES, rows(renamed)) == [("vxlan", "loaded", "is vxlan2 now", "caution")]
-    assert objections(rows(renamed)) == ()
+    assert list_objections(rows(renamed)) == ()
     listed = without("vxlan", drivers=(Driver(alias="vxlan", modules=("vxlan",)),))
-    assert len(objections(rows(listed))) == 1, "depmod lists it, and its file is gone"
+    assert len(list_objections(rows(listed))) == 1, "depmod lists it, and its file is gone"
 
 
 @pytest.mark.parametrize(
@@ -229,15 +235,15 @@ def test_what_is_built_in_or_has_another_name_is_not_missing() -> None:
         ("sha2_ce", "libsha256"),
     ],
 )
-def test_a_module_that_became_part_of_another_is_not_missing(name: str, now: str) -> None:
+def test_module_merged_into_another_is_not_reported_as_missing(name: str, now: str) -> None:
     use = replace(USE, modules=(Module(name=name, references=40),))
     there = replace(NEXT, modules=replace(NEXT.modules, names=(now,)))
     assert of(Area.MODULES, rows(there, use)) == [(name, "loaded", f"is {now} now", "notice")]
-    assert objections(rows(there, use)) == ()
+    assert list_objections(rows(there, use)) == ()
     assert of(Area.MODULES, rows(NEXT, use))[0][2] == "missing"
 
 
-def test_a_library_that_its_users_do_without_is_not_missing() -> None:
+def test_library_module_no_longer_needed_is_not_reported_as_missing() -> None:
     """Debian 12 -> 13 loses t10_pi on each host with a disk, and 6.12 -> 6.18 has many more."""
     loaded = (
         Module(name="t10_pi", references=2, users=("sd_mod", "nvme_core")),
@@ -273,7 +279,7 @@ def test_a_library_that_its_users_do_without_is_not_missing() -> None:
         (("nfnetlink",), "missing", "danger"),  # depmod still lists a file that is gone
     ],
 )
-def test_who_serves_all_sockets_of_a_module_replaces_it(
+def test_module_counts_as_replaced_only_if_all_its_protocols_are_provided(
     answers: tuple[str, ...], after: str, risk: str
 ) -> None:
     protocols = ("net-pf-16-proto-12", "net-pf-16-proto-13")
@@ -288,13 +294,13 @@ def test_who_serves_all_sockets_of_a_module_replaces_it(
     assert found == [("nfnetlink", "loaded", after, risk)]
 
 
-def test_missing_modules_are_told_where_drivers_or_interfaces_are_not_known() -> None:
+def test_missing_module_is_reported_even_if_interfaces_are_unknown() -> None:
     blind = replace(USE, equipment=Equipment(interfaces=BLIND, devices=()))
     found = of(Area.MODULES, rows(without("vxlan", drivers=BLIND), blind))
     assert found == [("vxlan", "loaded", "missing", "caution")]
 
 
-def test_unread_modules_are_said_to_be_unknown() -> None:
+def test_unreadable_module_list_is_reported_as_unknown() -> None:
     found = of(Area.MODULES, rows(NEXT, replace(USE, modules=BLIND)))
     assert found == [("modules in use", "loaded", "not known: no permission", "caution")]
 
@@ -341,34 +347,38 @@ def test_files_of_loaded_modules_are_compared(
     then: BootDetail, old: ModuleFile | None, new: ModuleFile, found: list[tuple[str, ...]]
 ) -> None:
     before = with_files(BEFORE, *([old] if old else []))
-    assert of(Area.MODULES, list(changes(before, with_files(then, new), USE))) == found
+    assert of(Area.MODULES, list(list_boot_changes(before, with_files(then, new), USE))) == found
 
 
-def test_what_is_loaded_counts_before_what_its_file_says() -> None:
+def test_loaded_module_build_and_version_take_precedence_over_file() -> None:
     loaded = replace(USE, modules=(replace(VXLAN, build_id="aa", version="1"),))
     then = with_files(REBUILT, replace(FILE, build_id="bb"))
     before = with_files(BEFORE, replace(FILE, build_id="bb"))
-    found = of(Area.MODULES, list(changes(before, then, loaded)))
+    found = of(Area.MODULES, list(list_boot_changes(before, then, loaded)))
     assert found == [("vxlan", "as loaded", "rebuilt", "caution")]
     newer = with_files(NEXT, replace(FILE, version="2"))
-    found = of(Area.MODULES, list(changes(BEFORE, newer, loaded)))
+    found = of(Area.MODULES, list(list_boot_changes(BEFORE, newer, loaded)))
     assert found == [("vxlan version", "1", "2", "caution")]
 
 
-def test_unsigned_modules_are_a_danger_where_signatures_are_demanded() -> None:
+def test_unsigned_module_is_rated_danger_if_signatures_are_enforced() -> None:
     then = with_files(NEXT, replace(FILE, signed=False))
     before = with_files(BEFORE, FILE)
     forced = replace(then, options=(("MODULE_SIG_FORCE", "y"),))
-    (row,) = [r for r in changes(before, forced, USE) if r.subject == "vxlan signature"]
+    (row,) = [r for r in list_boot_changes(before, forced, USE) if r.subject == "vxlan signature"]
     assert (row.risk, row.why) == (Risk.DANGER, "the next kernel accepts signed modules only")
     never = with_files(BEFORE, replace(FILE, signed=False))
-    (row,) = [r for r in changes(never, forced, USE) if r.subject == "vxlan signature"]
+    (row,) = [r for r in list_boot_changes(never, forced, USE) if r.subject == "vxlan signature"]
     assert (row.before, row.after, row.risk) == ("not signed", "not signed", Risk.DANGER)
-    (row,) = [r for r in changes(before, replace(then, options=BLIND), USE) if "sig" in r.subject]
+    (row,) = [
+        r
+        for r in list_boot_changes(before, replace(then, options=BLIND), USE)
+        if "sig" in r.subject
+    ]
     assert row.risk is Risk.NOTICE
 
 
-def test_a_device_that_changes_its_driver_is_told_by_its_alias() -> None:
+def test_driver_change_is_reported_by_device_modalias() -> None:
     def then(*modules: str) -> BootDetail:
         return without(drivers=(Driver(alias="pci:v15b3", modules=modules),))
 
@@ -377,18 +387,18 @@ def test_a_device_that_changes_its_driver_is_told_by_its_alias() -> None:
     assert of(Area.DRIVERS, rows(without(drivers=BLIND))) == []
 
 
-def test_a_cpu_has_no_driver_that_could_be_switched() -> None:
+def test_cpu_modalias_is_ignored_for_driver_changes() -> None:
     cpu = "cpu:type:x86,ven0000fam0006mod0055:feature:,0081"
     before = replace(BEFORE, modules=replace(TREE, drivers=(driver(cpu, "mlx5_core"),)))
     then = without(drivers=(driver(cpu, "intel_uncore"),))
-    assert of(Area.DRIVERS, list(changes(before, then, USE))) == []
+    assert of(Area.DRIVERS, list(list_boot_changes(before, then, USE))) == []
 
 
 def driver(alias: str, *modules: str) -> Driver:
     return Driver(alias=alias, modules=modules)
 
 
-def test_a_driver_that_is_built_in_or_not_loaded_is_no_switch() -> None:
+def test_built_in_or_unloaded_driver_is_not_reported_as_changed() -> None:
     none = Driver(alias="pci:v15b3", modules=())
     builtin = without("mlx5_core", drivers=(none,))
     modules = replace(builtin.modules, builtin=("ext4", "mlx5_core"))
@@ -400,7 +410,7 @@ def test_a_driver_that_is_built_in_or_not_loaded_is_no_switch() -> None:
     assert of(Area.DRIVERS, rows(without(drivers=(both,)))) == []
 
 
-def test_module_packages_that_dkms_has_not_built_are_told() -> None:
+def test_unbuilt_and_upgraded_dkms_modules_are_reported() -> None:
     zfs, old = Dkms(name="zfs", version="2", release="6.1-old"), "6.1-old"
     nvidia = Dkms(name="nvidia", version="1", release=old)
     built = (
@@ -463,7 +473,7 @@ FIRMWARE = {
 
 
 @pytest.mark.parametrize(("then", "found"), FIRMWARE.values(), ids=FIRMWARE)
-def test_firmware_is_judged_by_the_file_that_the_kernel_takes(
+def test_firmware_risk_depends_on_file_that_kernel_would_load(
     then: BootDetail, found: list[tuple[str, ...]]
 ) -> None:
     assert sorted(
@@ -487,10 +497,10 @@ CARDS = (("iwlwifi-a.ucode", "1" * 64), ("iwlwifi-b.ucode", "2" * 64))
         ((*CARDS, ("iwlwifi-d.bin", "3" * 64)), {"iwlwifi-d.bin": Risk.NOTICE}),
     ],
 )
-def test_firmware_that_a_driver_names_with_a_wildcard_is_in_use(
+def test_firmware_matching_driver_wildcard_counts_as_used(
     then: tuple[tuple[str, str], ...], found: dict[str, Risk]
 ) -> None:
-    changed = changes(firmware(*CARDS), firmware(*then), replace(USE, modules=(WIFI,)))
+    changed = list_boot_changes(firmware(*CARDS), firmware(*then), replace(USE, modules=(WIFI,)))
     told = {row.subject: row for row in changed}
     assert {subject: row.risk for subject, row in told.items()} == found
     assert not [row for row in told.values() if "is taken" in row.after]
@@ -500,7 +510,7 @@ SILENT = Module(name="ice", firmware=Unknown("ice.ko: no such file"))
 
 
 @pytest.mark.parametrize("modules", [BLIND, (NIC, SILENT)])
-def test_firmware_in_use_is_not_known_where_a_module_does_not_tell(
+def test_firmware_use_is_unknown_if_module_info_is_unreadable(
     modules: tuple[Module, ...] | Unknown,
 ) -> None:
     (row,) = rows(firmware(OTHER), replace(USE, modules=modules))
@@ -516,7 +526,7 @@ def test_firmware_in_use_is_not_known_where_a_module_does_not_tell(
         ((), []),
     ],
 )
-def test_firmware_that_only_the_next_driver_asks_for_has_to_be_there(
+def test_firmware_is_missing_if_next_driver_finds_none_of_its_files(
     asked: tuple[str, ...], missing: list[str]
 ) -> None:
     then = with_files(NEXT, ModuleFile(name="mlx5_core", path="mlx5_core.ko", firmware=asked))
@@ -527,28 +537,32 @@ def test_firmware_that_only_the_next_driver_asks_for_has_to_be_there(
     assert [row for row in blind if row.kind is Kind.FIRMWARE_MISSING] == []
 
 
-def test_a_kernel_that_cannot_read_compressed_firmware_lacks_it() -> None:
+def test_compressed_firmware_is_missing_if_next_kernel_cannot_decompress() -> None:
     able = (("FW_LOADER_COMPRESS", "y"), ("FW_LOADER_COMPRESS_ZSTD", "y"))
     now = replace(BEFORE, options=able)
     asked = NIC.firmware
     assert isinstance(asked, tuple)
     following = ModuleFile(name="mlx5_core", path="mlx5_core.ko", firmware=asked)
     then = replace(with_files(NEXT, following), options=(("FW_LOADER_COMPRESS", "n"),))
-    (row,) = [row for row in changes(now, then, USE) if row.kind is Kind.FIRMWARE_MISSING]
+    (row,) = [
+        row for row in list_boot_changes(now, then, USE) if row.kind is Kind.FIRMWARE_MISSING
+    ]
     assert (row.subject, row.before, row.after) == ("mellanox/a.bin", "read now", "not readable")
     assert row.why.endswith("cannot read the compressed file that is there")
     same = replace(then, options=able)
-    assert not [row for row in changes(now, same, USE) if row.kind is Kind.FIRMWARE_MISSING]
+    assert not [
+        row for row in list_boot_changes(now, same, USE) if row.kind is Kind.FIRMWARE_MISSING
+    ]
 
 
-def test_a_folder_on_the_command_line_may_have_other_firmware() -> None:
+def test_firmware_class_path_makes_removed_firmware_unknown() -> None:
     line = "ro firmware_class.path=/opt/firmware"
     then = replace(firmware(OTHER), boot_set=replace(BEFORE.boot_set, command_line=line))
     (row,) = [row for row in rows(then) if row.area is Area.FIRMWARE]
     assert row.kind is Kind.FIRMWARE_NOT_KNOWN
 
 
-def test_that_folder_may_have_what_only_the_next_driver_asks_for() -> None:
+def test_firmware_class_path_makes_newly_required_firmware_unknown() -> None:
     line = "ro firmware_class.path=/opt/firmware"
     asking = ModuleFile(name="mlx5_core", path="mlx5_core.ko", firmware=("mellanox/new.bin",))
     then = replace(NEXT, boot_set=replace(NEXT.boot_set, command_line=line))
@@ -582,35 +596,37 @@ LINK = ("mellanox/a.bin.zst", "a-1.zst")
         ),
     ],
 )
-def test_firmware_is_in_use_behind_a_link_too(
+def test_symlink_target_of_used_firmware_counts_as_used(
     files: tuple[tuple[str, str], ...], target: str, found: list[tuple[str, ...]]
 ) -> None:
     old = replace(BEFORE, firmware=Tree(files=LINKED, links=(LINK,)))
     new = replace(BEFORE, firmware=Tree(files=files, links=((LINK[0], target),)))
-    assert sorted(of(Area.FIRMWARE, list(changes(old, new, USE)))) == found
+    assert sorted(of(Area.FIRMWARE, list(list_boot_changes(old, new, USE)))) == found
 
 
 PATHS = st.dictionaries(st.sampled_from("abcd"), st.sampled_from("12"))
 
 
 @given(PATHS, PATHS)
-def test_a_firmware_row_stands_for_each_file_that_differs(
+def test_each_changed_firmware_file_yields_one_change(
     old: dict[str, str], new: dict[str, str]
 ) -> None:
     before, then = firmware(*old.items()), firmware(*new.items())
     differ = {path for path in {*old, *new} if old.get(path) != new.get(path)}
-    assert [r.subject for r in changes(before, then, USE)] == sorted(differ)
+    assert [r.subject for r in list_boot_changes(before, then, USE)] == sorted(differ)
 
 
 # --- what the next start does beside ------------------------------------------------------------
 
 
-def beside(ahead: OtherChanges = ALONE, **shown: object) -> list[tuple[str, str, str, str, str]]:
+def beside(
+    ahead: FactsOutsideBootSet = ALONE, **shown: object
+) -> list[tuple[str, str, str, str, str]]:
     """Tell what changes beside a boot set that stays; `shown` are parts of the snapshot."""
     return told(rows(BEFORE, replace(USE, **shown), ahead))  # type: ignore[arg-type]  # by name
 
 
-def test_another_loader_may_be_first() -> None:
+def test_staged_kexec_bootnext_and_foreign_one_shot_are_rated_danger() -> None:
     kernel = Kernel(release="6.1-old", version="", command_line="", boot=BootId(""))
     assert beside(kernel=kernel) == []
     assert beside(kernel=replace(kernel, kexec_staged=True)) == [
@@ -620,26 +636,26 @@ def test_another_loader_may_be_first() -> None:
     assert beside(boot_next="Boot0003 «Windows»") == [row]
     assert beside(boot_next=BLIND) == []
     row = ("loader", "one-shot", "none", "«Linux 6.0»", "danger")
-    assert beside(OtherChanges(once="Linux 6.0")) == [row]
+    assert beside(FactsOutsideBootSet(once="Linux 6.0")) == [row]
 
 
-def test_a_default_that_names_nothing_is_told_where_something_else_changes() -> None:
-    lost = OtherChanges(fell_back="«gone» names nothing")
+def test_dangling_loader_default_is_reported_only_with_other_changes() -> None:
+    lost = FactsOutsideBootSet(fell_back="«gone» names nothing")
     row = ("default", "an entry by name", "the first one", "caution")
     assert of(Area.LOADER, rows(NEXT, USE, lost)) == [row]
     assert rows(BEFORE, USE, lost) == []
 
 
-def test_a_stale_initrd_is_told_where_something_else_changes() -> None:
-    stale = OtherChanges(stale=("the package firmware-x", "/etc/modprobe.d/a.conf"))
+def test_stale_initrd_is_reported_only_with_other_changes() -> None:
+    stale = FactsOutsideBootSet(stale=("the package firmware-x", "/etc/modprobe.d/a.conf"))
     told_as = "older than the package firmware-x, /etc/modprobe.d/a.conf"
     row = ("initrd of 6.2-new", "up to date", told_as, "caution")
     assert of(Area.INITRD, rows(NEXT, USE, stale)) == [row]
-    assert of(Area.INITRD, rows(NEXT, USE, OtherChanges(stale=BLIND))) == []
+    assert of(Area.INITRD, rows(NEXT, USE, FactsOutsideBootSet(stale=BLIND))) == []
     assert rows(BEFORE, USE, stale) == []
 
 
-def test_waiting_firmware_is_told() -> None:
+def test_device_firmware_pending_activation_is_reported() -> None:
     disks = (
         Device(kind="nvme", name="nvme0", running="1.0", stored="1.2"),
         Device(kind="nvme", name="nvme1", running="1.2"),
@@ -666,7 +682,7 @@ def test_settings_are_compared_with_those_of_this_boot() -> None:
         setting("blacklist", "vxlan", ""),
         setting("blacklist", "floppy", ""),
     )
-    assert beside(OtherChanges(settings_then=then), settings=now) == [
+    assert beside(FactsOutsideBootSet(settings_then=then), settings=now) == [
         ("settings", "blacklist vxlan", "not set", "set", "caution"),
         ("settings", "sysctl net.ipv4.ip_forward", "1", "0", "caution"),
         ("settings", "blacklist floppy", "not set", "set", "notice"),
@@ -674,19 +690,21 @@ def test_settings_are_compared_with_those_of_this_boot() -> None:
         ("settings", "file /etc/fstab", "a" * 12, "b" * 12, "notice"),
         ("settings", "sysctl vm.swappiness", "not set", "1", "notice"),
     ]
-    assert beside(OtherChanges(settings_then=then), settings=then) == []
+    assert beside(FactsOutsideBootSet(settings_then=then), settings=then) == []
     fstab = ("settings", "file /etc/fstab")
     assert beside(settings=then[1:2]) == [(*fstab, "absent", "new", "notice")]
-    assert beside(OtherChanges(settings_then=then[1:2])) == [(*fstab, "there", "gone", "notice")]
+    assert beside(FactsOutsideBootSet(settings_then=then[1:2])) == [
+        (*fstab, "there", "gone", "notice")
+    ]
 
 
-def test_network_manager_files_are_compared_unless_an_older_release_began_the_boot() -> None:
+def test_networkmanager_files_are_compared_only_if_recorded_at_boot() -> None:
     main = setting("file", "/etc/NetworkManager/NetworkManager.conf", "a" * 64)
     link = setting("file", "/etc/NetworkManager/system-connections/eth0.nmconnection", "b" * 64)
-    assert beside(OtherChanges(settings_then=(main,)), settings=(main, link)) == [
+    assert beside(FactsOutsideBootSet(settings_then=(main,)), settings=(main, link)) == [
         ("settings", f"file {link.subject}", "absent", "new", "notice")
     ]
-    assert beside(OtherChanges(settings_then=()), settings=(main, link)) == []
+    assert beside(FactsOutsideBootSet(settings_then=()), settings=(main, link)) == []
 
 
 @pytest.mark.parametrize(
@@ -698,25 +716,25 @@ def test_network_manager_files_are_compared_unless_an_older_release_began_the_bo
         "/etc/initramfs-tools/modules",
     ],
 )
-def test_a_file_that_the_boot_does_not_read_is_no_change_of_it(path: str) -> None:
+def test_config_file_not_read_at_boot_is_ignored(path: str) -> None:
     then, now = (setting("file", path, letter * 64) for letter in "ab")
-    assert beside(OtherChanges(settings_then=(then,)), settings=(now,)) == []
+    assert beside(FactsOutsideBootSet(settings_then=(then,)), settings=(now,)) == []
     assert beside(settings=(now,)) == []
 
 
-def test_settings_that_cannot_be_read_are_no_change() -> None:
-    assert beside(settings=BLIND) == beside(OtherChanges(settings_then=BLIND)) == []
+def test_unreadable_settings_report_no_changes() -> None:
+    assert beside(settings=BLIND) == beside(FactsOutsideBootSet(settings_then=BLIND)) == []
     now = (setting("blacklist", "vxlan", ""),)
     (found,) = rows(BEFORE, replace(USE, modules=BLIND, settings=now))
     assert found.risk is Risk.NOTICE
 
 
-def test_rows_come_most_dangerous_first() -> None:
+def test_changes_are_sorted_by_risk_then_area() -> None:
     every = tuple(
         Change(area=area, subject="x", before="a", after="b", risk=risk)
         for area in reversed(Area)
         for risk in reversed(Risk)
     )
-    found = ordered(every)
+    found = sort_by_risk(every)
     assert [row.risk for row in found] == [risk for risk in Risk for _ in Area]
     assert [row.area for row in found] == [*Area] * len(Risk)

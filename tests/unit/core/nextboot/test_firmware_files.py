@@ -41,7 +41,7 @@ LINKS = {
 def test_links_are_followed_as_the_kernel_follows_them(name: str, found: tuple[str, ...]) -> None:
     files = tuple((path, "1") for path in sorted((*FILES, *LINKS)))
     tree = Tree(files=files, links=tuple(LINKS.items()))
-    assert FirmwareFiles(tree, "6.1", ("", ".zst", ".xz")).read_for(name) == found
+    assert FirmwareFiles(tree, "6.1", ("", ".zst", ".xz")).resolve_request(name) == found
 
 
 WIDE = {
@@ -60,9 +60,7 @@ WIDE = {
 
 
 @pytest.mark.parametrize(("name", "found"), WIDE.items(), ids=WIDE)
-def test_a_name_with_wildcards_stands_for_all_files_that_match(
-    name: str, found: tuple[str, ...]
-) -> None:
+def test_wildcard_name_expands_to_all_loadable_matches(name: str, found: tuple[str, ...]) -> None:
     files = (
         *("mrvl/a.bin", "mrvl/b.bin.xz", "mrvl/sd/real.bin", "mrvl/packed.bin.zst"),
         *("iwlwifi-a-1.ucode.xz", "iwlwifi-b-2.ucode.xz", "updates/iwlwifi-b-2.ucode"),
@@ -78,4 +76,4 @@ def test_a_name_with_wildcards_stands_for_all_files_that_match(
         files=tuple((path, "1") for path in sorted((*files, *links))), links=tuple(links.items())
     )
     # This kernel reads no .zst.
-    assert FirmwareFiles(tree, "6.1", ("", ".xz")).read_for(name) == found
+    assert FirmwareFiles(tree, "6.1", ("", ".xz")).resolve_request(name) == found

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from trialboot.core.nextboot.kernel_config import CNI_OPTIONS, firmware_endings, parse_options
+from trialboot.core.nextboot.kernel_config import CNI_OPTIONS, firmware_suffixes, parse_options
 
 TEXT = """\
 #
@@ -19,7 +19,7 @@ CONFIG_MODULE_SIG="text with = in it"
 """
 
 
-def test_only_the_options_of_a_cni_are_told() -> None:
+def test_only_cni_relevant_options_are_returned() -> None:
     assert parse_options(TEXT) == {
         "BPF": "y",
         "VXLAN": "m",
@@ -40,21 +40,21 @@ def test_only_the_options_of_a_cni_are_told() -> None:
         "# CONFIG_BPF is not set yet",
     ],
 )
-def test_what_names_no_option_gives_none(text: str) -> None:
+def test_malformed_lines_yield_no_options(text: str) -> None:
     assert parse_options(text) == {}
 
 
-def test_the_last_line_about_an_option_counts_and_windows_ends_do_no_harm() -> None:
+def test_last_line_for_option_wins_and_crlf_is_accepted() -> None:
     assert parse_options("CONFIG_BPF=y\r\n# CONFIG_BPF is not set\r\n") == {"BPF": "n"}
 
 
-def test_each_option_is_named_once_and_without_its_prefix() -> None:
+def test_cni_option_list_has_no_duplicates_or_config_prefix() -> None:
     assert len(set(CNI_OPTIONS)) == len(CNI_OPTIONS) == 43
     assert not any(name.startswith("CONFIG_") for name in CNI_OPTIONS)
 
 
 @given(st.dictionaries(st.sampled_from(CNI_OPTIONS), st.sampled_from(["y", "m", "n"])))
-def test_what_was_written_is_read_back(options: dict[str, str]) -> None:
+def test_generated_config_parses_to_same_options(options: dict[str, str]) -> None:
     lines = [
         f"# CONFIG_{name} is not set" if value == "n" else f"CONFIG_{name}={value}"
         for name, value in options.items()
@@ -63,7 +63,7 @@ def test_what_was_written_is_read_back(options: dict[str, str]) -> None:
 
 
 @given(st.text(max_size=400))
-def test_any_text_gives_options_of_the_list_alone(text: str) -> None:
+def test_arbitrary_text_yields_only_cni_options(text: str) -> None:
     assert set(parse_options(text + "\nCONFIG_" + text)) <= set(CNI_OPTIONS)
 
 
@@ -78,7 +78,7 @@ def test_any_text_gives_options_of_the_list_alone(text: str) -> None:
         ({"FW_LOADER_COMPRESS": "y", "FW_LOADER_COMPRESS_XZ": "n"}, ("", ".zst")),
     ],
 )
-def test_compressed_firmware_is_read_by_kernels_that_can(
+def test_firmware_suffixes_depend_on_fw_loader_compress_options(
     options: dict[str, str], endings: tuple[str, ...]
 ) -> None:
-    assert firmware_endings(options) == endings
+    assert firmware_suffixes(options) == endings

@@ -12,8 +12,8 @@ from trialboot.core.nextboot.boot_programs import (
     SignedKernels,
 )
 from trialboot.core.nextboot.change import Kind
-from trialboot.core.nextboot.compare import objections
-from trialboot.core.nextboot.program_changes import kernel_refused, program_changes
+from trialboot.core.nextboot.compare import list_objections
+from trialboot.core.nextboot.program_changes import program_changes, unsigned_kernel_changes
 
 BLIND = Unknown("no permission")
 MODULES = GrubModules(folder="/boot/grub/i386-pc", content="normal 1", build="build 1")
@@ -93,7 +93,7 @@ CHANGES = {
 
 
 @pytest.mark.parametrize(("then", "now", "told"), CHANGES.values(), ids=CHANGES)
-def test_what_starts_is_compared_with_what_has_started(
+def test_boot_loader_programs_are_compared_with_state_at_boot(
     then: BootPrograms | Unknown,
     now: BootPrograms | Unknown,
     told: list[tuple[str, str, str, str]],
@@ -105,16 +105,16 @@ def test_what_starts_is_compared_with_what_has_started(
 # --- GRUB and its modules -----------------------------------------------------------------------
 
 
-def test_a_grub_that_stayed_behind_its_modules_is_a_danger_with_its_cure() -> None:
+def test_grub_older_than_its_modules_is_objection_advising_grub_install() -> None:
     now = replace(BIOS, modules=NEW_MODULES)
     (row,) = program_changes(BIOS, now)
     assert (row.subject, row.before, row.after) == ("GRUB on /dev/sda", *MISFIT)
-    (why,) = objections([row])
+    (why,) = list_objections([row])
     assert why.startswith("GRUB on /dev/sda is of another build than its modules: ")
     assert "«grub-install /dev/sda»" in why
 
 
-def test_which_disk_a_bios_starts_is_not_certain() -> None:
+def test_outdated_grub_on_one_raid_disk_is_only_caution() -> None:
     """grub-install reached one disk of a RAID1."""
     then = replace(BIOS, programs=(SDA, SDB))
     now = BootPrograms(programs=(NEW_SDA, SDB), modules=NEW_MODULES)
@@ -123,7 +123,7 @@ def test_which_disk_a_bios_starts_is_not_certain() -> None:
         ("GRUB on /dev/sdb", "caution"),
         ("GRUB on /dev/sda", "caution"),
     ]
-    assert objections(found) == ()
+    assert list_objections(found) == ()
 
 
 WITHOUT_IMAGE = {
@@ -136,7 +136,7 @@ WITHOUT_IMAGE = {
 @pytest.mark.parametrize(
     ("program", "content", "is_misfit"), WITHOUT_IMAGE.values(), ids=WITHOUT_IMAGE
 )
-def test_without_core_img_only_a_grub_that_stayed_behind_is_told(
+def test_without_core_img_mismatch_is_reported_if_only_modules_changed(
     program: BootProgram,
     content: str,
     is_misfit: bool,
@@ -155,7 +155,9 @@ def test_without_core_img_only_a_grub_that_stayed_behind_is_told(
         ("/boot/grub/x86_64-efi", f"{ESP}/grubx64.efi", "grub-install"),
     ],
 )
-def test_the_cure_is_the_command_of_this_host(folder: str, place: str, command: str) -> None:
+def test_advised_grub_install_command_matches_distribution_and_platform(
+    folder: str, place: str, command: str
+) -> None:
     now = BootPrograms(
         programs=(replace(SDA, place=place),), modules=replace(NEW_MODULES, folder=folder)
     )
@@ -165,7 +167,7 @@ def test_the_cure_is_the_command_of_this_host(folder: str, place: str, command: 
     assert all(f"run «{command}»" in row.why for row in program_changes(BLIND, damaged))
 
 
-def test_a_boot_sector_that_was_overwritten_starts_no_grub() -> None:
+def test_overwritten_boot_sector_is_rated_danger() -> None:
     (row,) = program_changes(BIOS, replace(BIOS, programs=()))
     assert (row.subject, row.after, str(row.risk)) == ("GRUB on /dev/sda", "gone", "danger")
     assert "«grub-install /dev/sda»" in row.why
@@ -174,7 +176,7 @@ def test_a_boot_sector_that_was_overwritten_starts_no_grub() -> None:
 # --- programs on the ESP ------------------------------------------------------------------------
 
 
-def test_another_shim_is_told_with_its_versions() -> None:
+def test_replaced_shim_is_reported_with_both_versions() -> None:
     newer = replace(NEW_SHIM, revokes=LEVEL)
     (row,) = program_changes(SIGNED, replace(SIGNED, programs=(newer, GRUB)))
     assert (row.kind, row.subject, row.before, row.after, str(row.risk)) == (
@@ -185,43 +187,43 @@ def test_another_shim_is_told_with_its_versions() -> None:
 
 
 @pytest.mark.parametrize("version", ["", "15.8"])
-def test_without_two_versions_it_is_only_another_one(version: str) -> None:
+def test_shim_with_same_or_missing_version_is_reported_as_replaced(version: str) -> None:
     newer = replace(SHIM, content="shim 2", version=version)
     (row,) = program_changes(SIGNED, replace(SIGNED, programs=(newer, GRUB)))
     assert (row.before, row.after) == ("as before", "replaced")
 
 
-def test_a_new_shim_that_revokes_the_grub_beside_it_is_a_danger() -> None:
+def test_new_shim_that_revokes_installed_grub_is_rated_danger() -> None:
     now = replace(SIGNED, programs=(NEW_SHIM, GRUB))
     found = list(program_changes(SIGNED, now))
     assert [(r.subject, r.before, r.after, str(r.risk)) for r in found] == [
         (f"{ESP}/grubx64.efi", "accepted", "revoked (grub 4, not 5)", "danger"),
         (f"{ESP}/shimx64.efi", "15.8", "16.1", "caution"),
     ]
-    assert len(objections(found)) == 1
+    assert len(list_objections(found)) == 1
 
 
-def test_a_file_that_a_full_esp_has_cut_starts_nothing() -> None:
+def test_truncated_loader_on_esp_is_objection() -> None:
     cut = replace(GRUB, content="grub", damage="cut short", version="", generations=())
     found = list(program_changes(SIGNED, replace(SIGNED, programs=(SHIM, cut))))
     assert [(r.subject, r.before, r.after, str(r.risk)) for r in found] == [
         (f"{ESP}/grubx64.efi", "whole", "cut short", "danger")
     ]
-    (why,) = objections(found)
+    (why,) = list_objections(found)
     assert "make room" in why
 
 
 # --- the kernel ---------------------------------------------------------------------------------
 
 
-def test_a_kernel_without_signature_is_a_danger_where_the_running_one_has_one() -> None:
+def test_unsigned_kernel_is_objection_if_running_kernel_is_signed() -> None:
     unsigned = SignedKernels(running=True, following=False)
-    (row,) = kernel_refused(unsigned, "6.2-new")
+    (row,) = unsigned_kernel_changes(unsigned, "6.2-new")
     assert (row.subject, row.before, row.after, str(row.risk)) == (
         *("image of 6.2-new", "signed", "not signed"),
         "danger",
     )
-    assert objections([row]) == (f"image of 6.2-new is not signed: {row.why}",)
+    assert list_objections([row]) == (f"image of 6.2-new is not signed: {row.why}",)
 
 
 @pytest.mark.parametrize(
@@ -232,5 +234,7 @@ def test_a_kernel_without_signature_is_a_danger_where_the_running_one_has_one() 
         SignedKernels(running=False, following=False),
     ],
 )
-def test_else_it_is_none(kernels: SignedKernels | None) -> None:
-    assert list(kernel_refused(kernels, "6.2-new")) == []
+def test_unchanged_or_unchecked_kernel_signing_reports_nothing(
+    kernels: SignedKernels | None,
+) -> None:
+    assert list(unsigned_kernel_changes(kernels, "6.2-new")) == []

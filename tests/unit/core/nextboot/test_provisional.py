@@ -46,7 +46,7 @@ OLD, NEW = detail("old"), detail("new")
 
 
 @pytest.mark.parametrize("banner", [BUILD, f"{BUILD} (Ubuntu 5.15.0-160.170-generic)"])
-def test_running_kernel_is_a_way_back_from_another_release(banner: str) -> None:
+def test_running_kernel_can_be_provisional_when_other_release_is_wanted(banner: str) -> None:
     assert can_be_provisional(replace(OLD, build=banner), NEW, TAKEN, release="old", build=BUILD)
 
 
@@ -63,5 +63,7 @@ def test_running_kernel_is_a_way_back_from_another_release(banner: str) -> None:
         ),
     ],
 )
-def test_entry_is_no_way_back(present: BootDetail, wanted: BootDetail, build: str) -> None:
+def test_mismatched_or_damaged_entry_cannot_be_provisional(
+    present: BootDetail, wanted: BootDetail, build: str
+) -> None:
     assert not can_be_provisional(present, wanted, TAKEN, release="old", build=build)

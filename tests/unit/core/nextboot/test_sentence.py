@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from trialboot.core.nextboot.change import Change, Kind
-from trialboot.core.nextboot.sentence import NOTHING, sentence
+from trialboot.core.nextboot.sentence import NOTHING, summarize_changes
 
 
 def row(kind: Kind, subject: str = "x", before: str = "a", after: str = "b") -> Change:
@@ -151,15 +151,15 @@ SENTENCES = {
 
 
 @pytest.mark.parametrize(("changes", "words"), SENTENCES.values(), ids=SENTENCES)
-def test_a_tired_admin_reads_one_sentence(changes: list[Change], words: str) -> None:
-    assert sentence(changes) == f"The next boot {words}"
+def test_changes_are_summarized_in_one_sentence(changes: list[Change], words: str) -> None:
+    assert summarize_changes(changes) == f"The next boot {words}"
 
 
-def test_nothing_is_said_to_be_nothing() -> None:
-    assert sentence([]) == NOTHING == "The next boot changes nothing."
+def test_empty_change_list_is_summarized_as_no_change() -> None:
+    assert summarize_changes([]) == NOTHING == "The next boot changes nothing."
 
 
-def test_every_kind_but_that_of_old_records_has_an_area() -> None:
+def test_every_change_kind_except_not_recorded_has_area_prefix() -> None:
     for kind in Kind:
         if kind is not Kind.NOT_RECORDED:
             assert str(kind).startswith(f"{kind.area}.")

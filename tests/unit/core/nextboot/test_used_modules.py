@@ -9,12 +9,17 @@ from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import Unknown
 from trialboot.core.file_tree import Tree
 from trialboot.core.nextboot.change import Change
-from trialboot.core.nextboot.compare import objections
+from trialboot.core.nextboot.compare import list_objections
 from trialboot.core.nextboot.facts import Driver, Equipment, Module, ModuleFile, ModuleTree
 from trialboot.core.nextboot.module_changes import module_changes
-from trialboot.core.nextboot.sentence import sentence
+from trialboot.core.nextboot.sentence import summarize_changes
 from trialboot.core.nextboot.snapshot import BootDetail, Snapshot
-from trialboot.core.nextboot.used_modules import UsedModule, file_name, names_in_use, updated
+from trialboot.core.nextboot.used_modules import (
+    UsedModule,
+    module_name_in_tree,
+    module_names_in_use,
+    update_used_modules,
+)
 from trialboot.core.packages.transaction import WHOLE
 from trialboot.core.timestamp import NEVER
 
@@ -46,26 +51,28 @@ CARD, DISK = "pci:v10DE", "pci:v1000"
         ("", False),
     ],
 )
-def test_only_modules_that_do_a_nodes_work_count(path: str, *, counts: bool) -> None:
-    assert bool(names_in_use([replace(NVME, path=path)])) is counts
+def test_only_workload_relevant_modules_count_as_in_use(path: str, *, counts: bool) -> None:
+    assert bool(module_names_in_use([replace(NVME, path=path)])) is counts
 
 
 def test_an_idle_module_a_library_and_a_live_patch_are_not_in_use() -> None:
     library = replace(NVME, references=1, users=("other",))
-    assert not names_in_use([IDLE, library, replace(NVME, is_live_patch=True)])
-    assert names_in_use([replace(library, references=2)]) == {"nvme_tcp"}
+    assert not module_names_in_use([IDLE, library, replace(NVME, is_live_patch=True)])
+    assert module_names_in_use([replace(library, references=2)]) == {"nvme_tcp"}
 
 
 @pytest.mark.parametrize(("days", "is_kept"), [(0, True), (7, True), (8, False)])
-def test_a_use_counts_for_a_week(days: int, *, is_kept: bool) -> None:
-    known, later = updated((), [NVME], TODAY), TODAY + timedelta(days=days)
-    assert updated(known, [IDLE], later) == (known if is_kept else ())
-    assert updated(known, [NVME], later) == (UsedModule(name="nvme_tcp", day=later.toordinal()),)
+def test_module_use_is_remembered_for_seven_days(days: int, *, is_kept: bool) -> None:
+    known, later = update_used_modules((), [NVME], TODAY), TODAY + timedelta(days=days)
+    assert update_used_modules(known, [IDLE], later) == (known if is_kept else ())
+    assert update_used_modules(known, [NVME], later) == (
+        UsedModule(name="nvme_tcp", day=later.toordinal()),
+    )
 
 
-def test_a_use_in_the_future_counts_from_today() -> None:
-    known = updated((), [NVME], date(2099, 1, 1))
-    assert updated(known, [], TODAY) == updated((), [NVME], TODAY)
+def test_future_usage_date_is_clamped_to_today() -> None:
+    known = update_used_modules((), [NVME], date(2099, 1, 1))
+    assert update_used_modules(known, [], TODAY) == update_used_modules((), [NVME], TODAY)
 
 
 def tree(
@@ -88,23 +95,23 @@ def compared(
     return list(module_changes(old, new, taken, lately))
 
 
-def test_a_missing_module_in_use_is_an_objection_and_an_idle_one_is_not() -> None:
-    (objection,) = objections(compared(tree("nvme_tcp"), tree(), NVME))
+def test_missing_module_is_objection_only_if_in_use() -> None:
+    (objection,) = list_objections(compared(tree("nvme_tcp"), tree(), NVME))
     assert objection.startswith("nvme_tcp is missing from the next kernel (in use); is a package")
-    assert not objections(compared(tree("nvme_tcp"), tree(), IDLE))
+    assert not list_objections(compared(tree("nvme_tcp"), tree(), IDLE))
 
 
 @pytest.mark.parametrize(("loaded", "word"), [((IDLE,), "loaded"), ((), "used")])
-def test_the_objection_outlasts_a_drain_and_a_reboot(
+def test_recently_used_missing_module_is_objection_even_if_idle_or_unloaded(
     loaded: tuple[Module, ...], word: str
 ) -> None:
     rows = compared(tree("nvme_tcp"), tree(), *loaded, lately=("nvme_tcp",))
-    (objection,) = objections(rows)
+    (objection,) = list_objections(rows)
     assert "nvme_tcp is missing from the next kernel (used in the last 7 days)" in objection
-    assert sentence(rows).endswith(f"1 {word} module is missing from it: nvme_tcp.")
+    assert summarize_changes(rows).endswith(f"1 {word} module is missing from it: nvme_tcp.")
 
 
-def test_a_module_that_the_known_good_lacks_too_is_forgotten() -> None:
+def test_module_also_missing_from_known_good_is_ignored() -> None:
     assert compared(tree(), tree(), lately=("nvme_tcp",)) == []
 
 
@@ -118,31 +125,31 @@ def test_a_module_that_the_known_good_lacks_too_is_forgotten() -> None:
     ids=["file", "built in", "alias"],
 )
 @pytest.mark.parametrize("loaded", [(NVME,), ()])
-def test_a_module_that_is_there_in_any_form_is_no_objection(
+def test_module_present_as_file_built_in_or_alias_raises_no_objection(
     after: ModuleTree, loaded: tuple[Module, ...]
 ) -> None:
-    assert not objections(compared(tree("nvme_tcp"), after, *loaded, lately=("nvme_tcp",)))
+    assert not list_objections(compared(tree("nvme_tcp"), after, *loaded, lately=("nvme_tcp",)))
 
 
 @pytest.mark.parametrize(("drivers", "objects"), [("new any", False), ("any", True)])
-def test_a_driver_whose_devices_get_a_new_one_is_no_objection(
+def test_missing_driver_is_accepted_only_if_new_driver_covers_its_devices(
     drivers: str, *, objects: bool
 ) -> None:
     old = Module(name="old", references=2, path="kernel/drivers/scsi/old.ko")
     before = tree("old", "any", aliases={DISK: "old any", "old": "old", CARD: "other"})
     after = tree(*drivers.split(), aliases={DISK: drivers})
-    assert bool(objections(compared(before, after, old))) is objects
+    assert bool(list_objections(compared(before, after, old))) is objects
 
 
-def test_an_unbuilt_driver_is_an_objection_although_another_matches_its_card() -> None:
-    before = tree(file_name(NVIDIA), aliases={CARD: "nvidia_current"})
-    (objection,) = objections(compared(before, tree(aliases={CARD: "nouveau"}), NVIDIA))
+def test_unbuilt_dkms_driver_is_objection_despite_alternative_driver() -> None:
+    before = tree(module_name_in_tree(NVIDIA), aliases={CARD: "nvidia_current"})
+    (objection,) = list_objections(compared(before, tree(aliases={CARD: "nouveau"}), NVIDIA))
     assert objection.startswith("nvidia is missing from the next kernel (in use, and built apart")
     assert "«dkms status»" in objection
     assert compared(before, before, NVIDIA) == []
 
 
-def test_an_unloaded_module_is_known_as_built_apart_by_the_known_goods_file() -> None:
+def test_unloaded_module_is_recognized_as_dkms_by_path_in_known_good() -> None:
     before = replace(tree("zfs"), used=(ModuleFile(name="zfs", path="updates/dkms/zfs.ko"),))
-    (objection,) = objections(compared(before, tree(), lately=("zfs",)))
+    (objection,) = list_objections(compared(before, tree(), lately=("zfs",)))
     assert "«dkms status»" in objection

@@ -7,10 +7,10 @@ from hypothesis import strategies as st
 from trialboot.core.facts import Package, Unknown
 from trialboot.core.packages.change import (
     PackageChange,
-    combined,
-    difference,
-    most_relevant,
-    touches_boot,
+    diff_packages,
+    has_boot_package,
+    merge_package_changes,
+    most_relevant_changes,
 )
 
 
@@ -33,20 +33,20 @@ def package(name: str, version: str) -> Package:
     return Package(name=name, architecture="amd64", version=version)
 
 
-def test_a_difference_names_what_came_went_and_changed() -> None:
+def test_difference_lists_added_removed_and_upgraded_packages() -> None:
     before = (package("a", "1"), package("b", "1"), package("c", "1"))
     after = (package("b", "2"), package("c", "1"), package("d", "1"))
-    assert difference(before, after) == (
+    assert diff_packages(before, after) == (
         change("a", "1", ""),
         change("b", "1", "2"),
         change("d", "", "1"),
     )
 
 
-def test_kernels_side_by_side_are_each_a_change() -> None:
+def test_each_coinstalled_kernel_version_is_separate_change() -> None:
     before = (package("kernel-core", "1"), package("kernel-core", "2"))
     after = (package("kernel-core", "3"),)
-    assert difference(before, after) == (
+    assert diff_packages(before, after) == (
         change("kernel-core", "", "3"),
         change("kernel-core", "1", ""),
         change("kernel-core", "2", ""),
@@ -54,26 +54,26 @@ def test_kernels_side_by_side_are_each_a_change() -> None:
 
 
 @given(_PACKAGES, _PACKAGES, _PACKAGES)
-def test_two_differences_in_a_row_are_one(
+def test_consecutive_differences_combine_to_overall_difference(
     first: tuple[Package, ...], second: tuple[Package, ...], third: tuple[Package, ...]
 ) -> None:
-    over = combined(difference(first, second), difference(second, third))
-    assert over == difference(first, third)
-    assert difference(first, first) == ()
-    once = difference(first, second)
-    assert combined(once, once) == once, "the same difference twice is one"
+    over = merge_package_changes(diff_packages(first, second), diff_packages(second, third))
+    assert over == diff_packages(first, third)
+    assert diff_packages(first, first) == ()
+    once = diff_packages(first, second)
+    assert merge_package_changes(once, once) == once, "the same difference twice is one"
 
 
-def test_what_is_not_known_makes_the_sum_unknown() -> None:
+def test_combining_with_unknown_gives_unknown() -> None:
     why = Unknown("no list")
-    assert combined((change("a"),), why) == why
-    assert combined(why, (change("a"),)) == why
+    assert merge_package_changes((change("a"),), why) == why
+    assert merge_package_changes(why, (change("a"),)) == why
 
 
-def test_of_too_many_changes_those_that_matter_for_a_boot_stay() -> None:
+def test_truncated_change_list_keeps_boot_packages() -> None:
     changes = (change("a"), change("b"), change("linux-image-6.1"))
-    assert most_relevant(changes, 2) == (change("a"), change("linux-image-6.1"))
-    assert most_relevant(changes, 3) == changes
+    assert most_relevant_changes(changes, 2) == (change("a"), change("linux-image-6.1"))
+    assert most_relevant_changes(changes, 3) == changes
 
 
 BOOTS = """
@@ -96,10 +96,10 @@ OTHERS = """
 
 
 @pytest.mark.parametrize("name", BOOTS.split())
-def test_packages_that_a_boot_is_made_of_are_known(name: str) -> None:
-    assert touches_boot(("bash", name, "vim"))
+def test_boot_related_packages_are_recognized(name: str) -> None:
+    assert has_boot_package(("bash", name, "vim"))
 
 
-def test_other_packages_are_none() -> None:
-    assert not touches_boot(OTHERS.split())
-    assert not touches_boot(())
+def test_unrelated_packages_do_not_count_as_boot_packages() -> None:
+    assert not has_boot_package(OTHERS.split())
+    assert not has_boot_package(())

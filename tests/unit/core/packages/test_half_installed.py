@@ -3,7 +3,7 @@
 import pytest
 
 from trialboot.core.facts import Unknown
-from trialboot.core.packages.half_installed import half_installed
+from trialboot.core.packages.half_installed import list_half_installed
 from trialboot.core.packages.transaction import WHOLE, Condition, HalfDone
 
 
@@ -61,7 +61,7 @@ CUT_OFF = "dnf's transaction 7 has not ended"
         (Condition(half_done=Unknown("no"), updates=Unknown("no"), unfinished=Unknown("no")), []),
     ],
 )
-def test_each_command_that_is_needed_is_told_with_its_packages(
+def test_repair_commands_are_listed_with_affected_packages(
     condition: Condition, said: list[tuple[str, str]]
 ) -> None:
-    assert [(row.what, row.command) for row in half_installed(condition)] == said
+    assert [(row.what, row.command) for row in list_half_installed(condition)] == said

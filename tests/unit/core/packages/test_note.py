@@ -2,11 +2,16 @@
 
 import pytest
 
-from trialboot.core.packages.note import Leader, Note, leader_of, manager_of
+from trialboot.core.packages.note import (
+    HookNote,
+    Leader,
+    find_leader_process,
+    package_manager_name,
+)
 
 
-def note(event: str, *ancestors: Leader) -> Note:
-    return Note(event=event, boot="boot", whole=True, chain=ancestors)
+def note(event: str, *ancestors: Leader) -> HookNote:
+    return HookNote(event=event, boot="boot", whole=True, chain=ancestors)
 
 
 @pytest.mark.parametrize(
@@ -20,14 +25,14 @@ def note(event: str, *ancestors: Leader) -> Note:
         ("", (0, "")),
     ],
 )
-def test_the_leader_is_the_topmost_manager_else_who_is_no_shell(
+def test_leader_is_topmost_package_manager_else_first_non_shell_ancestor(
     told: str, leader: tuple[int, str]
 ) -> None:
     ancestors = tuple(
         Leader(pid=int(pid), name=name)
         for pid, _, name in (each.partition(":") for each in told.split())
     )
-    found = leader_of(note("begin", *ancestors))
+    found = find_leader_process(note("begin", *ancestors))
     assert (found.pid, found.name) == leader
 
 
@@ -42,5 +47,7 @@ def test_the_leader_is_the_topmost_manager_else_who_is_no_shell(
         ("dpkg-begin", "sh", "dpkg"),
     ],
 )
-def test_the_manager_has_the_name_that_people_know(event: str, name: str, manager: str) -> None:
-    assert manager_of(note(event, Leader(pid=5, name=name))) == manager
+def test_process_name_is_mapped_to_package_manager_name(
+    event: str, name: str, manager: str
+) -> None:
+    assert package_manager_name(note(event, Leader(pid=5, name=name))) == manager

@@ -6,7 +6,7 @@ import pytest
 
 from trialboot.core.facts import Unknown
 from trialboot.core.packages.change import PackageChange
-from trialboot.core.packages.origin import brought_by, others_changed
+from trialboot.core.packages.origin import find_boot_set_origin, non_boot_package_changes
 from trialboot.core.packages.transaction import Journal, Transaction
 
 NEW = "6.12.117-amd64"
@@ -38,26 +38,26 @@ UBUNTU = "6.8.0-50-generic"
 
 
 def advised(release: str, *rows: PackageChange, new_kernel: bool = True) -> tuple[str, str, str]:
-    found = brought_by((run("2", *rows),), release, "5", new_kernel=new_kernel)
+    found = find_boot_set_origin((run("2", *rows),), release, "5", new_kernel=new_kernel)
     assert found
     return found.advice, found.undo, found.hold
 
 
 def test_new_kernel_is_traced_to_the_run_that_installed_it() -> None:
-    found = brought_by((KERNEL, MICROCODE, EDITOR, REMOVED), NEW, "5", new_kernel=True)
+    found = find_boot_set_origin((KERNEL, MICROCODE, EDITOR, REMOVED), NEW, "5", new_kernel=True)
     assert found
     assert found.run == KERNEL
 
 
 def test_other_change_is_traced_to_the_last_run_that_changed_what_boots() -> None:
-    found = brought_by((KERNEL, MICROCODE, EDITOR), "6.1.0", "5", new_kernel=False)
+    found = find_boot_set_origin((KERNEL, MICROCODE, EDITOR), "6.1.0", "5", new_kernel=False)
     assert found
     assert found.run == MICROCODE
 
 
 @pytest.mark.parametrize("journal", [(KERNEL,), (KERNEL, MICROCODE)])
 def test_no_run_is_blamed_for_a_self_built_kernel(journal: Journal) -> None:
-    assert brought_by(journal, "6.13.0-mine", "5", new_kernel=True) is None
+    assert find_boot_set_origin(journal, "6.13.0-mine", "5", new_kernel=True) is None
 
 
 @pytest.mark.parametrize(
@@ -72,20 +72,20 @@ def test_no_run_is_blamed_for_a_self_built_kernel(journal: Journal) -> None:
         ),
     ],
 )
-def test_kernel_of_a_metapackage_is_neither_removed_nor_held(
+def test_no_removal_or_hold_is_advised_for_metapackage_kernel(
     release: str, kernel: str, metapackage: PackageChange
 ) -> None:
     assert advised(release, row(kernel, "", "2"), metapackage) == (WAIT, "", "")
 
 
-def test_kernel_that_was_replaced_in_place_is_neither_downgraded_nor_held() -> None:
+def test_no_downgrade_or_hold_is_advised_for_kernel_replaced_in_place() -> None:
     rebuilt = row(BY_HAND.name, "1", "2"), row("linux-image-amd64", "1", "2")
     assert advised(NEW, *rebuilt, new_kernel=False) == (WAIT, "", "")
     board = row("linux-image-current-rockchip64", "24.5.1", "24.8.1", "arm64")
     assert advised("6.6.47-current-rockchip64", board) == (WAIT, "", "")
 
 
-def test_kernel_without_a_metapackage_is_removed_with_its_own_packages_only() -> None:
+def test_undo_for_standalone_kernel_removes_only_its_own_packages() -> None:
     names = [f"linux-{part}-{UBUNTU}" for part in ("headers", "image-unsigned", "modules")]
     rows = [*(row(name, "", "2") for name in names), row("firmware-a", "1", "2")]
     advice, undo, hold = advised(UBUNTU, *rows)
@@ -103,9 +103,7 @@ def test_kernel_without_a_metapackage_is_removed_with_its_own_packages_only() ->
     ],
     ids=["added", "rotated by installonly_limit", "with an epoch", "a variant"],
 )
-def test_dnf_removes_the_new_kernel_and_restores_no_old_one(
-    release: str, kernel: PackageChange
-) -> None:
+def test_dnf_undo_command_only_removes_new_kernel(release: str, kernel: PackageChange) -> None:
     assert advised(release, kernel) == (WAIT, f"dnf remove {kernel.name}-{kernel.after}", "")
 
 
@@ -131,7 +129,9 @@ def test_dnf_removes_the_new_kernel_and_restores_no_old_one(
         ([row("kmod-zfs", "", "2-1", "x86_64")], "dnf remove kmod-zfs-2-1", ""),
     ],
 )
-def test_other_boot_packages_are_reverted(rows: list[PackageChange], undo: str, hold: str) -> None:
+def test_undo_command_reverts_non_kernel_boot_packages(
+    rows: list[PackageChange], undo: str, hold: str
+) -> None:
     advice = f"«{undo}» undoes the update, or wait for a newer one"
     assert advised("6.1", *rows, new_kernel=False) == (advice, undo, hold)
 
@@ -145,22 +145,22 @@ def test_no_downgrade_is_advised_if_a_kernel_of_the_same_run_may_need_the_update
     )
 
 
-def test_where_no_run_is_known_nothing_is_made_up() -> None:
+def test_origin_is_none_without_matching_package_run() -> None:
     blind = replace(KERNEL, changes=Unknown("no list"))
-    assert brought_by((blind, EDITOR), NEW, "5", new_kernel=True) is None
-    assert brought_by((KERNEL,), NEW, "1", new_kernel=True) is None
+    assert find_boot_set_origin((blind, EDITOR), NEW, "5", new_kernel=True) is None
+    assert find_boot_set_origin((KERNEL,), NEW, "1", new_kernel=True) is None
 
 
-def test_other_changes_leave_out_the_boot_set_and_list_the_nodes_packages_first() -> None:
+def test_other_changes_exclude_boot_packages_and_list_node_packages_first() -> None:
     iptables, headers = row("iptables", "1.8.7", "1.8.8"), row("linux-headers-amd64", "1", "2")
     journal = (run("1", row("runc", "1", "2")), KERNEL, run("3", iptables, headers), EDITOR)
-    assert others_changed(journal, "2", "3") == (iptables, row("curl", "7", "8"))
+    assert non_boot_package_changes(journal, "2", "3") == (iptables, row("curl", "7", "8"))
 
 
-def test_a_package_that_was_changed_back_is_no_other_change() -> None:
-    assert others_changed((EDITOR, run("5", row("vim", "2", "1"))), "", "9") == ()
+def test_reverted_package_is_omitted_from_other_changes() -> None:
+    assert non_boot_package_changes((EDITOR, run("5", row("vim", "2", "1"))), "", "9") == ()
 
 
-def test_other_changes_are_unknown_if_one_run_is() -> None:
+def test_other_changes_are_unknown_if_any_run_is_unreadable() -> None:
     unread = replace(EDITOR, changes=Unknown("unread"))
-    assert others_changed((unread, KERNEL), "", "9") == Unknown("unread")
+    assert non_boot_package_changes((unread, KERNEL), "", "9") == Unknown("unread")

@@ -7,7 +7,7 @@ import pytest
 
 from trialboot.core.facts import Unknown
 from trialboot.core.packages.change import PackageChange
-from trialboot.core.packages.transaction import State, Transaction, describe
+from trialboot.core.packages.transaction import State, Transaction, describe_transaction
 
 
 def change(name: str) -> PackageChange:
@@ -36,9 +36,9 @@ def change(name: str) -> PackageChange:
         ({"command": "a\nb\x1b[1m"}, "apt (a b [1m): 0 packages changed, closed"),
     ],
 )
-def test_a_transaction_is_said_in_one_line(given_: dict[str, Any], said: str) -> None:
+def test_transaction_is_described_in_one_line(given_: dict[str, Any], said: str) -> None:
     number = given_.get("changes")
     if isinstance(number, int):
         given_ = {**given_, "changes": tuple(change(str(n)) for n in range(number))}
     base = Transaction(key="k", manager="apt", boot="boot", opened_at=1, state=State.CLOSED)
-    assert describe(replace(base, **given_)) == said
+    assert describe_transaction(replace(base, **given_)) == said

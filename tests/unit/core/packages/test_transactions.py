@@ -11,7 +11,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, pr
 
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.packages.change import PackageChange
-from trialboot.core.packages.note import NOBODY, Leader, Note
+from trialboot.core.packages.note import NOBODY, HookNote, Leader
 from trialboot.core.packages.transaction import (
     NO_REPORT,
     WHOLE,
@@ -23,8 +23,8 @@ from trialboot.core.packages.transaction import (
     State,
     Transaction,
     changed_count,
-    describe,
-    under_way,
+    describe_transaction,
+    find_open_transaction,
 )
 from trialboot.core.packages.transactions import (
     KEPT,
@@ -36,7 +36,7 @@ from trialboot.core.packages.transactions import (
     leaders_to_check,
     reconcile,
 )
-from trialboot.core.record import parse, plain
+from trialboot.core.record import parse_record, plain
 
 BOOT = BootId("11111111-aaaa")
 OLDER = BootId("00000000-bbbb")
@@ -56,8 +56,8 @@ def chain(pid: int, name: str) -> tuple[Leader, ...]:
     )
 
 
-def note(event: str, at: float, pid: int = 100, name: str = "apt-get", **more: Any) -> Note:
-    return Note(
+def note(event: str, at: float, pid: int = 100, name: str = "apt-get", **more: Any) -> HookNote:
+    return HookNote(
         **{
             "event": event,
             "boot": BOOT,
@@ -72,7 +72,7 @@ def note(event: str, at: float, pid: int = 100, name: str = "apt-get", **more: A
 
 
 def taken(
-    *notes: Note,
+    *notes: HookNote,
     journal: Journal = (),
     uptime: float = 0.0,
     alive: frozenset[int] = ALIVE,
@@ -106,10 +106,10 @@ RUN = (note("begin", 10, packages=(PLAN, LEFT_OVER, "")), note("end", 20, pid=10
 # --- stories of notes ---------------------------------------------------------------------------
 
 
-def test_a_run_opens_and_closes_and_remembers_its_plan() -> None:
+def test_begin_note_opens_transaction_with_plan_and_end_note_closes() -> None:
     first, end = RUN
     opened = taken(first)
-    assert under_way(opened) == opened[0]
+    assert find_open_transaction(opened) == opened[0]
     assert opened[0] == Transaction(
         key="11111111-10.00-100-1",
         manager="apt",
@@ -122,11 +122,11 @@ def test_a_run_opens_and_closes_and_remembers_its_plan() -> None:
         heard=(10, 103),
     )
     (closed,) = taken(end, journal=opened)
-    assert under_way((closed,)) is None
+    assert find_open_transaction((closed,)) is None
     assert (closed.state, closed.closed_at, closed.key) == (State.CLOSED, 20, opened[0].key)
 
 
-STORIES: dict[str, tuple[tuple[Note, ...], list[str]]] = {
+STORIES: dict[str, tuple[tuple[HookNote, ...], list[str]]] = {
     "a run": (RUN, ["closed/1"]),
     "two runs of two processes": (
         (*RUN, note("begin", 21, 200), note("end", 22, 200)),
@@ -247,7 +247,9 @@ STORIES: dict[str, tuple[tuple[Note, ...], list[str]]] = {
 
 
 @pytest.mark.parametrize(("notes", "ends"), STORIES.values(), ids=STORIES)
-def test_notes_become_transactions(notes: tuple[Note, ...], ends: list[str]) -> None:
+def test_hook_notes_are_grouped_into_transactions_idempotently(
+    notes: tuple[HookNote, ...], ends: list[str]
+) -> None:
     at_once = taken(*notes)
     assert states(at_once) == ends
     known = tuple(each for each in notes if each.pid)
@@ -268,17 +270,17 @@ def test_notes_become_transactions(notes: tuple[Note, ...], ends: list[str]) -> 
         (RUN, ""),
     ],
 )
-def test_why_it_ended_so_is_told(notes: tuple[Note, ...], why: str) -> None:
+def test_abnormal_transaction_end_records_reason(notes: tuple[HookNote, ...], why: str) -> None:
     assert taken(*notes)[0].why.startswith(why)
     assert bool(taken(*notes)[0].why) is bool(why)
 
 
-def test_the_plans_of_all_cycles_are_one() -> None:
+def test_planned_packages_of_all_cycles_are_merged() -> None:
     (one,) = taken(*RUN, note("begin", 21, packages=("b 1", PLAN, "b 2")))
     assert one.planned == ("linux-image-6.1", "b")
 
 
-def test_those_whose_life_matters_are_named() -> None:
+def test_liveness_check_covers_leaders_of_open_runs_and_new_notes() -> None:
     journal = taken(note("begin", 5))
     fresh = (note("begin", 7, 200), note("end", 9, 200), note("begin", 9, whole=False, pid=300))
     assert leaders_to_check(journal) == ((100, 5),)
@@ -290,7 +292,7 @@ def test_those_whose_life_matters_are_named() -> None:
 # --- what the package database tells ------------------------------------------------------------
 
 
-def test_the_difference_belongs_to_the_last_run() -> None:
+def test_database_changes_are_attributed_to_last_run() -> None:
     (one,) = settled(taken(*RUN), (change("a"),))
     assert (one.state, one.changes, one.settled, one.why) == (
         State.CLOSED,
@@ -300,7 +302,7 @@ def test_the_difference_belongs_to_the_last_run() -> None:
     )
 
 
-def test_cycles_after_a_look_add_to_it() -> None:
+def test_cycles_after_reconcile_add_changes_to_same_transaction() -> None:
     journal = settled(taken(*RUN), (change("a"), change("b")))
     journal = taken(note("begin", 30), note("end", 40), journal=journal)
     assert not journal[0].settled
@@ -308,7 +310,7 @@ def test_cycles_after_a_look_add_to_it() -> None:
     assert one.changes == (change("a"), change("c"))
 
 
-def test_a_change_that_no_hook_told_of_is_a_transaction_of_its_own() -> None:
+def test_change_without_hook_note_gets_separate_transaction() -> None:
     journal = settled(settled(taken(*RUN)), (change("a"),))
     assert states(journal) == ["closed/1", "closed/1"]
     assert journal[1] == Transaction(
@@ -329,18 +331,18 @@ def test_a_change_that_no_hook_told_of_is_a_transaction_of_its_own() -> None:
 
 @pytest.mark.parametrize("changes", [(), Unknown("no list")])
 @pytest.mark.parametrize("journal", [(), settled(taken(*RUN))])
-def test_a_look_at_an_unchanged_host_adds_nothing(
+def test_reconcile_without_changes_leaves_journal_unchanged(
     journal: Journal, changes: tuple[PackageChange, ...] | Unknown
 ) -> None:
     assert settled(journal, changes) == journal
 
 
-def test_two_changes_at_one_moment_have_two_names() -> None:
+def test_simultaneous_transactions_get_distinct_keys() -> None:
     journal = settled(settled((), (change("a"),)), (change("b"),))
     assert [each.key for each in journal] == ["11111111-900.00-0-1", "11111111-900.00-0-2"]
 
 
-def test_a_difference_that_cannot_be_told_is_unknown() -> None:
+def test_unknown_changes_stay_unknown_for_whole_transaction() -> None:
     (one,) = settled(taken(*RUN), Unknown("no list of before"))
     assert one.changes == Unknown("no list of before")
     (again,) = settled(taken(note("begin", 21), note("end", 22), journal=(one,)), (change("a"),))
@@ -349,7 +351,7 @@ def test_a_difference_that_cannot_be_told_is_unknown() -> None:
     assert [each.changes for each in alone] == [Unknown("no list of before"), (change("a"),)]
 
 
-def test_the_same_difference_twice_is_told_once_also_where_cycles_were_added_up() -> None:
+def test_change_already_merged_into_transaction_is_not_recorded_again() -> None:
     journal = settled(taken(note("begin", 5)), (change("a"), change("b")), locked=True)
     rest = (change("a", "2", "3"), change("b", "2", ""))
     once = settled(taken(note("end", 9), journal=journal), rest)
@@ -359,7 +361,7 @@ def test_the_same_difference_twice_is_told_once_also_where_cycles_were_added_up(
     assert len(settled(once, (change("c", "1", ""),))) == 2
 
 
-def test_an_open_run_is_left_open_while_its_leader_lives() -> None:
+def test_run_stays_open_only_while_its_leader_process_is_alive() -> None:
     (one,) = settled(taken(note("begin", 400)), (change("a"),), alive=ALIVE)
     assert (one.state, one.changes, one.settled) == (State.OPEN, (change("a"),), False)
     (dead,) = settled((one,), (change("b"),))
@@ -367,7 +369,7 @@ def test_an_open_run_is_left_open_while_its_leader_lives() -> None:
 
 
 LONG_AGO = NOW.uptime - SILENT - 1
-OVER: dict[str, tuple[Note, bool, str]] = {
+OVER: dict[str, tuple[HookNote, bool, str]] = {
     "its leader was killed, and its dpkg goes on": (note("begin", 899, 300), True, ""),
     "its leader was killed, and so was its dpkg": (
         note("begin", 899, 300),
@@ -400,7 +402,9 @@ OVER: dict[str, tuple[Note, bool, str]] = {
 
 
 @pytest.mark.parametrize(("begin", "locked", "why"), OVER.values(), ids=OVER)
-def test_a_run_is_over_when_nobody_is_at_work(begin: Note, *, locked: bool, why: str) -> None:
+def test_dead_or_silent_run_is_interrupted_unless_its_dpkg_holds_lock(
+    begin: HookNote, *, locked: bool, why: str
+) -> None:
     state = State.INTERRUPTED if why else State.OPEN
     (one,) = taken(begin, uptime=NOW.uptime, locked=locked)
     assert (one.state, one.why) == (state, why)
@@ -416,14 +420,14 @@ def test_a_run_is_over_when_nobody_is_at_work(begin: Note, *, locked: bool, why:
     ],
     ids=["it begins", "it goes on, and its first beginning was not told"],
 )
-def test_the_lock_of_who_comes_next_keeps_no_dead_run_open(
-    coming: tuple[Note, ...], state: str
+def test_lock_held_by_later_run_does_not_keep_dead_run_open(
+    coming: tuple[HookNote, ...], state: str
 ) -> None:
     journal = taken(note("begin", 5, 300), *coming, locked=True)
     assert states(journal) == ["interrupted/1", state]
 
 
-def test_a_run_that_was_given_up_in_silence_may_still_tell_its_end() -> None:
+def test_late_end_note_closes_timed_out_run() -> None:
     silent = taken(note("begin", LONG_AGO), uptime=NOW.uptime)
     assert states(taken(note("end", NOW.uptime), journal=silent)) == ["closed/1"]
 
@@ -497,21 +501,21 @@ CONDITIONS: dict[str, tuple[Condition, State, str]] = {
 
 
 @pytest.mark.parametrize(("condition", "state", "why"), CONDITIONS.values(), ids=CONDITIONS)
-def test_the_condition_of_the_database_is_the_end_of_the_story(
+def test_package_database_condition_determines_final_state(
     condition: Condition, state: State, why: str
 ) -> None:
     (one,) = settled(taken(*RUN), (), condition)
     assert (one.state, one.why) == (state, why)
 
 
-def test_bare_dpkg_has_no_history() -> None:
+def test_apt_history_is_ignored_for_direct_dpkg_run() -> None:
     run = (note("dpkg-begin", 1, name="dpkg"), note("dpkg-end", 2, name="dpkg"))
     (one,) = settled(taken(*run), (), Condition(history=history(error="apt's")))
     assert one.state is State.CLOSED
 
 
 @pytest.mark.parametrize("told", [{"user": "ann", "command": "mine"}, {}])
-def test_the_history_says_who_and_how(told: dict[str, Any]) -> None:
+def test_user_and_command_from_apt_history_override_hook_note(told: dict[str, Any]) -> None:
     record = history(command="apt-get install x", user="ann (1000)")
     (one,) = settled(taken(note("begin", 1, **told), RUN[1]), (), Condition(history=record))
     assert (one.command, one.user) == ("apt-get install x", "ann (1000)")
@@ -520,7 +524,9 @@ def test_the_history_says_who_and_how(told: dict[str, Any]) -> None:
 
 
 @pytest.mark.parametrize("first", [note("begin", 5, 300), note("begin", 5, boot=OLDER)])
-def test_an_interrupted_run_stays_so_whatever_the_database_says(first: Note) -> None:
+def test_interrupted_run_stays_interrupted_despite_half_configured_package(
+    first: HookNote,
+) -> None:
     (one,) = settled(taken(first), (change("a"),), Condition(half_done=(POSTFIX,)))
     assert one.state is State.INTERRUPTED
     assert one.changes == (change("a"),)
@@ -551,15 +557,15 @@ def runs_of(sizes: list[int]) -> Journal:
     return journal
 
 
-def test_rows_are_held_of_the_newest_and_of_the_others_how_many() -> None:
+def test_older_transactions_keep_only_change_counts() -> None:
     journal = runs_of([300, 1, 0, 600, 300])
     assert [len(each.planned) for each in journal] == [0, 1, 0, 500, 300]
     assert [each.changed for each in journal] == [300, None, None, None, None]
     assert [changed_count(each) for each in journal] == [300, 1, 0, 600, 300]
-    assert describe(journal[0]) == "apt: 300 packages changed, closed"
+    assert describe_transaction(journal[0]) == "apt: 300 packages changed, closed"
 
 
-def test_once_rows_are_dropped_so_are_all_that_are_older() -> None:
+def test_row_limit_drops_rows_of_all_older_transactions() -> None:
     journal = runs_of([1, 400, 400, 400])
     assert [len(each.planned) for each in journal] == [0, 0, 400, 400]
     assert [changed_count(each) for each in journal] == [1, 400, 400, 400]
@@ -585,7 +591,7 @@ def test_a_full_journal_is_small_on_disk() -> None:
     assert len(json.dumps(plain(journal), indent=1)) < 2**20
 
 
-def test_the_newest_is_cut_too_and_what_boots_stays_of_it() -> None:
+def test_oversized_transaction_is_truncated_keeping_boot_packages() -> None:
     last = change("zfs-dkms")
     (one,) = settled(taken(*RUN), (*many(2999), last))
     assert isinstance(one.changes, tuple)
@@ -595,7 +601,7 @@ def test_the_newest_is_cut_too_and_what_boots_stays_of_it() -> None:
     assert changed_count(one) == 3000
 
 
-def test_what_was_cut_is_known_when_it_is_told_again() -> None:
+def test_truncated_change_list_is_not_recorded_twice() -> None:
     once = settled(taken(*RUN), many(3000))
     assert settled(once, many(3000)) == once
     assert len(settled(once, many(2999))) == 1, "it was in there"
@@ -603,7 +609,7 @@ def test_what_was_cut_is_known_when_it_is_told_again() -> None:
         assert len(settled(once, other)) == 2
 
 
-def test_cycles_after_a_cut_are_counted() -> None:
+def test_changes_after_truncation_are_added_to_count() -> None:
     journal = settled(taken(*RUN), many(3000))
     journal = taken(note("begin", 30), note("end", 40), journal=journal)
     (one,) = settled(journal, many(5, "a"))
@@ -612,7 +618,7 @@ def test_cycles_after_a_cut_are_counted() -> None:
     assert (lost.changed, changed_count(lost)) == (None, None)
 
 
-def test_of_what_is_unknown_only_the_plan_is_dropped() -> None:
+def test_trimming_drops_plan_but_keeps_unknown_changes_marker() -> None:
     journal = settled(taken(*RUN), Unknown("no list"))
     run = (note("begin", 500, 200), note("end", 501, 200))
     old, _ = settled(taken(*run, journal=journal), many(ROWS))
@@ -622,7 +628,7 @@ def test_of_what_is_unknown_only_the_plan_is_dropped() -> None:
     assert kept.planned == ()
 
 
-def test_long_texts_are_cut() -> None:
+def test_long_command_and_user_are_truncated() -> None:
     (one,) = taken(note("begin", 1, command="c" * 5000, user="u" * 5000))
     assert (len(one.command), len(one.user)) == (MAX_TEXT, MAX_TEXT)
 
@@ -636,14 +642,14 @@ class Hosts(RuleBasedStateMachine):
     def __init__(self) -> None:
         super().__init__()
         self.journal: Journal = ()
-        self.spool: list[Note] = []
-        self.folded: list[Note] = []
+        self.spool: list[HookNote] = []
+        self.folded: list[HookNote] = []
         self.runs: dict[int, str] = {}
         self.told = 0
         self.boot, self.boots, self.clock, self.next_pid = BOOT, 0, 0.0, 1000
         self.locked = False
 
-    def take(self, journal: Journal, notes: list[Note]) -> Journal:
+    def take(self, journal: Journal, notes: list[HookNote]) -> Journal:
         alive = frozenset(self.runs)
         return add_notes(
             journal,
@@ -721,7 +727,7 @@ class Hosts(RuleBasedStateMachine):
         alive = frozenset(self.runs)
         known: dict[str, Any] = {"now": now, "alive": alive, "locked": self.locked}
         once = reconcile(self.journal, condition, changes, **known)
-        if under_way(once) is None:
+        if find_open_transaction(once) is None:
             assert reconcile(once, condition, changes, **known) == once
         assert len(self.journal) <= len(once) <= len(self.journal) + 1
         self.journal = once
@@ -741,7 +747,7 @@ class Hosts(RuleBasedStateMachine):
 
     @invariant()
     def the_record_on_disk_is_the_same(self) -> None:
-        assert parse(Journal, plain(self.journal)) == self.journal
+        assert parse_record(Journal, plain(self.journal)) == self.journal
 
 
 TestHosts = Hosts.TestCase

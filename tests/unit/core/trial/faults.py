@@ -11,10 +11,10 @@ from trialboot.core.trial.machine import step
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.values import Choice, Policy, Trial
 from trialboot.core.verify.check_name import CheckName
-from trialboot.core.verify.verdict import Finding, Verdict, check_of
+from trialboot.core.verify.verdict import Finding, Verdict, make_check
 from trialboot.core.words import Outcome
-from trialboot.features.history.rules.boots import History, RunningBoot, remember
-from trialboot.features.notify.rules.events import is_alarmed, notifications
+from trialboot.features.history.rules.boots import History, RunningBoot, update_history
+from trialboot.features.notify.rules.events import derive_notifications, has_unresolved_problem
 from trialboot.features.notify.rules.notification import Known, Notification
 
 Step: TypeAlias = Choice | Verdict | Policy | Event
@@ -24,7 +24,7 @@ Step: TypeAlias = Choice | Verdict | Policy | Event
 def worse_by(*faults: str, elsewhere: bool = False) -> Verdict:
     """Return a worse verdict in which each fault is both a subject and a reason."""
     name = CheckName.CLUSTER if elsewhere else CheckName.ROUTES
-    check = check_of(name, [Finding(fault, fault) for fault in faults])
+    check = make_check(name, [Finding(fault, fault) for fault in faults])
     return Verdict(outcome=Outcome.WORSE, reasons=faults, checks=(check,), elsewhere=elsewhere)
 
 
@@ -65,8 +65,8 @@ def play(*steps: Step) -> Played:
         started = at if isinstance(now, Choice) else started
         decision = step(node.trial, _event_of(now, BootId(started), at), policy)
         before, after = Known(trial=node.trial, alarmed=alarmed), Known(trial=decision.trial)
-        sent = notifications(before, after, at)
-        alarmed = is_alarmed(before, after, sent)
+        sent = derive_notifications(before, after, at)
+        alarmed = has_unresolved_problem(before, after, sent)
         node.trial = decision.trial
         node.actions += decision.todo
         node.sent += sent
@@ -74,7 +74,7 @@ def play(*steps: Step) -> Played:
         boot = RunningBoot(
             at=at, started=started, release=release, seconds=None, version="", outlook=None
         )
-        node.history = remember(node.history, node.trial, boot)
+        node.history = update_history(node.history, node.trial, boot)
     return node
 
 

@@ -9,11 +9,16 @@ from tests.unit.core.trial.model import Model, Step
 from tests.unit.core.trial.model_menu import NAMES, menu_of
 from tests.unit.core.trial.world import AT, ORDINARY, SETS, Ability, Family, Nature, World
 from trialboot.core.facts import EntryId
-from trialboot.core.gate.armed import armed_candidate, still_waits
+from trialboot.core.gate.armed import is_awaiting_permission, pinned_armed_candidate
 from trialboot.core.gate.board import Asked, Candidate, Claim, Membership, Permission, Waiting
 from trialboot.core.gate.one_shot import deferred_one_shot, keeps_waiting_record, waiting_record
 from trialboot.core.gate.shutdown import must_restore_default, why_wrong_default
-from trialboot.core.gate.turn import GoingDown, Move, boots_ours, take_turn
+from trialboot.core.gate.turn import (
+    OneShotAction,
+    ShutdownFacts,
+    decide_at_shutdown,
+    is_candidate_one_shot,
+)
 from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce
 from trialboot.core.trial.events import FALLBACK, Booted, Event, RolledBack
 from trialboot.core.trial.values import Choice, Decision, Trial
@@ -99,7 +104,7 @@ class FleetModel(Model):
 
     def _ask_and_take(self, world: World, told: str, *, permission: bool) -> list[Step]:
         decision = self.shelf.decisions[world.stored]
-        candidate = armed_candidate(decision)
+        candidate = pinned_armed_candidate(decision)
         found: list[Step] = []
         answer = None
         if candidate and world.armed and self.waits(world):
@@ -115,12 +120,12 @@ class FleetModel(Model):
                 found.append((f"{told}; what waits is on disk, then power cut", self.start(world)))
                 world = world._replace(claim=candidate.boot_set.kernel)
                 found.append((f"{told}; claimed, then power cut", self.start(world)))
-        turn = take_turn(self._going_down(world, decision, candidate, answer))
-        ours = world.once is None or boots_ours(decision.trial, world.once)
-        self.demand(ours or turn.move is Move.STAY, "somebody's one-shot is overwritten")
-        if candidate and turn.move is Move.TAKE:
+        turn = decide_at_shutdown(self._going_down(world, decision, candidate, answer))
+        ours = world.once is None or is_candidate_one_shot(decision.trial, world.once)
+        self.demand(ours or turn.move is OneShotAction.STAY, "somebody's one-shot is overwritten")
+        if candidate and turn.move is OneShotAction.TAKE:
             found += self._take(world, told, candidate)
-        elif candidate and turn.move is Move.TAKE_BACK:
+        elif candidate and turn.move is OneShotAction.TAKE_BACK:
             found += self._take_back(world, told, candidate)
         else:
             found.append((told, self._down(world, answer)))
@@ -128,10 +133,10 @@ class FleetModel(Model):
 
     def _going_down(
         self, world: World, decision: Decision, candidate: Choice | None, answer: Asked | None
-    ) -> GoingDown:
+    ) -> ShutdownFacts:
         entry = candidate.entry if candidate else EntryId("")
         _, against_default = self._defaults(world.stored, world.default, armed=world.armed)
-        return GoingDown(
+        return ShutdownFacts(
             armed=world.armed,
             asks=world.seen,
             waits=self.waits(world),
@@ -167,8 +172,8 @@ class FleetModel(Model):
 
     def _down(self, world: World, answer: Asked | None) -> World:
         """Start again after a reboot without permission, or one that had nothing to ask."""
-        asked = answer is not None and answer.permission.is_given
-        ours = world.once is not None and boots_ours(self.trial(world), world.once)
+        asked = answer is not None and answer.permission.is_granted
+        ours = world.once is not None and is_candidate_one_shot(self.trial(world), world.once)
         held = not (world.seen and ours) or asked or world.loader is Ability.NOTHING
         self.demand(held or world.stray, "a candidate is booted by a reboot without permission")
         return self.start(world)
@@ -182,7 +187,7 @@ class FleetModel(Model):
             waiting = Waiting(entry=EntryId(world.waiting), fingerprint=fingerprint)
         claim = CLAIMS[world.claim] if world.claim else None
         membership = Membership(seen=world.seen, claim=claim)
-        return still_waits(self.trial(world), waiting, membership, asks=world.seen)
+        return is_awaiting_permission(self.trial(world), waiting, membership, asks=world.seen)
 
     def is_pending(self, world: World) -> bool:
         return world.once is not None or self.waits(world)
@@ -228,7 +233,7 @@ class FleetModel(Model):
 
     def _is_tried(self, world: World) -> bool:
         """Tell whether the candidate's one-shot is gone after the next start, however it goes."""
-        ours = world.once is not None and boots_ours(self.trial(world), world.once)
+        ours = world.once is not None and is_candidate_one_shot(self.trial(world), world.once)
         return world.tried or ours
 
     # --- what must never be ---------------------------------------------------------------------

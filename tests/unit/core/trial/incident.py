@@ -17,7 +17,7 @@ from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice, Decision, Policy, Trial
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome
-from trialboot.features.history.rules.boots import History, RunningBoot, remember
+from trialboot.features.history.rules.boots import History, RunningBoot, update_history
 from trialboot.writers import store
 
 GOOD_BOOT, BAD_BOOT, BACK_BOOT = map(
@@ -88,7 +88,7 @@ class Node:
             version="0.2.0",
             outlook=self.outlook,
         )
-        self.history = remember(self.history, self.trial, now)
+        self.history = update_history(self.history, self.trial, now)
 
     def start(self, boot: BootId, running: Choice, at: str) -> None:
         """Boot a boot set; the daemon learns of it 25 seconds later."""

@@ -63,9 +63,9 @@ from trialboot.core.trial.values import (
     Choice,
     Decision,
     Trial,
-    default_of,
-    guard_of,
+    guard_one_shot,
     needs_no_permission,
+    pinned_boot_set,
 )
 from trialboot.core.words import Outcome, Phase
 
@@ -106,7 +106,7 @@ class Laws:
     def default(self, world: World) -> str | None:
         """Return the boot set that the record names as the loader's default."""
         trial = self.trial(world)
-        default = default_of(trial)
+        default = pinned_boot_set(trial)
         return default.kernel if default and trial.pinned else None
 
     @staticmethod
@@ -370,7 +370,7 @@ class Laws:
                 case PinKnownGood(boot_set=boot_set):
                     self.demand(boot_set.kernel in kept, "a pin on what was never kept")
                     self.demand(
-                        boot_set == default_of(after), "a pin on what is not the known-good"
+                        boot_set == pinned_boot_set(after), "a pin on what is not the known-good"
                     )
                     touched |= world.default != boot_set.kernel
                 case Secure(boot_set=boot_set):
@@ -391,7 +391,7 @@ class Laws:
         repaired = [action.boot_set for action in decision.todo if isinstance(action, Repair)]
         other = world.default is None or world.family is Family.VAULT  # until the next look
         there = set(SETS) if other else {world.default}
-        good = all(b == default_of(before) and b.kernel in there for b in repaired)
+        good = all(b == pinned_boot_set(before) and b.kernel in there for b in repaired)
         self.demand(good, "what is repaired is not the pinned known-good")
 
     def _check_given_up(self, decision: Decision) -> None:
@@ -409,7 +409,7 @@ class Laws:
         tried = SETS[self.loads(world, entry)].fingerprint
         refused = {c.fingerprint for c in trial.condemned}
         self.demand(tried not in refused, "a condemned boot set is to be booted once")
-        armed = trial.phase is Phase.ARMED or bool(trial.drill or guard_of(trial))
+        armed = trial.phase is Phase.ARMED or bool(trial.drill or guard_one_shot(trial))
         self.demand(armed, "a one-shot outside of the phase armed")
         self.demand(not world.unlearned, "a trial that nothing can be judged by is prepared")
         cleared = world.family is not Family.STICKY
@@ -491,7 +491,7 @@ class Laws:
             self.demand(led not in marked, "a one-shot leads to a condemned boot set")
         elif trial.drill:
             self.demand(world.once == trial.drill.entry, "a drill waits for ever for its boot")
-        elif guard := guard_of(trial):
+        elif guard := guard_one_shot(trial):
             is_set = world.once == guard.entry and self.loads(world, guard.entry) == world.wanted
             self.demand(is_set or trial.running is None, "no reboot would start the known-good")
         elif trial.phase is not Phase.ARMED:

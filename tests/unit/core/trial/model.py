@@ -95,7 +95,7 @@ from trialboot.core.trial.execution import (
     without_failed,
 )
 from trialboot.core.trial.machine import IllegalMoveError
-from trialboot.core.trial.marks import Foretold, why_not_back
+from trialboot.core.trial.marks import Foretold, why_rollback_unconfirmed
 from trialboot.core.trial.mode import RebootGate, reboot_gate
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.pinning import needed_boot_sets, pin_actions, refusal_without_partition
@@ -321,7 +321,7 @@ class Model(Laws):
         ownership = {cordon.OWNERSHIP: OWNERSHIP} if world.node is Cordon.OURS else {}
         spec = {} if world.node is Cordon.NONE else {"unschedulable": True}
         node = {"metadata": {"resourceVersion": "1", "annotations": ownership}, "spec": spec}
-        patch = cordon.decide_cordon(node, desired, NOW, drained=world.drained)
+        patch = cordon.decide_cordon_patch(node, desired, NOW, drained=world.drained)
         if patch is None:
             return world
         is_cordoned = patch.get("spec", spec).get("unschedulable")
@@ -711,7 +711,7 @@ class Model(Laws):
             return refusal
         behind = world.behind and SETS[world.behind].fingerprint
         foretold = Foretold(boot=BEFORE, entry=EntryId(FIRST), once=True, behind=behind)
-        why = why_not_back(foretold, self.trial(world).known_good, NOW, world.marked)
+        why = why_rollback_unconfirmed(foretold, self.trial(world).known_good, NOW, world.marked)
         return LoaderError(why) if why else None
 
     def _error(self, world: World, action: Action) -> TrialbootError | None:

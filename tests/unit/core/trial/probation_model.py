@@ -26,8 +26,8 @@ from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.actions import Reboot
 from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.events import Booted, Event, Recalled
-from trialboot.core.trial.probation import why_crashed
-from trialboot.core.trial.values import Decision, Trial, guard_of, way_back
+from trialboot.core.trial.probation import why_crashes_block_fleet
+from trialboot.core.trial.values import Decision, Trial, guard_one_shot, usable_previous_known_good
 
 FAMILIES: Final = (Family.LIFE, Family.OTHERS, Family.WISHES, Family.FORGETS, Family.DRILL)
 REPEATED: Final = 3
@@ -88,7 +88,11 @@ class ProbationModel(Model):
             yield "first panics", self.ended(world, Ending.PANIC)
         if world.stage is not Stage.OPEN or world.drifted:  # a snapshot repairs the default first
             return
-        if guard_of(self.trial(world)) and world.default == GOOD and world.decay is Decay.NONE:
+        if (
+            guard_one_shot(self.trial(world))
+            and world.default == GOOD
+            and world.decay is Decay.NONE
+        ):
             yield from ((str(decay), world._replace(decay=decay)) for decay in Decay)
         yield from self.tell(world, "a year has passed", replace(self.seen(world), at=NEXT_YEAR))
         yield from self.tell(world, "/boot is full", replace(self.seen(world), crowded=True))
@@ -120,7 +124,7 @@ class ProbationModel(Model):
 
     def tell(self, world: World, words: str, event: Event) -> list[Step]:
         """Pass on an event. The first law is demanded only as long as there is a guard."""
-        is_lowered = not guard_of(self.shelf.step(world, event)[0].trial)
+        is_lowered = not guard_one_shot(self.shelf.step(world, event)[0].trial)
         if world.decay is Decay.EARLY and is_lowered and world.running != GOOD:
             world = world._replace(decay=Decay.NONE)
         return super().tell(world, words, event)
@@ -134,7 +138,11 @@ class ProbationModel(Model):
             return after
         if trial.wants_reboot:
             return self.ended(after, Ending.ORDERLY)
-        can_fail = trial.probation and way_back(trial) and self.known_good(after) == FIRST
+        can_fail = (
+            trial.probation
+            and usable_previous_known_good(trial)
+            and self.known_good(after) == FIRST
+        )
         if can_fail and after.running == FIRST and after.decay is not Decay.NONE:
             return self.ended(after, Ending.PANIC if after.decay is Decay.LATE else Ending.UNKNOWN)
         return after
@@ -146,7 +154,11 @@ class ProbationModel(Model):
         trial = self.trial(world)
         if world.decay is Decay.NONE or not self.acts(world) or world.running != FIRST:
             return
-        is_stuck = trial.probation and way_back(trial) and self.known_good(world) == FIRST
+        is_stuck = (
+            trial.probation
+            and usable_previous_known_good(trial)
+            and self.known_good(world) == FIRST
+        )
         self.demand(not is_stuck, "loop: a node stays on a kernel that crashes in each boot")
 
     def _check(self, world: World, event: Event, decision: Decision) -> None:
@@ -161,7 +173,9 @@ class ProbationModel(Model):
         is_alone = world.resets < REPEATED
         if not world.crashed:
             self.demand(not (is_failed and is_alone), "a power cut alone has failed a change")
-            self.demand(not why_crashed(after), "the fleet is held without proof of a crash")
+            self.demand(
+                not why_crashes_block_fleet(after), "the fleet is held without proof of a crash"
+            )
         if world.crashed_before and is_alone:
-            is_blamed = is_failed or why_crashed(after)
+            is_blamed = is_failed or why_crashes_block_fleet(after)
             self.demand(not is_blamed, "a node that crashed as often before blames the change")

@@ -7,8 +7,8 @@ import pytest
 from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.samples import AT, GOOD, LATER, NEW
 from trialboot.core.trial.actions import BootOnce, Reboot
-from trialboot.core.trial.after_downgrade import only_reports, recalled
-from trialboot.core.trial.arming import seen
+from trialboot.core.trial.after_downgrade import is_placeholder_record, restore_decision
+from trialboot.core.trial.arming import on_snapshot
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.values import Decision, Hold, Trial
 from trialboot.core.words import Phase
@@ -18,15 +18,17 @@ HOLD = Hold(at=AT, why="a fair")
 ARMED = replace(trials.WAITING, condemned=(FAILED,))
 
 
-def test_in_the_same_boot_all_of_it_counts() -> None:
+def test_decision_is_restored_unchanged_within_same_boot() -> None:
     older = Decision(trial=ARMED, todo=(BootOnce(NEW.entry),))
-    assert recalled(older, AT, ARMED.boot) == older
+    assert restore_decision(older, AT, ARMED.boot) == older
 
 
 @pytest.mark.parametrize("phase", [Phase.ARMED, Phase.TRIAL, Phase.CONDEMNED, Phase.STRANDED])
-def test_after_another_boot_no_trial_goes_on_and_nothing_else_is_lost(phase: Phase) -> None:
+def test_restore_after_reboot_ends_trial_but_keeps_other_state(phase: Phase) -> None:
     before = replace(ARMED, phase=phase, hold=HOLD, cordon=True)
-    found = recalled(Decision(trial=before, todo=(Reboot("worse", before.boot),)), AT, LATER)
+    found = restore_decision(
+        Decision(trial=before, todo=(Reboot("worse", before.boot),)), AT, LATER
+    )
     trial = found.trial
     assert (found.todo, trial.phase, trial.candidate) == ((), Phase.STEADY, None)
     assert (trial.known_good, trial.pinned, trial.cordon) == (GOOD.boot_set, True, True)
@@ -34,10 +36,10 @@ def test_after_another_boot_no_trial_goes_on_and_nothing_else_is_lost(phase: Pha
     assert trial.story[-1].text == "restored the record that an older release could not read"
 
 
-def test_a_candidate_whose_trial_nobody_saw_is_armed_anew_and_not_condemned() -> None:
-    trial = recalled(Decision(trial=ARMED), AT, LATER).trial
+def test_candidate_with_unobserved_trial_is_rearmed_not_failed() -> None:
+    trial = restore_decision(Decision(trial=ARMED), AT, LATER).trial
     trial = step(trial, trials.booted(GOOD), trials.ARMED).trial
-    trial = seen(trial, trials.seen(NEW, None), trials.ARMED).trial
+    trial = on_snapshot(trial, trials.seen(NEW, None), trials.ARMED).trial
     assert (trial.phase, trial.candidate, trial.condemned) == (Phase.ARMED, NEW, (FAILED,))
 
 
@@ -49,7 +51,7 @@ def test_a_candidate_whose_trial_nobody_saw_is_armed_anew_and_not_condemned() ->
         (replace(ARMED, report_only="unreadable"), False),
     ],
 )
-def test_a_record_that_stands_in_for_another_has_no_known_good(
+def test_record_is_report_only_if_flagged_and_without_known_good(
     trial: Trial, *, expected: bool
 ) -> None:
-    assert only_reports(trial) is expected
+    assert is_placeholder_record(trial) is expected

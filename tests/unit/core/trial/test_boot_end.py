@@ -3,9 +3,16 @@
 from typing import Any
 
 from trialboot.core.facts import BootId
-from trialboot.core.formats.panic_log import MAX_LINES, panic_lines, release_of
+from trialboot.core.formats.panic_log import MAX_LINES, crashed_kernel_release, panic_lines
 from trialboot.core.timestamp import NEVER
-from trialboot.core.trial.boot_end import Crashes, Dump, EndedBoot, Ends, Evidence, with_evidence
+from trialboot.core.trial.boot_end import (
+    Crashes,
+    Dump,
+    EndedBoot,
+    Ends,
+    Evidence,
+    record_boot_ends,
+)
 
 CUT = EndedBoot(boot=BootId("cut"), release="7.0", shut_down=False)
 DOWN = EndedBoot(boot=BootId("down"), release="7.0", shut_down=True)
@@ -22,14 +29,14 @@ LOG = """\
 
 
 def found(before: Ends | None = EMPTY, **evidence: Any) -> Ends:
-    return with_evidence(before, Evidence(**evidence), BootId("now"), NEVER)
+    return record_boot_ends(before, Evidence(**evidence), BootId("now"), NEVER)
 
 
 def hows(ends: Ends) -> list[str]:
     return [f"{end.boot} {end.how}" for end in ends.ends]
 
 
-def test_end_without_evidence_is_unknown_and_no_crash() -> None:
+def test_abrupt_end_without_evidence_is_not_counted_as_crash() -> None:
     ends = found(boots=(DOWN, CUT))
     assert (hows(ends), ends.crashes) == (["down orderly", "cut unknown"], ())
 
@@ -42,11 +49,11 @@ def test_dumps_of_one_panic_count_once_and_never_again() -> None:
     assert found(ends, **evidence) == ends
 
 
-def test_dump_from_before_the_record_is_not_a_new_panic() -> None:
+def test_crash_dump_found_on_first_run_is_not_counted_as_new_panic() -> None:
     assert hows(found(None, boots=(CUT,), dumps=(DUMP,))) == ["cut unknown"]
 
 
-def test_panic_of_a_boot_that_left_no_id_gets_an_end_of_its_own() -> None:
+def test_panic_dump_matching_no_known_boot_is_recorded_separately() -> None:
     ends = found(boots=(CUT,), dumps=(Dump(identity="e", release="7.1", lines=()),))
     assert (hows(ends), ends.ends[1].release) == (["cut unknown", " panic"], "7.1")
 
@@ -56,18 +63,21 @@ def test_watchdog_status_counts_only_without_a_shutdown() -> None:
     assert hows(found(boots=(DOWN,), by_watchdog=True)) == ["down orderly"]
 
 
-def test_panic_of_a_drill_is_no_crash() -> None:
+def test_drill_panic_is_not_counted_as_crash() -> None:
     assert found(boots=(CUT,), dumps=(DUMP,), after_drill=True).crashes == ()
 
 
-def test_log_gives_release_and_headlines_without_addresses() -> None:
-    assert (release_of(LOG), release_of("Kernel panic")) == ("7.0.1-amd64", "")
+def test_panic_log_yields_release_and_key_lines_with_addresses_masked() -> None:
+    assert (crashed_kernel_release(LOG), crashed_kernel_release("Kernel panic")) == (
+        "7.0.1-amd64",
+        "",
+    )
     first, _, place, last = panic_lines(LOG)
     assert first == "BUG: unable to handle page fault for address: ffff…"
     assert place == "RIP: 0010:ceph_write+0x1/0x20 [ceph]"
     assert last == "Kernel panic - not syncing: Fatal exception"
 
 
-def test_panic_line_survives_many_headlines_before_it() -> None:
+def test_panic_line_is_kept_when_excerpt_hits_line_limit() -> None:
     lines = panic_lines("".join(f"BUG: number {n}\n" for n in range(20)) + LOG)
     assert (len(lines), lines[-1]) == (MAX_LINES, "Kernel panic - not syncing: Fatal exception")

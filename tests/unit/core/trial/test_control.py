@@ -27,8 +27,12 @@ from trialboot.core.trial.reboot import why_held_back
 from trialboot.core.trial.values import Policy
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Control, Outcome, Phase
-from trialboot.features.history.rules.boots import last_sound_start
-from trialboot.features.history.rules.past_trial import headline, reason_of, trial_at
+from trialboot.features.history.rules.boots import last_sound_boot_start_time
+from trialboot.features.history.rules.past_trial import (
+    boot_end_reason,
+    format_trial_headline,
+    trial_at_index,
+)
 
 NO_DNS = worse_by("no DNS", elsewhere=True)
 NO_CARD_AND_DNS = worse_by("no card", "no DNS")
@@ -50,7 +54,7 @@ SAME = "the known-good had the same fault"
         (NO_CARD, UNSURE, Phase.CONDEMNED, Control.PENDING, "TrialFailed", "no card"),
     ],
 )
-def test_the_two_verdicts_decide_blame_and_cordon(
+def test_candidate_and_known_good_verdicts_decide_blame_and_cordon(
     candidate: Verdict,
     known_good: Verdict,
     *,
@@ -67,7 +71,7 @@ def test_the_two_verdicts_decide_blame_and_cordon(
     assert node.trial.known_good == GOOD.boot_set
 
 
-def test_faults_are_compared_by_subject_and_not_by_sentence() -> None:
+def test_faults_are_compared_by_subject_not_by_message_text() -> None:
     reworded = replace(NO_CARD, reasons=("no card for 9 minutes",))
     assert play(*ON_TRIAL, NO_CARD, GOOD, reworded).trial.condemned[-1].is_shared
 
@@ -83,7 +87,7 @@ def test_verdicts_without_checks_are_compared_by_their_reasons() -> None:
     [(GOOD,), (Policy(armed=True, unsure_rolls_back=True), UNSURE, GOOD)],
     ids=["it went down", "it was unsure"],
 )
-def test_a_failure_without_a_fault_is_not_shared(failure: tuple[Step, ...]) -> None:
+def test_crash_or_unsure_verdict_is_not_treated_as_shared_fault(failure: tuple[Step, ...]) -> None:
     node = play(*ON_TRIAL, *failure, replace(UNSURE, outcome=Outcome.WORSE))
     assert node.trial.condemned[-1].control is None
     assert node.desired.message == "trial of 6.1-new: the known-good fails too: unread"
@@ -108,7 +112,9 @@ def test_repaired_node_reports_the_change_as_unproven() -> None:
 
 
 @pytest.mark.parametrize("story", [CUT_OFF_ON_BOTH, BROKEN_ON_BOTH])
-def test_a_shared_fault_costs_one_reboot_and_waits_for_retry(story: tuple[Step, ...]) -> None:
+def test_shared_fault_causes_one_reboot_and_no_new_trial_until_retry(
+    story: tuple[Step, ...],
+) -> None:
     wants = Seen(at="", wanted=NEW)
     later = (*story, CUT_OFF, wants, SOUND, wants, GOOD, SOUND, wants)
     kinds = [type(action) for action in play(*later).actions]
@@ -121,18 +127,20 @@ def test_a_shared_fault_costs_one_reboot_and_waits_for_retry(story: tuple[Step, 
     [(NEW,), (GOOD, Blessed(at="", boot="", why="fine")), (Policy(), GOOD)],
     ids=["the rollback does not stick", "the operator blesses", "observe mode"],
 )
-def test_a_comparison_that_is_given_up_counts_against_the_change(end: tuple[Step, ...]) -> None:
+def test_change_is_blamed_when_comparison_with_known_good_is_abandoned(
+    end: tuple[Step, ...],
+) -> None:
     assert play(*ON_TRIAL, CUT_OFF, *end).trial.condemned[-1].comparison is None
 
 
-def test_the_next_boot_is_not_said_to_hold_back_a_failed_change_if_its_fault_is_shared() -> None:
+def test_held_back_reason_is_unproven_not_failed_for_shared_fault() -> None:
     outlook = replace(OUTLOOK, wanted=NEW)
     for story in ((*ON_TRIAL, CUT_OFF), CUT_OFF_ON_BOTH):
         assert why_held_back(play(*story).trial, outlook).startswith("6.1-new is not proven here")
     assert why_held_back(play(*BLAMED).trial, outlook).startswith("6.1-new has failed here")
 
 
-def test_the_record_of_a_blamed_change_has_no_key_that_older_releases_lack() -> None:
+def test_record_of_blamed_change_omits_comparison_key() -> None:
     assert "comparison" not in plain(play(*BLAMED).trial.condemned[-1])
 
 
@@ -141,11 +149,11 @@ def test_retry_leaves_no_comparison_in_the_record(story: tuple[Step, ...]) -> No
     assert "comparison" not in str(plain(play(*story, Retried(at="")).trial))
 
 
-def test_a_change_whose_fault_was_shared_has_not_failed_before_after_retry() -> None:
+def test_retry_after_shared_fault_records_no_earlier_failure() -> None:
     assert play(*CUT_OFF_ON_BOTH, Retried(at="")).trial.forgiven == ()
 
 
-def test_a_fault_that_may_lie_elsewhere_cordons_no_node_at_rest() -> None:
+def test_cordon_at_rest_ignores_possibly_external_faults() -> None:
     assert play(STRICT, GOOD, SOUND, NO_CARD).trial.cordon
     assert not play(STRICT, GOOD, SOUND, NO_DNS).trial.cordon
     assert not play(STRICT, *CUT_OFF_ON_BOTH, CUT_OFF).trial.cordon
@@ -157,25 +165,27 @@ def test_a_fault_that_may_lie_elsewhere_cordons_no_node_at_rest() -> None:
 @pytest.mark.parametrize(
     ("story", "end"), [(CUT_OFF_ON_BOTH, "."), (BROKEN_ON_BOTH, "; the node needs a human.")]
 )
-def test_the_history_does_not_blame_a_shared_fault(story: tuple[Step, ...], end: str) -> None:
-    past = trial_at(play(*story).history, 1)
-    assert reason_of(past.boot).startswith(SAME)
+def test_history_does_not_blame_change_for_shared_fault(story: tuple[Step, ...], end: str) -> None:
+    past = trial_at_index(play(*story).history, 1)
+    assert boot_end_reason(past.boot).startswith(SAME)
     said = f"The trial of 6.1-new on n1 decided nothing: 6.1-good had the same fault{end}"
-    assert headline(past, "n1") == said
+    assert format_trial_headline(past, "n1") == said
 
 
-def test_the_history_blames_a_change_whose_known_good_fails_in_another_way() -> None:
-    past = trial_at(play(*ON_TRIAL, NO_CARD, GOOD, CUT_OFF).history, 1)
-    assert "6.1-new on n1 failed, and 6.1-good fails too" in headline(past, "n1")
+def test_history_blames_change_if_known_good_fails_differently() -> None:
+    past = trial_at_index(play(*ON_TRIAL, NO_CARD, GOOD, CUT_OFF).history, 1)
+    assert "6.1-new on n1 failed, and 6.1-good fails too" in format_trial_headline(past, "n1")
 
 
-def test_the_last_sound_boot_is_one_from_before_the_failure() -> None:
+def test_last_sound_start_only_considers_boots_before_failure() -> None:
     node = play(*BROKEN_ON_BOTH, SOUND)
-    assert last_sound_start(node.history, node.trial.condemned[-1].at) == node.history[0].at
-    assert last_sound_start(node.history[1:], node.trial.condemned[-1].at) == ""
+    assert (
+        last_sound_boot_start_time(node.history, node.trial.condemned[-1].at) == node.history[0].at
+    )
+    assert last_sound_boot_start_time(node.history[1:], node.trial.condemned[-1].at) == ""
 
 
-def test_notifications_do_not_blame_a_fault_from_elsewhere() -> None:
+def test_notifications_do_not_blame_change_for_external_fault() -> None:
     sent = play(*CUT_OFF_ON_BOTH, SOUND).sent[2:]
     assert [each.event for each in sent] == [
         "trial-failed",

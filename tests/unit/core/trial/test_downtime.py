@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from trialboot.core.trial.downtime import Absence, follow
+from trialboot.core.trial.downtime import Absence, update_downtime
 from trialboot.core.trial.node import DesiredState
 
 LEFT = "2026-12-22T12:00:00Z"
@@ -19,40 +19,40 @@ AWAY = Absence(boot="old", since=LEFT, earlier=30.0)
 def after(before, desired, minute, *, cordoned=None):
     is_cordoned = desired.cordoned if cordoned is None else cordoned
     now = f"2026-12-22T12:{minute:02}:00Z"
-    return follow(before, desired, cordoned=is_cordoned, now=now, earlier=30.0)
+    return update_downtime(before, desired, cordoned=is_cordoned, now=now, earlier=30.0)
 
 
-def test_it_lasts_from_the_order_to_the_uncordon():
+def test_downtime_lasts_from_cordon_request_to_uncordon():
     away = after(None, AHEAD, 0)
     assert away == AWAY
     assert after(away, TRIAL, 1) == away
     assert after(away, PROVEN, 2) == replace(AWAY, boot="new", seconds=150.0)
 
 
-def test_it_lasts_through_a_rollback():
+def test_downtime_includes_rollback():
     back = replace(PROVEN, boot="back", reason="Recovered")
     failed = after(AWAY, replace(TRIAL, reason="TrialFailed"), 5)
     assert after(failed, back, 9) == replace(AWAY, boot="back", seconds=570.0)
 
 
-def test_the_cordon_of_somebody_else_goes_on():
+def test_downtime_continues_while_someone_else_keeps_node_cordoned():
     assert after(AWAY, PROVEN, 2, cordoned=True) == AWAY
 
 
 @pytest.mark.parametrize("before", [None, replace(AWAY, boot="new", seconds=150.0)])
-def test_what_is_over_or_was_never_known_stays_so(before):
+def test_finished_or_absent_downtime_record_is_unchanged(before):
     assert after(before, PROVEN, 9) == before
 
 
-def test_a_reboot_that_was_called_off_took_nothing():
+def test_cancelled_reboot_records_no_downtime():
     assert after(AWAY, replace(PROVEN, boot="old"), 2) is None
 
 
-def test_a_clock_that_was_set_back_tells_nothing():
+def test_downtime_is_discarded_if_clock_was_set_back():
     late = replace(AWAY, since="2026-12-22T13:00:00Z")
     assert after(late, PROVEN, 2) is None
 
 
-def test_an_uncordon_that_is_found_late_tells_nothing():
+def test_downtime_is_discarded_if_uncordon_is_noticed_late():
     now = "2026-12-22T15:00:00Z"
-    assert follow(AWAY, PROVEN, cordoned=False, now=now, late=True) is None
+    assert update_downtime(AWAY, PROVEN, cordoned=False, now=now, late=True) is None

@@ -31,14 +31,19 @@ from tests.unit.core.trial.samples import (
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.menu import BOOT_WORD, KNOWN_GOOD, SYSTEMD_BOOT, Menu
-from trialboot.core.safety import against_watchdog
+from trialboot.core.safety import hardware_watchdog_obstacles
 from trialboot.core.trial.drill import Order
-from trialboot.core.trial.drill_boot import DrillBoot, Reset, against_failure, why_not_fail
+from trialboot.core.trial.drill_boot import (
+    DrillBootFacts,
+    ResetFacts,
+    drill_failure_obstacles,
+    why_not_inject_failure,
+)
 from trialboot.core.trial.events import Booted, DrillCalledOff, DrillWanted, Event, RolledBack
-from trialboot.core.trial.loader_release import after
+from trialboot.core.trial.loader_release import remaining_decision
 from trialboot.core.trial.machine import step
-from trialboot.core.trial.may_reboot import against_reboot
-from trialboot.core.trial.requests import why_not
+from trialboot.core.trial.may_reboot import reboot_obstacles
+from trialboot.core.trial.requests import why_request_refused
 from trialboot.core.trial.values import Choice, Decision, Drill, Failure, Hold, Policy, Trial
 from trialboot.core.words import Phase
 
@@ -60,7 +65,7 @@ def back(running: Choice, failed_at: str = "", at: str = "2026-01-01T00:02:23Z")
     return replace(booted(running), failed_at=failed_at, at=at)
 
 
-def test_the_entry_of_the_host_itself_is_booted_once() -> None:
+def test_drill_sets_one_shot_for_host_entry() -> None:
     decision, todo = decided(ASKED, seen(OWN, None))
     assert todo == "PinKnownGood good, BootOnce own"
     assert decision.trial.phase is Phase.STEADY
@@ -88,7 +93,7 @@ def test_the_entry_of_the_host_itself_is_booted_once() -> None:
         (OTHER, AT, False, "the drill has failed: after a panic this host did not come back by"),
     ],
 )
-def test_the_boot_after_it_ends_a_drill(
+def test_next_boot_ends_drill_and_records_outcome(
     running: Choice, failed_at: str, text: str, *, survived: bool
 ) -> None:
     decision, todo = decided(READY, back(running, failed_at))
@@ -102,7 +107,7 @@ def test_the_boot_after_it_ends_a_drill(
     assert decided(decision.trial, back(running, failed_at))[1] == ""
 
 
-def test_a_drill_waits_while_the_boot_that_asked_for_it_goes_on() -> None:
+def test_drill_stays_pending_during_boot_that_requested_it() -> None:
     unknown = replace(READY, running=None)
     decision, todo = decided(unknown, booted(GOOD, HERE))
     assert (decision.trial.drill, todo) == (READY.drill, "")
@@ -117,7 +122,7 @@ LEAVES = f"Secure good, Reboot {CUT.boot}"
 BACK = replace(back(KEPT, AT), boot=BootId("after it"))
 
 
-def test_a_boot_without_a_network_is_left_by_its_verdict() -> None:
+def test_network_drill_reboots_after_worse_or_unsure_verdict() -> None:
     decision, todo = decided(LOST, CUT)
     assert (last_line(decision), todo) == (
         "drill: this boot has no network on purpose",
@@ -140,7 +145,7 @@ def test_a_boot_without_a_network_is_left_by_its_verdict() -> None:
         assert todo == "ForgetOnce, cordon"
 
 
-def test_a_lost_network_that_is_not_noticed_is_a_failed_drill() -> None:
+def test_network_drill_fails_if_outage_is_not_detected() -> None:
     left, todo = decided(CUT_OFF, judged(SOUND, CUT.boot))
     assert (last_line(left), todo) == (
         "the drill has failed: the lost network was not noticed",
@@ -153,17 +158,19 @@ def test_a_lost_network_that_is_not_noticed_is_a_failed_drill() -> None:
         assert not after.trial.drilled.survived
 
 
-def test_what_hinders_the_way_back_from_a_lost_network() -> None:
+def test_network_drill_handles_damage_cancel_and_conflicting_commands() -> None:
     damaged = replace(UNKEPT, boot=CUT.boot)
     assert decided(CUT_OFF, damaged)[1] == f"Repair good, {LEAVES}"
     off = DrillCalledOff(at=AT, why="enough")
     assert decided(CUT_OFF, off)[1] == LEAVES
     assert decided(CUT_OFF, off, OBSERVE) == (Decision(trial=CUT_OFF), "")
-    assert why_not(CUT_OFF, off, OBSERVE).endswith("a reboot brings it back")
+    assert why_request_refused(CUT_OFF, off, OBSERVE).endswith("a reboot brings it back")
     rolled_back = RolledBack(at=AT, boot=CUT.boot, why="slow")
     for wish in (rolled_back, replace(PANIC, boot=CUT.boot)):
-        assert why_not(CUT_OFF, wish, ARMED).startswith("this boot has no network, for a drill")
-    reasons = against_reboot(CUT_OFF, None, package_run="", unfinished=False, stale=False)
+        assert why_request_refused(CUT_OFF, wish, ARMED).startswith(
+            "this boot has no network, for a drill"
+        )
+    reasons = reboot_obstacles(CUT_OFF, None, package_run="", unfinished=False, stale=False)
     assert reasons[0].startswith("this boot has no network, for a drill")
 
 
@@ -183,13 +190,15 @@ def test_what_hinders_the_way_back_from_a_lost_network() -> None:
         (DrillCalledOff(at=AT, why="no"), ARMED, "ForgetOnce", "the drill is called off: no"),
     ],
 )
-def test_a_drill_is_called_off(event: Event, policy: Policy, todo: str, text: str) -> None:
+def test_pending_drill_is_cancelled_by_conflicting_event_or_command(
+    event: Event, policy: Policy, todo: str, text: str
+) -> None:
     decision, done = decided(READY, event, policy)
     assert (decision.trial.drill, done) == (None, todo)
-    assert last_line(after(decision, len(decision.todo))).startswith(text)
+    assert last_line(remaining_decision(decision, len(decision.todo))).startswith(text)
 
 
-def test_who_holds_changes_wants_no_drill() -> None:
+def test_hold_or_obstacle_prevents_drill_one_shot() -> None:
     held = replace(READY, hold=Hold(at=AT, why="not now"))
     decision, todo = decided(held, seen(OWN, OWN))
     assert (decision.trial.drill, todo) == (None, "ForgetOnce")
@@ -197,7 +206,7 @@ def test_who_holds_changes_wants_no_drill() -> None:
     assert decided(ASKED, seen(stuck, None))[1] == "", "the boot loader has none yet"
 
 
-def test_a_rollback_takes_the_place_of_a_drill() -> None:
+def test_rollback_cancels_pending_drill() -> None:
     two = replace(READY, previous=OTHER.boot_set)
     after = step(two, RolledBack(at=AT, boot=HERE, why="slow"), ARMED).trial
     assert (after.phase, after.drill) == (Phase.CONDEMNED, None)
@@ -219,27 +228,27 @@ def test_a_rollback_takes_the_place_of_a_drill() -> None:
     ],
 )
 def test_a_drill_is_refused_with_the_reason(trial: Trial, policy: Policy, why: str) -> None:
-    assert why_not(trial, PANIC, policy).startswith(why)
-    assert bool(why) == bool(why_not(trial, PANIC, policy))
+    assert why_request_refused(trial, PANIC, policy).startswith(why)
+    assert bool(why) == bool(why_request_refused(trial, PANIC, policy))
     assert (step(trial, PANIC, policy).trial.drill is None) == bool(why)
 
 
-def test_only_a_drill_that_waits_is_called_off() -> None:
+def test_cancel_is_refused_without_pending_drill() -> None:
     off = DrillCalledOff(at=AT, why="no")
-    assert why_not(RESTING, off, ARMED) == "no drill is under way"
-    assert why_not(READY, off, ARMED) == ""
+    assert why_request_refused(RESTING, off, ARMED) == "no drill is under way"
+    assert why_request_refused(READY, off, ARMED) == ""
     assert decided(RESTING, off) == (Decision(trial=RESTING), "")
 
 
-def test_nobody_else_reboots_into_a_drill() -> None:
-    reasons = against_reboot(READY, None, package_run="", unfinished=False, stale=False)
+def test_pending_drill_is_reported_as_reason_against_reboot() -> None:
+    reasons = reboot_obstacles(READY, None, package_run="", unfinished=False, stale=False)
     assert reasons[0] == "a drill waits: the next boot ends in a panic on purpose"
 
 
 # --- in the boot that is to fail ----------------------------------------------------------------
 
 LINE = GOOD.boot_set.command_line
-RESETS = Reset(
+RESETS = ResetFacts(
     command_line=f"{LINE} panic=30", watchdogs=("i6300ESB timer",), watchdog_seconds=60.0
 )
 KERNEL = Kernel(
@@ -250,13 +259,13 @@ OWN_ENTRY = replace(
 )
 MENU = Menu(loader=SYSTEMD_BOOT, entries=(OWN_ENTRY,), default_spec=KNOWN_GOOD)
 ORDER = Order(at=AT, boot=HERE)
-NOW = DrillBoot(
+NOW = DrillBootFacts(
     armed=True, trial=READY, order=ORDER, kernel=KERNEL, reset=RESETS, menu=MENU, boot_next=""
 )
 
 
-def test_the_boot_of_the_drill_is_made_to_fail() -> None:
-    assert why_not_fail(NOW) == ""
+def test_failure_is_injected_in_drill_boot() -> None:
+    assert why_not_inject_failure(NOW) == ""
 
 
 @pytest.mark.parametrize(
@@ -286,37 +295,41 @@ def test_the_boot_of_the_drill_is_made_to_fail() -> None:
         (replace(NOW, boot_next="PXE"), "«PXE» is to be booted once more"),
     ],
 )
-def test_in_doubt_no_boot_is_made_to_fail(now: DrillBoot, why: str) -> None:
-    assert why_not_fail(now).startswith(why)
+def test_failure_is_not_injected_unless_all_preconditions_hold(
+    now: DrillBootFacts, why: str
+) -> None:
+    assert why_not_inject_failure(now).startswith(why)
 
 
-def test_a_hang_needs_a_watchdog_that_systemd_feeds() -> None:
-    assert against_failure(Failure.HANG, RESETS) == ()
+def test_hang_drill_requires_watchdog_armed_by_systemd() -> None:
+    assert drill_failure_obstacles(Failure.HANG, RESETS) == ()
     off = replace(RESETS, watchdog_seconds=0.0)
-    assert against_failure(Failure.PANIC, off) == ()
-    assert against_failure(Failure.HANG, off) == (
+    assert drill_failure_obstacles(Failure.PANIC, off) == ()
+    assert drill_failure_obstacles(Failure.HANG, off) == (
         "RuntimeWatchdogSec of systemd is off: no watchdog runs",
     )
     none = replace(RESETS, watchdogs=())
-    assert against_failure(Failure.HANG, none) == against_watchdog(())
+    assert drill_failure_obstacles(Failure.HANG, none) == hardware_watchdog_obstacles(())
 
 
-def test_a_lost_network_needs_a_root_of_its_own() -> None:
-    assert against_failure(Failure.NETWORK, RESETS) == ()
+def test_network_drill_requires_local_root_filesystem() -> None:
+    assert drill_failure_obstacles(Failure.NETWORK, RESETS) == ()
     for remote, why in (
         ("nfs", "the root lies on the network: nfs"),
         (Unknown("unread"), "whether the root lies on the network is not known: unread"),
     ):
-        assert against_failure(Failure.NETWORK, replace(RESETS, remote_root=remote)) == (why,)
+        assert drill_failure_obstacles(Failure.NETWORK, replace(RESETS, remote_root=remote)) == (
+            why,
+        )
 
 
-def test_a_drill_that_waits_is_not_replaced_by_another_one() -> None:
+def test_second_drill_is_refused_while_first_is_pending() -> None:
     again = DrillWanted(at=AT, boot=READY.boot, failure=Failure.HANG)
-    assert "waits for its boot already" in why_not(READY, again, ARMED)
+    assert "waits for its boot already" in why_request_refused(READY, again, ARMED)
     assert decided(READY, again) == (Decision(trial=READY), "")
 
 
-def test_in_observe_mode_a_boot_ends_a_drill() -> None:
+def test_drill_is_abandoned_at_boot_in_observe_mode() -> None:
     decision, todo = decided(READY, back(KEPT, AT), OBSERVE)
     assert (decision.trial.drill, todo) == (None, "")
     assert last_line(decision) == "observe mode: the drill was given up"

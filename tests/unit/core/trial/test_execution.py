@@ -48,13 +48,13 @@ from trialboot.core.trial.execution import (
     overtaking,
     without_failed,
 )
-from trialboot.core.trial.values import Decision, Drill, Failure, tell_cluster
+from trialboot.core.trial.values import Decision, Drill, Failure, make_node_update
 
 KEEP, ONCE, FORGET = Keep(NEW.boot_set, NEW.entry), BootOnce(NEW.entry), ForgetOnce()
 PIN, REPAIR, SECURE, GIVE_UP = (
     kind(GOOD.boot_set) for kind in (PinKnownGood, Repair, Secure, GiveUp)
 )
-TELL = tell_cluster(STEADY, AT, "BootProven", "it is sound")
+TELL = make_node_update(STEADY, AT, "BootProven", "it is sound")
 REBOOT, PAST_REBOOT = Reboot("worse", HERE), Reboot("worse", LATER)
 FAILED, FULL = HostError("refused"), StoreError("the disk is full")
 

@@ -18,7 +18,7 @@ from tests.unit.core.trial.probation_model import ProbationModel
 from tests.unit.core.trial.world import Family
 from trialboot.cluster import cordon
 from trialboot.core.gate import armed, turn
-from trialboot.core.record import parse, plain
+from trialboot.core.record import parse_record, plain
 from trialboot.core.trial import (
     arming,
     booting,
@@ -36,17 +36,17 @@ from trialboot.core.trial.values import Decision
 pytestmark = pytest.mark.deep
 
 
-def test_no_accident_leads_where_nobody_may_be() -> None:
+def test_no_explored_fault_sequence_violates_an_invariant() -> None:
     explorer = Explorer()
     explorer.explore(DEPTH)
     seen = explorer.summary(DEPTH)
     print(seen)
     for decision in explorer.model.shelf.decisions:
-        assert parse(Decision, json.loads(json.dumps(plain(decision)))) == decision
+        assert parse_record(Decision, json.loads(json.dumps(plain(decision)))) == decision
     assert not explorer.broken, f"{seen}\n{explorer.told()}"
 
 
-def test_no_reboot_tries_a_candidate_that_has_no_permission() -> None:
+def test_fleet_model_never_tries_candidate_without_permission() -> None:
     explorer = Explorer(model=FleetModel())
     explorer.explore(DEPTH - 2)
     seen = explorer.summary(DEPTH - 2)
@@ -54,13 +54,13 @@ def test_no_reboot_tries_a_candidate_that_has_no_permission() -> None:
     assert not explorer.broken, f"{seen}\n{explorer.told()}"
 
 
-def test_no_accident_on_probation_breaks_a_law() -> None:
+def test_no_fault_sequence_on_probation_violates_an_invariant() -> None:
     explorer = Explorer(model=ProbationModel())
     explorer.explore(DEPTH - 1)
     seen = explorer.summary(DEPTH - 1)
     print(seen)
     for decision in explorer.model.shelf.decisions:
-        assert parse(Decision, json.loads(json.dumps(plain(decision)))) == decision
+        assert parse_record(Decision, json.loads(json.dumps(plain(decision)))) == decision
     assert not explorer.broken, f"{seen}\n{explorer.told()}"
 
 
@@ -82,79 +82,84 @@ LAW: Final = (
     probation,
 )
 MUTANTS: Final = {mutant.name: mutant for module in LAW for mutant in mutants_of(module)}
-CONDEMNED_ONCE: Final = "isinstance(once, Choice) and is_condemned(trial, once.boot_set)"
+CONDEMNED_ONCE: Final = "isinstance(once, Choice) and is_failed_boot_set(trial, once.boot_set)"
 CURES: Final = (
-    "retry_after_cni_change._helps: "
+    "retry_after_cni_change._is_worth_retrying: "
     "programs not in failed.programs and 0 < len(failed.programs) < MAX_CURES"
 )
 WRONG: Final = {
     Family.LIFE: {
         "a human's choice of the known-good condemns the candidate": (
-            "booting._once_is_gone: event.instead == PICKED -> False"
+            "booting._on_one_shot_gone: event.instead == PICKED -> False"
         ),
         "whatever a human picks is on trial": (
-            "booting._booted_armed: not _is_armed(trial, event, running) -> False"
+            "booting._on_boot_while_armed: not _runs_armed_candidate(trial, event, running) -> "
+            "False"
         ),
         "a candidate that was armed is taken for a human's choice": (
-            "booting._booted_armed: not _is_armed(trial, event, running) -> True"
+            "booting._on_boot_while_armed: not _runs_armed_candidate(trial, event, running) -> "
+            "True"
         ),
         "the failure of a one-shot that still waits is held against it": (
-            "booting._booted_past: _still_waits(trial, event) and untold -> False"
+            "booting._on_known_good_booted_instead: _is_own_one_shot_pending(trial, event) and "
+            "untold -> False"
         ),
         "a one-shot is set anew under what may have consumed it": (
-            "arming._with_right_once: candidate and trial.running is None -> False"
+            "arming._reconcile_one_shot: candidate and trial.running is None -> False"
         ),
         "a condemned boot set is tried again": (
-            "arming._seen_at_rest: trial.hold or is_condemned(trial, wanted.boot_set) -> "
-            "trial.hold"
+            "arming._on_snapshot_at_rest: trial.hold or is_failed_boot_set(trial, "
+            "wanted.boot_set) -> trial.hold"
         ),
         "what this host cannot try is tried": (
-            "arming._seen_at_rest: _is_refused(trial, wanted) -> False"
+            "arming._on_snapshot_at_rest: _is_refused(trial, wanted) -> False"
         ),
-        "a verdict on another boot counts": "ending.judged: event.boot != trial.boot -> False",
+        "a verdict on another boot counts": "ending.on_verdict: event.boot != trial.boot -> False",
         "the generation before the known-good is given up while a trial is on": (
-            "ending.boot_partition_full: not policy.armed or trial.phase not in AT_REST or "
+            "ending.on_boot_partition_full: not policy.armed or trial.phase not in AT_REST or "
             "before is None -> not policy.armed or before is None"
         ),
         "what runs, or the record still names, is given up": (
-            "ending.boot_partition_full: before.fingerprint != event.fingerprint or "
-            "before in needed -> before.fingerprint != event.fingerprint"
+            "ending.on_boot_partition_full: before.fingerprint != event.fingerprint or before "
+            "in needed -> before.fingerprint != event.fingerprint"
         ),
         "a candidate on trial that went down goes on": (
-            "booting._booted_trial: candidate and running.boot_set.fingerprint == "
+            "booting._on_boot_during_trial: candidate and running.boot_set.fingerprint == "
             "candidate.boot_set.fingerprint -> True"
         ),
     },
     Family.OTHERS: {
         "a stray one-shot to a condemned boot set is left alone": (
-            f"arming._with_right_once: {CONDEMNED_ONCE} -> False"
+            f"arming._reconcile_one_shot: {CONDEMNED_ONCE} -> False"
         ),
         "a default that somebody else set is left alone": (
-            "machine._damaged: not policy.armed or good is None or (not trial.pinned) or "
-            "(not event.why) -> True"
+            "machine._on_known_good_damaged: not policy.armed or good is None or (not "
+            "trial.pinned) or (not event.why) -> True"
         ),
         "a change is armed over somebody's one-shot": (
-            "arming._seen_at_rest: (once := _foreign_one_shot(trial, event)) -> False"
+            "arming._on_snapshot_at_rest: (once := _foreign_one_shot(trial, event)) -> False"
         ),
         "a candidate stays armed beside somebody's one-shot": (
-            "arming._seen_armed: (once := _foreign_one_shot(trial, event)) -> False"
+            "arming._on_snapshot_armed: (once := _foreign_one_shot(trial, event)) -> False"
         ),
         "our own one-shot is taken for somebody's": (
-            "arming._foreign_one_shot: as_wanted or is_ours(trial, once) or is_condemned(trial, "
-            "once.boot_set) -> as_wanted or is_condemned(trial, once.boot_set)"
+            "arming._foreign_one_shot: as_wanted or is_own_one_shot(trial, once) or "
+            "is_failed_boot_set(trial, once.boot_set) -> as_wanted or is_failed_boot_set(trial,"
+            " once.boot_set)"
         ),
         "observe mode takes somebody's one-shot back": (
-            "arming._given_back: () if _foreign_one_shot(trial, event) else (ForgetOnce(),) -> "
-            "(ForgetOnce(),)"
+            "arming._unpin_and_uncordon: () if _foreign_one_shot(trial, event) else "
+            "(ForgetOnce(),) -> (ForgetOnce(),)"
         ),
         "somebody's one-shot is taken for ours": (
-            "booting._still_waits: event.once_pending and (not isinstance(once, Choice) or "
-            "is_ours(trial, once)) -> event.once_pending"
+            "booting._is_own_one_shot_pending: event.once_pending and (not isinstance(once, "
+            "Choice) or is_own_one_shot(trial, once)) -> event.once_pending"
         ),
     },
     Family.WISHES: {
         "the word go-alone is for each candidate from then on": (
-            "machine._checked: after.alone if needs_no_permission(after) else None -> after.alone"
+            "machine._validate_and_normalize: after.alone if needs_no_permission(after) else "
+            "None -> after.alone"
         ),
     },
     Family.CNI: {
@@ -162,69 +167,73 @@ WRONG: Final = {
             f"{CURES} -> 0 < len(failed.programs) < MAX_CURES"
         ),
         "it is forgotten for which programs a boot set was cured": (
-            "retry_after_cni_change.with_failure: "
-            "(*before, *failed.programs) -> (*failed.programs,)"
+            "retry_after_cni_change.add_failed_boot_set: (*before, *failed.programs) -> "
+            "(*failed.programs,)"
         ),
         "what fails for another reason is cured": (f"{CURES} -> programs not in failed.programs"),
     },
     Family.FORGETS: {
         "a candidate whose one-shot the firmware has lost is condemned": (
-            "booting._once_is_gone: event.unproven -> False"
+            "booting._on_one_shot_gone: event.unproven -> False"
         ),
     },
     Family.UPDATES: {
         "a candidate whose boot an offline update had is condemned": (
-            "booting._once_is_gone: event.needed_by -> False"
+            "booting._on_one_shot_gone: event.needed_by -> False"
         ),
     },
     Family.DRILL: {
-        "the boot after it does not end a drill": "booting._booted_known: trial.drill -> False",
+        "the boot after it does not end a drill": (
+            "booting._on_identified_boot: trial.drill -> False"
+        ),
         "a drill that is called off still boots": (
-            "drill.call_off: (ForgetOnce(),) if has_one_shot else () -> ()"
+            "drill.cancel_drill: (ForgetOnce(),) if has_one_shot else () -> ()"
         ),
     },
     Family.CUT_OFF: {
-        "no verdict ends a boot without a network": "ending.judged: is_cut_off(trial) -> False",
+        "no verdict ends a boot without a network": (
+            "ending.on_verdict: is_network_drill_active(trial) -> False"
+        ),
         "calling the drill off leaves it without a network": (
-            "drill.called_off: is_cut_off(trial) -> False"
+            "drill.on_cancel_requested: is_network_drill_active(trial) -> False"
         ),
         "any boot after the failure counts as cut off": (
-            "drill.is_cut_off_now: event.failed == event.boot -> event.failed != event.boot"
+            "drill.is_network_drill_boot: event.failed == event.boot -> event.failed != event.boot"
         ),
     },
     Family.UNLEARNED: {
         "a change is tried although there is no contract": (
-            "arming._seen_at_rest: _is_refused(trial, wanted) -> False"
+            "arming._on_snapshot_at_rest: _is_refused(trial, wanted) -> False"
         ),
         "a candidate stays armed although the contract is lost": (
-            "arming._seen_armed: _is_refused(trial, wanted) -> False"
+            "arming._on_snapshot_armed: _is_refused(trial, wanted) -> False"
         ),
     },
     Family.PERSON: {
         "a sound verdict uncordons a node that a person has drained": (
-            "cordon.decide_cordon: drained and is_ours(node) -> False"
+            "cordon.decide_cordon_patch: drained and is_cordoned_by_us(node) -> False"
         ),
     },
     Family.OUTAGE: {
         "a fault that the known-good shares is laid to the change": (
-            "ending._compared: common == candidates -> False"
+            "ending._compare_with_failed_trial: common == candidates -> False"
         ),
         "a change with a fault of its own is excused by a shared one": (
-            "ending._compared: common == candidates -> True"
+            "ending._compare_with_failed_trial: common == candidates -> True"
         ),
         "a fault of the cluster strands the node": (
-            "ending._compared: not verdict.elsewhere -> True"
+            "ending._compare_with_failed_trial: not verdict.elsewhere -> True"
         ),
         "a node that is broken on both boots gets pods": (
-            "ending._compared: not verdict.elsewhere -> False"
+            "ending._compare_with_failed_trial: not verdict.elsewhere -> False"
         ),
     },
     Family.LOST: {
         "each boot relies on what the last shutdown saw, and not only the first": (
-            "marks.why_not_back: set(marked) != {boot} -> False"
+            "marks.why_rollback_unconfirmed: set(marked) != {boot} -> False"
         ),
         "no boot relies on it, and a bad candidate stays": (
-            "marks.why_not_back: set(marked) != {boot} -> True"
+            "marks.why_rollback_unconfirmed: set(marked) != {boot} -> True"
         ),
     },
 }
@@ -251,7 +260,9 @@ class _OneFamily(model.Model):
 
 
 @pytest.mark.parametrize(("family", "mutant"), _rows(WRONG))
-def test_a_wrong_law_is_found_out_with_a_story(family: Family, mutant: str) -> None:
+def test_explorer_catches_state_machine_mutant_with_short_trace(
+    family: Family, mutant: str
+) -> None:
     with MUTANTS[mutant].alive():
         assert _broken(family)
 
@@ -266,26 +277,28 @@ def _broken(family: Family = Family.LIFE) -> dict[str, list[str]]:
 
 ON_PROBATION: Final = {
     "unbootable: the loader's default does not come up": (
-        "guard.lowered: runs_previous(trial) -> False"
+        "guard.end_guard_or_probation: runs_previous(trial) -> False"
     ),
     "lost: the record does not name what is pinned": (
-        "guard.raised: () if probation.guard else (PinKnownGood(earlier),) -> ()"
+        "guard.set_guard: () if probation.guard else (PinKnownGood(earlier),) -> ()"
     ),
     "loop: a node stays on a kernel that crashes in each boot": (
-        "probation.after_boot: is_identified and (failure := _failure(trial, event)) -> False"
+        "probation.update_probation_on_boot: is_identified and (failure := "
+        "_roll_back_failed_probation(trial, event)) -> False"
     ),
     "a power cut alone has failed a change": (
-        "probation._failure: not has_failed(probation) -> has_failed(probation)"
+        "probation._roll_back_failed_probation: not has_failed_probation(probation) -> "
+        "has_failed_probation(probation)"
     ),
     "a node that crashed as often before blames the change": (
-        "probation.has_failed: CRASHES + ALLOWANCE * probation.usual_crashes -> CRASHES"
+        "probation.has_failed_probation: CRASHES + ALLOWANCE * probation.usual_crashes -> CRASHES"
     ),
 }
 """The law -> a mutant that has to break it."""
 
 
 @pytest.mark.parametrize(("law", "mutant"), ON_PROBATION.items())
-def test_wrong_probation_rule_breaks_its_law(law: str, mutant: str) -> None:
+def test_probation_mutant_violates_expected_invariant(law: str, mutant: str) -> None:
     explorer = Explorer(model=ProbationModel())
     with MUTANTS[mutant].alive():
         explorer.explore(NEAR - 2)
@@ -299,50 +312,49 @@ class _OneFamilyOfFleet(_OneFamily, FleetModel):
 REBOOTED: Final = {
     Family.LIFE: {
         "a reboot takes what has no permission": (
-            "turn._against_answer: '' if now.answer.permission.is_given else _told(now.answer) -> "
-            "''"
+            "turn._why_not_permitted: '' if now.answer.permission.is_granted else "
+            "_permission_reason(now.answer) -> ''"
         ),
         "a one-shot from before the fleet stays in the loader": (
-            "turn.take_turn: Move.TAKE_BACK if once is not None or needed else Move.STAY -> "
-            "Move.STAY"
+            "turn.decide_at_shutdown: OneShotAction.TAKE_BACK if once is not None or needed "
+            "else OneShotAction.STAY -> OneShotAction.STAY"
         ),
         "a candidate is condemned because a file is lost": (
-            "armed.still_waits: return asks and (claim is None or claim.fingerprint != "
-            "fingerprint) -> return ()"
+            "armed.is_awaiting_permission: return asks and (claim is None or claim.fingerprint "
+            "!= fingerprint) -> return ()"
         ),
         "a candidate that never came up is tried again": (
-            "armed.still_waits: asks and (claim is None or claim.fingerprint != fingerprint) -> "
-            "asks"
+            "armed.is_awaiting_permission: asks and (claim is None or claim.fingerprint != "
+            "fingerprint) -> asks"
         ),
         "what is only half decided is tried": (
-            "turn._why_not: any((isinstance(action, PIN_ACTIONS) for action in "
+            "turn._why_not_try_candidate: any((isinstance(action, PIN_ACTIONS) for action in "
             "now.decision.todo)) -> False"
         ),
     },
     Family.OTHERS: {
         "somebody's one-shot is overwritten": (
-            "turn.take_turn: once is not None and (not boots_ours(now.decision.trial, once)) "
-            "-> False"
+            "turn.decide_at_shutdown: once is not None and (not "
+            "is_candidate_one_shot(now.decision.trial, once)) -> False"
         ),
     },
 }
 
 
 @pytest.mark.parametrize(("family", "mutant"), _rows(REBOOTED))
-def test_a_wrong_law_for_reboots_that_need_permission_is_found_out(
-    family: Family, mutant: str
-) -> None:
+def test_explorer_catches_fleet_permission_mutant(family: Family, mutant: str) -> None:
     explorer = Explorer(model=_OneFamilyOfFleet(family))
     with MUTANTS[mutant].alive():
         explorer.explore(NEAR - 1, stop_early=True)
     assert explorer.broken
 
 
-def test_leave_for_one_boot_set_that_is_used_for_another_is_found_out() -> None:
+def test_explorer_catches_permission_reused_for_other_boot_set() -> None:
     """It takes boot sets that share a menu entry, which no family has."""
     explorer = Explorer(model=FleetModel())
     name = (
-        "turn._other_files: '' if is_same else 'its files have changed since it was armed' -> ''"
+        "turn._why_files_differ: '' if is_same else 'its files have changed since it was "
+        "armed' -> ''"
     )
     with MUTANTS[name].alive():
         explorer.explore(NEAR - 1, stop_early=True)
@@ -358,13 +370,15 @@ def _unsecured(right: Callable[..., Decision]) -> Callable[..., Decision]:
     return wrong
 
 
-def test_a_reboot_that_nothing_has_secured_is_found_out(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(ending, "going_back", _unsecured(ending.going_back))
+def test_explorer_catches_rollback_without_known_good_check(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(ending, "with_rollback_actions", _unsecured(ending.with_rollback_actions))
     assert any(law.startswith("unbootable:") for law in _broken())
 
 
 @pytest.mark.parametrize("held", [True, False])
-def test_a_shell_that_forgets_too_much_or_too_little_is_found_out(
+def test_explorer_catches_always_or_never_acting_on_unsaved_decision(
     monkeypatch: pytest.MonkeyPatch, *, held: bool
 ) -> None:
     monkeypatch.setattr(model, "may_be_forgotten", lambda _: held)

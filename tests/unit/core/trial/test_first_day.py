@@ -20,7 +20,7 @@ def running_after(trial: Trial, running: Choice | Unknown) -> Choice | None:
     return step(trial, event, Policy(armed=True)).trial.running
 
 
-def test_provisional_boot_set_replaces_one_that_was_not_kept() -> None:
+def test_running_boot_set_is_updated_while_no_known_good_is_pinned() -> None:
     assert running_after(FIRST, PRESENT) == PRESENT
 
 

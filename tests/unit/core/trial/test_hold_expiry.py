@@ -6,9 +6,9 @@ import pytest
 
 from trialboot.core.trial.hold_expiry import (
     LOOK_AGAIN,
-    is_past,
-    seconds_until_look,
-    without_ended_hold,
+    is_hold_expired,
+    seconds_until_expiry_check,
+    without_expired_hold,
 )
 from trialboot.core.trial.values import Hold, Trial
 
@@ -19,8 +19,8 @@ HELD: Final = Trial(hold=HOLD)
 
 
 @pytest.mark.parametrize("at", [END, AFTER, YEARS_AHEAD])
-def test_a_hold_ends_at_its_time(at: str) -> None:
-    trial = without_ended_hold(HELD, at)
+def test_hold_is_released_at_expiry_time(at: str) -> None:
+    trial = without_expired_hold(HELD, at)
     assert trial.hold is None
     assert [(moment.at, moment.text) for moment in trial.story] == [
         (at, "the operator's hold has ended")
@@ -36,12 +36,14 @@ def test_a_hold_ends_at_its_time(at: str) -> None:
         (Trial(), AFTER, True),
     ],
 )
-def test_otherwise_nothing_changes(trial: Trial, at: str, *, right: bool) -> None:
-    assert without_ended_hold(trial, at, clock_is_right=right) == trial
+def test_hold_is_kept_if_unexpired_indefinite_or_clock_untrusted(
+    trial: Trial, at: str, *, right: bool
+) -> None:
+    assert without_expired_hold(trial, at, clock_is_right=right) == trial
 
 
-def test_the_next_look_is_when_the_hold_ends_or_when_the_clock_may_be_right() -> None:
-    assert seconds_until_look(HOLD, BEFORE) == 3601
-    assert is_past(HOLD, YEARS_AHEAD)
-    assert seconds_until_look(HOLD, YEARS_AHEAD) == LOOK_AGAIN
-    assert seconds_until_look(Hold(at=BEFORE, why="for good"), BEFORE) is None
+def test_next_check_is_at_expiry_or_after_retry_interval_if_overdue() -> None:
+    assert seconds_until_expiry_check(HOLD, BEFORE) == 3601
+    assert is_hold_expired(HOLD, YEARS_AHEAD)
+    assert seconds_until_expiry_check(HOLD, YEARS_AHEAD) == LOOK_AGAIN
+    assert seconds_until_expiry_check(Hold(at=BEFORE, why="for good"), BEFORE) is None

@@ -9,12 +9,12 @@ from tests.unit.core.trial.stalled_trial import GOOD, MENU, NEW, OTHER, TRIAL
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.menu import KEXEC, OWN_BLOCK, Carrier
 from trialboot.core.timestamp import NEVER
-from trialboot.core.trial.kexec_staging import Shutdown, candidate_to_start
+from trialboot.core.trial.kexec_staging import KexecFacts, candidate_to_start
 from trialboot.core.trial.values import Choice, Probation, Trial
 from trialboot.core.words import Phase
 
 ASKING = replace(MENU, once="new", carrier=Carrier(KEXEC, "/boot/grub"))
-NOW = Shutdown(
+NOW = KexecFacts(
     rebooting=True,
     armed=True,
     against=(),
@@ -25,11 +25,11 @@ NOW = Shutdown(
 )
 
 
-def test_the_armed_candidate_is_started() -> None:
+def test_armed_candidate_is_selected_for_kexec() -> None:
     assert candidate_to_start(NOW) == OTHER
 
 
-def test_known_good_on_probation_is_started_while_the_previous_one_is_the_default() -> None:
+def test_guarded_known_good_on_probation_is_selected_for_kexec() -> None:
     assert TRIAL.candidate
     probation = Probation(blessed=TRIAL.candidate, since=NEVER, guard=TRIAL.candidate.entry)
     trial = Trial(known_good=NEW, previous=GOOD, pinned=True, probation=probation)
@@ -80,5 +80,5 @@ def test_known_good_on_probation_is_started_while_the_previous_one_is_the_defaul
         ),
     ],
 )
-def test_each_doubt_leads_to_an_ordinary_reboot(change: dict[str, Any], why: str) -> None:
+def test_kexec_is_skipped_if_any_precondition_fails(change: dict[str, Any], why: str) -> None:
     assert candidate_to_start(replace(NOW, **change)) == Unknown(why)

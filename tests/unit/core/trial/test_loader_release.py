@@ -6,7 +6,7 @@ import pytest
 
 from tests.unit.core.trial.samples import ARMED, AT, GOOD, HELD, OBSERVE, STEADY, TOO_LONG, seen
 from trialboot.core.trial.actions import GiveUp, Tell, Unpin
-from trialboot.core.trial.loader_release import after, not_given_back
+from trialboot.core.trial.loader_release import on_unpin_failed, remaining_decision
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.values import Decision, Drill, Failure, Trial
 
@@ -29,22 +29,20 @@ every_way = pytest.mark.parametrize(("decision", "words"), OWN_AGAIN.values(), i
 
 
 @every_way
-def test_it_is_pinned_until_it_is_given_back(decision: Decision, words: str) -> None:
+def test_record_stays_pinned_until_unpin_has_completed(decision: Decision, words: str) -> None:
     assert (decision.trial.pinned, decision.trial.story) == (True, ())
-    forgotten = after(decision, 1)
+    forgotten = remaining_decision(decision, 1)
     assert forgotten == replace(decision, todo=decision.todo[1:])
     for before, done in ((decision, 2), (forgotten, 1)):
-        left = after(before, done)
+        left = remaining_decision(before, done)
         assert (left.trial.pinned, left.trial.story[-1].text) == (False, words)
         assert left.todo == decision.todo[2:]
-        assert after(left, 1) == replace(left, todo=())
+        assert remaining_decision(left, 1) == replace(left, todo=())
 
 
 @every_way
-def test_what_cannot_be_given_back_is_told_once_and_asked_for_again(
-    decision: Decision, words: str
-) -> None:
-    held = not_given_back(decision, WHY)
+def test_failed_unpin_is_reported_once_and_can_be_retried(decision: Decision, words: str) -> None:
+    held = on_unpin_failed(decision, WHY)
     (tell,) = held.todo
     assert isinstance(tell, Tell)
     assert (tell.desired.message, tell.desired.cordoned) == (WORDS, False)
@@ -52,26 +50,26 @@ def test_what_cannot_be_given_back_is_told_once_and_asked_for_again(
     assert all(notice.key.endswith("-held") for notice in tell.desired.notices)
     assert (held.trial.pinned, [moment.text for moment in held.trial.story]) == (True, [WORDS])
     again = replace(held, todo=decision.todo)
-    assert not_given_back(again, WHY).trial == held.trial
-    assert after(again, 2).trial.story[-1].text == words
+    assert on_unpin_failed(again, WHY).trial == held.trial
+    assert remaining_decision(again, 2).trial.story[-1].text == words
 
 
-def test_what_an_older_version_has_decided_is_put_right() -> None:
+def test_failed_unpin_restores_pinned_flag_in_older_release_record() -> None:
     todo = step(HELD, TOO_LONG, ARMED).todo
     older = Decision(trial=replace(HELD, pinned=False), todo=todo)
-    assert not_given_back(older, WHY).trial.pinned
-    assert after(older, 2) == replace(older, todo=todo[2:])
-    lost = not_given_back(Decision(trial=Trial(), todo=(Unpin(), *todo[2:])), WHY).trial
+    assert on_unpin_failed(older, WHY).trial.pinned
+    assert remaining_decision(older, 2) == replace(older, todo=todo[2:])
+    lost = on_unpin_failed(Decision(trial=Trial(), todo=(Unpin(), *todo[2:])), WHY).trial
     assert not lost.pinned
     assert "the known-good is still its default" in lost.story[-1].text
 
 
-def test_other_actions_are_left_as_they_are() -> None:
+def test_failed_unpin_keeps_other_pending_actions() -> None:
     give_up = GiveUp(GOOD.boot_set)
-    assert not_given_back(Decision(trial=STEADY, todo=(Unpin(), give_up)), WHY).todo == (give_up,)
+    assert on_unpin_failed(Decision(trial=STEADY, todo=(Unpin(), give_up)), WHY).todo == (give_up,)
 
 
-def test_no_drill_outlives_the_wish_to_give_the_loader_back() -> None:
+def test_unpinning_cancels_pending_drill() -> None:
     drill = Drill(failure=Failure.PANIC, at=AT, boot=HELD.boot)
     assert step(replace(HELD, drill=drill), TOO_LONG, ARMED).trial.drill is None
     assert step(replace(STEADY, drill=drill), seen(GOOD), OBSERVE).trial.drill is None

@@ -383,7 +383,9 @@ TABLE = {
 
 
 @pytest.mark.parametrize(("trial", "event", "end"), TABLE.values(), ids=TABLE)
-def test_the_table_of_phases_and_events(trial: Trial, event: Event, end: str) -> None:
+def test_each_phase_and_event_gives_expected_phase_and_actions(
+    trial: Trial, event: Event, end: str
+) -> None:
     assert outcome(trial, event) == end
 
 
@@ -416,19 +418,21 @@ OBSERVED = {
 
 
 @pytest.mark.parametrize(("trial", "event", "end"), OBSERVED.values(), ids=OBSERVED)
-def test_observe_mode_only_gives_back(trial: Trial, event: Event, end: str) -> None:
+def test_observe_mode_only_clears_one_shot_unpins_and_uncordons(
+    trial: Trial, event: Event, end: str
+) -> None:
     assert outcome(trial, event, OBSERVE) == end
 
 
 @pytest.mark.parametrize(("trial", "event", "end"), OBSERVED.values(), ids=OBSERVED)
-def test_a_lost_record_is_observe_mode_whatever_the_policy_says(
+def test_lost_record_forces_observe_mode_despite_armed_policy(
     trial: Trial, event: Event, end: str
 ) -> None:
     lost = replace(trial, report_only="the record was damaged")
     assert outcome(lost, event, EAGER) == end
 
 
-def test_retry_ends_report_only_and_forgives() -> None:
+def test_retry_clears_report_only_and_failed_boot_sets() -> None:
     lost = replace(RECOVERED, report_only="the record was damaged")
     after = step(lost, RETRY, ARMED).trial
     assert (after.report_only, after.condemned, after.candidate) == ("", (), None)
@@ -438,7 +442,7 @@ def test_retry_ends_report_only_and_forgives() -> None:
     assert nothing == replace(WAITING, forgiven_at=RETRY.at), "nothing was condemned"
 
 
-def test_what_a_pre_check_refuses_is_remembered_once_with_all_objections() -> None:
+def test_pre_check_refusal_is_recorded_once_with_all_objections() -> None:
     decision = step(STEADY, seen(LACKING), ARMED)
     assert decision.trial.refused == REFUSED
     assert last_line(decision) == "a pre-check failed: 6.1-new: ice is missing"
@@ -449,7 +453,7 @@ def test_what_a_pre_check_refuses_is_remembered_once_with_all_objections() -> No
     assert len(told.story) == 2
 
 
-def test_what_this_host_cannot_try_is_told_once_and_no_permission_helps() -> None:
+def test_obstacle_is_logged_once_and_not_overridden_by_allow() -> None:
     both = replace(HINDERED, objections=LACKING.objections)
     decision = step(STEADY, seen(both), ARMED)
     hindered = decision.trial.refused
@@ -477,12 +481,12 @@ def test_in_observe_mode_a_refusal_is_remembered_too_and_can_be_allowed() -> Non
 
 
 @pytest.mark.parametrize("wanted", [GOOD, NEW])
-def test_a_refusal_ends_with_what_was_refused(wanted: Choice) -> None:
+def test_refusal_is_cleared_when_wanted_is_known_good_or_failed(wanted: Choice) -> None:
     refused = replace(STEADY, refused=REFUSED, condemned=(condemned(NEW),))
     assert step(refused, seen(wanted), ARMED).trial.refused is None
 
 
-def test_what_the_operator_allows_is_that_very_boot_set() -> None:
+def test_allow_applies_only_to_refused_boot_set() -> None:
     decision = step(replace(STEADY, refused=REFUSED), ALLOW, ARMED)
     allowed = decision.trial
     assert (allowed.refused, allowed.allowed) == (None, (REFUSED.fingerprint,))
@@ -492,7 +496,7 @@ def test_what_the_operator_allows_is_that_very_boot_set() -> None:
     assert outcome(allowed, seen(other)) == "steady"
 
 
-def test_the_operators_leave_is_remembered_for_a_few_boot_sets() -> None:
+def test_list_of_allowed_boot_sets_is_capped() -> None:
     trial = STEADY
     for number in range(MAX_ALLOWED + 3):
         lacking = choice(str(number), "", "", "ice is missing")
@@ -501,7 +505,7 @@ def test_the_operators_leave_is_remembered_for_a_few_boot_sets() -> None:
     assert trial.allowed[-1] == boot_set(str(MAX_ALLOWED + 2)).fingerprint
 
 
-def test_a_one_shot_that_is_put_right_is_told() -> None:
+def test_deleting_or_restoring_one_shot_is_logged() -> None:
     marked = replace(STEADY, condemned=(condemned(NEW),))
     assert last_line(step(marked, seen(GOOD, NEW), ARMED)) == (
         "a one-shot led to 6.1-new, which has failed here: deleted («trialboot retry» first)"
@@ -511,7 +515,7 @@ def test_a_one_shot_that_is_put_right_is_told() -> None:
     assert gone.trial.candidate == NEW
 
 
-def test_a_damaged_known_good_is_replaced_by_the_one_before_it_and_told_loudly() -> None:
+def test_damaged_known_good_is_replaced_by_previous_and_reported() -> None:
     decision = step(replace(LEAVING, previous=OTHER.boot_set), UNKEPT, ARMED)
     after = decision.trial
     assert (after.known_good, after.previous) == (OTHER.boot_set, None)
@@ -527,19 +531,19 @@ def test_a_damaged_known_good_is_replaced_by_the_one_before_it_and_told_loudly()
     assert last_line(again).endswith("; no further reboot will be made")
 
 
-def test_in_observe_mode_a_damaged_known_good_reboots_nobody() -> None:
+def test_damaged_known_good_causes_no_reboot_in_observe_mode() -> None:
     decision = step(replace(LEAVING, previous=OTHER.boot_set), UNKEPT, OBSERVE)
     assert (decision.trial.phase, decision.todo) == (Phase.CONDEMNED, ())
     assert decision.trial.known_good == GOOD.boot_set
 
 
-def test_a_trial_without_a_known_good_is_condemned_and_not_left() -> None:
+def test_failed_trial_without_known_good_does_not_reboot() -> None:
     assert (
         outcome(replace(TRYING, known_good=None), judged(WORSE)) == "condemned: ForgetOnce, cordon"
     )
 
 
-def test_what_somebody_boots_once_is_waited_for_and_the_change_is_armed_after_it() -> None:
+def test_arming_waits_until_foreign_one_shot_is_consumed() -> None:
     waiting = step(STEADY, seen(NEW, OTHER), ARMED)
     words = "somebody has set «other» to boot once"
     assert last_line(waiting) == f"not armed yet: 6.1-new: {words}; the change is tried after that"
@@ -560,7 +564,7 @@ def test_what_somebody_boots_once_is_waited_for_and_the_change_is_armed_after_it
     )
 
 
-def test_what_is_armed_makes_way_for_what_somebody_boots_once() -> None:
+def test_foreign_one_shot_disarms_candidate_without_failing_it() -> None:
     waiting = step(WAITING, seen(NEW, OTHER), ARMED).trial
     told = [moment.text for moment in waiting.story]
     assert told[0] == "no longer armed: somebody has set «other» to boot once"
@@ -569,7 +573,7 @@ def test_what_is_armed_makes_way_for_what_somebody_boots_once() -> None:
     assert step(waiting, seen(NEW, None), ARMED).trial.phase is Phase.ARMED
 
 
-def test_damage_is_told_once_and_repaired_each_time() -> None:
+def test_damage_is_logged_once_and_repaired_each_time() -> None:
     once = step(STEADY, DAMAGED, ARMED)
     assert last_line(once) == (
         "the known-good is damaged, and is being repaired: /lib/modules/6.1-good is gone"
@@ -590,20 +594,20 @@ def test_a_new_boot_has_no_verdict_yet() -> None:
     assert blind.story[-1].text == "what this boot loaded is not known: no permission"
 
 
-def test_what_is_still_not_known_changes_nothing() -> None:
+def test_repeated_unknown_running_boot_set_changes_nothing() -> None:
     once = step(WAITING, booted(BLIND), ARMED).trial
     assert step(once, booted(BLIND), ARMED) == Decision(trial=once)
     assert step(once, booted(NEW), ARMED).trial.phase is Phase.TRIAL
 
 
-def test_what_runs_is_what_is_on_trial() -> None:
+def test_actually_booted_boot_set_becomes_trial_candidate() -> None:
     rebuilt = choice("other", entry="new")
     assert step(WAITING, booted(rebuilt), ARMED).trial.candidate == rebuilt
     left = step(REPLACING, booted(NEW, pending=True), ARMED).trial
     assert (left.candidate, left.replaced) == (NEW, None)
 
 
-def test_what_was_replaced_is_known_until_the_loader_holds_the_new_one_shot() -> None:
+def test_replaced_candidate_is_remembered_until_new_one_shot_is_set() -> None:
     assert step(WAITING, seen(OTHER), ARMED).trial.replaced == NEW
     assert step(STEADY, seen(OTHER), ARMED).trial.replaced is None
     assert step(REPLACING, booted(GOOD, pending=True), ARMED).trial.replaced is None
@@ -613,7 +617,7 @@ def test_what_was_replaced_is_known_until_the_loader_holds_the_new_one_shot() ->
     assert outcome(unnamed, booted(OTHER)) == "trial: cordon"
 
 
-def test_what_a_human_picked_is_respected_and_told() -> None:
+def test_manual_boot_menu_choice_is_logged_and_does_not_fail_candidate() -> None:
     good = step(WAITING, booted(GOOD, instead=PICKED), ARMED)
     assert last_line(good) == "the known-good was picked in the boot menu, not 6.1-new: respected"
     third = step(WAITING, booted(OTHER), ARMED)
@@ -624,13 +628,13 @@ def test_what_a_human_picked_is_respected_and_told() -> None:
     assert outcome(third.trial, judged(WORSE, LATER)) == "steady: cordon"
 
 
-def test_a_blessed_candidate_is_the_known_good() -> None:
+def test_sound_verdict_makes_candidate_the_known_good() -> None:
     after = step(TRYING, judged(SOUND), ARMED).trial
     assert (after.known_good, after.pinned, after.candidate) == (NEW.boot_set, True, None)
     assert after.story[-1].text == "blessed: 6.1-new has proven itself and is the known-good"
 
 
-def test_what_was_pinned_before_is_remembered_by_a_blessing_alone() -> None:
+def test_previous_known_good_is_set_only_by_blessing() -> None:
     assert step(TRYING, judged(SOUND), ARMED).trial.previous == GOOD.boot_set
     # Earned where nothing is pinned: what the record named before is not in the loader.
     unpinned = replace(BLESSED, pinned=False, running=OTHER)
@@ -640,7 +644,7 @@ def test_what_was_pinned_before_is_remembered_by_a_blessing_alone() -> None:
 
 
 @pytest.mark.parametrize("phase", [Phase.STEADY, Phase.ARMED, Phase.RECOVERED])
-def test_where_packages_lack_room_the_generation_before_is_given_up(phase: Phase) -> None:
+def test_previous_known_good_is_deleted_when_boot_partition_is_full(phase: Phase) -> None:
     decision = step(replace(BLESSED, phase=phase), CROWDED, ARMED)
     assert decision.todo == (GiveUp(GOOD.boot_set),)
     assert decision.trial.previous is None
@@ -664,7 +668,7 @@ NEEDED = {
 
 
 @pytest.mark.parametrize("trial", NEEDED.values(), ids=NEEDED)
-def test_what_may_still_be_needed_is_not_given_up_for_room(trial: Trial) -> None:
+def test_boot_set_still_needed_is_kept_when_boot_partition_is_full(trial: Trial) -> None:
     assert step(trial, CROWDED, ARMED) == Decision(trial=trial)
 
 
@@ -673,7 +677,7 @@ def test_what_may_still_be_needed_is_not_given_up_for_room(trial: Trial) -> None
     [(STEADY, None), (BLESSED, GOOD.boot_set)],
     ids=["the first one earned", "the blessed one"],
 )
-def test_what_is_not_kept_is_not_what_the_record_names(
+def test_known_good_is_reverted_when_vault_copy_fails(
     trial: Trial, known_good: BootSet | None
 ) -> None:
     decision = step(trial, UNKEPT, ARMED)
@@ -685,7 +689,7 @@ def test_what_is_not_kept_is_not_what_the_record_names(
     )
 
 
-def test_a_candidate_that_is_not_kept_is_refused_until_it_can_be() -> None:
+def test_candidate_is_refused_when_vault_copy_fails_and_rearmed_later() -> None:
     decision = step(WAITING, UNKEPT, ARMED)
     after = decision.trial
     assert (after.phase, after.known_good, after.pinned) == (Phase.STEADY, GOOD.boot_set, True)
@@ -703,7 +707,7 @@ def test_a_candidate_that_is_not_kept_is_refused_until_it_can_be() -> None:
     assert (unnamed.phase, unnamed.refused) == (Phase.STEADY, None)
 
 
-def test_a_candidate_without_room_is_named_until_one_is_armed() -> None:
+def test_lack_of_vault_space_is_recorded_until_candidate_is_armed() -> None:
     full = replace(UNKEPT, place="/boot/trialboot", enough=90 << 20)
     after = step(WAITING, full, ARMED).trial
     assert after.lack == Lack(
@@ -720,19 +724,19 @@ def test_a_candidate_without_room_is_named_until_one_is_armed() -> None:
     assert step(replace(WAITING, lack=after.lack), UNKEPT, ARMED).trial.lack is None
 
 
-def test_a_recovered_node_that_was_unpinned_does_not_earn_what_runs() -> None:
+def test_unpinned_recovered_node_does_not_bless_running_boot_set() -> None:
     free = replace(RECOVERED, pinned=False, running=NEW)
     assert step(free, judged(SOUND), ARMED).trial.known_good == GOOD.boot_set
 
 
-def test_unsure_rolls_back_only_where_the_operator_says_so() -> None:
+def test_unsure_verdict_rolls_back_when_configured() -> None:
     back = f"condemned: cordon, Secure good, Reboot {HERE}"
     assert outcome(TRYING, judged(UNSURE), EAGER) == back
 
 
 @pytest.mark.parametrize("trial", [FRESH, STEADY, WAITING, RECOVERED], ids=lambda t: t.phase)
 @pytest.mark.parametrize("cordon", [False, True])
-def test_a_worse_verdict_at_rest_cordons_by_policy_and_tells_in_any_case(
+def test_worse_verdict_at_rest_is_reported_and_cordons_only_by_policy(
     trial: Trial, *, cordon: bool
 ) -> None:
     before = replace(trial, cordon=cordon)
@@ -751,7 +755,7 @@ def test_a_worse_verdict_at_rest_cordons_by_policy_and_tells_in_any_case(
     )
 
 
-def test_a_condemned_boot_set_is_remembered_once_with_all_reasons() -> None:
+def test_failed_boot_set_is_recorded_once_with_all_reasons() -> None:
     verdict = Verdict(outcome=Outcome.WORSE, reasons=("a is gone", "b is gone"))
     after = step(TRYING, judged(verdict), ARMED).trial
     (mark,) = after.condemned
@@ -762,12 +766,12 @@ def test_a_condemned_boot_set_is_remembered_once_with_all_reasons() -> None:
     assert mark.at == AT
 
 
-def test_a_condemned_boot_set_is_not_condemned_twice() -> None:
+def test_failed_boot_set_is_not_recorded_twice() -> None:
     again = replace(TRYING, condemned=(condemned(NEW),))
     assert step(again, booted(GOOD), ARMED).trial.condemned == (condemned(NEW),)
 
 
-def test_an_earlier_condemned_one_stays_condemned() -> None:
+def test_earlier_failed_boot_set_is_kept_when_another_fails() -> None:
     second = replace(TRYING, condemned=(condemned(OTHER),))
     marks = step(second, judged(WORSE), ARMED).trial.condemned
     assert [mark.release for mark in marks] == ["6.1-other", "6.1-new"]
@@ -786,7 +790,9 @@ def test_an_earlier_condemned_one_stays_condemned() -> None:
         (replace(TRYING, candidate=None), "", "the candidate went down before it was proven"),
     ],
 )
-def test_a_candidate_that_is_gone_is_told_how(trial: Trial, instead: str, why: str) -> None:
+def test_crashed_or_unloadable_candidate_fails_with_specific_reason(
+    trial: Trial, instead: str, why: str
+) -> None:
     decision = step(trial, booted(GOOD, instead=instead), ARMED)
     assert last_line(decision).startswith(f"failed: {why}")
     marks = decision.trial.condemned
@@ -812,7 +818,7 @@ WISHES: dict[str, tuple[Decision, str, str, str]] = {
 @pytest.mark.parametrize(
     ("decision", "reason", "condition", "notice"), WISHES.values(), ids=WISHES
 )
-def test_the_node_object_says_what_happened(
+def test_each_outcome_sets_node_condition_reason_and_event(
     decision: Decision, reason: str, condition: str, notice: str
 ) -> None:
     desired = wish_of(decision)
@@ -846,18 +852,18 @@ MESSAGES = {
 
 
 @pytest.mark.parametrize("message", MESSAGES)
-def test_the_message_is_a_sentence_for_the_operator(message: str) -> None:
+def test_each_outcome_sets_expected_node_condition_message(message: str) -> None:
     trial, event, reason = MESSAGES[message]
     desired = wish_of(step(trial, event, ARMED))
     assert (desired.message, desired.reason) == (message, reason)
 
 
-def test_observe_mode_tells_that_the_host_is_its_own_again() -> None:
+def test_observe_mode_reports_release_of_loader_and_cordon() -> None:
     desired = wish_of(step(replace(FRESH, cordon=True), seen(NEW), OBSERVE))
     assert desired.message == "observe mode: boot loader and cordon are the host's own again"
 
 
-def test_the_story_starts_anew_with_each_trial_and_stays_short() -> None:
+def test_trial_log_is_reset_on_arming_and_capped() -> None:
     old = step(RECOVERED, RETRY, ARMED).trial
     armed = step(old, seen(choice("new", summary="another kernel")), ARMED).trial
     assert [moment.text.split(" (")[0] for moment in armed.story] == ["armed: another kernel"]
@@ -866,23 +872,23 @@ def test_the_story_starts_anew_with_each_trial_and_stays_short() -> None:
     assert len(armed.story) == MAX_MOMENTS
 
 
-def test_an_illegal_move_is_a_bug_and_not_a_silence(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_illegal_phase_transition_raises(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("trialboot.core.trial.machine.LEGAL", {})
     with pytest.raises(IllegalMoveError, match=r"^steady to armed$"):
         step(STEADY, seen(NEW), ARMED)
 
 
-def test_the_table_has_a_way_out_of_each_phase_and_no_move_to_itself() -> None:
+def test_transition_table_covers_all_phases_without_self_loops() -> None:
     assert {before for before, _ in LEGAL} == set(Phase)
     assert {after for _, after in LEGAL} == set(Phase)
     assert all(before is not after for before, after in LEGAL)
 
 
-def test_phases_keep_the_names_that_are_on_disk() -> None:
+def test_persisted_phase_names_are_stable() -> None:
     assert " ".join(Phase) == "steady armed trial condemned recovered stranded"
 
 
-def test_a_forgotten_case_says_so() -> None:
+def test_assert_never_names_unhandled_value() -> None:
     with pytest.raises(AssertionError, match="no case for 'x'"):
         assert_never("x")  # type: ignore[arg-type]
 
@@ -942,7 +948,7 @@ DEEP = settings(max_examples=500, suppress_health_check=[HealthCheck.too_slow])
 
 @DEEP
 @given(TRIALS, EVENTS, POLICIES)
-def test_any_trial_and_event_gives_a_legal_decision(
+def test_any_state_and_event_gives_legal_transition(
     trial: Trial, event: Event, policy: Policy
 ) -> None:
     after = step(trial, event, policy)
@@ -952,7 +958,9 @@ def test_any_trial_and_event_gives_a_legal_decision(
 
 @DEEP
 @given(TRIALS | ON_TRIAL, GONE_WRONG, POLICIES)
-def test_a_reboot_only_ever_ends_a_trial(trial: Trial, event: Event, policy: Policy) -> None:
+def test_reboot_happens_only_as_rollback_to_verified_known_good(
+    trial: Trial, event: Event, policy: Policy
+) -> None:
     after = step(trial, event, policy)
     if any(isinstance(action, Reboot) for action in after.todo):
         assert policy.armed
@@ -969,7 +977,7 @@ def test_a_reboot_only_ever_ends_a_trial(trial: Trial, event: Event, policy: Pol
 
 @DEEP
 @given(TRIALS | RESTING, GONE_WRONG, POLICIES)
-def test_the_policy_at_rest_decides_nothing_but_the_cordon_of_a_worse_verdict(
+def test_cordon_at_rest_affects_only_cordon_after_worse_verdict(
     trial: Trial, event: Event, policy: Policy
 ) -> None:
     strict = step(trial, event, replace(policy, cordon_at_rest=True))
@@ -984,7 +992,7 @@ def test_the_policy_at_rest_decides_nothing_but_the_cordon_of_a_worse_verdict(
 
 @DEEP
 @given(TRIALS, EVENTS, POLICIES)
-def test_observe_mode_pins_cordons_and_reboots_nothing(
+def test_observe_mode_never_pins_cordons_or_reboots(
     trial: Trial, event: Event, policy: Policy
 ) -> None:
     after = step(trial, event, replace(policy, armed=False))
@@ -993,7 +1001,7 @@ def test_observe_mode_pins_cordons_and_reboots_nothing(
 
 @DEEP
 @given(TRIALS | RESTING, WANTED, POLICIES)
-def test_what_a_pre_check_speaks_against_is_tried_only_with_the_operators_leave(
+def test_boot_set_with_objection_is_tried_only_after_allow(
     trial: Trial, wanted: Choice | Unknown, policy: Policy
 ) -> None:
     after = step(trial, seen(wanted), policy)
@@ -1004,7 +1012,9 @@ def test_what_a_pre_check_speaks_against_is_tried_only_with_the_operators_leave(
 
 @DEEP
 @given(TRIALS, EVENTS, POLICIES)
-def test_the_record_knows_the_cordon(trial: Trial, event: Event, policy: Policy) -> None:
+def test_recorded_cordon_flag_matches_last_desired_state(
+    trial: Trial, event: Event, policy: Policy
+) -> None:
     after = step(trial, event, policy)
     told = [action.desired.cordoned for action in after.todo if isinstance(action, Tell)]
     assert after.trial.cordon is [trial.cordon, *told][-1]
@@ -1012,7 +1022,9 @@ def test_the_record_knows_the_cordon(trial: Trial, event: Event, policy: Policy)
 
 @DEEP
 @given(TRIALS, POLICIES)
-def test_what_is_not_kept_touches_no_more_of_the_host(trial: Trial, policy: Policy) -> None:
+def test_vault_failure_outside_rollback_only_clears_one_shot_or_cordon(
+    trial: Trial, policy: Policy
+) -> None:
     after = step(trial, UNKEPT, policy)
     if trial.phase is not Phase.CONDEMNED:
         assert {words(action) for action in after.todo} <= {"ForgetOnce", "uncordon"}
@@ -1022,7 +1034,9 @@ def test_what_is_not_kept_touches_no_more_of_the_host(trial: Trial, policy: Poli
 
 @DEEP
 @given(TRIALS, EVENTS, POLICIES, st.sampled_from(["", "1970-01-01T00:00:07Z", "9999"]))
-def test_no_clock_decides_anything(trial: Trial, event: Event, policy: Policy, at: str) -> None:
+def test_decisions_do_not_depend_on_event_time(
+    trial: Trial, event: Event, policy: Policy, at: str
+) -> None:
     """Times are told and never compared: a clock may jump, or be out of order, as it likes."""
     now = step(trial, event, policy)
     then = step(trial, replace(event, at=at), policy)
@@ -1048,7 +1062,7 @@ def _without_times(value: Any) -> Any:
 
 @DEEP
 @given(TRIALS, EVENTS, POLICIES)
-def test_the_last_verdict_and_the_story_decide_nothing(
+def test_decisions_do_not_depend_on_last_verdict_or_trial_log(
     trial: Trial, event: Event, policy: Policy
 ) -> None:
     bare = step(trial, event, policy)
@@ -1062,7 +1076,7 @@ def test_the_last_verdict_and_the_story_decide_nothing(
 LOST = replace(booted(GOOD), unproven="the variable is gone")
 
 
-def test_a_host_that_loses_one_shots_tries_twice_and_then_says_so() -> None:
+def test_one_shot_lost_twice_becomes_obstacle_until_retry() -> None:
     once = step(WAITING, LOST, ARMED).trial
     assert (once.condemned, once.story[-1].text) == (
         (),
@@ -1083,13 +1097,13 @@ def test_a_host_that_loses_one_shots_tries_twice_and_then_says_so() -> None:
     assert step(retried, seen(OTHER, None), ARMED).trial.phase is Phase.ARMED
 
 
-def test_a_boot_that_was_started_proves_that_one_shots_are_kept() -> None:
+def test_consumed_one_shot_clears_lost_one_shot_flag() -> None:
     lost = replace(WAITING, once_lost=True)
     assert not step(lost, booted(NEW), ARMED).trial.once_lost
     assert not step(lost, booted(GOOD), ARMED).trial.once_lost
 
 
-def test_no_change_is_armed_while_another_menu_counts() -> None:
+def test_no_change_is_armed_while_loader_reads_another_menu() -> None:
     """Until a boot follows this host's own menu again."""
     misled = replace(booted(GOOD), misled="the boot loader reads another menu")
     elsewhere = step(STEADY, misled, ARMED).trial
@@ -1101,6 +1115,6 @@ def test_no_change_is_armed_while_another_menu_counts() -> None:
     assert step(back, seen(NEW, None), ARMED).trial.phase is Phase.ARMED
 
 
-def test_what_the_boots_of_a_host_have_shown_is_none_of_a_host_that_only_observes() -> None:
+def test_observe_mode_ignores_wrong_menu_and_lost_one_shot_obstacles() -> None:
     free = replace(STEADY, pinned=False, misled="another menu", loses_once="lost")
     assert step(free, seen(NEW, None), OBSERVE).trial.refused is None

@@ -17,13 +17,13 @@ from trialboot.core.loaders.menu import (
 from trialboot.core.trial.marks import (
     Foretold,
     Mark,
-    came_up,
-    instead_of_once,
-    missed_before,
-    needed_by,
+    count_missed_default_boots,
+    has_candidate_booted,
+    other_work_needing_boot,
     parse_mark,
-    why_misled,
-    why_not_back,
+    why_loader_uses_other_menu,
+    why_one_shot_skipped,
+    why_rollback_unconfirmed,
 )
 
 NEW = boot_set("new")
@@ -37,7 +37,7 @@ RAN = Mark(
 KNOWN = replace(RAN, release="6.1-old", command_line=OWN_LINE)
 
 
-def test_a_mark_is_read_as_the_script_writes_it() -> None:
+def test_boot_mark_is_parsed_and_truncated_mark_is_unknown() -> None:
     text = (
         f"version=Linux version {NEW.release} (a@b) #1 SMP\nline=BOOT_IMAGE=/new ro\n"
         "selected=Trialboot-Known-Good.conf\nneed=an offline update\nend\n"
@@ -47,34 +47,36 @@ def test_a_mark_is_read_as_the_script_writes_it() -> None:
     assert parse_mark(text[:-1], RAN.boot, RAN.at) == Unknown("the mark was cut short")
 
 
-def test_a_candidate_that_has_left_a_mark_came_up() -> None:
-    assert came_up((KNOWN, RAN), NEW)
-    assert not came_up((KNOWN,), NEW)
-    assert not came_up((replace(RAN, command_line="BOOT_IMAGE=/new ro nomodeset"),), NEW)
-    assert not came_up((replace(RAN, release="6.1-other"),), NEW)
+def test_candidate_counts_as_booted_only_with_matching_mark() -> None:
+    assert has_candidate_booted((KNOWN, RAN), NEW)
+    assert not has_candidate_booted((KNOWN,), NEW)
+    assert not has_candidate_booted(
+        (replace(RAN, command_line="BOOT_IMAGE=/new ro nomodeset"),), NEW
+    )
+    assert not has_candidate_booted((replace(RAN, release="6.1-other"),), NEW)
 
 
-def test_the_known_good_of_the_same_kernel_is_not_the_candidate() -> None:
+def test_known_good_mark_with_same_kernel_is_not_mistaken_for_candidate() -> None:
     """A candidate may differ in its initrd alone."""
     own = replace(RAN, command_line=f"{OWN_LINE}")
-    assert not came_up((own,), NEW)
+    assert not has_candidate_booted((own,), NEW)
     inherited = replace(RAN, command_line="BOOT_IMAGE=/new ro trialboot.boot=0123")
-    assert came_up((inherited,), NEW)
+    assert has_candidate_booted((inherited,), NEW)
 
 
-def test_the_first_that_needed_a_boot_is_named() -> None:
+def test_needed_by_returns_first_maintenance_reason() -> None:
     update = replace(RAN, needed_by="an offline update")
-    assert needed_by((RAN, update, replace(RAN, needed_by="an SELinux relabelling"))) == (
-        "an offline update"
-    )
-    assert needed_by((RAN,)) == ""
+    assert other_work_needing_boot(
+        (RAN, update, replace(RAN, needed_by="an SELinux relabelling"))
+    ) == ("an offline update")
+    assert other_work_needing_boot((RAN,)) == ""
 
 
-def test_only_the_known_good_says_why_it_runs_instead() -> None:
+def test_trialboot_instead_argument_counts_only_in_known_good_mark() -> None:
     picked = replace(KNOWN, command_line=f"{OWN_LINE} trialboot.instead=picked")
-    assert instead_of_once((RAN, picked)) == "picked"
+    assert why_one_shot_skipped((RAN, picked)) == "picked"
     inherited = replace(RAN, command_line="BOOT_IMAGE=/new trialboot.instead=picked")
-    assert instead_of_once((inherited, KNOWN)) == ""
+    assert why_one_shot_skipped((inherited, KNOWN)) == ""
 
 
 # --- foretold against happened ------------------------------------------------------------------
@@ -119,18 +121,20 @@ STILL = replace(MENU, once="first")
         (replace(DEFAULT, entry=EntryId("first")), MENU, "BOOT_IMAGE=/other ro", ""),
     ],
 )
-def test_a_start_that_nobody_chose_shows_another_menu(
+def test_unexplained_boot_is_reported_as_loader_using_another_menu(
     foretold: Foretold, menu: Menu, line: str, seen: str
 ) -> None:
-    why = why_misled(foretold, menu, line)
+    why = why_loader_uses_other_menu(foretold, menu, line)
     assert seen in why
     assert bool(why) is bool(seen)
 
 
-def test_systemd_boot_names_what_it_has_started() -> None:
+def test_entry_reported_by_systemd_boot_explains_unmatched_cmdline() -> None:
     menu = replace(MENU, loader=SYSTEMD_BOOT, booted="first")
-    assert why_misled(DEFAULT, menu, "initrd=x ro single") == ""
-    assert "no entry of the menu" in why_misled(DEFAULT, replace(menu, booted=""), "quiet")
+    assert why_loader_uses_other_menu(DEFAULT, menu, "initrd=x ro single") == ""
+    assert "no entry of the menu" in why_loader_uses_other_menu(
+        DEFAULT, replace(menu, booted=""), "quiet"
+    )
 
 
 GOOD = boot_set("good")
@@ -150,10 +154,10 @@ HERE, ANOTHER = BootId("b"), BootId("c")
         (SEEN, set(), "this may not be the first boot"),
     ],
 )
-def test_only_the_first_boot_relies_on_what_the_last_shutdown_saw(
+def test_loader_state_seen_at_shutdown_is_trusted_only_in_next_boot(
     foretold: Foretold | None, marked: set[BootId], why: str
 ) -> None:
-    found = why_not_back(foretold, GOOD, HERE, marked)
+    found = why_rollback_unconfirmed(foretold, GOOD, HERE, marked)
     assert found.startswith(why)
     assert bool(found) is bool(why)
 
@@ -169,7 +173,7 @@ def test_only_the_first_boot_relies_on_what_the_last_shutdown_saw(
         (ONCE, KNOWN_GOOD, 0),
     ],
 )
-def test_starts_that_miss_the_default_are_counted_in_a_row(
+def test_consecutive_boots_of_non_default_entry_are_counted(
     foretold: Foretold | None, ran: EntryId | None, missed: int
 ) -> None:
-    assert missed_before(foretold, ran) == missed
+    assert count_missed_default_boots(foretold, ran) == missed

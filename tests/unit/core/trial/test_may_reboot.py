@@ -10,7 +10,7 @@ from tests.unit.core.trial.samples import GOOD, LACKING, NEW, REFUSED, SOUND, co
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.change import Change
 from trialboot.core.packages.transaction import Condition, HalfDone
-from trialboot.core.trial.may_reboot import against_reboot
+from trialboot.core.trial.may_reboot import reboot_obstacles
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Hold, Trial
 from trialboot.core.words import Area, Phase, Risk
@@ -32,11 +32,11 @@ def reasons(
     trial: Trial | None = None, outlook: Outlook | None = OUTLOOK, **more: Any
 ) -> tuple[str, ...]:
     known = {"package_run": "", "unfinished": False, "stale": False, **more}
-    return against_reboot(trial or Trial(), outlook, **known)
+    return reboot_obstacles(trial or Trial(), outlook, **known)
 
 
 @pytest.mark.parametrize("phase", [Phase.STEADY, Phase.ARMED, Phase.RECOVERED])
-def test_at_rest_and_armed_nothing_speaks_against_it(phase: Phase) -> None:
+def test_reboot_is_allowed_when_steady_armed_or_recovered(phase: Phase) -> None:
     assert reasons(Trial(phase=phase)) == ()
 
 
@@ -44,12 +44,12 @@ def test_at_rest_and_armed_nothing_speaks_against_it(phase: Phase) -> None:
     ("phase", "word"),
     [(Phase.TRIAL, "on trial"), (Phase.CONDEMNED, "failed"), (Phase.STRANDED, "human")],
 )
-def test_a_trial_is_not_cut_short(phase: Phase, word: str) -> None:
+def test_reboot_is_refused_when_on_trial_failed_or_stranded(phase: Phase, word: str) -> None:
     (why,) = reasons(Trial(phase=phase))
     assert word in why
 
 
-def test_before_the_known_good_is_back_the_phase_alone_says_what_waits() -> None:
+def test_failed_phase_is_only_reason_during_rollback() -> None:
     trial = replace(PINNED, phase=Phase.CONDEMNED, hold=Hold(at="", why="no"))
     (why,) = reasons(trial, replace(OUTLOOK, changes=(NOTED,)))
     assert "failed" in why
@@ -68,7 +68,7 @@ def test_before_the_known_good_is_back_the_phase_alone_says_what_waits() -> None
         (Trial(running=NEW, report_only="lost"), (NOTED,), True, False),  # it may be pinned
     ],
 )
-def test_before_the_first_known_good_a_changed_boot_would_be_no_trial(
+def test_armed_host_refuses_changed_boot_before_first_known_good(
     trial: Trial, changes: tuple[Change, ...] | Unknown, *, armed: bool, speaks: bool
 ) -> None:
     found = reasons(trial, replace(OUTLOOK, changes=changes), armed=armed)
@@ -101,7 +101,7 @@ FIRST = "worker-1 tries it first"
         (FAILED, "", "6.1-new has failed here and is not booted again"),
     ],
 )
-def test_where_the_known_good_boots_without_the_change_there_is_one_reason(
+def test_held_back_change_gives_exactly_one_reason(
     made: Trial, no_permission: str, why: str
 ) -> None:
     pinned = replace(made, pinned=True, known_good=GOOD.boot_set)
@@ -116,7 +116,7 @@ def test_where_the_known_good_boots_without_the_change_there_is_one_reason(
 BLIND = replace(OUTLOOK, wanted=Unknown("no kernel"), changes=Unknown("no kernel"))
 
 
-def test_what_the_host_itself_wants_need_not_be_known_where_the_known_good_boots() -> None:
+def test_unknown_wanted_and_unknown_next_boot_give_distinct_reasons() -> None:
     assert reasons(PINNED, BLIND) == ("what this host itself would boot is not known",)
     no_menu = replace(BLIND, next_entry=Unknown("no menu"))
     assert reasons(PINNED, no_menu) == ("what the next boot loads is not known: no kernel",)
@@ -137,7 +137,7 @@ CHANGED = replace(OUTLOOK, changes=(NOTED,))
         (replace(HELD, phase=Phase.STRANDED), CHANGED, False),
     ],
 )
-def test_without_change_waives_only_a_held_or_failed_change(
+def test_without_change_option_waives_only_held_or_failed_change(
     trial: Trial, outlook: Outlook, *, is_waived: bool
 ) -> None:
     waits = FIRST if trial.phase is Phase.ARMED else ""
@@ -146,7 +146,7 @@ def test_without_change_waives_only_a_held_or_failed_change(
     assert found == (() if is_waived else (why,))
 
 
-def test_without_change_keeps_the_other_reasons() -> None:
+def test_without_change_option_keeps_other_reasons() -> None:
     damaged = replace(CHANGED, damage=("/lib is gone",))
     assert reasons(HELD, damaged, without_change=True) == (
         "the known-good is not whole: /lib is gone",
@@ -169,37 +169,35 @@ ROWS = (ELSEWHERE, NOTED, replace(ELSEWHERE, area=Area.KERNEL))
     ],
     ids=["packages", "not looked at", "not known", "damage", "another loader first"],
 )
-def test_what_is_wrong_with_the_next_boot_speaks_against_it(
-    outlook: Outlook | None, why: str
-) -> None:
+def test_problem_with_next_boot_blocks_reboot(outlook: Outlook | None, why: str) -> None:
     assert reasons(outlook=outlook) == (why,)
 
 
-def test_while_apt_is_at_work_packages_are_half_installed() -> None:
+def test_half_installed_packages_are_not_reported_during_package_run() -> None:
     assert reasons(outlook=BROKEN, package_run="apt") == ("a package run is under way (apt)",)
 
 
-def test_what_is_under_way_is_waited_for() -> None:
+def test_package_run_and_pending_loader_update_block_reboot() -> None:
     assert reasons(package_run="apt", unfinished=True) == (
         "a package run is under way (apt)",
         "the boot loader is not set as decided yet",
     )
 
 
-def test_what_changed_since_the_last_look_speaks_against_it() -> None:
+def test_stale_snapshot_blocks_reboot() -> None:
     (why,) = reasons(stale=True)
     assert "not looked at yet" in why
     assert reasons(stale=True, package_run="apt") == ("a package run is under way (apt)",)
 
 
-def test_a_failed_pre_check_speaks_against_it_until_the_operator_allows_it() -> None:
+def test_failed_pre_check_blocks_reboot_until_allowed() -> None:
     lacking = replace(OUTLOOK, wanted=LACKING)
     for trial in (Trial(), Trial(pinned=True), Trial(refused=REFUSED)):
         assert reasons(trial, lacking) == ("ice is missing",)
     assert reasons(Trial(allowed=(NEW.boot_set.fingerprint,)), lacking) == ()
 
 
-def test_what_this_host_cannot_try_speaks_against_it_whatever_is_allowed() -> None:
+def test_obstacle_blocks_reboot_even_after_allow() -> None:
     hindered = replace(OUTLOOK, wanted=replace(LACKING, obstacles=("no one-shot reaches it",)))
     pinned = Trial(pinned=True)
     assert reasons(pinned, hindered) == ("no one-shot reaches it", "ice is missing")
@@ -207,12 +205,12 @@ def test_what_this_host_cannot_try_speaks_against_it_whatever_is_allowed() -> No
     assert reasons(allowed, hindered) == ("no one-shot reaches it",)
 
 
-def test_where_nothing_is_tried_nothing_hinders_a_trial() -> None:
+def test_obstacle_does_not_block_reboot_of_unpinned_host() -> None:
     hindered = replace(OUTLOOK, wanted=replace(NEW, obstacles=("no one-shot reaches it",)))
     assert reasons(outlook=hindered) == ()
 
 
-def test_a_boot_set_that_failed_here_speaks_against_it_unless_it_is_held_back() -> None:
+def test_failed_boot_set_blocks_reboot_unless_known_good_is_pinned() -> None:
     trial = Trial(condemned=(condemned(GOOD), condemned(NEW)))
     assert reasons(trial) == ("the next boot loads 6.1-new, which failed its trial: bad",)
     assert reasons(replace(trial, pinned=True)) == ()

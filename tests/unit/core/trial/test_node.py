@@ -4,7 +4,12 @@ from dataclasses import replace
 
 import pytest
 
-from trialboot.core.trial.node import TRIAL_BEGINS, DesiredState, began, following
+from trialboot.core.trial.node import (
+    TRIAL_BEGINS,
+    DesiredState,
+    cordon_start_time,
+    next_desired_state,
+)
 from trialboot.core.trial.values import NODE_STATES
 
 CORDON = DesiredState(
@@ -18,32 +23,32 @@ def test_a_trial_begins_with_a_cordon() -> None:
 
 
 @pytest.mark.parametrize("before", [None, FREE], ids=["the first wish", "free before"])
-def test_a_cordon_begins_with_its_first_wish(before: DesiredState | None) -> None:
-    assert following(before, CORDON).since == "10:00"
+def test_cordon_start_is_time_of_first_cordoned_state(before: DesiredState | None) -> None:
+    assert next_desired_state(before, CORDON).since == "10:00"
 
 
-def test_it_goes_on_with_other_reasons_and_in_other_boots() -> None:
-    first = following(None, CORDON)
-    second = following(first, replace(CORDON, reason="KnownGoodDamaged", at="10:05"))
-    third = following(second, replace(CORDON, reason="Stranded", boot="b", at="10:10"))
+def test_cordon_start_is_kept_across_reasons_and_reboots() -> None:
+    first = next_desired_state(None, CORDON)
+    second = next_desired_state(first, replace(CORDON, reason="KnownGoodDamaged", at="10:05"))
+    third = next_desired_state(second, replace(CORDON, reason="Stranded", boot="b", at="10:10"))
     assert (second.since, third.since) == ("10:00", "10:00")
 
 
-def test_a_desired_state_that_is_told_twice_is_the_same() -> None:
-    first = following(FREE, CORDON)
-    assert following(first, CORDON) == first
+def test_repeating_desired_state_is_idempotent() -> None:
+    first = next_desired_state(FREE, CORDON)
+    assert next_desired_state(first, CORDON) == first
 
 
-def test_the_next_trial_begins_another_one() -> None:
-    stranded = following(None, replace(CORDON, reason="Stranded"))
+def test_new_trial_resets_cordon_start() -> None:
+    stranded = next_desired_state(None, replace(CORDON, reason="Stranded"))
     trial = replace(CORDON, reason=TRIAL_BEGINS, at="12:00")
-    assert following(stranded, trial).since == "12:00"
+    assert next_desired_state(stranded, trial).since == "12:00"
 
 
-def test_a_free_node_has_no_cordon_that_began() -> None:
-    assert following(CORDON, FREE) == FREE
+def test_uncordoned_state_has_no_cordon_start() -> None:
+    assert next_desired_state(CORDON, FREE) == FREE
 
 
-def test_a_desired_state_of_an_older_release_began_when_it_was_made() -> None:
-    assert began(CORDON) == "10:00"
-    assert following(CORDON, replace(CORDON, at="10:05")).since == "10:00"
+def test_missing_cordon_start_defaults_to_state_creation_time() -> None:
+    assert cordon_start_time(CORDON) == "10:00"
+    assert next_desired_state(CORDON, replace(CORDON, at="10:05")).since == "10:00"

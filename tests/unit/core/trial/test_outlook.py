@@ -5,7 +5,7 @@ from dataclasses import fields, replace
 from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.core.trial.samples import AT, BLIND, GOOD, HERE, NEW, RECOVERED, STEADY, booted
 from trialboot.core.trial.events import Cured
-from trialboot.core.trial.outlook import booted_of, cured_of
+from trialboot.core.trial.outlook import cured_of, to_booted_event
 
 SEEN = replace(
     OUTLOOK,
@@ -19,14 +19,14 @@ SEEN = replace(
 )
 
 
-def test_each_fact_of_the_boot_is_passed_on() -> None:
-    event = booted_of(SEEN)
+def test_booted_event_copies_all_boot_fields_from_outlook() -> None:
+    event = to_booted_event(SEEN)
     assert (event.at, event.boot) == (SEEN.taken_at, SEEN.boot)
     for field in fields(event):
         if hasattr(SEEN, field.name):
             assert getattr(event, field.name) == getattr(SEEN, field.name), field.name
     plain = replace(SEEN, instead="", unproven="", needed_by="", misled="")
-    assert booted_of(plain) == booted(GOOD, HERE, pending=True)
+    assert to_booted_event(plain) == booted(GOOD, HERE, pending=True)
 
 
 def test_only_a_failed_boot_set_with_accepted_programs_is_cured() -> None:

@@ -11,11 +11,11 @@ from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial import events, loader_release
 from trialboot.core.trial.actions import BootOnce, ForgetOnce, PinKnownGood, Repair, Secure, Tell
 from trialboot.core.trial.boot_end import BootEnd, Ending
-from trialboot.core.trial.guard import seen_again
+from trialboot.core.trial.guard import snapshot_after_guard_end
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.probation import why_crashed, why_no_recall
-from trialboot.core.trial.reboot import boots_another, why_held_back
+from trialboot.core.trial.probation import why_crashes_block_fleet, why_no_recall
+from trialboot.core.trial.reboot import next_boot_differs, why_held_back
 from trialboot.core.trial.values import (
     Choice,
     Decision,
@@ -24,8 +24,8 @@ from trialboot.core.trial.values import (
     Policy,
     Probation,
     Trial,
-    default_of,
-    guard_of,
+    guard_one_shot,
+    pinned_boot_set,
 )
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
@@ -102,13 +102,13 @@ def test_blessing_begins_a_probation_unless_it_is_turned_off() -> None:
 def test_guard_sets_the_one_shot_before_it_moves_the_default() -> None:
     todo = (BootOnce(NEW.entry), PinKnownGood(OLD.boot_set))
     assert step(BLESSED, seen(once=None), POLICY) == Decision(trial=GUARDED, todo=todo)
-    assert (default_of(BLESSED), default_of(GUARDED)) == (NEW.boot_set, OLD.boot_set)
+    assert (pinned_boot_set(BLESSED), pinned_boot_set(GUARDED)) == (NEW.boot_set, OLD.boot_set)
 
 
-def test_consumed_one_shot_is_set_again_and_a_pending_one_is_left() -> None:
+def test_guard_one_shot_is_set_again_only_after_it_was_consumed() -> None:
     assert step(GUARDED, seen(once=None), POLICY).todo == (BootOnce(NEW.entry),)
     assert step(GUARDED, seen(), POLICY) == Decision(trial=GUARDED)
-    assert seen_again(GUARDED, GUARDED, seen()) is None
+    assert snapshot_after_guard_end(GUARDED, GUARDED, seen()) is None
 
 
 @pytest.mark.parametrize(
@@ -124,19 +124,19 @@ def test_guard_ends_when_no_one_shot_can_boot_the_known_good(event: events.Seen)
     todo = (ForgetOnce(), PinKnownGood(NEW.boot_set))
     decision = step(GUARDED, event, POLICY)
     assert (decision.trial.probation, decision.todo) == (BLESSED.probation, todo)
-    assert seen_again(GUARDED, BLESSED, event) == replace(event, once=None)
-    assert guard_of(step(BLESSED, replace(event, once=None), POLICY).trial) is None
+    assert snapshot_after_guard_end(GUARDED, BLESSED, event) == replace(event, once=None)
+    assert guard_one_shot(step(BLESSED, replace(event, once=None), POLICY).trial) is None
 
 
-def test_foreign_one_shot_ends_the_guard_and_stays() -> None:
+def test_foreign_one_shot_ends_guard_and_is_kept() -> None:
     event = seen(once=NEXT)
     assert step(GUARDED, event, POLICY).todo == (PinKnownGood(NEW.boot_set),)
-    assert seen_again(GUARDED, BLESSED, event) == event
+    assert snapshot_after_guard_end(GUARDED, BLESSED, event) == event
 
 
 def test_drill_ends_the_guard_and_its_panic_is_not_counted() -> None:
     trial = step(replace(GUARDED, drill=DRILL), seen(), POLICY).trial
-    assert guard_of(trial) is None
+    assert guard_one_shot(trial) is None
     assert after(trial, Ending.PANIC).probation == BLESSED.probation
     assert step(trial, UNKEPT, POLICY).trial.known_good == OLD.boot_set
 
@@ -148,13 +148,13 @@ def test_boot_set_that_did_not_come_up_never_becomes_the_default() -> None:
     assert step(DISPLACED, seen(at=LATER), POLICY).trial == DISPLACED
 
 
-def test_probation_ends_only_by_a_trusted_clock_or_by_the_key() -> None:
+def test_probation_ends_only_by_trusted_clock_or_when_disabled() -> None:
     assert step(GUARDED, seen(at=LATER, clock_is_right=False), POLICY).trial == GUARDED
     for over in (step(GUARDED, seen(at=LATER), POLICY), step(GUARDED, seen(), Policy(armed=True))):
         assert (over.trial.probation, kinds(over)) == (None, "ForgetOnce PinKnownGood")
 
 
-def test_repair_and_a_full_boot_partition_respect_the_guard() -> None:
+def test_previous_known_good_is_repaired_and_not_deleted_while_guarding() -> None:
     damaged = events.Damaged(at=AT, why=("apt has removed its modules",))
     assert step(GUARDED, damaged, POLICY).todo == (Repair(OLD.boot_set),)
     full = events.BootPartitionFull(at=AT, fingerprint=OLD.boot_set.fingerprint, why="full")
@@ -164,19 +164,19 @@ def test_repair_and_a_full_boot_partition_respect_the_guard() -> None:
     )
 
 
-def test_damaged_previous_known_good_is_given_up_instead_of_becoming_the_default() -> None:
+def test_damaged_previous_known_good_is_dropped_not_made_default() -> None:
     decision = step(GUARDED, UNKEPT, POLICY)
-    assert (default_of(decision.trial), decision.trial.previous) == (NEW.boot_set, None)
+    assert (pinned_boot_set(decision.trial), decision.trial.previous) == (NEW.boot_set, None)
     assert decision.todo == (ForgetOnce(),)
 
 
 def test_disarming_deletes_the_one_shot_and_ends_the_probation() -> None:
     decision = step(GUARDED, seen(NEXT), Policy())
     assert kinds(decision) == "ForgetOnce Unpin Tell"
-    assert loader_release.after(decision, 2).trial.probation is None
+    assert loader_release.remaining_decision(decision, 2).trial.probation is None
 
 
-def test_blessing_the_previous_one_by_hand_leaves_no_way_to_the_new_one() -> None:
+def test_blessing_previous_known_good_ends_probation_and_clears_one_shot() -> None:
     decision = step(DISPLACED, events.Blessed(at=AT, boot=BOOT, why="stay"), POLICY)
     assert (decision.trial.previous, decision.trial.probation) == (None, None)
     assert ForgetOnce() in decision.todo
@@ -185,17 +185,17 @@ def test_blessing_the_previous_one_by_hand_leaves_no_way_to_the_new_one() -> Non
 # --- crashes
 
 
-def test_first_panic_holds_the_fleet_and_sends_an_event() -> None:
+def test_first_panic_is_recorded_and_sends_event_without_cordon() -> None:
     decision = ended(GUARDED, Ending.PANIC)
     words = f"{NEW.boot_set.release} has crashed once on probation: {PANIC}"
-    assert why_crashed(decision.trial) == words
+    assert why_crashes_block_fleet(decision.trial) == words
     (tell,) = decision.todo
     assert isinstance(tell, Tell)
     assert (tell.desired.cordoned, tell.desired.notices[0].reason) == (False, "Crashed")
-    assert not why_crashed(step(decision.trial, events.Retried(at=AT), POLICY).trial)
+    assert not why_crashes_block_fleet(step(decision.trial, events.Retried(at=AT), POLICY).trial)
 
 
-def test_second_crash_goes_back_once() -> None:
+def test_second_crash_rolls_back_exactly_once() -> None:
     decision = ended(after(GUARDED, Ending.PANIC, lines=()), Ending.WATCHDOG)
     assert kinds(decision) == "Tell Secure Reboot"
     assert Secure(OLD.boot_set) in decision.todo
@@ -204,37 +204,41 @@ def test_second_crash_goes_back_once() -> None:
     assert "Reboot" not in kinds(ended(decision.trial, Ending.PANIC))
 
 
-def test_power_cuts_hold_nobody_and_only_the_third_fails_the_change() -> None:
+def test_two_power_cuts_are_tolerated_and_third_fails_change() -> None:
     trial = after(GUARDED, Ending.ORDERLY, Ending.UNKNOWN, Ending.UNKNOWN)
-    assert (trial.phase, why_crashed(trial), trial.wants_reboot) == (Phase.STEADY, "", "")
+    assert (trial.phase, why_crashes_block_fleet(trial), trial.wants_reboot) == (
+        Phase.STEADY,
+        "",
+        "",
+    )
     assert "ended without a shutdown 3 times" in after(trial, Ending.UNKNOWN).condemned[0].why
 
 
-def test_crashes_from_before_the_change_raise_the_limits() -> None:
+def test_crashes_before_change_raise_crash_thresholds() -> None:
     trial = after(GUARDED, Ending.PANIC, Ending.PANIC, past=(old_panic(),))
-    assert (trial.phase, why_crashed(trial)) == (Phase.STEADY, "")
-    assert why_crashed(after(trial, Ending.PANIC))
+    assert (trial.phase, why_crashes_block_fleet(trial)) == (Phase.STEADY, "")
+    assert why_crashes_block_fleet(after(trial, Ending.PANIC))
     assert after(trial, Ending.PANIC, Ending.PANIC).phase is Phase.CONDEMNED
 
 
-def test_old_crashes_and_those_of_failed_kernels_excuse_nothing() -> None:
+def test_old_crashes_and_crashes_of_failed_kernels_do_not_raise_threshold() -> None:
     failed = after(GUARDED, Ending.PANIC, Ending.PANIC).condemned[0]
     trial = replace(GUARDED, forgiven=(replace(failed, release="bad"),))
     past = (old_panic(Timestamp("2025-01-01T00:00:00Z")), old_panic(release="bad"))
-    assert why_crashed(after(trial, Ending.PANIC, past=past))
+    assert why_crashes_block_fleet(after(trial, Ending.PANIC, past=past))
 
 
 def test_crash_of_another_boot_set_is_not_counted() -> None:
     assert after(replace(GUARDED, running=NEXT), Ending.PANIC).probation == GUARDED.probation
 
 
-def test_crash_before_the_daemon_ran_is_counted_by_its_release() -> None:
+def test_crash_before_daemon_start_is_attributed_by_kernel_release() -> None:
     trial = after(GUARDED, Ending.PANIC, runs=OLD, ended_boot=BootId(""))
-    assert why_crashed(trial)
+    assert why_crashes_block_fleet(trial)
     assert trial.wants_reboot
 
 
-def test_starts_that_never_come_up_fail_the_change_without_a_reboot() -> None:
+def test_three_failed_boot_attempts_fail_change_without_reboot() -> None:
     trial = after(GUARDED, Ending.ORDERLY, Ending.ORDERLY, runs=OLD)
     assert trial.wants_reboot == f"{NEW.boot_set.release} has not booted"
     decision = ended(trial, Ending.ORDERLY, OLD)
@@ -242,7 +246,7 @@ def test_starts_that_never_come_up_fail_the_change_without_a_reboot() -> None:
     assert (decision.trial.phase, decision.trial.known_good) == (Phase.CONDEMNED, OLD.boot_set)
 
 
-def test_failure_without_a_guard_pins_the_previous_one_that_runs() -> None:
+def test_unguarded_failure_pins_running_previous_known_good_without_reboot() -> None:
     decision = ended(after(BLESSED, Ending.PANIC), Ending.PANIC, OLD)
     assert kinds(decision) == "PinKnownGood ForgetOnce Tell"
 
@@ -255,7 +259,7 @@ def test_failure_without_a_guard_pins_the_previous_one_that_runs() -> None:
         (Ending.UNKNOWN, {"once_pending": True}, True),
     ],
 )
-def test_explained_boot_of_the_previous_one_counts_for_nothing(
+def test_explained_boot_of_previous_known_good_is_not_counted_as_failure(
     how: Ending, more: dict[str, Any], *, asks: bool
 ) -> None:
     trial = after(DISPLACED, how, runs=OLD, **more)
@@ -263,7 +267,7 @@ def test_explained_boot_of_the_previous_one_counts_for_nothing(
     assert bool(trial.wants_reboot) is asks
 
 
-def test_host_that_loses_two_one_shots_stays_on_the_previous_one_without_a_failure() -> None:
+def test_two_lost_one_shots_revert_to_previous_without_failing_change() -> None:
     trial = after(GUARDED, Ending.ORDERLY, runs=OLD, unproven="the variable is gone")
     assert trial.wants_reboot
     assert not after(trial, Ending.ORDERLY).once_lost
@@ -272,16 +276,16 @@ def test_host_that_loses_two_one_shots_stays_on_the_previous_one_without_a_failu
     assert "loses one-shots" in trial.loses_once
 
 
-def test_no_reboot_without_a_way_back_or_out_of_another_boot_set() -> None:
+def test_no_rollback_without_previous_known_good_or_if_other_boot_set_runs() -> None:
     once = after(BLESSED, Ending.PANIC)
     armed = replace(once, phase=Phase.ARMED, candidate=NEXT)
     for trial, runs in ((replace(once, previous=None), NEW), (once, NEXT), (armed, NEXT)):
         decision = ended(trial, Ending.PANIC, runs)
         assert "Reboot" not in kinds(decision)
-        assert "twice" in why_crashed(decision.trial)
+        assert "twice" in why_crashes_block_fleet(decision.trial)
 
 
-def test_failure_waits_until_it_is_known_what_runs() -> None:
+def test_rollback_waits_until_running_boot_set_is_known() -> None:
     trial = after(after(GUARDED, Ending.PANIC), Ending.PANIC, runs=Unknown("unread"))
     assert step(trial, seen(once=None), POLICY).todo == ()
     known = events.Booted(at=AT, boot=trial.boot, running=NEW, once_pending=False)
@@ -299,10 +303,10 @@ def test_failure_waits_until_it_is_known_what_runs() -> None:
         (replace(BLESSED, phase=Phase.ARMED, candidate=NEXT), "ForgetOnce PinKnownGood Tell"),
     ],
 )
-def test_recall_moves_the_default_and_asks_for_one_reboot(trial: Trial, todo: str) -> None:
+def test_recall_restores_previous_default_and_requests_one_reboot(trial: Trial, todo: str) -> None:
     decision = step(trial, RECALL, POLICY)
     trial = decision.trial
-    assert (kinds(decision), default_of(trial), trial.cordon) == (todo, OLD.boot_set, False)
+    assert (kinds(decision), pinned_boot_set(trial), trial.cordon) == (todo, OLD.boot_set, False)
     assert trial.condemned[0].recalled
     assert "it loses data" in trial.wants_reboot
     assert step(trial, RECALL, POLICY) == Decision(trial=trial)
@@ -323,12 +327,12 @@ def test_reboot_after_a_recall_is_not_held_back() -> None:
         sentence="",
         protection=unread,
     )
-    assert (why_held_back(trial, outlook), boots_another(trial, outlook)) == ("", True)
+    assert (why_held_back(trial, outlook), next_boot_differs(trial, outlook)) == ("", True)
     assert "is recalled" in why_held_back(after(trial, Ending.ORDERLY, runs=OLD), outlook)
 
 
 @pytest.mark.parametrize("change", [{"previous": None}, {"phase": Phase.TRIAL}, {"pinned": False}])
-def test_recall_changes_nothing_where_it_cannot_be_followed(change: dict[str, Any]) -> None:
+def test_recall_is_ignored_on_trial_unpinned_or_without_previous(change: dict[str, Any]) -> None:
     trial = replace(BLESSED, probation=None, **change)
     assert why_no_recall(trial, RECALL.fingerprint)
     assert step(trial, RECALL, POLICY) == Decision(trial=trial)

@@ -21,7 +21,7 @@ from tests.unit.core.trial.samples import (
 )
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.change import Kind
-from trialboot.core.trial.reboot import boots_another, why_held_back
+from trialboot.core.trial.reboot import next_boot_differs, why_held_back
 from trialboot.core.trial.values import Choice, Hold, Trial
 from trialboot.core.words import KNOWN_GOOD, Area
 
@@ -51,40 +51,42 @@ CALM = replace(OUTLOOK, wanted=GOOD, changes=())
         (Trial(), "", True),
     ],
 )
-def test_what_is_held_back_is_no_reason_to_reboot(trial: Trial, why: str, another: object) -> None:
+def test_held_back_change_has_reason_and_does_not_require_reboot(
+    trial: Trial, why: str, another: object
+) -> None:
     assert why_held_back(trial, OUTLOOK) == why
-    assert boots_another(trial, OUTLOOK) is another
+    assert next_boot_differs(trial, OUTLOOK) is another
 
 
-def test_nothing_new_is_held_back_by_nobody() -> None:
+def test_nothing_is_held_back_when_known_good_is_wanted() -> None:
     same = replace(OUTLOOK, wanted=GOOD, changes=())
-    assert (why_held_back(TRYING, same), boots_another(TRYING, same)) == ("", True)
+    assert (why_held_back(TRYING, same), next_boot_differs(TRYING, same)) == ("", True)
     assert why_held_back(FAILED, replace(OUTLOOK, wanted=GOOD)) == ""
 
 
-def test_what_is_not_known_is_told() -> None:
-    assert (why_held_back(STEADY, None), boots_another(STEADY, None)) == ("", None)
+def test_missing_outlook_or_unknown_wanted_is_reported_as_unknown() -> None:
+    assert (why_held_back(STEADY, None), next_boot_differs(STEADY, None)) == ("", None)
     blind = replace(OUTLOOK, wanted=BLIND, changes=Unknown("x"))
     assert why_held_back(STEADY, blind) == "what this host itself would boot is not known"
-    assert boots_another(STEADY, blind) is False
-    assert boots_another(Trial(), blind) is None
+    assert next_boot_differs(STEADY, blind) is False
+    assert next_boot_differs(Trial(), blind) is None
 
 
 def test_an_armed_candidate_without_permission_waits_and_the_known_good_boots() -> None:
     first = "worker-1 tries it first"
     assert why_held_back(WAITING, OUTLOOK, no_permission=first) == first
-    assert boots_another(WAITING, OUTLOOK, no_permission=first) is False
+    assert next_boot_differs(WAITING, OUTLOOK, no_permission=first) is False
     newer = replace(OUTLOOK, wanted=OTHER)
     told = why_held_back(WAITING, newer, no_permission=first)
     assert told == "it is not armed yet", "the answer is about what was armed before"
     picked = replace(WAITING, running=OTHER)
-    assert boots_another(picked, OUTLOOK, no_permission=first) is True
+    assert next_boot_differs(picked, OUTLOOK, no_permission=first) is True
 
 
 def test_after_a_failed_trial_nothing_new_is_tried_before_the_known_good_is_proven() -> None:
     newer = replace(OUTLOOK, wanted=OTHER)
     assert why_held_back(BACK, newer) == "the known-good has to prove itself first"
-    assert boots_another(BACK, newer) is False
+    assert next_boot_differs(BACK, newer) is False
     assert why_held_back(BACK, OUTLOOK) == "6.1-new has failed here and is not booted again"
     assert why_held_back(BACK, CALM) == ""
     assert why_held_back(STEADY, newer) == ""
@@ -92,23 +94,21 @@ def test_after_a_failed_trial_nothing_new_is_tried_before_the_known_good_is_prov
 
 
 @pytest.mark.parametrize(("once", "another"), [(GOOD, False), (OTHER, True)])
-def test_a_one_shot_of_somebody_else_boots_before_the_known_good(
-    once: Choice, another: object
-) -> None:
+def test_foreign_one_shot_takes_precedence_over_known_good(once: Choice, another: object) -> None:
     seen = replace(OUTLOOK, changes=(ROW, ONE_SHOT), once=once)
-    assert boots_another(FAILED, seen) is another
-    assert boots_another(replace(FAILED, running=None), seen) is None
+    assert next_boot_differs(FAILED, seen) is another
+    assert next_boot_differs(replace(FAILED, running=None), seen) is None
 
 
-def test_a_trial_is_left_even_if_the_host_wants_the_known_good_again() -> None:
-    assert boots_another(TRYING, CALM) is True
-    assert boots_another(STEADY, CALM) is False
+def test_reboot_during_trial_changes_boot_set_even_if_known_good_is_wanted() -> None:
+    assert next_boot_differs(TRYING, CALM) is True
+    assert next_boot_differs(STEADY, CALM) is False
 
 
-def test_a_host_that_has_lost_its_record_is_not_rebooted_for_what_does_not_boot() -> None:
+def test_lost_record_requires_no_reboot_while_known_good_is_default() -> None:
     """Its default is still the kept boot set: a reboot daemon would reboot it for ever."""
     lost = Trial(report_only="the record was set aside")
     kept = replace(OUTLOOK, next_entry=KNOWN_GOOD)
-    assert boots_another(lost, kept) is None
-    assert boots_another(lost, replace(kept, running=replace(GOOD, entry=KNOWN_GOOD))) is False
-    assert boots_another(lost, OUTLOOK) is True
+    assert next_boot_differs(lost, kept) is None
+    assert next_boot_differs(lost, replace(kept, running=replace(GOOD, entry=KNOWN_GOOD))) is False
+    assert next_boot_differs(lost, OUTLOOK) is True

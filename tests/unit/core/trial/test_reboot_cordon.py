@@ -8,8 +8,8 @@ from tests.unit.core.trial import samples as trials
 from tests.unit.features.notify.rules.verdicts import SOUND, WORSE
 from trialboot.core.facts import BootId
 from trialboot.core.trial.machine import step
-from trialboot.core.trial.node import DesiredState, following
-from trialboot.core.trial.reboot_cordon import before_trial, first_desired
+from trialboot.core.trial.node import DesiredState, next_desired_state
+from trialboot.core.trial.reboot_cordon import desired_state_after_boot, desired_state_before_trial
 from trialboot.core.trial.values import Condemned
 from trialboot.core.words import Phase
 
@@ -24,8 +24,8 @@ RELEASE = trials.STEADY.running.boot_set.release
 BOOTED = f"{RELEASE} has booted, and is not judged yet"
 
 
-def test_a_reboot_into_a_trial_cordons_and_calls_nothing_proven():
-    desired = before_trial(trials.WAITING, trials.WAITING.candidate, AT)
+def test_reboot_into_trial_cordons_and_sets_condition_unknown():
+    desired = desired_state_before_trial(trials.WAITING, trials.WAITING.candidate, AT)
     assert (desired.cordoned, desired.condition, desired.boot) == (
         True,
         "Unknown",
@@ -45,47 +45,47 @@ def test_a_reboot_into_a_trial_cordons_and_calls_nothing_proven():
         (Phase.STRANDED, "Stranded", True, "False", FAILED.why),
     ],
 )  # fmt: skip
-def test_each_boot_says_what_is_true_of_itself(phase, reason, cordoned, condition, message):
+def test_new_boot_sets_node_state_from_current_phase(phase, reason, cordoned, condition, message):
     trial = replace(HERE_AT_REST, phase=phase, condemned=(FAILED,))
-    desired = first_desired(trial, PROVEN, AT)
+    desired = desired_state_after_boot(trial, PROVEN, AT)
     assert desired == DesiredState(
         cordoned=cordoned, reason=reason, message=message, condition=condition, boot=HERE, at=AT
     )
-    assert first_desired(trial, desired, "later") is None
+    assert desired_state_after_boot(trial, desired, "later") is None
 
 
-def test_a_reboot_that_was_called_off_uncordons():
-    ahead = following(None, before_trial(HERE_AT_REST, trials.NEW, AT))
-    assert not first_desired(HERE_AT_REST, ahead, AT).cordoned
+def test_cancelled_reboot_uncordons_node():
+    ahead = next_desired_state(None, desired_state_before_trial(HERE_AT_REST, trials.NEW, AT))
+    assert not desired_state_after_boot(HERE_AT_REST, ahead, AT).cordoned
 
 
 def test_a_cordon_for_a_worse_network_lasts_until_the_next_verdict():
     worse = replace(PROVEN, cordoned=True, reason="NetworkWorse", condition="False")
-    assert first_desired(replace(HERE_AT_REST, cordon=True), worse, AT).cordoned
+    assert desired_state_after_boot(replace(HERE_AT_REST, cordon=True), worse, AT).cordoned
 
 
-def test_in_observe_mode_the_node_stays_the_hosts_own():
+def test_observing_node_state_is_carried_over_to_new_boot():
     observing = replace(PROVEN, reason="Observing", condition="Unknown")
-    again = first_desired(HERE_AT_REST, observing, AT)
+    again = desired_state_after_boot(HERE_AT_REST, observing, AT)
     assert again == replace(observing, boot=HERE, at=AT)
 
 
-def test_a_boot_that_is_not_known_has_no_name():
-    desired = first_desired(replace(HERE_AT_REST, running=None), PROVEN, AT)
+def test_message_omits_release_if_running_boot_set_is_unknown():
+    desired = desired_state_after_boot(replace(HERE_AT_REST, running=None), PROVEN, AT)
     assert desired.message == "this boot has booted, and is not judged yet"
 
 
-def test_who_never_told_the_cluster_anything_does_not_begin_now():
-    assert first_desired(HERE_AT_REST, None, AT) is None
+def test_boot_sets_no_node_state_without_earlier_desired_state():
+    assert desired_state_after_boot(HERE_AT_REST, None, AT) is None
 
 
-def test_what_gets_worse_twice_in_one_boot_is_an_event_each_time():
+def test_each_new_degradation_in_one_boot_gets_its_own_event():
     """Each verdict says it again: that is none."""
     told, keys = None, []
     for at, verdict in enumerate((WORSE, WORSE, SOUND, WORSE)):
         event = replace(trials.judged(verdict), at=f"{at}:00")
         (tell,) = step(trials.STEADY, event, trials.ARMED).todo
-        told = following(told, tell.desired)
+        told = next_desired_state(told, tell.desired)
         keys += [notice.key for notice in told.notices]
     boot = trials.STEADY.boot[:8]
     assert keys == [f"{boot}-networkworse-{at}:00" for at in (0, 0, 3)]

@@ -36,7 +36,7 @@ from trialboot.core.trial.events import (
     RolledBack,
 )
 from trialboot.core.trial.machine import step
-from trialboot.core.trial.requests import why_not
+from trialboot.core.trial.requests import why_request_refused
 from trialboot.core.trial.values import Hold, Trial, needs_no_permission
 from trialboot.core.words import Phase
 
@@ -57,9 +57,7 @@ def done(trial: Trial, event: Event) -> tuple[str, str]:
 # --- hold and release ---------------------------------------------------------------------------
 
 
-def test_what_is_armed_is_withdrawn_by_the_next_snapshot_and_armed_again_after_the_release() -> (
-    None
-):
+def test_hold_withdraws_candidate_at_next_snapshot_and_release_rearms() -> None:
     held = step(WAITING, HOLD, ARMED).trial
     assert held.story[-1].text == "held by the operator: freeze until Monday"
     withdrawn = ("steady: ForgetOnce", "no longer armed: the operator holds changes")
@@ -70,12 +68,12 @@ def test_what_is_armed_is_withdrawn_by_the_next_snapshot_and_armed_again_after_t
     assert step(free, seen(NEW), ARMED).trial.phase is Phase.ARMED
 
 
-def test_somebodys_one_shot_stays_while_changes_are_held() -> None:
+def test_hold_keeps_foreign_one_shot() -> None:
     held = replace(WAITING, hold=HELD.hold)
     assert outcome(held, seen(NEW, once=OTHER)) == "steady"
 
 
-def test_a_hold_ends_by_itself() -> None:
+def test_timed_hold_expires_automatically() -> None:
     held = step(STEADY, replace(HOLD, until="2026-01-02T00:00:00Z"), ARMED).trial
     assert held.story[-1].text == (
         "held by the operator until 2026-01-02T00:00:00Z: freeze until Monday"
@@ -86,7 +84,7 @@ def test_a_hold_ends_by_itself() -> None:
     assert (after.phase, after.hold) == (Phase.ARMED, None)
 
 
-def test_a_trial_that_runs_goes_on_under_a_hold() -> None:
+def test_hold_does_not_interrupt_running_trial() -> None:
     assert outcome(TRYING, HOLD) == "trial"
 
 
@@ -97,7 +95,7 @@ def test_observe_mode_ends_a_hold() -> None:
 # --- go-alone -----------------------------------------------------------------------------------
 
 
-def test_the_armed_change_needs_no_permission_on_the_operators_word() -> None:
+def test_go_alone_waives_fleet_permission_for_armed_change() -> None:
     assert not needs_no_permission(WAITING)
     end, told = done(WAITING, ALONE)
     assert end == "armed"
@@ -105,7 +103,7 @@ def test_the_armed_change_needs_no_permission_on_the_operators_word() -> None:
     assert needs_no_permission(step(WAITING, ALONE, ARMED).trial)
 
 
-def test_the_word_is_for_one_boot_set_and_one_trial() -> None:
+def test_go_alone_applies_to_one_boot_set_and_one_trial() -> None:
     alone = step(WAITING, ALONE, ARMED).trial
     same = step(alone, seen(NEW), ARMED).trial
     assert needs_no_permission(same), "until it is tried"
@@ -119,7 +117,7 @@ def test_the_word_is_for_one_boot_set_and_one_trial() -> None:
 # --- roll-back ----------------------------------------------------------------------------------
 
 
-def test_a_trial_is_left_on_the_operators_word() -> None:
+def test_roll_back_command_fails_running_trial_and_reboots() -> None:
     assert done(TRYING, BACK_NOW) == (
         f"condemned: cordon, Secure good, Reboot {HERE}",
         "failed: rolled back by the operator: DNS is slow",
@@ -127,7 +125,7 @@ def test_a_trial_is_left_on_the_operators_word() -> None:
 
 
 @pytest.mark.parametrize("phase", [Phase.STEADY, Phase.ARMED, Phase.RECOVERED])
-def test_a_blessed_boot_set_goes_back_to_the_one_before_it(phase: Phase) -> None:
+def test_roll_back_after_blessing_returns_to_previous_known_good(phase: Phase) -> None:
     decision = step(replace(BLESSED, phase=phase), BACK_NOW, ARMED)
     after = decision.trial
     assert todo_of(decision).endswith(f"Secure good, Reboot {HERE}")
@@ -142,14 +140,14 @@ def test_a_blessed_boot_set_goes_back_to_the_one_before_it(phase: Phase) -> None
 # --- bless --------------------------------------------------------------------------------------
 
 
-def test_a_trial_is_blessed_on_the_operators_word() -> None:
+def test_bless_command_makes_candidate_the_known_good() -> None:
     assert done(TRYING, BLESS) == (
         "steady: Keep new, PinKnownGood new, ForgetOnce spent, uncordon",
         "blessed: 6.1-new is the known-good by the operator's decision: I looked",
     )
 
 
-def test_what_somebody_booted_by_hand_becomes_the_known_good() -> None:
+def test_bless_makes_manually_booted_boot_set_the_known_good() -> None:
     marked = replace(PICKED_OTHER, condemned=(condemned(OTHER), condemned(NEW)))
     decision = step(marked, BLESS, ARMED)
     after = decision.trial
@@ -158,14 +156,14 @@ def test_what_somebody_booted_by_hand_becomes_the_known_good() -> None:
     assert [failed.release for failed in after.condemned] == [NEW.boot_set.release]
 
 
-def test_the_known_good_that_could_not_be_proven_is_blessed_after_a_rollback() -> None:
+def test_bless_after_rollback_recovers_failed_or_stranded_node() -> None:
     for trial in (BACK, STRANDED):
         end, story = done(trial, BLESS)
         assert end == "recovered: uncordon"
         assert story.startswith("recovered: 6.1-good is the known-good by the operator's decision")
 
 
-def test_the_first_known_good_may_be_blessed_too() -> None:
+def test_bless_can_create_first_known_good() -> None:
     decision = step(FRESH, BLESS, ARMED)
     assert todo_of(decision) == "Keep good, PinKnownGood good, uncordon"
     assert decision.trial.previous is None
@@ -198,16 +196,16 @@ REFUSALS = {
 
 
 @pytest.mark.parametrize("name", REFUSALS)
-def test_what_cannot_be_done_is_told_and_changes_nothing(name: str) -> None:
+def test_refused_command_gives_reason_and_changes_nothing(name: str) -> None:
     trial, event, why = REFUSALS[name]
-    assert why_not(trial, event, ARMED) == why
+    assert why_request_refused(trial, event, ARMED) == why
     decision = step(trial, event, ARMED)
     assert (decision.trial, decision.todo) == (trial, ())
 
 
 @pytest.mark.parametrize("event", [HOLD, BACK_NOW, BLESS])
-def test_a_host_that_is_not_armed_has_nothing_to_hold_or_leave(event: Event) -> None:
-    assert why_not(TRYING, event, OBSERVE) == NOT_ARMED
+def test_hold_roll_back_and_bless_are_refused_in_observe_mode(event: Event) -> None:
+    assert why_request_refused(TRYING, event, OBSERVE) == NOT_ARMED
     assert step(TRYING, event, OBSERVE).trial == TRYING
 
 
@@ -221,5 +219,5 @@ def test_a_host_that_is_not_armed_has_nothing_to_hold_or_leave(event: Event) -> 
         (TRYING, BLESS),
     ],
 )
-def test_what_can_be_done_has_no_reason_against_it(trial: Trial, event: Event) -> None:
-    assert why_not(trial, event, ARMED) == ""
+def test_applicable_command_is_not_refused(trial: Trial, event: Event) -> None:
+    assert why_request_refused(trial, event, ARMED) == ""

@@ -56,7 +56,7 @@ def is_changed_by(trial: Trial, event: Cured, policy: Policy = ARMED) -> bool:
     return step(trial, event, policy).trial != trial
 
 
-def test_other_programs_that_the_kernel_takes_arm_the_condemned_boot_set() -> None:
+def test_failed_boot_set_is_rearmed_when_kernel_accepts_new_cni_programs() -> None:
     failed = back(refused("old"))
     assert failed.condemned[0].programs == ("old",)
     decision = step(failed, cure("new"), ARMED)
@@ -70,7 +70,7 @@ def test_other_programs_that_the_kernel_takes_arm_the_condemned_boot_set() -> No
     assert todo_of(armed).endswith("BootOnce new")
 
 
-def test_each_pair_is_tried_once() -> None:
+def test_boot_set_is_tried_once_per_set_of_cni_programs() -> None:
     again = back(refused("newer", tried_again(back(refused("old")), "new")))
     assert again.condemned[0].programs == ("old", "new", "newer")
     assert again.cures == ()
@@ -79,7 +79,7 @@ def test_each_pair_is_tried_once() -> None:
     assert is_changed_by(again, cure("newest"))
 
 
-def test_after_many_cures_only_the_operator_has_it_tried_again() -> None:
+def test_automatic_retries_stop_at_limit_until_operator_retries() -> None:
     failed = back(refused("0"))
     for count in range(1, MAX_CURES):
         failed = back(refused(str(count), tried_again(failed, str(count))))
@@ -87,7 +87,7 @@ def test_after_many_cures_only_the_operator_has_it_tried_again() -> None:
     assert step(failed, RETRY, ARMED).trial.condemned == ()
 
 
-def test_what_fails_for_another_reason_stays_condemned() -> None:
+def test_failure_unrelated_to_cni_programs_is_not_retried() -> None:
     assert not is_changed_by(back(refused("")), cure("new"))
     second = tried_again(back(refused("old")), "new")
     assert not is_changed_by(back(refused("", second)), cure("newer"))
@@ -95,7 +95,7 @@ def test_what_fails_for_another_reason_stays_condemned() -> None:
     assert never_up.condemned[0].programs == ()
 
 
-def test_only_an_armed_host_at_rest_that_knows_what_runs_learns_of_a_cure() -> None:
+def test_automatic_retry_needs_armed_host_at_rest_with_known_boot_set() -> None:
     failed = back(refused("old"))
     assert is_changed_by(replace(failed, phase=Phase.STEADY), cure("new"))
     assert not is_changed_by(failed, cure("new"), OBSERVE)
@@ -106,13 +106,13 @@ def test_only_an_armed_host_at_rest_that_knows_what_runs_learns_of_a_cure() -> N
         assert not is_changed_by(trial, cure("new", OTHER))
 
 
-def test_retry_forgets_with_which_programs_it_was_tried() -> None:
+def test_retry_command_clears_history_of_tried_programs() -> None:
     cured = step(back(refused("old")), cure("new"), ARMED).trial
     assert [kept.programs for kept in cured.cures] == [("old", "new")]
     assert step(cured, RETRY, ARMED).trial.cures == ()
 
 
-def test_the_cures_of_the_last_boot_sets_are_remembered() -> None:
+def test_automatic_retry_history_keeps_only_newest_boot_sets() -> None:
     trial = back(refused("old"))
     (mark,) = trial.condemned
     marks = [replace(mark, fingerprint=f"{count:064}") for count in range(MAX_CURES + 1)]

@@ -10,14 +10,14 @@ from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.menu import KNOWN_GOOD, SYSTEMD_BOOT
-from trialboot.core.trial.standstill import Standstill, why_stay
+from trialboot.core.trial.standstill import StuckBootFacts, why_not_reboot
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import Phase
 
 KERNEL = Kernel(
     release="6.1-new", version="", command_line="BOOT_IMAGE=/vmlinuz ro", boot=BootId("b")
 )
-NOW = Standstill(
+NOW = StuckBootFacts(
     armed=True,
     trial=TRIAL,
     kernel=KERNEL,
@@ -37,11 +37,11 @@ def with_line(words: str) -> Kernel:
 
 
 @pytest.mark.parametrize("phase", [Phase.ARMED, Phase.TRIAL])
-def test_a_trial_that_stands_still_is_left(phase: Phase) -> None:
-    assert why_stay(replace(NOW, trial=replace(TRIAL, phase=phase))) == ""
+def test_stalled_trial_is_rolled_back(phase: Phase) -> None:
+    assert why_not_reboot(replace(NOW, trial=replace(TRIAL, phase=phase))) == ""
 
 
-def test_what_the_host_always_has_on_its_command_line_asks_for_nothing() -> None:
+def test_systemd_unit_argument_also_in_known_good_does_not_block_rollback() -> None:
     good = replace(GOOD, command_line="ro systemd.unit=node.target")
     own = replace(OWN, arguments=f"ro trialboot.boot={good.fingerprint}")
     now = replace(
@@ -50,8 +50,8 @@ def test_what_the_host_always_has_on_its_command_line_asks_for_nothing() -> None
         kernel=with_line("ro systemd.unit=node.target"),
         menu=replace(MENU, entries=(own, replace(OTHER, arguments="ro systemd.unit=node.target"))),
     )
-    assert why_stay(now) == ""
-    assert "asks for it" in why_stay(replace(now, trial=TRIAL))
+    assert why_not_reboot(now) == ""
+    assert "asks for it" in why_not_reboot(replace(now, trial=TRIAL))
 
 
 @pytest.mark.parametrize(
@@ -109,83 +109,86 @@ def test_what_the_host_always_has_on_its_command_line_asks_for_nothing() -> None
         ),
     ],
 )
-def test_each_doubt_is_a_reason_to_stay(change: dict[str, Any], why: str) -> None:
-    assert why_stay(replace(NOW, **change)) == why
+def test_any_failed_precondition_blocks_rollback_with_reason(
+    change: dict[str, Any], why: str
+) -> None:
+    assert why_not_reboot(replace(NOW, **change)) == why
 
 
-def test_where_the_menu_is_out_of_reach_the_last_shutdown_counts() -> None:
+def test_unreadable_menu_falls_back_to_state_seen_at_last_shutdown() -> None:
     lost = replace(NOW, menu=Unknown("/boot is empty"), out_of_reach="")
-    assert why_stay(lost) == ""
-    assert why_stay(replace(lost, out_of_reach="nobody looked")) == "nobody looked"
-    assert why_stay(replace(lost, armed=False)) == "trialboot is not armed"
+    assert why_not_reboot(lost) == ""
+    assert why_not_reboot(replace(lost, out_of_reach="nobody looked")) == "nobody looked"
+    assert why_not_reboot(replace(lost, armed=False)) == "trialboot is not armed"
     other = replace(KERNEL, release="6.1-old")
     assert (
-        why_stay(replace(lost, kernel=other)) == "the boot loader cannot be read: /boot is empty"
+        why_not_reboot(replace(lost, kernel=other))
+        == "the boot loader cannot be read: /boot is empty"
     )
 
 
 @pytest.mark.parametrize("word", ["single", "emergency", "systemd.unit=rescue.target"])
-def test_who_asked_for_it_on_the_command_line_stays(word: str) -> None:
+def test_rescue_mode_requested_on_cmdline_blocks_rollback(word: str) -> None:
     now = replace(NOW, kernel=with_line(f"ro {word}"))
-    assert why_stay(now) == f"«{word}» on the command line asks for it"
+    assert why_not_reboot(now) == f"«{word}» on the command line asks for it"
 
 
-def test_a_candidate_whose_entry_has_inherited_our_words_is_left() -> None:
+def test_candidate_with_inherited_trialboot_argument_is_rolled_back() -> None:
     """kernel-install copies the running command line into the next kernel's entry."""
     words = f"ro trialboot.boot={GOOD.fingerprint}"
     menu = replace(MENU, entries=(OWN, replace(OTHER, arguments=words), OLD))
-    assert why_stay(replace(NOW, menu=menu, kernel=with_line(words))) == ""
+    assert why_not_reboot(replace(NOW, menu=menu, kernel=with_line(words))) == ""
     loader = replace(menu, loader=SYSTEMD_BOOT, default_spec=KNOWN_GOOD, booted="new")
     kernel = replace(KERNEL, command_line=f"initrd=\\initrd {words}")
-    assert why_stay(replace(NOW, menu=loader, kernel=kernel)) == ""
+    assert why_not_reboot(replace(NOW, menu=loader, kernel=kernel)) == ""
     own = replace(loader, booted=KNOWN_GOOD)
-    assert why_stay(replace(NOW, menu=own, kernel=kernel)) == "the known-good runs"
+    assert why_not_reboot(replace(NOW, menu=own, kernel=kernel)) == "the known-good runs"
 
 
 @pytest.mark.parametrize("phase", sorted(set(Phase) - {Phase.ARMED, Phase.TRIAL}))
-def test_no_other_phase_is_left(phase: Phase) -> None:
-    assert why_stay(replace(NOW, trial=replace(TRIAL, phase=phase))) == "no trial is on"
+def test_no_rollback_outside_armed_and_trial_phases(phase: Phase) -> None:
+    assert why_not_reboot(replace(NOW, trial=replace(TRIAL, phase=phase))) == "no trial is on"
 
 
-def test_what_kexec_started_for_us_has_a_word_more() -> None:
-    assert why_stay(replace(NOW, kernel=with_line("ro trialboot.kexec=0123"))) == ""
+def test_candidate_with_trialboot_kexec_argument_is_rolled_back() -> None:
+    assert why_not_reboot(replace(NOW, kernel=with_line("ro trialboot.kexec=0123"))) == ""
 
 
-def test_of_equal_entries_the_candidates_need_not_be_the_first() -> None:
+def test_candidate_is_recognized_after_identical_menu_entry() -> None:
     simple = replace(OTHER, id=EntryId("simple"), place=(3,))
-    assert why_stay(replace(NOW, menu=replace(MENU, entries=(OWN, simple, OTHER)))) == ""
+    assert why_not_reboot(replace(NOW, menu=replace(MENU, entries=(OWN, simple, OTHER)))) == ""
 
 
-def test_the_candidate_is_left_also_where_the_menu_has_its_entry_no_more() -> None:
+def test_candidate_is_rolled_back_even_if_its_menu_entry_changed() -> None:
     menu = replace(MENU, entries=(OWN, replace(OTHER, arguments="ro quiet"), OLD))
-    assert why_stay(replace(NOW, menu=menu)) == ""
+    assert why_not_reboot(replace(NOW, menu=menu)) == ""
     others = replace(KERNEL, release="6.1-other")
-    assert NOT_KNOWN in why_stay(replace(NOW, menu=menu, kernel=others))
+    assert NOT_KNOWN in why_not_reboot(replace(NOW, menu=menu, kernel=others))
 
 
-def test_what_the_candidate_has_replaced_was_armed_too() -> None:
+def test_stalled_boot_of_replaced_candidate_is_rolled_back() -> None:
     """The power went before the new one-shot was set, and the boot took the old one."""
     before = Choice(entry=EntryId("old"), boot_set=boot_set("before"))
     ran = replace(KERNEL, command_line="BOOT_IMAGE=/old ro")
-    assert why_stay(replace(NOW, trial=replace(TRIAL, replaced=before), kernel=ran)) == ""
+    assert why_not_reboot(replace(NOW, trial=replace(TRIAL, replaced=before), kernel=ran)) == ""
 
 
-def test_a_candidate_whose_entry_was_given_to_a_newer_kernel_is_left() -> None:
+def test_candidate_is_rolled_back_if_its_entry_now_boots_newer_kernel() -> None:
     """As «gnulinux-simple» is by a package run early in the candidate's own boot."""
     taken = replace(OTHER, kernel="/vmlinuz-newer")
     menu = replace(MENU, entries=(OWN, taken, replace(OTHER, id=EntryId("advanced>new"))))
-    assert why_stay(replace(NOW, menu=menu)) == ""
+    assert why_not_reboot(replace(NOW, menu=menu)) == ""
 
 
-def test_systemd_boot_says_which_of_equal_entries_it_took() -> None:
+def test_entry_reported_by_systemd_boot_decides_between_equal_cmdlines() -> None:
     """There all kernels have the same command line."""
     menu = replace(MENU, loader=SYSTEMD_BOOT, default_spec=KNOWN_GOOD)
     kernel = replace(KERNEL, command_line="initrd=\\initrd ro")
     taken = replace(NOW, kernel=kernel, menu=replace(menu, booted="new"))
-    assert why_stay(taken) == ""
+    assert why_not_reboot(taken) == ""
     other = replace(taken, menu=replace(menu, booted="old"))
-    assert why_stay(other) == "«old» runs, which is not on trial"
+    assert why_not_reboot(other) == "«old» runs, which is not on trial"
     untold = replace(taken, menu=menu)
-    assert why_stay(untold) == ""
+    assert why_not_reboot(untold) == ""
     old = replace(kernel, release="6.1-old")
-    assert "more than one entry" in why_stay(replace(untold, kernel=old))
+    assert "more than one entry" in why_not_reboot(replace(untold, kernel=old))

@@ -7,7 +7,7 @@ and their routes, and the settings of links that nobody has changed.
 import json
 from pathlib import Path
 
-from trialboot.core.record import parse
+from trialboot.core.record import parse_record
 from trialboot.core.verify.facts import Cni, Network
 
 FOLDER = Path(__file__).parent / "recordings"
@@ -16,4 +16,4 @@ FOLDER = Path(__file__).parent / "recordings"
 def recorded(name: str) -> tuple[Network, Cni]:
     """Return the network of a recorded sample, and the CNI that made it."""
     sample = json.loads((FOLDER / f"{name}.json").read_text(encoding="utf-8"))
-    return parse(Network, sample["network"]), parse(Cni, sample["cni"])
+    return parse_record(Network, sample["network"]), parse_record(Cni, sample["cni"])

@@ -5,7 +5,7 @@ from typing import Any
 
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.contract import Contract, learn
+from trialboot.core.verify.contract import Contract, learn_contract
 from trialboot.core.verify.facts import (
     Attachment,
     Cni,
@@ -118,7 +118,7 @@ def observation(network: Network = NETWORK, cni: Cni = QUIET) -> Observation:
 
 
 def contract(network: Network = NETWORK) -> Contract:
-    made = learn(network, at="2026-01-01T00:00:00Z", boot="boot-0", kernel="6.1-old")
+    made = learn_contract(network, at="2026-01-01T00:00:00Z", boot="boot-0", kernel="6.1-old")
     assert not isinstance(made, Unknown)
     return made
 

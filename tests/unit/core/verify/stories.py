@@ -9,31 +9,39 @@ from dataclasses import dataclass
 
 from tests.unit.core.verify.nodes import Node
 from trialboot.core.facts import ApiServer, Unknown
-from trialboot.core.verify.checks import compare, healthy_check, missing_modules
+from trialboot.core.verify.checks import (
+    check_basic_network_health,
+    compare_with_contract,
+    missing_modules,
+)
 from trialboot.core.verify.cni import SPLAT
 from trialboot.core.verify.contract import (
     NO_AMENDMENTS,
     Amendments,
     Contract,
-    cni_promise,
-    cni_seen,
-    learn,
-    renewed,
-    with_node,
+    current_cni_promise,
+    learn_contract,
+    renew_contract,
+    stable_cni_promise,
+    with_non_network_promises,
 )
 from trialboot.core.verify.facts import Observation
-from trialboot.core.verify.judging import Patience, Sample, judge_samples
-from trialboot.core.verify.reach import cluster_check, excuse_waiting, mark_elsewhere
+from trialboot.core.verify.judging import Sample, VerdictTimeLimits, judge_samples
+from trialboot.core.verify.reach import (
+    check_api_server,
+    excuse_control_plane_outage,
+    mark_if_cause_is_external,
+)
 from trialboot.core.verify.running import (
     agent_check,
     process_check,
-    refusals_of_missing,
+    refusals_of_missing_programs,
     unit_check,
 )
 from trialboot.core.verify.verdict import Check, Verdict
 from trialboot.core.words import Outcome
 
-PATIENCE = Patience(minimum_settle=60, settle=30, deadline=600)
+PATIENCE = VerdictTimeLimits(minimum_settle=60, settle=30, deadline=600)
 TIMES = (10, 40, 59, 60, 100, 130, 570, 590, 599, 600, 720, 750)
 """Seconds at which a sample is taken."""
 SOUND, WORSE, UNSURE = Outcome.SOUND, Outcome.WORSE, Outcome.UNSURE
@@ -108,9 +116,9 @@ def expected(story: Story) -> Told:
 
 def promise(node: Node) -> Contract:
     """Return the contract that is learned from a healthy node."""
-    cni = cni_promise(node.cni)
+    cni = stable_cni_promise(node.cni)
     assert not isinstance(cni, Unknown), cni
-    made = learn(
+    made = learn_contract(
         node.network,
         at="2026-01-01T00:00:00Z",
         boot="b0",
@@ -119,14 +127,18 @@ def promise(node: Node) -> Contract:
         modules=() if isinstance(node.modules, Unknown) else node.modules,
     )
     assert not isinstance(made, Unknown), made
-    return with_node(made, _observation(node), None)
+    return with_non_network_promises(made, _observation(node), None)
 
 
 def contract_of(story: Story) -> Contract | None:
     if story.learned is None:
         return None
     fresh = promise(story.learned)
-    return renewed(promise(story.earlier), fresh, story.amendments.pin) if story.earlier else fresh
+    return (
+        renew_contract(promise(story.earlier), fresh, story.amendments.pin)
+        if story.earlier
+        else fresh
+    )
 
 
 def checks_of(
@@ -134,16 +146,16 @@ def checks_of(
 ) -> tuple[Check, ...]:
     """Return all checks of one sample."""
     running = (
-        cluster_check(story.api, answered_before=story.answered_before),
+        check_api_server(story.api, answered_before=story.answered_before),
         unit_check(node.units, node.unit_refusals),
         process_check(node.processes),
         *node.proof,
     )
     if contract is None:
-        agents = agent_check(cni_seen(node.cni), node.cni)
-        return (healthy_check(node.network), agents, *running)
+        agents = agent_check(current_cni_promise(node.cni), node.cni)
+        return (check_basic_network_health(node.network), agents, *running)
     seen = _observation(node, young)
-    compared, _ = compare(contract, seen, story.amendments, on_trial=story.on_trial)
+    compared, _ = compare_with_contract(contract, seen, story.amendments, on_trial=story.on_trial)
     return (*compared, *running)
 
 
@@ -169,7 +181,7 @@ def _samples(story: Story, contract: Contract | None) -> Iterator[Sample]:
         if node is not shown or young != known:
             checks = checks_of(contract, node, story, young)
         shown, known = node, young
-        yield Sample(at=at, checks=checks, refusals=refusals_of_missing(checks, node.cni))
+        yield Sample(at=at, checks=checks, refusals=refusals_of_missing_programs(checks, node.cni))
 
 
 def told(story: Story) -> Told:
@@ -182,8 +194,8 @@ def told(story: Story) -> Told:
         if verdict is not None:
             if contract:
                 last = _observation(story.shows[-1])
-                verdict = excuse_waiting(verdict, story.api, contract, last)
-                verdict = mark_elsewhere(verdict, story.api, contract, last)
+                verdict = excuse_control_plane_outage(verdict, story.api, contract, last)
+                verdict = mark_if_cause_is_external(verdict, story.api, contract, last)
             return _told(story, contract, verdict, int(sample.at))
     return Told(outcome=None, at=0)
 

@@ -28,20 +28,20 @@ from trialboot.core.verify.contract import (
     Amendments,
     CniPromise,
     Contract,
-    amended,
-    cni_promise,
-    cni_seen,
-    is_line_named,
-    learn,
-    lines_of,
-    parse_line,
-    promises_of,
-    renewed,
+    apply_amendments,
+    current_cni_promise,
+    iter_promises,
+    learn_contract,
+    line_matches,
+    parse_promise_line,
+    promise_subjects_and_lines,
+    renew_contract,
+    stable_cni_promise,
 )
 from trialboot.core.verify.facts import Cni
-from trialboot.core.verify.network_summary import summary_of
+from trialboot.core.verify.network_summary import summarize_network
 from trialboot.core.verify.promises import NodeLink, NodeRoute, Promise, PromisedSysctl, Role
-from trialboot.core.verify.sysctls import promised_sysctls, renamed
+from trialboot.core.verify.sysctls import promised_sysctls, rename_sysctl_interface
 
 # --- what is learned --------------------------------------------------------------------------
 
@@ -133,53 +133,53 @@ LEARNED: dict[str, list[str]] = {
 
 
 @pytest.mark.parametrize("name", LEARNED)
-def test_a_healthy_node_promises_these_lines(name: str) -> None:
-    assert [line for _, line in lines_of(promise(ALL[name]))] == LEARNED[name]
+def test_contract_learned_from_healthy_node_has_expected_lines(name: str) -> None:
+    assert [line for _, line in promise_subjects_and_lines(promise(ALL[name]))] == LEARNED[name]
 
 
 @pytest.mark.parametrize("name", ALL)
-def test_the_order_in_which_things_are_read_does_not_matter(name: str) -> None:
+def test_learned_contract_is_independent_of_input_order(name: str) -> None:
     node = ALL[name].plus(links=pod_links(("azv0123456789a",)))
     turned: dict[str, Any] = {part: getattr(node, part)[::-1] for part in PARTS}
     assert promise(replace(node, **turned)) == promise(node)
 
 
-def test_a_program_twice_on_one_pod_is_carried_once() -> None:
+def test_program_attached_twice_to_one_pod_is_counted_once() -> None:
     doubled = CILIUM.plus(attachments=(on(LXC[0], "ingress", "cil_from_contai", via="tcx"),))
     assert promise(doubled).pod_roles == promise(CILIUM).pod_roles
 
 
-def test_each_class_of_pods_is_renewed_by_itself() -> None:
-    kept = renewed(promise(CILIUM), promise(CALICO_EBPF))
+def test_each_pod_interface_class_is_renewed_independently() -> None:
+    kept = renew_contract(promise(CILIUM), promise(CALICO_EBPF))
     assert kept.pods == (("cali*", 2), ("lxc*", 3))
     assert {role.pods for role in kept.pod_roles} == {"cali*", "lxc*"}
 
 
-def test_lines_are_named_without_their_amounts() -> None:
-    named = dict(lines_of(promise(CILIUM)))
+def test_contract_line_keys_omit_counts_and_values() -> None:
+    named = dict(promise_subjects_and_lines(promise(CILIUM)))
     assert named["pods: lxc*|skb|ingress|cil_from_container"].endswith(": on 3")
     assert named["sysctl: net.ipv4.ip_forward"].endswith(" = 1")
     assert named["agent: cilium-agent"] == "agent: cilium-agent"
 
 
-def test_several_values_and_origins_stand_in_one_line() -> None:
+def test_multiple_sysctl_values_and_mac_origins_share_one_line() -> None:
     mixed = promise(
         CALICO.with_sysctl("net.ipv4.conf.cali0a1b2c3d4e1.rp_filter", "0").mapped(
             "links", lambda x: replace(x, mac_origin="random") if x.name.endswith("e1") else x
         )
     )
-    lines = [item.line for item in promises_of(mixed)]
+    lines = [item.line for item in iter_promises(mixed)]
     assert "sysctl: net.ipv4.conf.cali*.rp_filter = 0 or 1" in lines
     assert "pod macs: cali*: random, set" in lines
 
 
-def test_a_gateway_answers_or_is_silent() -> None:
+def test_unresponsive_gateway_is_learned_as_silent() -> None:
     silent = CILIUM.changed("gateways", answers=False)
-    lines = [item.line for item in promises_of(promise(silent))]
+    lines = [item.line for item in iter_promises(promise(silent))]
     assert [line for line in lines if "gateway:" in line] == ["gateway: IPv4 on eth0: silent"]
 
 
-def test_how_roles_are_attached_is_kept_beside_them() -> None:
+def test_attach_mechanism_is_stored_separately_from_role() -> None:
     ways = dict(promise(CILIUM).ways)
     assert ways["dev:eth0|skb|ingress|cil_from_netdev"] == "tc"
     assert ways["pod:lxc*|skb|ingress|cil_from_container"] == "tc"
@@ -188,9 +188,11 @@ def test_how_roles_are_attached_is_kept_beside_them() -> None:
     ]
 
 
-def test_what_a_picture_could_not_show_has_no_line() -> None:
-    blind = summary_of(replace(CILIUM, rules=Unknown("EPERM"), links=Unknown("EPERM")).network)
-    kinds = {item.line.partition(":")[0] for item in promises_of(blind)}
+def test_unreadable_network_parts_yield_no_contract_lines() -> None:
+    blind = summarize_network(
+        replace(CILIUM, rules=Unknown("EPERM"), links=Unknown("EPERM")).network
+    )
+    kinds = {item.line.partition(":")[0] for item in iter_promises(blind)}
     assert kinds == {"role", "pods", "route", "remote routes", "sysctl", "gateway"}
 
 
@@ -206,15 +208,15 @@ UNLEARNED = {
 
 
 @pytest.mark.parametrize("part", UNLEARNED)
-def test_a_blind_spot_is_no_model(part: str) -> None:
+def test_no_contract_is_learned_if_any_network_part_is_unreadable(part: str) -> None:
     blind: Any = replace(CILIUM, **{part: Unknown("EPERM")})  # type: ignore[arg-type]
-    made = learn(blind.network, at="", boot="", kernel="")
+    made = learn_contract(blind.network, at="", boot="", kernel="")
     # Pods are told by the links: it is the first part that is missed.
     assert made == Unknown(UNLEARNED[part])
 
 
-def test_a_contract_without_a_cni_promises_no_agent() -> None:
-    made = learn(CILIUM.network, at="", boot="", kernel="")
+def test_contract_learned_without_cni_has_no_agents() -> None:
+    made = learn_contract(CILIUM.network, at="", boot="", kernel="")
     assert isinstance(made, Contract)
     assert (made.format, made.cni, made.modules) == (FORMAT, CniPromise(), ())
 
@@ -261,17 +263,19 @@ PROMISED: list[tuple[Cni, CniPromise | Unknown]] = [
 
 
 @pytest.mark.parametrize(("there", "promised"), PROMISED)
-def test_a_cni_is_a_model_once_it_has_run_for_a_while(
+def test_cni_is_learned_only_after_agents_ran_five_minutes(
     there: Cni, promised: CniPromise | Unknown
 ) -> None:
-    assert cni_promise(there) == promised
+    assert stable_cni_promise(there) == promised
 
 
-def test_which_cni_runs_shows_also_while_it_starts() -> None:
+def test_cni_is_identified_while_agent_is_still_starting() -> None:
     young = cni("calico", agent("calico-node", "c:1", age=1.0))
-    assert cni_seen(young).images == (("calico-node", "c:1"),)
+    assert current_cni_promise(young).images == (("calico-node", "c:1"),)
     blind = replace(young, agents=Unknown("EPERM"))
-    assert cni_seen(blind) == CniPromise(refusals=(), plugins=("calico", "portmap"), digest="d1")
+    assert current_cni_promise(blind) == CniPromise(
+        refusals=(), plugins=("calico", "portmap"), digest="d1"
+    )
 
 
 # --- what the operator may say ----------------------------------------------------------------
@@ -303,8 +307,8 @@ PARSED: list[tuple[str, Promise]] = [
 
 
 @pytest.mark.parametrize(("line", "item"), PARSED)
-def test_a_line_to_add_is_understood(line: str, item: Promise) -> None:
-    assert parse_line(line) == item
+def test_valid_line_to_add_is_parsed(line: str, item: Promise) -> None:
+    assert parse_promise_line(line) == item
 
 
 REFUSED = [
@@ -340,9 +344,9 @@ FORMS = (
 
 
 @pytest.mark.parametrize("line", REFUSED)
-def test_what_is_no_promise_is_refused_with_what_may_be(line: str) -> None:
+def test_invalid_line_is_rejected_with_list_of_valid_forms(line: str) -> None:
     with pytest.raises(ValueError, match=r".") as error:
-        parse_line(line)
+        parse_promise_line(line)
     assert str(error.value) == f"«{line}» is none of: {FORMS}"
 
 
@@ -365,14 +369,14 @@ ADDABLE = st.one_of(
 
 
 @given(ADDABLE)
-def test_a_line_that_is_printed_may_be_added(item: Promise) -> None:
-    assert parse_line(item.line) == item
+def test_printed_contract_line_parses_to_same_item(item: Promise) -> None:
+    assert parse_promise_line(item.line) == item
 
 
 @given(st.text())
-def test_no_line_does_worse_than_be_refused(line: str) -> None:
+def test_arbitrary_line_parses_or_raises_only_value_error(line: str) -> None:
     try:
-        item = parse_line(line)
+        item = parse_promise_line(line)
     except ValueError as error:
         assert line in str(error)  # noqa: PT017  either is right
     else:
@@ -380,13 +384,13 @@ def test_no_line_does_worse_than_be_refused(line: str) -> None:
 
 
 @given(WORD, st.lists(WORD).map(tuple))
-def test_no_pattern_ever_raises_and_a_line_names_itself(
+def test_arbitrary_pattern_never_raises_and_line_matches_itself(
     line: str, patterns: tuple[str, ...]
 ) -> None:
-    assert is_line_named(line, (*patterns, line))
-    assert is_line_named(line, ("*",))
-    assert not is_line_named(line, ())
-    assert is_line_named(line, patterns) in {True, False}
+    assert line_matches(line, (*patterns, line))
+    assert line_matches(line, ("*",))
+    assert not line_matches(line, ())
+    assert line_matches(line, patterns) in {True, False}
 
 
 AMENDED: list[tuple[Amendments, set[str], set[str]]] = [
@@ -419,17 +423,20 @@ AMENDED: list[tuple[Amendments, set[str], set[str]]] = [
 
 
 @pytest.mark.parametrize(("amendments", "gone", "new"), AMENDED)
-def test_the_operators_file_changes_these_lines(
+def test_amendments_add_and_remove_expected_contract_lines(
     amendments: Amendments, gone: set[str], new: set[str]
 ) -> None:
-    before = {line for _, line in lines_of(promise(FLANNEL))}
-    after = {line for _, line in lines_of(amended(promise(FLANNEL), amendments))}
+    before = {line for _, line in promise_subjects_and_lines(promise(FLANNEL))}
+    after = {
+        line
+        for _, line in promise_subjects_and_lines(apply_amendments(promise(FLANNEL), amendments))
+    }
     assert (before - after, after - before) == (gone, new)
 
 
-def test_an_added_line_that_nobody_understands_is_named() -> None:
+def test_invalid_added_line_is_quoted_in_error() -> None:
     with pytest.raises(ValueError, match=r"^«mtu: 9000» is none of: role: "):
-        amended(promise(FLANNEL), Amendments(add=("link: eth0", "mtu: 9000")))
+        apply_amendments(promise(FLANNEL), Amendments(add=("link: eth0", "mtu: 9000")))
 
 
 # --- sysctls by their interface ---------------------------------------------------------------
@@ -448,12 +455,12 @@ RENAMED = [
 
 
 @pytest.mark.parametrize(("name", "after"), RENAMED)
-def test_a_setting_follows_its_interface(name: str, after: str) -> None:
-    assert renamed(name, {"eth0": "ens3", "lan.0": "lan.1", "": "wrong"}) == after
+def test_sysctl_name_follows_interface_rename(name: str, after: str) -> None:
+    assert rename_sysctl_interface(name, {"eth0": "ens3", "lan.0": "lan.1", "": "wrong"}) == after
 
 
 @given(st.text(), st.text())
-def test_any_name_of_a_setting_is_a_name(name: str, other: str) -> None:
-    assert renamed(renamed(name, {}), {}) == name
-    assert isinstance(renamed(name, {name: other}), str)
+def test_renaming_accepts_arbitrary_sysctl_names(name: str, other: str) -> None:
+    assert rename_sysctl_interface(rename_sysctl_interface(name, {}), {}) == name
+    assert isinstance(rename_sysctl_interface(name, {name: other}), str)
     assert promised_sysctls((), lambda _: None, frozenset()) == ()

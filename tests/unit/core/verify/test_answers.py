@@ -4,11 +4,16 @@ from dataclasses import replace
 
 from tests.unit.core.verify.samples import ETH0, NETWORK, contract
 from trialboot.core.facts import BootId
-from trialboot.core.verify.check_name import CheckName, about
+from trialboot.core.verify.check_name import CheckName, describe_check
 from trialboot.core.verify.checks import network_checks
-from trialboot.core.verify.comparison import case_of
+from trialboot.core.verify.comparison import build_comparison_context
 from trialboot.core.verify.facts import Gateway, Network, Sysctl, or_empty
-from trialboot.core.verify.judging import Patience, Sample, judge_samples, with_true_answers
+from trialboot.core.verify.judging import (
+    Sample,
+    VerdictTimeLimits,
+    judge_samples,
+    mark_untested_checks,
+)
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, is_idle
 from trialboot.core.words import Outcome
 from trialboot.features.load_test.rules.result import Accepted, RefusedProgram
@@ -19,11 +24,13 @@ TAKEN, NO = Accepted(), RefusedProgram(program="p", error="E2BIG", log=("too lar
 
 def judged(network: Network, learned: Network = NETWORK, *, may_get_pods: bool = True) -> Verdict:
     """Judge a network that does not change from the first minute to the deadline."""
-    checks = network_checks(case_of(contract(learned), network, may_get_pods=may_get_pods))
+    checks = network_checks(
+        build_comparison_context(contract(learned), network, may_get_pods=may_get_pods)
+    )
     samples = [Sample(at=at, checks=checks) for at in (570.0, 600.0)]
-    verdict = judge_samples(samples, Patience())
+    verdict = judge_samples(samples, VerdictTimeLimits())
     assert verdict
-    return with_true_answers(verdict)
+    return mark_untested_checks(verdict)
 
 
 def answers(verdict: Verdict) -> dict[str, CheckAnswer]:
@@ -34,7 +41,7 @@ def answers(verdict: Verdict) -> dict[str, CheckAnswer]:
     }
 
 
-def test_what_a_network_never_had_is_not_called_passed() -> None:
+def test_check_with_nothing_in_contract_is_idle_not_passed() -> None:
     verdict = judged(NETWORK)
     passed, idle = verdict.reasons
     assert passed == f"{len(verdict.checks) - len(answers(verdict))} checks passed, none failed"
@@ -43,7 +50,7 @@ def test_what_a_network_never_had_is_not_called_passed() -> None:
     assert {*verdict.notes} == {"the contract promises nothing of the kind"}
 
 
-def test_pods_that_did_not_come_are_told_and_do_not_pass() -> None:
+def test_absent_pods_are_reported_as_not_tried_instead_of_passed() -> None:
     verdict = judged(replace(NETWORK, links=(ETH0,)))
     assert verdict.outcome is Outcome.SOUND
     assert verdict.reasons[1] == "not tried: no pod interface lxc* now, 5 before"
@@ -52,14 +59,14 @@ def test_pods_that_did_not_come_are_told_and_do_not_pass() -> None:
     assert "no pod interface lxc* now, 5 before" not in verdict.notes
 
 
-def test_a_drained_node_says_that_it_saw_no_pod() -> None:
+def test_drained_node_reports_pod_check_as_not_tried() -> None:
     verdict = judged(replace(NETWORK, links=(ETH0,)), may_get_pods=False)
     assert verdict.outcome is Outcome.SOUND
     assert answers(verdict)["pods"] is CheckAnswer.NO_VERDICT
     assert verdict.reasons[1] == ("not tried: pods: none of the pod network is bound to this node")
 
 
-def test_a_gateway_that_nobody_has_asked_is_told() -> None:
+def test_unprobed_gateway_is_reported_as_not_tried() -> None:
     asked = replace(NETWORK, gateways=(Gateway(link="eth0", address="10.0.0.1", answers=True),))
     assert "gateway" not in answers(judged(asked, asked))
     found = judged(NETWORK, asked)
@@ -70,27 +77,27 @@ def test_a_gateway_that_nobody_has_asked_is_told() -> None:
     assert answers(judged(silent, silent))["gateway"] is CheckAnswer.NO_VERDICT
 
 
-def test_what_has_gone_with_its_link_leaves_the_rest_to_look_at() -> None:
+def test_sysctl_check_passes_when_only_sysctls_of_removed_link_are_gone() -> None:
     more = (*or_empty(NETWORK.sysctls), Sysctl(name="net.ipv4.conf.x.forwarding", value="1"))
     assert "sysctls" not in answers(judged(NETWORK, replace(NETWORK, sysctls=more)))
 
 
-def test_each_check_has_words_and_one_of_another_release_its_name() -> None:
-    assert all(about(check) != check for check in CheckName)
-    assert about("tomorrow") == "tomorrow"
+def test_every_check_has_description_and_unknown_check_uses_its_name() -> None:
+    assert all(describe_check(check) != check for check in CheckName)
+    assert describe_check("tomorrow") == "tomorrow"
 
 
-def test_all_checks_pass_where_each_has_looked_at_something() -> None:
+def test_verdict_without_idle_checks_keeps_all_passed_reason() -> None:
     checks = tuple(Check(name=name, answer=CheckAnswer.PASS, notes=("n",)) for name in "ab")
     sound = Verdict(outcome=Outcome.SOUND, reasons=("all 2 checks passed",), checks=checks)
-    assert with_true_answers(sound) == replace(sound, notes=("n", "n"))
+    assert mark_untested_checks(sound) == replace(sound, notes=("n", "n"))
 
 
 def test_a_verdict_that_is_not_sound_keeps_its_reasons() -> None:
     off = Check(name="proof", answer=CheckAnswer.PASS, idle="it is off")
     fails = Check(name="load", answer=CheckAnswer.FAIL, reasons=("r",), untried=("x",))
     worse = Verdict(outcome=Outcome.WORSE, reasons=("refused",), checks=(off, fails))
-    found = with_true_answers(worse)
+    found = mark_untested_checks(worse)
     assert (found.outcome, found.reasons) == (Outcome.WORSE, ("refused",))
     assert found.checks == (
         Check(name="proof", answer=CheckAnswer.NO_VERDICT, notes=("it is off",)),

@@ -15,7 +15,7 @@ import pytest
 from tests.unit.core.verify.nodes import ALL, Node
 from tests.unit.core.verify.stories import SOUND, same, told
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.cni import pod_class
+from trialboot.core.verify.cni import classify_pod_link
 from trialboot.core.verify.facts import Link
 
 BOOTS = 300
@@ -72,7 +72,7 @@ def without(node: Node, *texts: str) -> Node:
 def pods_of(node: Node) -> list[str]:
     assert not isinstance(node.links, Unknown)
     names = (x.name for x in node.links if isinstance(x, Link))
-    return [name for name in names if pod_class(name) or OF_ODD_CNI.fullmatch(name)]
+    return [name for name in names if classify_pod_link(name) or OF_ODD_CNI.fullmatch(name)]
 
 
 def address_of(node: Node, pod: str) -> str:
@@ -166,7 +166,7 @@ def rebooted(node: Node, chance: Random) -> Node:
 
 @pytest.mark.deep
 @pytest.mark.parametrize("name", ALL)
-def test_a_healthy_reboot_is_sound_whatever_comes_and_goes(name: str) -> None:
+def test_healthy_reboot_is_sound_despite_pod_and_node_churn(name: str) -> None:
     for seed in range(BOOTS):
         shown = rebooted(ALL[name], Random(seed))  # noqa: S311  no secret
         found = told(same(ALL[name], shown))

@@ -10,14 +10,14 @@ from trialboot.core.verify.cni import (
     PROFILES,
     PROGRAMS,
     SPLAT,
-    Profile,
-    is_for_a_peer,
-    is_temporary,
-    judged_owners,
-    owner_of,
-    pod_class,
-    profiles_of,
-    role_name,
+    CniProfile,
+    canonical_program_name,
+    classify_pod_link,
+    detect_cni_profiles,
+    is_per_peer_link,
+    is_temporary_link,
+    pod_network_program_owners,
+    program_owner,
 )
 
 SAME_IF_CUT = {"calico_connect_", "calico_sendmsg_", "calico_recvmsg_"}
@@ -25,12 +25,12 @@ SAME_IF_CUT = {"calico_connect_", "calico_sendmsg_", "calico_recvmsg_"}
 
 
 @pytest.mark.parametrize("name", PROGRAMS)
-def test_a_program_is_known_by_its_whole_name_and_by_what_the_kernel_keeps(name: str) -> None:
+def test_program_is_recognized_by_full_and_kernel_truncated_name(name: str) -> None:
     cut = name[:KERNEL_KEEPS]
-    assert role_name(cut) == (cut if cut in SAME_IF_CUT else name)
-    assert role_name(name) == name
-    assert role_name(f"{name}-eth0") == name
-    assert role_name(f"{name}-lxc0a1b") == name
+    assert canonical_program_name(cut) == (cut if cut in SAME_IF_CUT else name)
+    assert canonical_program_name(name) == name
+    assert canonical_program_name(f"{name}-eth0") == name
+    assert canonical_program_name(f"{name}-lxc0a1b") == name
 
 
 @pytest.mark.parametrize(
@@ -57,15 +57,15 @@ def test_a_program_is_known_by_its_whole_name_and_by_what_the_kernel_keeps(name:
         ("[from-]", "[from-]"),
     ],
 )
-def test_other_names_of_programs(shown: str, name: str) -> None:
-    assert role_name(shown) == name
+def test_legacy_program_names_are_normalized_and_others_kept(shown: str, name: str) -> None:
+    assert canonical_program_name(shown) == name
 
 
 @given(st.text())
-def test_any_bytes_have_a_name_that_is_stable(program: str) -> None:
-    name = role_name(program)
-    assert role_name(name) == name
-    assert owner_of(name) in {*(p.name for p in PROFILES), "systemd", "tools", "other"}
+def test_program_name_normalization_is_idempotent(program: str) -> None:
+    name = canonical_program_name(program)
+    assert canonical_program_name(name) == name
+    assert program_owner(name) in {*(p.name for p in PROFILES), "systemd", "tools", "other"}
 
 
 OWNERS = {
@@ -83,8 +83,8 @@ OWNERS = {
 
 
 @pytest.mark.parametrize(("program", "owner"), OWNERS.items())
-def test_a_program_has_an_owner(program: str, owner: str) -> None:
-    assert owner_of(program) == owner
+def test_program_owner_is_derived_from_name(program: str, owner: str) -> None:
+    assert program_owner(program) == owner
 
 
 @pytest.mark.parametrize(
@@ -97,22 +97,22 @@ def test_a_program_has_an_owner(program: str, owner: str) -> None:
         (("handle_ingress", "cil_x", "odd"), {"cilium", "aws"}),
     ],
 )
-def test_what_others_attach_counts_only_where_no_cni_is_known(
+def test_unrecognized_programs_are_judged_only_without_known_cni(
     programs: tuple[str, ...], owners: set[str]
 ) -> None:
-    assert judged_owners(programs) == owners
+    assert pod_network_program_owners(programs) == owners
 
 
 @pytest.mark.parametrize("profile", PROFILES, ids=lambda p: p.name)
-def test_a_profile_is_found_by_its_plugin(profile: Profile) -> None:
-    assert profiles_of(("portmap", *profile.plugins), profile.agents[:1]) == (profile,)
+def test_a_profile_is_found_by_its_plugin(profile: CniProfile) -> None:
+    assert detect_cni_profiles(("portmap", *profile.plugins), profile.agents[:1]) == (profile,)
     assert set(profile.agents) <= set(AGENTS)
     assert all(len(name) <= KERNEL_KEEPS for name in profile.agents)
 
 
 def test_an_unknown_cni_has_no_profile() -> None:
-    assert profiles_of(("odd", "portmap"), ("kubelet", "kube-proxy")) == ()
-    assert profiles_of(()) == ()
+    assert detect_cni_profiles(("odd", "portmap"), ("kubelet", "kube-proxy")) == ()
+    assert detect_cni_profiles(()) == ()
 
 
 @pytest.mark.parametrize(
@@ -128,7 +128,7 @@ def test_an_unknown_cni_has_no_profile() -> None:
 def test_chained_cnis_have_a_profile_each(
     plugins: tuple[str, ...], agents: tuple[str, ...], names: list[str]
 ) -> None:
-    assert [profile.name for profile in profiles_of(plugins, agents)] == names
+    assert [profile.name for profile in detect_cni_profiles(plugins, agents)] == names
 
 
 @pytest.mark.parametrize(
@@ -160,10 +160,14 @@ def test_chained_cnis_have_a_profile_each(
         ("", None, False, False),
     ],
 )
-def test_what_a_name_of_a_device_tells(
+def test_interface_is_classified_by_name_as_pod_temporary_or_peer(
     name: str, pods: str | None, *, temporary: bool, peer: bool
 ) -> None:
-    assert (pod_class(name), is_temporary(name), is_for_a_peer(name)) == (pods, temporary, peer)
+    assert (classify_pod_link(name), is_temporary_link(name), is_per_peer_link(name)) == (
+        pods,
+        temporary,
+        peer,
+    )
 
 
 @pytest.mark.parametrize(
@@ -177,5 +181,5 @@ def test_what_a_name_of_a_device_tells(
         ("bpfilter: Loaded", False),
     ],
 )
-def test_a_broken_verifier_is_told_by_the_kernels_log(line: str, *, found: bool) -> None:
+def test_bpf_verifier_bugs_are_detected_in_kernel_log(line: str, *, found: bool) -> None:
     assert bool(SPLAT.search(line)) is found

@@ -23,11 +23,15 @@ from tests.unit.core.verify.samples import (
     without,
 )
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.checks import compare
+from trialboot.core.verify.checks import compare_with_contract
 from trialboot.core.verify.contract import NO_AMENDMENTS, Amendments
-from trialboot.core.verify.earlier_failures import BrokenPromise, failures_of, keep_undecided
+from trialboot.core.verify.earlier_failures import (
+    BrokenPromise,
+    apply_earlier_failures,
+    broken_promises_in,
+)
 from trialboot.core.verify.facts import Agent, Cni, Gateway, Network, Sysctl
-from trialboot.core.verify.judging import Patience, Sample, judge_samples
+from trialboot.core.verify.judging import Sample, VerdictTimeLimits, judge_samples
 from trialboot.core.verify.verdict import MAX_REASONS, Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome
 
@@ -44,56 +48,56 @@ def watch(
     """Watch a boot that shows each network for one sample, and the last until the deadline."""
     failures, samples = tuple(known), []
     for number, network in enumerate((*shows, *(shows[-1],) * 4)):
-        checks, failures = compare(
+        checks, failures = compare_with_contract(
             contract(learned), observation(network), amendments, failures, on_trial=True
         )
         at = 600.0 + 10 * (number - len(shows) - 3)
         samples.append(Sample(at=at, checks=checks))
-    verdict = judge_samples(samples, Patience())
+    verdict = judge_samples(samples, VerdictTimeLimits())
     assert verdict
     return verdict, failures
 
 
-def test_a_pod_that_is_deleted_with_its_fault_does_not_make_the_boot_sound() -> None:
+def test_deleting_faulty_pod_gives_unsure_not_sound() -> None:
     verdict, failures = watch(BARE, BARE, NO_PODS)
     assert verdict.outcome is Outcome.UNSURE
     assert verdict.reasons == (OPEN, "no pod interface lxc* now, 5 before")
     assert failures == (BrokenPromise("pods", ROLE),)
 
 
-def test_a_pod_that_is_whole_shows_that_the_fault_was_repaired() -> None:
+def test_healthy_pod_clears_earlier_pod_failure() -> None:
     verdict, failures = watch(BARE, BARE, NO_PODS, NETWORK)
     assert (verdict.outcome, failures) == (Outcome.SOUND, ())
 
 
-def test_a_single_sample_may_show_a_pod_that_is_just_being_deleted() -> None:
+def test_pod_fault_in_single_sample_is_not_remembered() -> None:
     assert watch(BARE, NO_PODS)[0].outcome is Outcome.SOUND
 
 
-def test_a_later_fault_is_remembered_beside_one_that_nothing_shows_any_more() -> None:
+def test_new_failure_is_recorded_alongside_unresolved_earlier_failure() -> None:
     _, failures = watch(BARE, BARE, replace(NO_PODS, links=()))
     assert [one for one in failures if one.check in {"links", "pods"}] == [
         BrokenPromise("links", "link: eth0"), BrokenPromise("pods", ROLE)
     ]  # fmt: skip
 
 
-def test_a_fault_that_stays_is_worse_and_is_remembered_by_its_verdict() -> None:
+def test_persistent_fault_is_worse_and_recorded_in_verdict() -> None:
     verdict, failures = watch(BARE)
     assert verdict.outcome is Outcome.WORSE
-    assert failures_of(verdict) == failures == (BrokenPromise("pods", ROLE),)
-    assert failures_of(None) == ()
+    assert broken_promises_in(verdict) == failures == (BrokenPromise("pods", ROLE),)
+    assert broken_promises_in(None) == ()
 
 
-def test_a_later_verification_of_the_same_boot_remembers_it_too() -> None:
+def test_earlier_failure_carries_over_to_later_verification_of_same_boot() -> None:
     worse, _ = watch(BARE)
-    unsure, _ = watch(NO_PODS, known=failures_of(worse))
+    unsure, _ = watch(NO_PODS, known=broken_promises_in(worse))
     assert (unsure.outcome, unsure.reasons[0]) == (Outcome.UNSURE, OPEN)
-    again, _ = watch(NO_PODS, known=failures_of(unsure))
+    again, _ = watch(NO_PODS, known=broken_promises_in(unsure))
     assert again.reasons == unsure.reasons
-    assert watch(NETWORK, known=failures_of(again))[0].outcome is Outcome.SOUND
+    assert watch(NETWORK, known=broken_promises_in(again))[0].outcome is Outcome.SOUND
 
 
-def test_what_the_operator_ignores_is_remembered_no_more() -> None:
+def test_ignored_contract_line_clears_earlier_failure() -> None:
     ignored = Amendments(ignore=("pods: *",))
     verdict, failures = watch(NO_PODS, known=(BrokenPromise("pods", ROLE),), amendments=ignored)
     assert (verdict.outcome, failures) == (Outcome.SOUND, ())
@@ -128,7 +132,7 @@ WHOLE = replace(
         ("rules", {"rules": (RULE, BY_TABLE, TO_NOWHERE)}, {}),
     ],
 )
-def test_a_device_that_goes_takes_no_fault_with_it(
+def test_removing_device_does_not_clear_its_earlier_failure(
     check: str, broken: dict[str, object], gone: dict[str, object]
 ) -> None:
     ill = replace(WHOLE, **broken)  # type: ignore[arg-type]
@@ -148,20 +152,20 @@ def test_a_device_that_goes_takes_no_fault_with_it(
         {"attachments": without(WHOLE, CONNECT).attachments},
     ],
 )
-def test_what_needs_no_device_was_repaired_once_it_is_back(lost: dict[str, object]) -> None:
+def test_device_independent_failure_clears_when_item_returns(lost: dict[str, object]) -> None:
     ill = replace(WHOLE, **lost)  # type: ignore[arg-type]
     assert watch(ill, learned=WHOLE)[0].outcome is Outcome.WORSE
     assert watch(ill, ill, WHOLE, learned=WHOLE)[0].outcome is Outcome.SOUND
 
 
-def test_a_gateway_that_was_silent_has_to_answer() -> None:
+def test_gateway_failure_clears_only_when_gateway_answers() -> None:
     silent = replace(WHOLE, gateways=(replace(SHOWN, answers=False),))
     forgotten = replace(WHOLE, gateways=())
     assert watch(silent, silent, forgotten, learned=WHOLE)[0].outcome is Outcome.UNSURE
     assert watch(silent, silent, forgotten, WHOLE, learned=WHOLE)[0].outcome is Outcome.SOUND
 
 
-def test_a_setting_that_goes_with_its_device_was_not_put_right() -> None:
+def test_wrong_sysctl_is_not_cleared_by_disappearing() -> None:
     right = replace(NETWORK, sysctls=(LASTING,))
     wrong = replace(NETWORK, sysctls=(replace(LASTING, value="0"),))
     gone = replace(NETWORK, sysctls=())
@@ -169,7 +173,7 @@ def test_a_setting_that_goes_with_its_device_was_not_put_right() -> None:
     assert watch(wrong, wrong, right, learned=right)[0].outcome is Outcome.SOUND
 
 
-def test_routes_to_other_nodes_do_not_go_with_anything() -> None:
+def test_failure_of_routes_to_other_nodes_clears_when_they_return() -> None:
     many = tuple(route(f"10.{n}.0.0/24", protocol=BIRD) for n in range(3))
     learned = replace(NETWORK, routes=(DEFAULT, *many))
     lost = replace(NETWORK, routes=(DEFAULT,))
@@ -190,11 +194,13 @@ def follow_agent(
     learned = contract()
     learned = replace(learned, cni=replace(learned.cni, agents=("cilium-agent",)))
     seen = observation(cni=cni)
-    checks, failures = compare(learned, seen, NO_AMENDMENTS, tuple(known), on_trial=True)
+    checks, failures = compare_with_contract(
+        learned, seen, NO_AMENDMENTS, tuple(known), on_trial=True
+    )
     return next(check for check in checks if check.name == "agents"), failures
 
 
-def test_a_crash_loop_is_not_over_because_its_logs_or_its_pod_are_gone() -> None:
+def test_crash_loop_clears_only_after_agent_stays_up() -> None:
     known: tuple[BrokenPromise, ...] = ()
     for age in (5, 10):
         check, known = follow_agent(known, agent(age, restarts=4))
@@ -205,7 +211,7 @@ def test_a_crash_loop_is_not_over_because_its_logs_or_its_pod_are_gone() -> None
     assert follow_agent(known, agent(120)) == (Check(name="agents", answer=CheckAnswer.PASS), ())
 
 
-def test_an_agent_that_had_not_started_yet_has_not_failed() -> None:
+def test_agent_not_yet_started_is_not_remembered_as_failure() -> None:
     known: tuple[BrokenPromise, ...] = ()
     for _ in range(3):
         check, known = follow_agent(known, QUIET)
@@ -216,14 +222,14 @@ def test_an_agent_that_had_not_started_yet_has_not_failed() -> None:
 # --- many ---------------------------------------------------------------------------------------
 
 
-def test_of_many_only_the_first_are_told() -> None:
+def test_reasons_for_many_earlier_failures_are_truncated() -> None:
     many = [BrokenPromise("pods", f"{number}") for number in range(MAX_REASONS + 1)]
-    (found,) = keep_undecided((Check(name="pods", answer=CheckAnswer.PASS),), many)
+    (found,) = apply_earlier_failures((Check(name="pods", answer=CheckAnswer.PASS),), many)
     assert len(found.reasons) == MAX_REASONS + 1
     assert found.reasons[-1] == "... and 1 more of the check «pods»"
     assert len(found.broken) == MAX_REASONS + 1
 
 
-def test_what_could_not_be_read_forgets_nothing() -> None:
+def test_unreadable_links_do_not_clear_earlier_failure() -> None:
     blind = replace(NETWORK, links=Unknown("EPERM"))
     assert watch(blind, known=(BrokenPromise("pods", ROLE),))[1] == (BrokenPromise("pods", ROLE),)

@@ -1471,5 +1471,5 @@ STORIES = {**HARMLESS, **OPEN, **WORSE_STILL}
 
 
 @pytest.mark.parametrize("story", STORIES.values(), ids=STORIES)
-def test_a_healthy_reboot_is_no_alarm_and_its_neighbour_is_one(story: Story) -> None:
+def test_harmless_changes_pass_and_similar_real_faults_do_not(story: Story) -> None:
     assert told(story) == expected(story)

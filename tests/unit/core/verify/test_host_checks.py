@@ -21,10 +21,15 @@ from tests.unit.core.verify.host_states import (
 )
 from tests.unit.core.verify.samples import contract
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.contract import Amendments, Contract, amended
+from trialboot.core.verify.contract import Amendments, Contract, apply_amendments
 from trialboot.core.verify.host_checks import host_checks
 from trialboot.core.verify.host_facts import HostState
-from trialboot.core.verify.host_promises import devices_of, kernel_health_of, mounts_of, raids_of
+from trialboot.core.verify.host_promises import (
+    device_promises,
+    kernel_health_promises,
+    mount_promises,
+    raid_promises,
+)
 from trialboot.core.verify.verdict import Check, CheckAnswer
 
 EMPTY = contract()
@@ -43,10 +48,10 @@ class Change(NamedTuple):
 
 def learned(state: HostState) -> Contract:
     parts: Parts = {
-        "devices": devices_of(state),
-        "mounts": mounts_of(state),
-        "raids": raids_of(state),
-        "kernel_health": kernel_health_of(state),
+        "devices": device_promises(state),
+        "mounts": mount_promises(state),
+        "raids": raid_promises(state),
+        "kernel_health": kernel_health_promises(state),
     }
     return replace(EMPTY, **parts)
 
@@ -158,7 +163,7 @@ LOSSES = [
 
 
 @pytest.mark.parametrize("change", LOSSES)
-def test_loss_fails_a_trial_and_is_a_note_at_rest_unless_pinned(change: Change) -> None:
+def test_lost_driver_mount_or_raid_fails_only_on_trial_or_if_pinned(change: Change) -> None:
     assert_fails(remarkable(change), change.words)
     assert remarkable(change)[0].clear == change.clear
     assert_note(remarkable(change, on_trial=False), change.words)
@@ -188,7 +193,7 @@ def test_loss_fails_a_trial_and_is_a_note_at_rest_unless_pinned(change: Change) 
         ),
     ],
 )
-def test_what_depends_on_a_pod_or_a_server_is_awaited(change: Change) -> None:
+def test_missing_pod_loaded_driver_or_network_mount_is_awaited(change: Change) -> None:
     (check,) = remarkable(change)
     assert (check.answer, check.reasons) == (CheckAnswer.NO_VERDICT, (change.words,))
     assert check.waits
@@ -225,7 +230,7 @@ def test_what_depends_on_a_pod_or_a_server_is_awaited(change: Change) -> None:
         Change({"boot_raids": ()}, {"raids": ()}, f"{STOPPED}, and mdadm.conf does not list it"),
     ],
 )
-def test_what_was_removed_is_a_note_unless_pinned(change: Change) -> None:
+def test_deliberate_removal_is_only_noted_unless_pinned(change: Change) -> None:
     assert_note(remarkable(change), change.words)
     assert_fails(remarkable(change, pin=True), change.words)
 
@@ -245,7 +250,7 @@ def test_what_was_removed_is_a_note_unless_pinned(change: Change) -> None:
         ),
     ],
 )
-def test_other_driver_or_rebuild_is_a_note_even_if_pinned(change: Change) -> None:
+def test_changed_driver_or_raid_rebuild_is_only_noted_even_if_pinned(change: Change) -> None:
     assert_note(remarkable(change, pin=True), change.words)
 
 
@@ -270,7 +275,7 @@ UNCHANGED = {
 
 
 @pytest.mark.parametrize("name", UNCHANGED)
-def test_healthy_difference_is_not_mentioned(name: str) -> None:
+def test_harmless_difference_is_not_reported(name: str) -> None:
     assert remarkable(UNCHANGED[name], pin=True) == []
 
 
@@ -289,7 +294,7 @@ def in_this_boot(event: str, evidence: str) -> str:
         (kernel(5), "bad page", "taint bit 5 is set"),
     ],
 )
-def test_new_kernel_fault_is_conclusive_also_at_rest(
+def test_new_kernel_fault_fails_conclusively_even_outside_trial(
     values: object, fault: str, evidence: str
 ) -> None:
     words = in_this_boot(fault, evidence)
@@ -308,7 +313,9 @@ def test_new_kernel_fault_is_conclusive_also_at_rest(
         (kernel(rcu_stall_count=1), "RCU stall", "rcu_stall_count is 1"),
     ],
 )
-def test_kernel_warning_is_a_note(values: object, event: str, evidence: str) -> None:
+def test_kernel_warning_is_noted_without_failing(
+    values: object, event: str, evidence: str
+) -> None:
     assert_note(remarkable(Change({}, {"kernel": values})), in_this_boot(event, evidence))
 
 
@@ -342,8 +349,8 @@ def test_contract_of_an_earlier_release_leaves_the_checks_idle() -> None:
 
 
 @pytest.mark.parametrize("ignored", SUBJECTS)
-def test_each_line_can_be_ignored(ignored: str) -> None:
-    promised = amended(learned(SERVER), Amendments(ignore=(ignored,)))
+def test_each_host_contract_line_can_be_ignored(ignored: str) -> None:
+    promised = apply_amendments(learned(SERVER), Amendments(ignore=(ignored,)))
     checks = host_checks(promised, BROKEN, on_trial=True, pinned=())
     broken = [subject for check in checks for subject in check.broken]
     assert broken == [subject for subject in SUBJECTS if subject != ignored]

@@ -21,19 +21,24 @@ from tests.unit.core.verify.host_states import (
     pci,
 )
 from trialboot.core.facts import Unknown
-from trialboot.core.record import parse, plain
+from trialboot.core.record import parse_record, plain
 from trialboot.core.verify.host_facts import BusDevice, HostState, MountedFileSystem
-from trialboot.core.verify.host_promises import devices_of, kernel_health_of, mounts_of, raids_of
+from trialboot.core.verify.host_promises import (
+    device_promises,
+    kernel_health_promises,
+    mount_promises,
+    raid_promises,
+)
 
 Derive = Callable[[HostState], Any]
-ALL: tuple[Derive, ...] = (devices_of, mounts_of, raids_of, kernel_health_of)
+ALL: tuple[Derive, ...] = (device_promises, mount_promises, raid_promises, kernel_health_promises)
 
 
 def lines(derive: Derive, state: HostState) -> list[str]:
     return [promise.line for promise in derive(state)]
 
 
-def test_healthy_server_promises_each_kind() -> None:
+def test_contract_of_healthy_server_lists_devices_mounts_raids_and_kernel() -> None:
     assert [line for derive in ALL for line in lines(derive, SERVER)] == [
         "device: gpu 10de:20b5: 1 with nvidia",
         "device: network 8086:1572: 2 with i40e",
@@ -46,24 +51,24 @@ def test_healthy_server_promises_each_kind() -> None:
     ]
 
 
-def test_empty_state_promises_nothing() -> None:
+def test_empty_host_state_yields_no_contract_lines() -> None:
     assert [derive(HostState()) for derive in ALL] == [(), (), (), ()]
 
 
-def test_promises_open_with_keys_of_a_later_release() -> None:
+def test_contract_items_ignore_unknown_keys_from_later_release() -> None:
     for promise in (one for derive in ALL for one in derive(SERVER)):
-        assert parse(type(promise), {**plain(promise), "later": 1}) == promise
+        assert parse_record(type(promise), {**plain(promise), "later": 1}) == promise
 
 
 @pytest.mark.parametrize(
     ("derive", "part"),
     [
-        (devices_of, "devices"),
-        (mounts_of, "mounts"),
-        (mounts_of, "boot_mounts"),
-        (raids_of, "raids"),
-        (raids_of, "boot_raids"),
-        (kernel_health_of, "kernel"),
+        (device_promises, "devices"),
+        (mount_promises, "mounts"),
+        (mount_promises, "boot_mounts"),
+        (raid_promises, "raids"),
+        (raid_promises, "boot_raids"),
+        (kernel_health_promises, "kernel"),
     ],
 )
 def test_unreadable_part_gives_unknown(derive: Derive, part: str) -> None:
@@ -100,9 +105,9 @@ def virtual(alias: str) -> BusDevice:
         (virtual("xen:vbd"), "storage xen-vbd"),
     ],
 )
-def test_device_that_carries_work_is_promised(device: BusDevice, model: str) -> None:
+def test_workload_relevant_device_is_added_to_contract(device: BusDevice, model: str) -> None:
     expected = f"device: {model}: 1 with {device.driver}"
-    assert lines(devices_of, HostState(devices=(device,))) == [expected]
+    assert lines(device_promises, HostState(devices=(device,))) == [expected]
 
 
 @pytest.mark.parametrize(
@@ -119,13 +124,13 @@ def test_device_that_carries_work_is_promised(device: BusDevice, model: str) -> 
         *(card(name) for name in ("vfio-pci", "uio_pci_generic", "pci-stub", "pciback")),
     ],
 )
-def test_device_that_may_lose_its_driver_is_not_promised(device: BusDevice) -> None:
-    assert devices_of(HostState(devices=(device,))) == ()
+def test_irrelevant_driverless_or_passthrough_device_is_not_in_contract(device: BusDevice) -> None:
+    assert device_promises(HostState(devices=(device,))) == ()
 
 
 def test_devices_of_one_model_share_a_line() -> None:
     state = HostState(devices=(gpu(), gpu("nouveau"), gpu("vfio-pci")))
-    assert lines(devices_of, state) == ["device: gpu 10de:20b5: 2 with nouveau or nvidia"]
+    assert lines(device_promises, state) == ["device: gpu 10de:20b5: 2 with nouveau or nvidia"]
 
 
 @pytest.mark.parametrize(
@@ -143,19 +148,19 @@ def test_devices_of_one_model_share_a_line() -> None:
         mounted("/tank/.zfs/snapshot/monday", "zfs", "tank@monday"),
     ],
 )
-def test_mount_of_a_pod_a_person_or_a_snap_is_not_promised(mount: MountedFileSystem) -> None:
+def test_pod_manual_and_snap_mounts_are_not_in_contract(mount: MountedFileSystem) -> None:
     state = HostState(mounts=(ROOT, mount), boot_mounts=fstab("/snap/core/17"))
-    assert lines(mounts_of, state) == ["mount: /: ext4"]
+    assert lines(mount_promises, state) == ["mount: /: ext4"]
 
 
-def test_dataset_that_holds_the_kubelets_folder_is_promised() -> None:
+def test_zfs_dataset_for_kubelet_directory_is_in_contract() -> None:
     state = HostState(mounts=(mounted("/var/lib/kubelet", "zfs", "tank/kubelet"),))
-    assert lines(mounts_of, state) == ["mount: /var/lib/kubelet: zfs"]
+    assert lines(mount_promises, state) == ["mount: /var/lib/kubelet: zfs"]
 
 
-def test_read_only_mount_is_promised_as_such() -> None:
+def test_read_only_mount_is_recorded_as_read_only() -> None:
     state = HostState(mounts=(mounted("/", "erofs", is_read_only=True),))
-    assert lines(mounts_of, state) == ["mount: /: erofs, read-only"]
+    assert lines(mount_promises, state) == ["mount: /: erofs, read-only"]
 
 
 @pytest.mark.parametrize(
@@ -167,10 +172,12 @@ def test_read_only_mount_is_promised_as_such() -> None:
         (HostState(raids=(mirror("sdx", is_on_local_disks=False),), boot_raids=(UUID,)), True),
     ],
 )
-def test_only_arrays_of_the_host_are_promised(state: HostState, is_promised: bool) -> None:
-    assert bool(raids_of(state)) is is_promised
+def test_only_active_local_or_configured_raid_arrays_are_in_contract(
+    state: HostState, is_promised: bool
+) -> None:
+    assert bool(raid_promises(state)) is is_promised
 
 
-def test_fault_that_this_boot_had_is_not_promised_absent() -> None:
+def test_kernel_fault_seen_while_learning_is_left_out_of_contract() -> None:
     state = HostState(kernel=kernel(14, 9, 12))
-    assert lines(kernel_health_of, state) == ["kernel: no bad page", "kernel: no oops"]
+    assert lines(kernel_health_promises, state) == ["kernel: no bad page", "kernel: no oops"]

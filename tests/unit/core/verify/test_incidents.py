@@ -277,11 +277,11 @@ SEEN_BY_THE_MACHINE = {15}
 
 
 @pytest.mark.parametrize("story", STORIES.values(), ids=STORIES)
-def test_each_incident_is_told_with_its_reasons(story: Story) -> None:
+def test_each_documented_incident_gets_expected_verdict_and_reasons(story: Story) -> None:
     assert told(story) == expected(story)
 
 
-def test_no_incident_is_left_out() -> None:
+def test_every_documented_incident_has_test_case() -> None:
     numbers = {int(name.split()[0]) for name in STORIES}
     assert numbers | SEEN_BY_THE_MACHINE == set(range(1, 20))
 
@@ -309,7 +309,7 @@ def back_after_a_panic() -> Decision:
     return step(waiting, event, Policy(armed=True))
 
 
-def test_a_kernel_that_panics_is_condemned_when_the_loader_comes_back_from_it() -> None:
+def test_panicking_kernel_is_marked_failed_when_known_good_boots() -> None:
     # The panic itself, with a real loader and kernel, is a story of tests/vm.
     decision = back_after_a_panic()
     assert decision.trial.phase is Phase.CONDEMNED

@@ -11,10 +11,10 @@ from trialboot.core.facts import Unknown
 from trialboot.core.verify.contract import Contract
 from trialboot.core.verify.facts import Cni, CniConfiguration
 from trialboot.core.verify.learning import (
+    explain_unlearned_contract,
     has_pod_network,
-    is_replaced,
-    unlearned_of,
-    why_no_trial,
+    is_cni_replaced,
+    why_trial_awaits_contract,
 )
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.words import WAITS_FOR_CONTRACT
@@ -42,7 +42,9 @@ LOST = (
         (cni("bridge"), True),
     ],
 )
-def test_a_host_has_a_pod_network_or_is_about_to_get_one(here: Cni, *, promises: bool) -> None:
+def test_pod_network_is_expected_if_cni_config_or_kubelet_exists(
+    here: Cni, *, promises: bool
+) -> None:
     assert has_pod_network(here) is promises
 
 
@@ -66,10 +68,10 @@ def test_a_host_has_a_pod_network_or_is_about_to_get_one(here: Cni, *, promises:
         ),
     ],
 )
-def test_it_is_told_when_the_agents_are_old_enough(
+def test_time_until_agents_are_old_enough_to_learn_is_reported(
     agents: tuple[object, ...], expected: Unlearned
 ) -> None:
-    assert unlearned_of("w", Cni(configuration=None, agents=agents), NOW) == expected  # type: ignore[arg-type]
+    assert explain_unlearned_contract("w", Cni(configuration=None, agents=agents), NOW) == expected  # type: ignore[arg-type]
 
 
 def of(node: object) -> tuple[Contract, ...]:
@@ -87,11 +89,11 @@ def of(node: object) -> tuple[Contract, ...]:
         (replace(CALICO.cni, configuration=BROKEN), False),
     ],
 )
-def test_a_cni_is_replaced_once_its_agents_are_gone(now: Cni, *, replaced: bool) -> None:
+def test_cni_counts_as_replaced_only_once_its_agents_are_gone(now: Cni, *, replaced: bool) -> None:
     both = replace(
         CILIUM.cni, agents=(agent("kubelet"), agent("kube-proxy"), agent("cilium-agent"))
     )
-    assert is_replaced(promise(replace(CILIUM, cni=both)), now) is replaced
+    assert is_cni_replaced(promise(replace(CILIUM, cni=both)), now) is replaced
 
 
 STATES: dict[
@@ -129,6 +131,6 @@ STATES: dict[
 
 
 @pytest.mark.parametrize("name", STATES)
-def test_a_change_waits_for_the_contract_of_a_pod_network(name: str) -> None:
+def test_trial_waits_until_pod_network_has_current_contract(name: str) -> None:
     contracts, configuration, unlearned, why = STATES[name]
-    assert why_no_trial(contracts, configuration, unlearned) == why
+    assert why_trial_awaits_contract(contracts, configuration, unlearned) == why

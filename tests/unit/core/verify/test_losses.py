@@ -119,12 +119,12 @@ def unseen(name: str) -> Iterator[str]:
 
 
 @pytest.mark.parametrize("name", ALL)
-def test_a_loss_is_seen_or_harmless(name: str) -> None:
+def test_each_single_network_loss_is_detected_or_listed_as_harmless(name: str) -> None:
     missed = [loss for loss in unseen(name) if not any(fnmatchcase(loss, h) for h in HARMLESS)]
     assert missed == []
 
 
-def test_what_is_called_harmless_is_lost_and_not_seen() -> None:
+def test_list_of_harmless_losses_has_no_stale_patterns() -> None:
     found = [loss for name in ALL for loss in unseen(name)]
     stale = [h for h in HARMLESS if not any(fnmatchcase(loss, h) for loss in found)]
     assert stale == []

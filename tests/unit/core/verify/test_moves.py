@@ -41,7 +41,7 @@ from tests.unit.core.verify.nodes import (
 from tests.unit.core.verify.samples import KERNEL
 from tests.unit.core.verify.stories import Story, expected, promise, same, told, unsure, worse
 from trialboot.core.verify.checks import network_checks
-from trialboot.core.verify.comparison import case_of
+from trialboot.core.verify.comparison import build_comparison_context
 from trialboot.core.verify.facts import Address, Link
 from trialboot.core.verify.promises import NodeLink
 from trialboot.core.verify.verdict import CheckAnswer
@@ -542,18 +542,21 @@ STORIES = {**HARMLESS, **OPEN, **WORSE}
 
 
 @pytest.mark.parametrize("story", STORIES.values(), ids=STORIES)
-def test_what_moves_is_judged(story: Story) -> None:
+def test_link_address_and_subnet_changes_get_expected_verdict(story: Story) -> None:
     assert told(story) == expected(story)
 
 
-def test_pods_with_a_bridge_have_it_in_their_sample() -> None:
+def test_flannel_fixture_attaches_pods_to_cni0() -> None:
     assert {x.master for x in FLANNEL.links if x.name in VETH} == {"cni0"}  # type: ignore[union-attr]
 
 
-def test_a_device_of_one_pod_is_excused_in_older_contracts() -> None:
+def test_missing_per_pod_device_in_older_contract_is_only_noted() -> None:
     limit = NodeLink(name="bwp0a1b2c3d4e5f", kind="ifb")
     older = replace(promise(FLANNEL), links=(limit, *promise(FLANNEL).links))
-    found = {check.name: check for check in network_checks(case_of(older, FLANNEL.network))}
+    found = {
+        check.name: check
+        for check in network_checks(build_comparison_context(older, FLANNEL.network))
+    }
     assert found["links"].answer is CheckAnswer.PASS
     assert found["links"].notes == (
         f"link bwp0a1b2c3d4e5f (ifb) is gone or has no carrier {PASSING}",

@@ -68,11 +68,11 @@ def test_node_that_held_a_virtual_address_is_sound_without_it(name: str) -> None
 
 
 @pytest.mark.parametrize("name", list(LOSSES))
-def test_loss_of_what_does_not_move_is_worse(name: str) -> None:
+def test_loss_of_fixed_address_link_or_route_is_worse(name: str) -> None:
     assert verdict(*LOSSES[name]) is WORSE
 
 
-def test_route_that_an_older_contract_promises_is_not_lost_while_it_is_there() -> None:
+def test_virtual_ip_route_in_older_contract_is_matched_while_present() -> None:
     holder = with_address(NODE, VIP, VIP)
     learned = replace(holder, addresses=NODE.addresses)  # so that the route is promised
     assert verdict(learned, holder) is SOUND

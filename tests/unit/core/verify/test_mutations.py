@@ -51,7 +51,7 @@ from trialboot.core.verify import (
     verdict,
 )
 from trialboot.core.verify import contract as contracts
-from trialboot.core.verify.comparison import case_of
+from trialboot.core.verify.comparison import build_comparison_context
 from trialboot.core.verify.verdict import CheckAnswer
 
 pytestmark = pytest.mark.deep
@@ -68,21 +68,29 @@ LEAST = 1300
 Row = Callable[[], None]
 
 EQUIVALENT: dict[str, str] = {
-    "route_summary.moving_prefixes: one.link in links and one not in virtual -> one not in "
-    "virtual": "the same, only slower",
+    (
+        "route_summary.virtual_ip_prefixes: one.link in links and one not in virtual -> one"
+        " not in virtual"
+    ): "the same, only slower",
     "cluster_promises.cluster_promises: 'the API server has no report of this boot' -> ''": "the "
     "reason is not shown: the old lines are kept",
-    "cluster_promises.is_looping: one.restarts >= _LOOP_RESTARTS and one.age is not None and "
-    "(one.age < _LOOP_SECONDS) -> one.restarts >= _LOOP_RESTARTS and one.age < _LOOP_SECONDS": (
-        "it is only called for pods that are up, whose lasting containers all have an age"
+    (
+        "cluster_promises.is_crash_looping: one.restarts >= _LOOP_RESTARTS and one.age is "
+        "not None and (one.age < _LOOP_SECONDS) -> one.restarts >= _LOOP_RESTARTS and "
+        "one.age < _LOOP_SECONDS"
+    ): ("it is only called for pods that are up, whose lasting containers all have an age"),
+    "datapath.check_node_programs: ', ' -> ''": "the state is compared with itself and not shown",
+    "datapath._pod_coverage_losses: 0 -> -1 (the 2th)": (
+        "a class without pods is bare with neither"
     ),
-    "datapath.roles: ', ' -> ''": "the state is compared with itself and not shown",
-    "datapath._uncovered: 0 -> -1 (the 2th)": "a class without pods is bare with neither",
-    "routing._bare: replace(one, more=()) if one.more else one -> replace(one, more=())": "the "
-    "same, only slower",
-    "contract.cni_promise: 60 -> 61": "seconds are told in whole minutes",
-    "contract.cni_promise: 60 -> 59": "as above",
-    "route_summary.links_of: words.startswith(OUTPUT) -> True": "the other words of a rule are "
+    (
+        "routing._without_attributes: replace(one, more=()) if one.more else one -> "
+        "replace(one, more=())"
+    ): "the same, only slower",
+    "contract.stable_cni_promise: 60 -> 61": "seconds are told in whole minutes",
+    "contract.stable_cni_promise: 60 -> 59": "as above",
+    "route_summary.links_in_rule: words.startswith(OUTPUT) -> True": "the other words of a "
+    "rule are "
     "names of no link",
     "route_summary.pod_rules: return network.rules -> return ()": "where rules cannot be "
     "read, their check ends before it asks which pods they name",
@@ -92,7 +100,7 @@ EQUIVALENT: dict[str, str] = {
 def _unknown_cni() -> None:
     """Compare as if the CNI were unknown: nothing is excused then."""
     for on_trial in (True, False):
-        case = case_of(contract(), without(NETWORK, NETDEV), on_trial=on_trial)
+        case = build_comparison_context(contract(), without(NETWORK, NETDEV), on_trial=on_trial)
         found = checks.network_checks(case)
         assert [c.name for c in found if c.answer is CheckAnswer.FAIL] == ["roles"]
 
@@ -155,7 +163,7 @@ def _all_mutants(law: tuple[ModuleType, ...] = LAW) -> list[Mutant]:
     return [mutant for module in law for mutant in mutants_of(module)]
 
 
-def test_every_mutant_of_the_law_is_noticed() -> None:
+def test_every_sampled_mutant_of_verdict_code_is_killed() -> None:
     runner, mutants = RowRunner(), _all_mutants()
     assert len(mutants) >= LEAST
     assert all(map(_holds, runner.rows.values())), "a row that always fails notices nothing"
@@ -166,7 +174,7 @@ def test_every_mutant_of_the_law_is_noticed() -> None:
     assert all(map(_holds, runner.rows.values())), "a mutant has stayed"
 
 
-def test_what_is_called_equivalent_is_a_mutant_and_lives() -> None:
+def test_mutants_listed_as_equivalent_exist_and_survive() -> None:
     runner, named = RowRunner(), {mutant.name: mutant for mutant in _all_mutants()}
     assert named.keys() >= EQUIVALENT.keys()
     noticed = [name for name in EQUIVALENT if runner.failing_row(named[name]) is not None]

@@ -8,10 +8,10 @@ from trialboot.core.facts import Unknown
 from trialboot.core.verify.operator_checks import (
     CheckLevel,
     OperatorCheck,
+    combine_operator_checks,
     judge_result,
-    not_run,
-    operator_check,
-    shown,
+    not_run_result,
+    sanitize_output,
 )
 from trialboot.core.verify.verdict import Check, CheckAnswer
 
@@ -44,7 +44,7 @@ def ended(
         (2, b"y" * 999, CheckAnswer.FAIL, f"said «{'y' * 200}...» (exit 2)"),
     ],
 )
-def test_only_two_fails_and_only_zero_passes(
+def test_exit_0_passes_exit_2_fails_and_others_give_no_verdict(
     code: int | None, output: bytes, answer: CheckAnswer, why: str
 ) -> None:
     check = ended(code, output)
@@ -54,7 +54,7 @@ def test_only_two_fails_and_only_zero_passes(
 def said(
     results: tuple[OperatorCheck, ...],
 ) -> tuple[CheckAnswer, tuple[str, ...], tuple[str, ...]]:
-    check = operator_check(results)
+    check = combine_operator_checks(results)
     assert (check.name, check.conclusive) == ("operator", False)
     return check.answer, check.reasons, check.notes
 
@@ -62,7 +62,7 @@ def said(
 PASSES = ended(0, b"ok")
 FAILS = ended(2, b"away", "required.d/20-b")
 UNCLEAR = ended(1, b"slow", "required.d/30-c")
-REFUSED = not_run("required.d/40-d", REQUIRED, "it is not executable")
+REFUSED = not_run_result("required.d/40-d", REQUIRED, "it is not executable")
 WANTED_FAILS = ended(2, b"poor", "wanted.d/10-e", WANTED)
 WANTED_UNCLEAR = ended(None, b"", "wanted.d/20-f", WANTED)
 
@@ -104,7 +104,7 @@ WANTED_UNCLEAR = ended(None, b"", "wanted.d/20-f", WANTED)
         ),
     ],
 )
-def test_required_checks_judge_and_wanted_ones_are_noted(
+def test_required_checks_decide_and_wanted_checks_only_add_notes(
     results: tuple[OperatorCheck, ...],
     answer: CheckAnswer,
     reasons: tuple[str, ...],
@@ -113,26 +113,28 @@ def test_required_checks_judge_and_wanted_ones_are_noted(
     assert said(results) == (answer, reasons, notes)
 
 
-def test_a_host_without_checks_of_its_own_passes() -> None:
+def test_host_without_operator_checks_passes() -> None:
     idle = "there is no check of your own"
-    assert operator_check(None) == Check(name="operator", answer=CheckAnswer.PASS, idle=idle)
+    assert combine_operator_checks(None) == Check(
+        name="operator", answer=CheckAnswer.PASS, idle=idle
+    )
 
 
-def test_checks_that_have_no_result_are_no_verdict() -> None:
-    check = operator_check(Unknown("the unit was killed"))
+def test_missing_results_give_no_verdict() -> None:
+    check = combine_operator_checks(Unknown("the unit was killed"))
     assert check.answer is CheckAnswer.NO_VERDICT
     assert check.reasons == ("the checks of your own have no result: the unit was killed",)
 
 
-def test_reasons_do_not_grow_without_end() -> None:
+def test_list_of_reasons_is_truncated() -> None:
     results = tuple(ended(2, b"", f"required.d/{number}") for number in range(64))
-    reasons = operator_check(results).reasons
+    reasons = combine_operator_checks(results).reasons
     assert len(reasons) == 13
     assert reasons[-1] == "... and 52 more of the checks of your own"
 
 
 @given(st.binary(), st.one_of(st.none(), st.integers(-64, 255)))
-def test_whatever_a_check_writes_makes_one_line_that_can_be_printed(
+def test_arbitrary_check_output_yields_printable_one_line_reason(
     output: bytes, code: int | None
 ) -> None:
     check = ended(code, output)
@@ -143,5 +145,5 @@ def test_whatever_a_check_writes_makes_one_line_that_can_be_printed(
 
 
 @given(st.text(st.characters(categories=("L", "N", "P"))))
-def test_what_can_be_printed_is_shown_as_it_is(text: str) -> None:
-    assert shown(text.encode()) == text
+def test_printable_output_is_shown_unchanged(text: str) -> None:
+    assert sanitize_output(text.encode()) == text

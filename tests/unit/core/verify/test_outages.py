@@ -55,5 +55,5 @@ OUTAGES: dict[str, Story] = {
 
 
 @pytest.mark.parametrize("story", OUTAGES.values(), ids=OUTAGES)
-def test_the_outage_is_not_blessed(story: Story) -> None:
+def test_known_public_outage_gets_worse_verdict(story: Story) -> None:
     assert told(story) == expected(story)

@@ -9,12 +9,12 @@ from tests.unit.core.verify.samples import link, route
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.facts import Address, Network, Route, or_empty
 from trialboot.core.verify.peers import (
-    bridge_ends,
     default_gateways,
-    is_usable,
+    is_pingable_address,
     mtu_towards,
     pod_network_addresses,
-    tunnel_ends,
+    remote_bridge_addresses,
+    remote_tunnel_addresses,
 )
 
 FLANNEL = Network(
@@ -45,13 +45,13 @@ def with_routes(network: Network, *routes: Route) -> Network:
     return replace(network, routes=(*or_empty(network.routes), *routes))
 
 
-def test_the_ends_of_tunnels_are_gateways_that_only_the_tunnel_reaches() -> None:
-    assert tunnel_ends(FLANNEL) == ("10.244.1.0", "10.244.2.0")
+def test_tunnel_endpoints_are_gateways_reachable_only_through_tunnel() -> None:
+    assert remote_tunnel_addresses(FLANNEL) == ("10.244.1.0", "10.244.2.0")
 
 
 @pytest.mark.parametrize("part", ["links", "routes", "addresses"])
-def test_what_cannot_be_read_has_no_tunnels(part: str) -> None:
-    assert tunnel_ends(replace(FLANNEL, **{part: Unknown("netlink")})) == ()
+def test_unreadable_network_yields_no_tunnel_endpoints(part: str) -> None:
+    assert remote_tunnel_addresses(replace(FLANNEL, **{part: Unknown("netlink")})) == ()
 
 
 @pytest.mark.parametrize(
@@ -65,11 +65,11 @@ def test_what_cannot_be_read_has_no_tunnels(part: str) -> None:
         ("aws", (), []),
     ],
 )
-def test_recorded_nodes_show_the_other_bridges_and_their_own_pod_addresses(
+def test_peer_bridge_and_own_pod_addresses_are_found_on_recorded_nodes(
     name: str, bridges: tuple[str, ...], sources: list[str]
 ) -> None:
     network, _ = recorded(name)
-    assert bridge_ends(network, ()) == bridges
+    assert remote_bridge_addresses(network, ()) == bridges
     assert [one.address for one in pod_network_addresses(network)] == sources
 
 
@@ -84,16 +84,18 @@ def test_recorded_nodes_show_the_other_bridges_and_their_own_pod_addresses(
         pytest.param("fd00::/24", "fd01::1", id="of another family"),
     ],
 )
-def test_other_routes_lead_to_no_further_node(destination: str, gateway: str) -> None:
+def test_unrelated_routes_add_no_peer_node(destination: str, gateway: str) -> None:
     more = with_routes(HOST_GW, route(destination, gateway=gateway, device="eth0"))
-    assert bridge_ends(more, ()) == BRIDGES
+    assert remote_bridge_addresses(more, ()) == BRIDGES
 
 
-def test_without_a_bridge_the_known_addresses_count_while_a_route_leads_to_them() -> None:
+def test_node_without_bridge_keeps_known_peers_that_still_have_route() -> None:
     own = tuple(one for one in or_empty(HOST_GW.addresses) if one.link != "cni0")
     drained = replace(HOST_GW, addresses=own)
-    assert bridge_ends(drained, ()) == ()
-    assert bridge_ends(drained, ("n2", "10.244.27.1", "10.244.9.1")) == ("10.244.27.1",)
+    assert remote_bridge_addresses(drained, ()) == ()
+    assert remote_bridge_addresses(drained, ("n2", "10.244.27.1", "10.244.9.1")) == (
+        "10.244.27.1",
+    )
 
 
 def test_a_bridge_that_is_the_uplink_is_not_the_pod_network() -> None:
@@ -101,7 +103,7 @@ def test_a_bridge_that_is_the_uplink_is_not_the_pod_network() -> None:
     assert pod_network_addresses(bridged) == ()
 
 
-def test_a_link_local_gateway_is_no_target() -> None:
+def test_link_local_gateway_is_not_pinged() -> None:
     both = with_routes(HOST_GW, route("default", gateway="fe80::1", device="eth0"))
     assert default_gateways(both) == ("10.0.0.1",)
 
@@ -109,11 +111,11 @@ def test_a_link_local_gateway_is_no_target() -> None:
 @pytest.mark.parametrize(
     "address", ["", "n2", "127.0.0.1", "169.254.1.1", "224.0.0.1", "::", "fe80::1"]
 )
-def test_only_unicast_addresses_of_other_hosts_are_usable(address: str) -> None:
-    assert not is_usable(address)
+def test_loopback_link_local_multicast_and_invalid_addresses_are_unusable(address: str) -> None:
+    assert not is_pingable_address(address)
 
 
-def test_the_mtu_is_that_of_the_longest_route_or_of_its_link() -> None:
+def test_mtu_comes_from_longest_prefix_route_or_its_link() -> None:
     tunnel = replace(
         route("10.244.7.0/24", gateway="", device="eth0"), more=("onlink", "mtu 1450")
     )
@@ -124,7 +126,7 @@ def test_the_mtu_is_that_of_the_longest_route_or_of_its_link() -> None:
     assert mtus == [1450, 1500, 1500, 0]
 
 
-def test_a_tunnel_of_any_name_is_in_the_pod_network_if_it_leads_to_other_nodes() -> None:
+def test_tunnel_with_routes_to_other_nodes_counts_as_pod_network() -> None:
     address = Address(link="overlay", address="10.244.0.0/32", scope=0)
     idle = replace(FLANNEL, links=(link("overlay", "vxlan"),), addresses=(address,), routes=())
     used = with_routes(idle, route("10.244.1.0/24", gateway="10.244.1.0", device="overlay"))
@@ -132,7 +134,7 @@ def test_a_tunnel_of_any_name_is_in_the_pod_network_if_it_leads_to_other_nodes()
     assert pod_network_addresses(used) == (replace(address, address="10.244.0.0"),)
 
 
-def test_only_the_link_of_the_main_tables_unicast_route_gives_the_mtu() -> None:
+def test_mtu_lookup_uses_only_unicast_routes_of_main_table() -> None:
     network, _ = recorded("flannel-vxlan")
     detour = route("10.0.0.2/32", gateway="", device="flannel.1")
     network = with_routes(network, replace(detour, table=7), replace(detour, kind="local"))
@@ -161,7 +163,10 @@ def test_a_link_is_in_the_pod_network_by_its_name_or_by_its_pods(
     assert bool(pod_network_addresses(network)) is counts
 
 
-def test_only_the_256_blocks_around_the_own_one_count() -> None:
+def test_peers_are_limited_to_256_subnets_around_own_pod_subnet() -> None:
     last = route("10.244.255.0/24", gateway="10.0.0.98", device="eth0")
     beyond = route("10.245.0.0/24", gateway="10.0.0.99", device="eth0")
-    assert bridge_ends(with_routes(HOST_GW, last, beyond), ()) == ("10.244.255.1", *BRIDGES)
+    assert remote_bridge_addresses(with_routes(HOST_GW, last, beyond), ()) == (
+        "10.244.255.1",
+        *BRIDGES,
+    )

@@ -14,16 +14,16 @@ from trialboot.core.verify.peers import Peer
 from trialboot.core.verify.ping_plan import (
     MAX_MEMBERS,
     LocalPod,
+    LocalTopology,
     PingOrder,
-    Surroundings,
     awaits_dns_pods,
-    order_of,
+    build_ping_request,
+    collect_ping_results,
+    describe_untried_groups,
     plan_pings,
-    results_of,
-    untried_groups,
-    ways_by_sender,
+    probes_by_sender,
 )
-from trialboot.core.verify.pings import Group, Ping, judge_pings, remembered_pings
+from trialboot.core.verify.pings import Group, Ping, judge_pings, update_ping_baseline
 from trialboot.core.verify.proof import Means, Way
 
 HERE, THERE = Backend(address="10.244.8.5", node="n1"), Backend(address="10.244.50.5", node="n2")
@@ -31,11 +31,11 @@ API = Service(address="10.96.0.1", port=443, backends=(Backend(address="10.0.0.2
 DNS = Service(address="10.96.0.10", port=53, backends=(THERE,))
 CLUSTER = ClusterView(is_of_this_boot=True, api_service=API, dns_service=DNS)
 ORDER = PingOrder(api=API, dns=DNS)
-FLANNEL = Surroundings(
+FLANNEL = LocalTopology(
     network=recorded("flannel-vxlan")[0],
     pods=(LocalPod(addresses=(HERE.address,), programs=("coredns",)),),
 )
-CILIUM = Surroundings(
+CILIUM = LocalTopology(
     network=recorded("cilium-vxlan")[0],
     pods=(LocalPod(addresses=("10.77.1.9",), programs=("responder",), endpoint="lxc_health"),),
     nodes=(
@@ -47,15 +47,15 @@ CILIUM = Surroundings(
 
 
 def send(
-    order: PingOrder, around: Surroundings, is_lost: Callable[[Way], object] = lambda _: False
+    order: PingOrder, around: LocalTopology, is_lost: Callable[[Way], object] = lambda _: False
 ) -> tuple[Ping, ...]:
     plan = plan_pings(order, around)
     errors = {
         (sender, way): "no answer" if is_lost(way) else ""
-        for sender, ways in ways_by_sender(plan).items()
+        for sender, ways in probes_by_sender(plan).items()
         for way in ways
     }
-    return results_of(plan, errors)
+    return collect_ping_results(plan, errors)
 
 
 def names(pings: tuple[Ping, ...], group: Group) -> list[str]:
@@ -63,32 +63,35 @@ def names(pings: tuple[Ping, ...], group: Group) -> list[str]:
 
 
 def failures(before: tuple[Ping, ...], now: tuple[Ping, ...]) -> list[str]:
-    failed, _, _ = judge_pings(now, remembered_pings(before, ()))
+    failed, _, _ = judge_pings(now, update_ping_baseline(before, ()))
     return [reason.partition(";")[0] for reason in failed]
 
 
 # --- the order ----------------------------------------------------------------------------------
 
 
-def test_only_services_that_can_answer_are_ordered() -> None:
-    assert order_of(CLUSTER, ("x",)) == replace(ORDER, ignore=("x",))
-    assert order_of(Unknown("away"), ()) == order_of(None, ()) == PingOrder()
+def test_only_services_with_cluster_ip_and_backends_are_pinged() -> None:
+    assert build_ping_request(CLUSTER, ("x",)) == replace(ORDER, ignore=("x",))
+    assert build_ping_request(Unknown("away"), ()) == build_ping_request(None, ()) == PingOrder()
     headless, moving = replace(API, address="None"), replace(DNS, backends=())
-    assert order_of(replace(CLUSTER, api_service=headless, dns_service=moving), ()) == PingOrder()
+    assert (
+        build_ping_request(replace(CLUSTER, api_service=headless, dns_service=moving), ())
+        == PingOrder()
+    )
 
 
 def test_a_known_service_that_cannot_be_tried_is_reported() -> None:
-    before, now = remembered_pings(send(ORDER, FLANNEL), ()), send(PingOrder(), FLANNEL)
+    before, now = update_ping_baseline(send(ORDER, FLANNEL), ()), send(PingOrder(), FLANNEL)
     moving = replace(CLUSTER, dns_service=replace(DNS, backends=()))
-    assert list(untried_groups(now, moving, before, ())) == [
+    assert list(describe_untried_groups(now, moving, before, ())) == [
         "not tried: reach: cluster DNS over IPv4, because it has no ready backend"
     ]
-    assert list(untried_groups(now, Unknown("away"), before, ("*DNS*",))) == [
+    assert list(describe_untried_groups(now, Unknown("away"), before, ("*DNS*",))) == [
         "not tried: reach: API Service over IPv4, because the API server does not answer"
     ]
-    assert list(untried_groups(now, moving, (), ())) == []
+    assert list(describe_untried_groups(now, moving, (), ())) == []
     for cluster in (CLUSTER, None, replace(CLUSTER, dns_service=None)):
-        assert list(untried_groups(now, cluster, before, ())) == []
+        assert list(describe_untried_groups(now, cluster, before, ())) == []
 
 
 def test_dns_is_awaited_only_while_its_pods_may_be_starting_here() -> None:
@@ -107,9 +110,9 @@ def test_dns_is_awaited_only_while_its_pods_may_be_starting_here() -> None:
         assert not awaits_dns_pods(cluster, before, ())
 
 
-def test_a_known_group_without_a_result_is_reported() -> None:
-    before = remembered_pings(send(PingOrder(), FLANNEL), ())
-    assert [line.partition(",")[0] for line in untried_groups((), None, before, ())] == [
+def test_previously_answering_group_without_result_is_reported_as_untried() -> None:
+    before = update_ping_baseline(send(PingOrder(), FLANNEL), ())
+    assert [line.partition(",")[0] for line in describe_untried_groups((), None, before, ())] == [
         "not tried: reach: other nodes over IPv4",
         "not tried: reach: full MTU over IPv4",
         "not tried: reach: pod egress over IPv4",
@@ -132,24 +135,24 @@ def test_an_ignored_group_is_not_pinged(pattern: str, group: Group) -> None:
     assert {ping.group for ping in pings} == set(Group) - {group}
 
 
-def test_the_record_of_an_earlier_release_fails_no_new_line_and_gains_them() -> None:
+def test_ping_groups_missing_from_older_record_cannot_fail_and_are_learned() -> None:
     released = ("ping nodes IPv4 10.244.50.0", "ping pods IPv4 coredns")
     lost = send(ORDER, FLANNEL, lambda way: way.port or way.size or way.source)
     assert judge_pings(lost, released)[0] == []
     assert {*released, "ping api IPv4 connects"} < {
-        *remembered_pings(send(ORDER, FLANNEL), released)
+        *update_ping_baseline(send(ORDER, FLANNEL), released)
     }
 
 
 # --- other nodes --------------------------------------------------------------------------------
 
 
-def test_cilium_names_the_other_nodes_and_one_address_of_each_is_enough() -> None:
+def test_cilium_peer_is_reachable_if_any_of_its_addresses_answers() -> None:
     pings = send(PingOrder(), CILIUM, lambda way: way.address == "10.77.2.9")
     assert [(p.names, p.answered) for p in pings if p.group is Group.NODES] == [(("n2",), True)]
 
 
-def test_without_its_own_addresses_a_node_does_not_take_itself_for_another() -> None:
+def test_no_peers_are_pinged_if_own_addresses_are_unknown() -> None:
     blind = replace(CILIUM, network=replace(CILIUM.network, addresses=Unknown("netlink")), pods=())
     assert send(PingOrder(), blind) == ()
 
@@ -164,8 +167,8 @@ def test_in_a_large_cluster_the_known_nodes_are_pinged_first() -> None:
     assert len(names(pings, Group.FULL_SIZE)) == 8
 
 
-def test_dns_pods_stand_for_their_nodes_wherever_they_move() -> None:
-    calico = Surroundings(network=recorded("calico")[0])
+def test_dns_pods_serve_as_node_ping_targets_after_rescheduling() -> None:
+    calico = LocalTopology(network=recorded("calico")[0])
 
     def on(*nodes: int) -> PingOrder:
         pods = tuple(Backend(address=f"10.244.{n}.5", node=f"n{n}") for n in nodes)
@@ -182,13 +185,13 @@ def test_dns_pods_stand_for_their_nodes_wherever_they_move() -> None:
 # --- the full MTU -------------------------------------------------------------------------------
 
 
-def with_mtu(mtu: int, before: tuple[Ping, ...]) -> Surroundings:
+def with_mtu(mtu: int, before: tuple[Ping, ...]) -> LocalTopology:
     links = tuple(replace(link, mtu=mtu) for link in or_empty(FLANNEL.network.links))
     network = replace(FLANNEL.network, links=links)
-    return replace(FLANNEL, network=network, before=remembered_pings(before, ()))
+    return replace(FLANNEL, network=network, before=update_ping_baseline(before, ()))
 
 
-def test_the_size_that_answered_before_is_sent_over_a_smaller_link() -> None:
+def test_previous_packet_size_is_still_tested_after_mtu_shrinks() -> None:
     before = send(PingOrder(), FLANNEL)
     now = send(PingOrder(), with_mtu(1230, before), lambda way: way.size > 1230)
     assert names(now, Group.FULL_SIZE) == ["10.244.50.0 at 1450", "10.244.77.0 at 1450"]
@@ -196,14 +199,14 @@ def test_the_size_that_answered_before_is_sent_over_a_smaller_link() -> None:
     assert failure.startswith("other nodes answer small packets, but none of the full MTU")
 
 
-def test_a_larger_size_is_tried_but_was_not_promised() -> None:
+def test_larger_mtu_is_tested_but_cannot_fail() -> None:
     before = send(PingOrder(), FLANNEL)
     now = send(PingOrder(), with_mtu(65536, before), lambda way: way.size > 1450)
     assert names(now, Group.FULL_SIZE)[0] == "10.244.50.0 at 65535"
     assert failures(before, now) == []
 
 
-def test_a_node_that_is_down_says_nothing_about_the_mtu() -> None:
+def test_unreachable_node_is_excluded_from_mtu_result() -> None:
     pings = send(PingOrder(), FLANNEL, lambda way: way.address == "10.244.50.0")
     assert names(pings, Group.FULL_SIZE) == ["10.244.77.0 at 1450"]
 
@@ -232,7 +235,7 @@ def dns_on(*backends: Backend) -> PingOrder:
         ((HERE, THERE), True, (HERE,), True),
     ],
 )
-def test_dns_on_other_nodes_counts_only_if_it_has_answered_from_there(
+def test_silent_remote_dns_fails_only_if_remote_dns_answered_before(
     earlier: tuple[Backend, ...], has_policy: bool, later: tuple[Backend, ...], fails: bool
 ) -> None:
     before = send(dns_on(*earlier), FLANNEL, lambda w: has_policy and w.address == THERE.address)
@@ -241,7 +244,7 @@ def test_dns_on_other_nodes_counts_only_if_it_has_answered_from_there(
     assert failures(before, now) == ([silence] if fails else [])
 
 
-def test_one_flow_to_a_service_is_enough() -> None:
+def test_service_is_reachable_if_any_flow_answers() -> None:
     pings = send(ORDER, FLANNEL, lambda way: way.address.startswith("10.96.") and way.flow < 2)
     assert all(ping.answered for ping in pings)
 
@@ -249,13 +252,13 @@ def test_one_flow_to_a_service_is_enough() -> None:
 # --- egress -------------------------------------------------------------------------------------
 
 
-def test_the_api_server_does_not_hide_a_loss_at_the_gateway() -> None:
+def test_egress_loss_at_gateway_fails_even_if_api_server_answers() -> None:
     lost = send(ORDER, FLANNEL, lambda way: way.source and way.address == "10.0.0.1")
     (failure,) = failures(send(ORDER, FLANNEL), lost)
     assert failure.endswith("(from cni0 to the gateway 10.0.0.1: no answer")
 
 
-def test_the_api_server_replaces_a_gateway_that_ignores_pings_unless_it_is_this_node() -> None:
+def test_egress_falls_back_to_remote_api_server_if_gateway_ignores_pings() -> None:
     def targets(order: PingOrder) -> list[str]:
         return names(send(order, FLANNEL, lambda way: way.address == "10.0.0.1"), Group.EGRESS)
 
@@ -263,12 +266,12 @@ def test_the_api_server_replaces_a_gateway_that_ignores_pings_unless_it_is_this_
     assert targets(PingOrder(api=replace(API, backends=(Backend(address="10.0.0.11"),)))) == []
 
 
-def test_only_the_cnis_own_endpoint_sends_and_it_may_have_ended() -> None:
-    assert set(ways_by_sender(plan_pings(ORDER, FLANNEL))) == {""}
+def test_only_host_and_cni_health_endpoint_send_and_endpoint_may_vanish() -> None:
+    assert set(probes_by_sender(plan_pings(ORDER, FLANNEL))) == {""}
     plan = plan_pings(PingOrder(), CILIUM)
-    ways = ways_by_sender(plan)
+    ways = probes_by_sender(plan)
     assert ways["lxc_health"] == [Way(means=Means.ECHO, address="172.31.7.1")]
-    pings = results_of(plan, {("", way): "" for way in ways[""]})
+    pings = collect_ping_results(plan, {("", way): "" for way in ways[""]})
     assert names(pings, Group.EGRESS) == ["from cilium_host to the gateway"]
 
 
@@ -285,36 +288,36 @@ def test_each_source_sends_to_one_target_of_its_own_family() -> None:
 # --- what is sent -------------------------------------------------------------------------------
 
 
-def test_plain_routes_lead_to_the_bridges_of_other_nodes() -> None:
-    pings = send(PingOrder(), Surroundings(network=recorded("flannel-host-gw")[0]))
+def test_host_gw_routes_yield_pings_to_bridges_of_other_nodes() -> None:
+    pings = send(PingOrder(), LocalTopology(network=recorded("flannel-host-gw")[0]))
     assert names(pings, Group.NODES) == ["10.244.27.1", "10.244.84.1"]
 
 
-def test_an_address_from_outside_that_is_not_usable_gets_no_packet() -> None:
+def test_unusable_backend_or_peer_address_is_not_pinged() -> None:
     odd = ("127.0.0.1", "169.254.1.1", "a name")
     backends = tuple(Backend(address=address) for address in (*odd, HERE.address))
     order = PingOrder(api=replace(API, backends=backends), dns=replace(DNS, backends=backends))
     around = replace(FLANNEL, nodes=(Peer(name="n2", addresses=odd),))
-    assert {way.address for way in ways_by_sender(plan_pings(order, around))[""]}.isdisjoint(odd)
-    assert order_of(ClusterView(is_of_this_boot=True), ()) == PingOrder()
+    assert {way.address for way in probes_by_sender(plan_pings(order, around))[""]}.isdisjoint(odd)
+    assert build_ping_request(ClusterView(is_of_this_boot=True), ()) == PingOrder()
 
 
-def test_each_query_asks_for_the_name_of_the_dns_service() -> None:
-    ways = ways_by_sender(plan_pings(ORDER, FLANNEL))[""]
+def test_each_dns_query_is_reverse_lookup_of_dns_service_address() -> None:
+    ways = probes_by_sender(plan_pings(ORDER, FLANNEL))[""]
     assert {way.name for way in ways if way.means is Means.DNS} == {DNS.address}
 
 
-def test_a_dns_pod_that_answers_only_queries_says_nothing_about_the_mtu() -> None:
+def test_dns_pod_that_ignores_icmp_is_excluded_from_mtu_result() -> None:
     pings = send(ORDER, FLANNEL, lambda w: w.means is Means.ECHO and w.address == THERE.address)
     assert "n2 at 1450" not in names(pings, Group.FULL_SIZE)
 
 
-def test_dns_pods_are_asked_directly_even_if_other_nodes_are_ignored() -> None:
+def test_dns_pods_are_queried_directly_even_if_node_pings_are_ignored() -> None:
     order = replace(dns_on(HERE, THERE), ignore=("reach: other nodes*",))
     (ping,) = (ping for ping in send(order, FLANNEL) if ping.group is Group.DNS)
     assert (ping.names, ping.why) == (("from any pod", "from a pod on another node"), "")
 
 
-def test_a_silent_service_is_not_known_by_what_its_pods_answer_directly() -> None:
+def test_direct_pod_answers_are_not_credited_to_silent_dns_service() -> None:
     pings = send(dns_on(HERE, THERE), FLANNEL, lambda way: way.address == DNS.address)
     assert [ping.names for ping in pings if ping.group is Group.DNS] == [("from any pod",)]

@@ -10,11 +10,11 @@ from trialboot.core.verify.pings import (
     Group,
     Ping,
     judge_pings,
-    may_lie_elsewhere,
+    may_have_external_cause,
     promised_pings,
-    remembered_pings,
+    update_ping_baseline,
 )
-from trialboot.core.verify.proof import Proof, Reach, proof_check, remembered
+from trialboot.core.verify.proof import Proof, Reach, proof_check, update_reachability_baseline
 from trialboot.core.verify.verdict import CheckAnswer
 
 
@@ -32,7 +32,7 @@ def node(address: str, *, answered: bool = True) -> Ping:
 
 def lost(before: tuple[Ping, ...], now: tuple[Ping, ...]) -> list[str]:
     """Return what fails now, after a sound boot on which all that was pinged."""
-    failed, undecided, _ = judge_pings(now, remembered_pings(before, ()))
+    failed, undecided, _ = judge_pings(now, update_ping_baseline(before, ()))
     assert undecided == []
     return failed
 
@@ -81,13 +81,13 @@ DNS, WEB, VPN = pod("coredns"), pod("nginx"), mute("openvpn")
         ),
     ],
 )
-def test_only_the_loss_of_all_fails(
+def test_group_fails_only_if_all_are_silent_and_some_answered_before(
     before: tuple[Ping, ...], now: tuple[Ping, ...], failed: list[str]
 ) -> None:
     assert lost(before, now) == failed
 
 
-def test_silence_after_a_lost_record_is_undecided() -> None:
+def test_unanswered_pings_are_undecided_if_record_is_unreadable() -> None:
     assert judge_pings((mute("coredns"), node("10.244.1.0")), Unknown("torn")) == (
         [],
         [f"{PODS} IPv4 (1 asked: coredns); whether that worked before is not known: torn"],
@@ -95,7 +95,7 @@ def test_silence_after_a_lost_record_is_undecided() -> None:
     )
 
 
-def test_silence_of_which_nothing_is_known_is_told() -> None:
+def test_unanswered_pings_without_history_are_only_noted() -> None:
     assert judge_pings((mute(),), None) == (
         [],
         [],
@@ -103,21 +103,21 @@ def test_silence_of_which_nothing_is_known_is_told() -> None:
     )
 
 
-def test_what_is_known_of_pods_stays_while_there_is_none() -> None:
-    learned = remembered_pings((DNS, WEB, node("10.244.1.0")), ())
-    drained = remembered_pings((node("10.244.2.0"),), learned)
+def test_learned_pod_pings_are_kept_while_node_is_drained() -> None:
+    learned = update_ping_baseline((DNS, WEB, node("10.244.1.0")), ())
+    drained = update_ping_baseline((node("10.244.2.0"),), learned)
     assert drained == (
         *learned[:2],
         "ping nodes IPv4 10.244.2.0",
     )
-    assert remembered_pings((VPN,), learned[:2]) == ()
+    assert update_ping_baseline((VPN,), learned[:2]) == ()
 
 
-def test_pings_and_the_targets_of_the_operator_do_not_mix() -> None:
+def test_pings_and_configured_targets_are_remembered_separately() -> None:
     both = Proof(pods=("lxc*",), reaches=(Reach(target="gateway", reached=True),), pings=(DNS,))
-    learned = remembered(both, ())
+    learned = update_reachability_baseline(both, ())
     assert learned == ("gateway", "ping pods IPv4 coredns")
-    assert remembered(Proof(pods=(), pings=(WEB,)), learned) == (
+    assert update_reachability_baseline(Proof(pods=(), pings=(WEB,)), learned) == (
         "gateway",
         "ping pods IPv4 nginx",
     )
@@ -126,7 +126,7 @@ def test_pings_and_the_targets_of_the_operator_do_not_mix() -> None:
     assert proof_check(Proof(pods=(), pings=(DNS,)), learned).notes == ()
 
 
-def test_pings_that_could_not_be_sent_are_told_and_hold_nothing_up() -> None:
+def test_unsent_pings_are_reported_as_untried_and_check_passes() -> None:
     found = proof_check(Proof(pods=(), untried="it was killed"), ())
     assert (found.answer, found.untried) == (
         CheckAnswer.PASS,
@@ -134,7 +134,7 @@ def test_pings_that_could_not_be_sent_are_told_and_hold_nothing_up() -> None:
     )
 
 
-def test_a_healthy_reboot_passes_whatever_comes_and_goes() -> None:
+def test_healthy_reboot_passes_despite_pod_churn() -> None:
     programs = ["coredns", "nginx", "java", "sh", "postgres", "openvpn", "wg-quick"]
     for seed in range(2000):
         chance = Random(seed)  # noqa: S311  no secret
@@ -147,20 +147,20 @@ def test_a_healthy_reboot_passes_whatever_comes_and_goes() -> None:
         assert (seed, lost(boot(), boot())) == (seed, [])
 
 
-def test_one_node_under_two_names_is_still_one_node() -> None:
+def test_node_known_by_address_and_name_is_counted_once() -> None:
     by_route, by_pod = node("10.244.1.0"), node("n2")
     silent = tuple(replace(ping, answered=False) for ping in (by_route, by_pod, node("n3")))
     assert lost((by_route, by_pod), silent[:2]) == []
     assert len(lost((by_route, by_pod, node("n3")), silent)) == 1
 
 
-def test_a_sentence_names_only_the_first_members() -> None:
+def test_message_truncates_long_list_of_targets() -> None:
     (note,) = judge_pings([node(f"n{number}", answered=False) for number in range(9)], ())[2]
     assert "(9 asked: n0, n1, n2, n3, ...)" in note
 
 
 @pytest.mark.parametrize("group", [Group.API, Group.DNS, Group.FULL_SIZE, Group.EGRESS])
-def test_one_known_member_is_enough_and_its_error_is_quoted(group: Group) -> None:
+def test_single_known_target_can_fail_group_and_its_error_is_quoted(group: Group) -> None:
     before = Ping(group=group, family="IPv4", names=("it",), answered=True)
     now = replace(before, answered=False, why="10.96.0.1 port 443: no answer")
     (reason,) = lost((before,), (now,))
@@ -201,13 +201,15 @@ def test_each_group_that_answered_is_a_line_of_the_contract() -> None:
         ("link: eth0", False),
     ],
 )
-def test_only_dns_and_the_mtu_can_fail_on_a_node_that_works(subject: str, elsewhere: bool) -> None:
-    assert may_lie_elsewhere(subject) is elsewhere
+def test_only_dns_and_mtu_failures_count_as_possibly_external(
+    subject: str, elsewhere: bool
+) -> None:
+    assert may_have_external_cause(subject) is elsewhere
 
 
-def test_a_group_with_members_replaces_its_own_lines_and_no_others() -> None:
+def test_new_results_replace_only_lines_of_their_own_group() -> None:
     before = ("gateway", "ping api IPv4 connects", "ping nodes IPv4 n9", "ping pods IPv4 java")
-    assert remembered_pings((DNS, node("n2")), before) == (
+    assert update_ping_baseline((DNS, node("n2")), before) == (
         "ping api IPv4 connects",
         "ping pods IPv4 coredns",
         "ping nodes IPv4 n2",

@@ -15,11 +15,11 @@ from trialboot.core.verify.proof import (
     Reach,
     Target,
     Way,
-    answers_of,
+    answers_by_traffic_kind,
     parse_target,
     proof_check,
-    remembered,
-    with_service,
+    resolve_service_target,
+    update_reachability_baseline,
 )
 from trialboot.core.verify.verdict import Check, CheckAnswer
 
@@ -42,7 +42,7 @@ TCP, PING, GATEWAY, SERVICE = Means.TCP, Means.PING, Means.GATEWAY, Means.SERVIC
         ),
     ],
 )
-def test_a_target_is_understood(text: str, ways: tuple[Way, ...]) -> None:
+def test_valid_target_is_parsed(text: str, ways: tuple[Way, ...]) -> None:
     assert parse_target(text) == Target(text=" ".join(text.split()), ways=ways)
 
 
@@ -66,14 +66,14 @@ def test_a_target_is_understood(text: str, ways: tuple[Way, ...]) -> None:
         ("gateway ping://x", "'ping://x' is not"),
     ],
 )
-def test_a_target_that_is_none_is_told(text: str, told: str) -> None:
+def test_invalid_target_is_rejected_with_reason(text: str, told: str) -> None:
     with pytest.raises(ValueError, match=r".") as error:
         parse_target(text)
     assert told in str(error.value)
 
 
 @given(st.text())
-def test_any_text_is_a_target_or_a_value_error(text: str) -> None:
+def test_arbitrary_text_parses_to_target_or_raises_value_error(text: str) -> None:
     try:
         target = parse_target(text)
     except ValueError:
@@ -81,15 +81,15 @@ def test_any_text_is_a_target_or_a_value_error(text: str) -> None:
     assert target.ways
 
 
-def test_the_service_is_remembered_by_its_address() -> None:
+def test_service_target_is_expanded_to_its_address() -> None:
     told = Way(means=TCP, address="10.43.0.1", port=443)
     target = parse_target("service ping://10.0.0.9")
-    assert with_service(target, told) == Target(
+    assert resolve_service_target(target, told) == Target(
         text="service ping://10.0.0.9 (10.43.0.1:443)",
         ways=(told, Way(means=PING, address="10.0.0.9")),
     )
-    assert with_service(target, None) == target
-    assert with_service(parse_target("gateway"), told) == parse_target("gateway")
+    assert resolve_service_target(target, None) == target
+    assert resolve_service_target(parse_target("gateway"), told) == parse_target("gateway")
 
 
 def proof(*pods: str, **reached: str) -> Proof:
@@ -155,15 +155,18 @@ NOT_NOW = "b is not reached from 2 pods (lxc*): no answer"
         ),
     ],
 )
-def test_only_what_was_reached_before_can_fail(
+def test_only_previously_reached_targets_can_fail(
     now: Proof | Unknown | None, before: tuple[str, ...] | Unknown | None, wanted: Check
 ) -> None:
     assert proof_check(now, before) == wanted
 
 
-def test_what_was_reached_is_remembered_and_nothing_is_forgotten_for_want_of_a_pod() -> None:
-    assert remembered(proof("lxc*", b="", a="", c="no answer"), ("old",)) == ("a", "b")
-    assert remembered(proof(), ("old",)) == ("old",)
+def test_reached_targets_are_remembered_and_kept_when_no_pod_exists() -> None:
+    assert update_reachability_baseline(proof("lxc*", b="", a="", c="no answer"), ("old",)) == (
+        "a",
+        "b",
+    )
+    assert update_reachability_baseline(proof(), ("old",)) == ("old",)
 
 
 # --- an answer for each kind of packet --------------------------------------------------------
@@ -179,7 +182,7 @@ def sent(*, gateway: bool, pod: bool) -> Proof:
     )
 
 
-BEFORE = remembered(sent(gateway=True, pod=True), ())
+BEFORE = update_reachability_baseline(sent(gateway=True, pod=True), ())
 
 
 @pytest.mark.parametrize(
@@ -196,13 +199,15 @@ BEFORE = remembered(sent(gateway=True, pod=True), ())
         ),
     ],
 )
-def test_a_kind_fails_only_if_it_came_through_before(
+def test_each_probe_group_fails_only_if_it_succeeded_before(
     proof: Proof,
     before: tuple[str, ...] | Unknown | None,
     answers: tuple[CheckAnswer, CheckAnswer],
 ) -> None:
-    assert answers_of(proof, before) == dict(zip((TARGETS, PODS), answers, strict=True))
+    assert answers_by_traffic_kind(proof, before) == dict(
+        zip((TARGETS, PODS), answers, strict=True)
+    )
 
 
-def test_what_was_not_sent_has_no_answer() -> None:
-    assert answers_of(Proof(pods=()), BEFORE) == {}
+def test_no_answers_are_reported_when_nothing_was_sent() -> None:
+    assert answers_by_traffic_kind(Proof(pods=()), BEFORE) == {}

@@ -33,13 +33,13 @@ from tests.unit.core.verify.stories import Story, expected, same, told, unsure, 
 from trialboot.core.facts import ApiServer, Unknown
 from trialboot.core.verify.facts import Gateway, Unit, UnitState
 from trialboot.core.verify.host_promises import HostMount
-from trialboot.core.verify.pings import Group, Ping, remembered_pings
-from trialboot.core.verify.proof import Proof, answers_of
+from trialboot.core.verify.pings import Group, Ping, update_ping_baseline
+from trialboot.core.verify.proof import Proof, answers_by_traffic_kind
 from trialboot.core.verify.reach import (
-    cluster_check,
-    excuse_waiting,
-    mark_elsewhere,
-    with_clear_losses,
+    check_api_server,
+    excuse_control_plane_outage,
+    mark_if_cause_is_external,
+    mark_packet_loss_as_certain,
 )
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome
@@ -50,8 +50,8 @@ OWN = replace(SILENT, is_own=True)
 NO_ANSWER = "the API server https://10.0.0.9:6443 has not answered in this boot"
 
 
-def test_a_damaged_record_of_its_answer_is_neither_good_nor_bad() -> None:
-    check = cluster_check(Unknown("not JSON"))
+def test_damaged_api_server_record_gives_no_verdict() -> None:
+    check = check_api_server(Unknown("not JSON"))
     assert (check.answer, check.reasons) == (
         CheckAnswer.NO_VERDICT,
         ("it is not known whether the API server has answered in this boot: not JSON",),
@@ -256,25 +256,27 @@ STORIES: dict[str, Story] = {
 
 
 @pytest.mark.parametrize("story", STORIES.values(), ids=STORIES)
-def test_silence_is_blamed_on_whom_it_belongs_to(story: Story) -> None:
+def test_unreachable_gateway_or_api_server_gets_expected_verdict(story: Story) -> None:
     assert told(story) == expected(story)
 
 
 @pytest.mark.parametrize(
     ("group", "outcome"), [(Group.NODES, Outcome.UNSURE), (Group.PODS, Outcome.WORSE)]
 )
-def test_other_nodes_may_be_down_like_the_api_server(group: Group, outcome: Outcome) -> None:
+def test_api_outage_excuses_unreachable_nodes_but_not_own_pods(
+    group: Group, outcome: Outcome
+) -> None:
     pings = tuple(
         Ping(group=group, family=family, names=(name,), answered=False)
         for family in ("IPv4", "IPv6")
         for name in ("one", "another")
     )
-    before = remembered_pings([replace(ping, answered=True) for ping in pings], ())
-    broken = tuple(answers_of(Proof(pods=(), pings=pings), before))
+    before = update_ping_baseline([replace(ping, answered=True) for ping in pings], ())
+    broken = tuple(answers_by_traffic_kind(Proof(pods=(), pings=pings), before))
     check = Check(name="proof", answer=CheckAnswer.FAIL, broken=broken)
     worse = Verdict(outcome=Outcome.WORSE, reasons=("silence",), checks=(check,))
     nothing = contract(replace(NETWORK, links=(), routes=(), rules=(), attachments=()))
-    assert excuse_waiting(worse, SILENT, nothing, observation()).outcome is outcome
+    assert excuse_control_plane_outage(worse, SILENT, nothing, observation()).outcome is outcome
 
 
 OWN_PODS = "reach: own pods over IPv4"
@@ -293,17 +295,19 @@ FAILS = Check(name="links", answer=CheckAnswer.FAIL)
         (replace(LOST, name="operator"), (PASSES,), ()),
     ],
 )
-def test_lost_packets_are_a_clear_cause_only_while_all_else_is_in_place(
+def test_packet_loss_is_clear_cause_only_if_no_other_check_fails(
     slow: Check, others: tuple[Check, ...], clear: tuple[str, ...]
 ) -> None:
-    assert with_clear_losses((slow,), others) == (replace(slow, clear=clear),)
+    assert mark_packet_loss_as_certain((slow,), others) == (replace(slow, clear=clear),)
 
 
 @pytest.mark.parametrize(
     ("subject", "elsewhere"),
     [(DNS, True), (OWN_PODS, False), ("mount: /nfs", True), ("mount: /data", False)],
 )
-def test_only_what_depends_on_others_may_lie_elsewhere(subject: str, elsewhere: bool) -> None:
+def test_dns_and_remote_mount_failures_are_marked_as_external(
+    subject: str, elsewhere: bool
+) -> None:
     mounts = (
         HostMount(place="/data", file_system="xfs"),
         HostMount(place="/nfs", file_system="nfs4", is_remote=True),
@@ -311,5 +315,7 @@ def test_only_what_depends_on_others_may_lie_elsewhere(subject: str, elsewhere: 
     verdict = Verdict(
         outcome=Outcome.WORSE, reasons=(), checks=(replace(LOST, broken=(subject,)),)
     )
-    marked = mark_elsewhere(verdict, None, replace(contract(), mounts=mounts), observation())
+    marked = mark_if_cause_is_external(
+        verdict, None, replace(contract(), mounts=mounts), observation()
+    )
     assert marked == replace(verdict, elsewhere=elsewhere)

@@ -4,7 +4,7 @@ import pytest
 
 from tests.unit.core.verify.nodes import Node, as_recorded
 from tests.unit.core.verify.stories import SOUND, WORSE, same, told, worse
-from trialboot.core.verify.peers import tunnel_ends
+from trialboot.core.verify.peers import remote_tunnel_addresses
 
 VXLAN, HOST_GW = as_recorded("flannel-vxlan"), as_recorded("flannel-host-gw")
 AWS, CALICO = as_recorded("aws"), as_recorded("calico")
@@ -37,12 +37,14 @@ def test_a_healthy_reboot_is_sound(learned: Node, shown: Node) -> None:
         (CALICO, "calico-pod-routes-gone", "a route of IPv4 is on 0 of 3 pod interfaces cali*"),
     ],
 )
-def test_a_node_without_a_way_to_its_pods_is_worse(learned: Node, shown: str, reason: str) -> None:
+def test_lost_tunnel_or_pod_routing_gets_worse_verdict(
+    learned: Node, shown: str, reason: str
+) -> None:
     found = told(worse(learned, as_recorded(shown)))
     assert found.outcome is WORSE
     assert [told for told in found.reasons if reason in told]
 
 
-def test_the_other_ends_of_its_tunnel_are_known() -> None:
-    assert tunnel_ends(VXLAN.network) == ("10.244.50.0", "10.244.77.0")
-    assert tunnel_ends(HOST_GW.network) == ()
+def test_tunnel_endpoints_are_found_for_vxlan_but_not_host_gw() -> None:
+    assert remote_tunnel_addresses(VXLAN.network) == ("10.244.50.0", "10.244.77.0")
+    assert remote_tunnel_addresses(HOST_GW.network) == ()

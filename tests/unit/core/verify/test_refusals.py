@@ -5,9 +5,9 @@ import pytest
 from trialboot.core.verify.refusals import (
     RefusalStreak,
     best_quotes,
-    kind_of,
-    quote_of,
-    streaks_of,
+    extract_refusal_quote,
+    find_refusal_streaks,
+    refusal_kind,
 )
 
 FIELDS = 'level=error msg="it failed" ' + "key=value " * 200
@@ -36,16 +36,16 @@ IPSET = "ipset v7.11: Kernel and userspace incompatible: settype hash:ip"
     ],
     ids=range(10),
 )
-def test_a_line_is_quoted_from_its_refusal_to_the_end_of_the_field(line: str, quote: str) -> None:
-    assert quote_of(line) == quote
+def test_log_quote_spans_from_kernel_error_to_end_of_field(line: str, quote: str) -> None:
+    assert extract_refusal_quote(line) == quote
 
 
-def test_the_kind_names_the_program_and_leaves_out_details() -> None:
-    assert kind_of(f"{LOAD}: R3 at 0xffff") == "program cil_to_host: load program:"
-    assert kind_of("failed to probe") == ""
+def test_refusal_kind_includes_program_name_but_no_details() -> None:
+    assert refusal_kind(f"{LOAD}: R3 at 0xffff") == "program cil_to_host: load program:"
+    assert refusal_kind("failed to probe") == ""
 
 
-def test_decisive_quotes_come_first_and_each_sentence_once() -> None:
+def test_quotes_are_deduplicated_with_decisive_quotes_first() -> None:
     weak = [f"failed to probe {number}" for number in range(4)]
     quotes = ["", *weak, LOAD, LOAD, "load program:", f"Verifier error: {LOAD}"]
     assert best_quotes(quotes) == (LOAD, *weak[:2])
@@ -54,11 +54,13 @@ def test_decisive_quotes_come_first_and_each_sentence_once() -> None:
 
 def test_a_streak_ends_at_the_first_long_pause() -> None:
     logged = [(ago, f"{LOAD} {ago}") for ago in (200, 5, 65, 100, 161)]
-    assert streaks_of([*logged, (1, "failed to probe")]) == (
-        RefusalStreak(kind=kind_of(LOAD), quote=f"{LOAD} 5", ago=5, lasted=95),
+    assert find_refusal_streaks([*logged, (1, "failed to probe")]) == (
+        RefusalStreak(kind=refusal_kind(LOAD), quote=f"{LOAD} 5", ago=5, lasted=95),
     )
 
 
-def test_only_the_newest_kinds_of_a_flood_are_kept() -> None:
-    streaks = streaks_of((ago, f"program p{ago}: load program: EINVAL") for ago in range(100))
+def test_only_16_newest_refusal_kinds_are_kept() -> None:
+    streaks = find_refusal_streaks(
+        (ago, f"program p{ago}: load program: EINVAL") for ago in range(100)
+    )
     assert [streak.ago for streak in streaks] == list(range(16))

@@ -36,9 +36,9 @@ from tests.unit.core.verify.nodes import (
 )
 from tests.unit.core.verify.samples import DHCP, INET6, KERNEL, route
 from tests.unit.core.verify.stories import SOUND, Story, expected, promise, same, told, worse
-from trialboot.core.record import parse, plain
+from trialboot.core.record import parse_record, plain
 from trialboot.core.verify.checks import network_checks
-from trialboot.core.verify.comparison import case_of
+from trialboot.core.verify.comparison import build_comparison_context
 from trialboot.core.verify.contract import Contract
 from trialboot.core.verify.facts import Address
 from trialboot.core.verify.promises import OWN_PODS
@@ -369,7 +369,7 @@ STORIES = {**HARMLESS, **WORSE}
 
 
 @pytest.mark.parametrize("story", STORIES.values(), ids=STORIES)
-def test_routes_are_judged_whole(story: Story) -> None:
+def test_route_and_rule_attribute_changes_get_expected_verdict(story: Story) -> None:
     assert told(story) == expected(story)
 
 
@@ -380,13 +380,13 @@ def as_learned_by_0_2_0(node: Node) -> Contract:
     for part, new in (("routes", "more"), ("rules", "more"), ("pod_rules", "way")):
         for item in stored[part]:
             del item[new]
-    return parse(Contract, stored)
+    return parse_record(Contract, stored)
 
 
 @pytest.mark.parametrize("name", ALL)
-def test_a_contract_of_0_2_0_holds_after_the_upgrade(name: str) -> None:
+def test_contract_from_0_2_0_still_passes_after_upgrade(name: str) -> None:
     node = ALL[name]
-    checks = network_checks(case_of(as_learned_by_0_2_0(node), node.network))
+    checks = network_checks(build_comparison_context(as_learned_by_0_2_0(node), node.network))
     assert [(c.name, c.reasons, c.notes) for c in checks if c.answer is not CheckAnswer.PASS] == []
     assert [note for check in checks for note in check.notes] == []
 
@@ -400,8 +400,8 @@ MISSED = {
 
 
 @pytest.mark.parametrize("lost", MISSED)
-def test_a_contract_of_0_2_0_still_misses_a_rule(lost: str) -> None:
+def test_contract_from_0_2_0_still_detects_lost_rules(lost: str) -> None:
     node, missed = MISSED[lost]
     now = node.less("rules", lost).network
-    found = network_checks(case_of(as_learned_by_0_2_0(node), now))
+    found = network_checks(build_comparison_context(as_learned_by_0_2_0(node), now))
     assert tuple(reason for check in found for reason in check.reasons) == missed

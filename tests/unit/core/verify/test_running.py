@@ -6,7 +6,7 @@ import pytest
 
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.cni import DECISIVE, REFUSAL
-from trialboot.core.verify.contract import CniPromise, cni_seen
+from trialboot.core.verify.contract import CniPromise, current_cni_promise
 from trialboot.core.verify.facts import (
     Agent,
     Cni,
@@ -16,15 +16,15 @@ from trialboot.core.verify.facts import (
     UnitState,
     or_empty,
 )
-from trialboot.core.verify.refusals import streaks_of
+from trialboot.core.verify.refusals import find_refusal_streaks
 from trialboot.core.verify.running import (
     agent_check,
-    first_agents_check,
-    is_ill,
+    check_agents_without_contract,
+    is_unit_unhealthy,
     process_check,
-    refusals_of_missing,
+    refusals_of_missing_programs,
     unit_check,
-    unquoted_refusals,
+    unreported_refusals,
 )
 from trialboot.core.verify.verdict import Check, CheckAnswer
 
@@ -87,7 +87,7 @@ UNITS: dict[str, tuple[tuple[Unit, ...] | Unknown, tuple[str, ...], Found]] = {
 
 
 @pytest.mark.parametrize(("units", "refusals", "found"), UNITS.values(), ids=UNITS)
-def test_services_are_judged(
+def test_inactive_service_fails_and_is_conclusive_if_kernel_refused_it(
     units: tuple[Unit, ...] | Unknown, refusals: tuple[str, ...], found: Found
 ) -> None:
     check = unit_check(units, refusals)
@@ -95,7 +95,7 @@ def test_services_are_judged(
     assert (check.answer, check.reasons, check.conclusive) == found
 
 
-def test_what_the_operator_has_not_named_is_no_pass() -> None:
+def test_unit_and_process_checks_are_idle_when_not_configured() -> None:
     assert unit_check((), ()).idle == "«verify.units» names no service"
     assert process_check(()).idle == "«verify.processes» names none"
     one = Unit(name="a.service", state=UnitState.ACTIVE, restarts=0)
@@ -105,11 +105,11 @@ def test_what_the_operator_has_not_named_is_no_pass() -> None:
     )
 
 
-def test_every_state_of_a_service_is_well_or_ill() -> None:
+def test_service_is_healthy_only_if_active_without_restarts() -> None:
     for state in UnitState:
         for restarts in (0, 1, 9):
             well = state is UnitState.ACTIVE and restarts == 0
-            assert is_ill(unit(state, restarts)) == (not well)
+            assert is_unit_unhealthy(unit(state, restarts)) == (not well)
 
 
 @pytest.mark.parametrize(
@@ -137,13 +137,15 @@ def test_every_state_of_a_service_is_well_or_ill() -> None:
         ("bpf_set_retval is not supported", False),
     ],
 )
-def test_the_words_of_a_refusal_are_known(line: str, *, decisive: bool) -> None:
+def test_kernel_refusal_messages_are_matched_and_rated_decisive_or_not(
+    line: str, *, decisive: bool
+) -> None:
     assert REFUSAL.search(line)
     assert bool(DECISIVE.search(line)) is decisive
 
 
 @pytest.mark.parametrize("line", ["", "level=info msg=ready", "context deadline exceeded"])
-def test_other_words_are_no_refusal(line: str) -> None:
+def test_ordinary_log_lines_do_not_match_refusal_pattern(line: str) -> None:
     assert not REFUSAL.search(line)
 
 
@@ -183,12 +185,14 @@ MISSING: dict[str, tuple[str, str, tuple[str, ...], str, bool]] = {
 
 
 @pytest.mark.parametrize("name", MISSING)
-def test_a_refusal_explains_the_programs_that_are_missing(name: str) -> None:
+def test_kernel_refusal_is_cited_only_if_it_explains_missing_programs(name: str) -> None:
     agent, line, broken, check, explains = MISSING[name]
     cni = Cni(
         configuration=None, agents=tuple(replace(a, refusals=(line,)) for a in running(agent))
     )
-    found = refusals_of_missing((Check(name=check, answer=CheckAnswer.FAIL, broken=broken),), cni)
+    found = refusals_of_missing_programs(
+        (Check(name=check, answer=CheckAnswer.FAIL, broken=broken),), cni
+    )
     assert found == ((f"the kernel refused {agent}: {line}",) if explains else ())
 
 
@@ -204,7 +208,7 @@ USUAL = replace(CLEAN, refusals=(("calico-node", MARK),))
 
 def refused(*ago: float, image: str = "a@1", age: float = 500.0, restarts: int = 0) -> Cni:
     """Return a CNI whose agent has logged a refusal so many seconds ago."""
-    streaks = streaks_of((seconds, QUOTE) for seconds in ago)
+    streaks = find_refusal_streaks((seconds, QUOTE) for seconds in ago)
     agent = Agent(
         name="calico-node", age=age, restarts=restarts, image=image, refusals=(QUOTE,),
         streaks=streaks,
@@ -243,17 +247,17 @@ STAYS_UP: dict[str, tuple[CniPromise, Cni, Check]] = {
         replace(CLEAN, images=(("kube-proxy", "k@3"),)), refused(0, 60), KEEPS
     ),
     "another CNI is configured": (replace(CLEAN, plugins=("flannel",)), refused(0, 60), ONCE),
-    "learned from the same log": (cni_seen(refused(0, 60)), refused(0, 60), ONCE),
+    "learned from the same log": (current_cni_promise(refused(0, 60)), refused(0, 60), ONCE),
 }  # fmt: skip
 
 
 @pytest.mark.parametrize("name", STAYS_UP)
-def test_a_new_refusal_counts_while_it_goes_on(name: str) -> None:
+def test_new_kernel_refusal_fails_agent_check_only_while_it_repeats(name: str) -> None:
     promise, cni, check = STAYS_UP[name]
     assert agent_check(promise, cni) == check
 
 
-def test_a_refusal_of_the_last_sound_boot_does_not_explain_a_crash_loop() -> None:
+def test_refusal_seen_in_last_sound_boot_leaves_crash_loop_inconclusive() -> None:
     looping = refused(0, age=5.0, restarts=3)
     new, usual = agent_check(CLEAN, looping), agent_check(USUAL, looping)
     assert (new.answer, new.conclusive) == (CheckAnswer.FAIL, True)
@@ -295,17 +299,17 @@ FIRST: dict[str, tuple[Cni, str]] = {
 
 
 @pytest.mark.parametrize("name", FIRST)
-def test_the_agent_of_a_known_cni_is_waited_for_where_nothing_was_learned(name: str) -> None:
+def test_agent_of_known_cni_is_awaited_when_no_contract_exists(name: str) -> None:
     cni, missing = FIRST[name]
     why = f"no agent of {missing} runs yet, and nothing was learned before"
-    found = first_agents_check(cni)
+    found = check_agents_without_contract(cni)
     assert found.reasons == ((why,) if missing else ())
     assert found.waits == bool(missing)
     assert found.answer is (CheckAnswer.NO_VERDICT if missing else CheckAnswer.PASS)
     assert bool(found.idle) == (not or_empty(cni.agents))
 
 
-def test_a_refusal_that_no_reason_quotes_is_evidence() -> None:
+def test_refusals_not_quoted_in_reasons_are_listed_once() -> None:
     proxy = Agent(name="kube-proxy", age=99.0, restarts=0, image="", refusals=("old", "quoted"))
     cni = Cni(configuration=None, agents=(proxy, proxy))
-    assert unquoted_refusals(cni, ("no DNS", "it said: quoted")) == ("kube-proxy logged: old",)
+    assert unreported_refusals(cni, ("no DNS", "it said: quoted")) == ("kube-proxy logged: old",)

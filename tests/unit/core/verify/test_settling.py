@@ -11,11 +11,11 @@ import pytest
 from tests.unit.core.verify.nodes import ALL, CILIUM, Node
 from tests.unit.core.verify.stories import SOUND, Story, checks_of, promise
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.judging import STANDING, Patience, Sample, judge_samples
+from trialboot.core.verify.judging import STANDING, Sample, VerdictTimeLimits, judge_samples
 from trialboot.core.verify.running import STEADY_SECONDS
 from trialboot.core.verify.verdict import Verdict
 
-PATIENCE = Patience()
+PATIENCE = VerdictTimeLimits()
 INTERVAL, LOOK = 5.0, 0.5
 """Seconds between two samples, and for one of them."""
 READY = 8.0
@@ -70,7 +70,7 @@ def _partly(node: Node, when: dict[str, list[float]], at: float) -> Node:
 
 
 @pytest.mark.parametrize("name", ALL)
-def test_a_node_that_is_whole_when_it_is_ready_is_judged_within_40_seconds(name: str) -> None:
+def test_healthy_node_is_judged_sound_within_40_seconds_of_ready(name: str) -> None:
     at, verdict = judged(ALL[name], lambda at: ALL[name].with_agent(age=at - READY))
     assert (verdict.outcome, verdict.reasons[0][:3]) == (SOUND, "all")
     assert at - READY < 40
@@ -78,7 +78,7 @@ def test_a_node_that_is_whole_when_it_is_ready_is_judged_within_40_seconds(name:
 
 @pytest.mark.deep
 @pytest.mark.parametrize("name", ALL)
-def test_a_slow_start_is_sound_soon_after_its_last_part_and_not_before(name: str) -> None:
+def test_slow_start_is_judged_sound_soon_after_network_is_complete(name: str) -> None:
     for seed in range(10):
         chance = Random(seed)  # noqa: S311  no secret
         whole = chance.uniform(READY, 300)

@@ -4,11 +4,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from trialboot.core.verify.judging import Patience, Sample, judge_samples
+from trialboot.core.verify.judging import Sample, VerdictTimeLimits, judge_samples
 from trialboot.core.verify.verdict import Check, CheckAnswer, is_idle
 from trialboot.core.words import Outcome
 
-PATIENCE = Patience(minimum_settle=60, settle=30, deadline=600)
+PATIENCE = VerdictTimeLimits(minimum_settle=60, settle=30, deadline=600)
 PASS = Check(name="roles", answer=CheckAnswer.PASS)
 NOTED = Check(name="roles", answer=CheckAnswer.PASS, notes=("new eBPF x",))
 GROWN = Check(name="roles", answer=CheckAnswer.PASS, state="2 roles")
@@ -99,7 +99,7 @@ REFUSED = ("the kernel refused cilium-agent: program cil_from_netdev",)
         ({30, 50}, None),
     ],
 )
-def test_a_refused_program_that_stays_away_for_the_settling_time_is_missing(
+def test_refused_program_missing_for_settle_time_is_worse_before_deadline(
     refused: set[int], outcome: Outcome | None
 ) -> None:
     story = [
@@ -113,17 +113,19 @@ def test_a_refused_program_that_stays_away_for_the_settling_time_is_missing(
 
 
 @pytest.mark.parametrize(("story", "outcome"), STORIES.values(), ids=STORIES)
-def test_patience_ends_as_told(story: list[Sample], outcome: Outcome | None) -> None:
+def test_verdict_timing_follows_settle_time_and_deadline(
+    story: list[Sample], outcome: Outcome | None
+) -> None:
     verdict = judge_samples(story, PATIENCE)
     assert (verdict.outcome if verdict else None) == outcome
 
 
-def test_a_passing_check_marked_as_proof_proves_nothing() -> None:
+def test_conclusive_flag_on_passing_check_has_no_effect() -> None:
     odd = Check(name="units", answer=CheckAnswer.PASS, conclusive=True)
     assert judge_samples(samples((60, odd)), PATIENCE) is None
 
 
-def test_sound_says_how_many_checks_passed_and_keeps_the_notes() -> None:
+def test_sound_verdict_counts_passed_checks_and_keeps_notes() -> None:
     story = [Sample(at=at, checks=(PASS, NOTED)) for at in (70, 100)]
     verdict = judge_samples(story, PATIENCE)
     assert verdict is not None
@@ -132,7 +134,7 @@ def test_sound_says_how_many_checks_passed_and_keeps_the_notes() -> None:
     assert verdict.checks == (PASS, NOTED)
 
 
-def test_worse_gives_the_reasons_of_the_failed_checks_alone() -> None:
+def test_worse_verdict_lists_only_reasons_of_failed_checks() -> None:
     verdict = judge_samples([Sample(at=600, checks=(PASS, FAIL, OPEN, PROOF))], PATIENCE)
     assert verdict is not None
     assert verdict.reasons == ("refused", "link eth0 is gone"), "what is proven comes first"
@@ -146,7 +148,7 @@ def test_worse_gives_the_reasons_of_the_failed_checks_alone() -> None:
         (PASS, "the checks pass but did not stay the same long enough"),
     ],
 )
-def test_unsure_says_why(check: Check, reason: str) -> None:
+def test_unsure_verdict_includes_reason(check: Check, reason: str) -> None:
     verdict = judge_samples(samples((560, FAIL), (600, check)), PATIENCE)
     assert verdict is not None
     assert verdict.reasons == (reason,)
@@ -163,7 +165,7 @@ def stories(draw: st.DrawFn) -> list[Sample]:
 
 
 @given(stories())
-def test_a_verdict_is_never_hasty_and_never_late(story: list[Sample]) -> None:
+def test_verdict_is_never_before_minimum_and_always_due_at_deadline(story: list[Sample]) -> None:
     verdict, latest = judge_samples(story, PATIENCE), story[-1]
     if latest.at < PATIENCE.minimum_settle:
         assert verdict is None
@@ -172,7 +174,7 @@ def test_a_verdict_is_never_hasty_and_never_late(story: list[Sample]) -> None:
 
 
 @given(stories())
-def test_only_a_passing_sample_is_sound_and_only_a_failing_one_is_worse(
+def test_sound_needs_passing_and_worse_needs_failing_last_sample(
     story: list[Sample],
 ) -> None:
     verdict = judge_samples(story, PATIENCE)
@@ -181,7 +183,7 @@ def test_only_a_passing_sample_is_sound_and_only_a_failing_one_is_worse(
     assert not (verdict and verdict.outcome is Outcome.WORSE and answer is not CheckAnswer.FAIL)
 
 
-def test_a_word_prints_as_its_value() -> None:
+def test_enum_member_prints_as_its_value() -> None:
     assert f"{Outcome.SOUND} {CheckAnswer.NO_VERDICT!s}" == "sound no_verdict"
 
 
@@ -190,7 +192,7 @@ def broken(what: str) -> Check:
     return Check(name="links", answer=CheckAnswer.FAIL, reasons=(words,), broken=(what,))
 
 
-def test_the_same_thing_must_have_been_broken_all_along() -> None:
+def test_worse_verdict_requires_same_item_failing_across_samples() -> None:
     other = judge_samples(samples((570, broken("link: a")), (600, broken("link: b"))), PATIENCE)
     same = judge_samples(samples((570, broken("link: a")), (600, broken("link: a"))), PATIENCE)
     assert other is not None
@@ -199,14 +201,14 @@ def test_the_same_thing_must_have_been_broken_all_along() -> None:
     assert (same.outcome, same.reasons) == (Outcome.WORSE, ("link: a is gone",))
 
 
-def test_what_did_not_come_is_told_as_a_note() -> None:
+def test_awaited_item_absent_at_deadline_is_only_noted() -> None:
     found = judge_samples(samples((570, WAITS), (600, WAITS)), PATIENCE)
     assert found is not None
     assert found.notes == ("a pod of another class is bare", "no pod interface lxc* now")
     assert (found.checks[0].answer, found.checks[0].waits) == (CheckAnswer.PASS, False)
 
 
-def test_a_check_that_had_nothing_to_look_at_has_no_reason() -> None:
+def test_check_is_idle_only_with_no_verdict_and_no_reasons() -> None:
     none, why = CheckAnswer.NO_VERDICT, ("it could not be read",)
     assert is_idle(Check(name="pods", answer=none))
     assert not is_idle(Check(name="pods", answer=none, reasons=why))

@@ -17,9 +17,13 @@ from tests.unit.core.verify.cluster_views import (
 from tests.unit.core.verify.nodes import CILIUM, Node
 from tests.unit.core.verify.stories import Story, expected, promise, same, told, unsure, worse
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.cluster_checks import as_waiting, cluster_checks, is_poll_due
+from trialboot.core.verify.cluster_checks import cluster_checks, is_poll_due, mark_as_waiting
 from trialboot.core.verify.cluster_view import ClusterView, NodePod, PodContainer
-from trialboot.core.verify.contract import Amendments, lines_of, with_node
+from trialboot.core.verify.contract import (
+    Amendments,
+    promise_subjects_and_lines,
+    with_non_network_promises,
+)
 from trialboot.core.verify.facts import Observation
 from trialboot.core.verify.host_facts import HostState
 from trialboot.core.verify.verdict import Check, CheckAnswer
@@ -332,16 +336,16 @@ STORIES: dict[str, Story] = {
 
 
 @pytest.mark.parametrize("story", STORIES.values(), ids=STORIES)
-def test_the_node_is_compared_with_its_last_good_boot(story: Story) -> None:
+def test_readiness_workload_and_resource_changes_get_expected_verdict(story: Story) -> None:
     assert told(story) == expected(story)
 
 
 def new_lines(learned: object) -> list[str]:
-    old = {line for _, line in lines_of(promise(CILIUM))}
-    return [line for _, line in lines_of(learned) if line not in old]
+    old = {line for _, line in promise_subjects_and_lines(promise(CILIUM))}
+    return [line for _, line in promise_subjects_and_lines(learned) if line not in old]
 
 
-def test_each_promise_has_a_line() -> None:
+def test_contract_lists_readiness_workloads_containers_and_resources() -> None:
     assert new_lines(promise(node())) == [
         "node: Ready",
         "workload: daemonset ns/csi",
@@ -351,19 +355,23 @@ def test_each_promise_has_a_line() -> None:
     ]
 
 
-def test_a_node_without_gpus_or_pods_promises_only_to_be_ready() -> None:
+def test_contract_of_node_without_gpus_or_pods_adds_only_ready() -> None:
     assert new_lines(promise(node(view()))) == ["node: Ready"]
 
 
 @pytest.mark.parametrize(("seen", "is_kept"), [(AWAY, True), (STALE, True), (None, False)])
-def test_lines_outlast_an_api_server_that_is_away(seen: object, is_kept: bool) -> None:
+def test_contract_lines_are_kept_while_api_server_is_unavailable(
+    seen: object, is_kept: bool
+) -> None:
     old = promise(node())
     sample = Observation(network=CILIUM.network, cni=CILIUM.cni, modules=(), cluster=seen)
-    assert with_node(promise(CILIUM), sample, old) == (old if is_kept else promise(CILIUM))
-    assert with_node(promise(CILIUM), sample, None) == promise(CILIUM)
+    assert with_non_network_promises(promise(CILIUM), sample, old) == (
+        old if is_kept else promise(CILIUM)
+    )
+    assert with_non_network_promises(promise(CILIUM), sample, None) == promise(CILIUM)
 
 
-def test_checks_without_promises_are_idle() -> None:
+def test_checks_without_contract_lines_are_idle() -> None:
     for seen in (HEALTHY, AWAY):
         checks = cluster_checks(promise(CILIUM), seen, on_trial=True)
         assert [check.idle for check in checks] == [
@@ -377,7 +385,7 @@ def test_checks_that_compared_something_are_not_idle() -> None:
         assert [check.idle for check in checks] == [""] * 3
 
 
-def test_what_was_not_read_at_rest_is_not_called_passed() -> None:
+def test_unavailable_disabled_or_stale_cluster_data_is_not_counted_as_pass() -> None:
     away = cluster_checks(promise(node()), AWAY, on_trial=False)
     assert away[0].untried == ("not tried: node: no answer",)
     off = cluster_checks(promise(node()), None, on_trial=True)
@@ -386,17 +394,17 @@ def test_what_was_not_read_at_rest_is_not_called_passed() -> None:
     assert stale[1].reasons == (f"workloads: {NO_REPORT}",)
 
 
-def test_a_young_pod_is_named_while_it_is_awaited() -> None:
+def test_just_started_pod_is_named_in_reason() -> None:
     checks = cluster_checks(promise(node()), view(running(CSI, 1), ETCD), on_trial=True)
     assert checks[1].reasons == ("daemonset ns/csi has just started",)
 
 
-def test_only_the_refused_workload_has_a_clear_cause() -> None:
+def test_only_workload_refused_by_runtime_is_clear_failure() -> None:
     checks = cluster_checks(promise(node()), view(refused(CSI), unready(ETCD), APP), on_trial=True)
     assert checks[1].clear == ("workload: daemonset ns/csi",)
 
 
-def test_only_a_trial_waits_until_the_same_workloads_are_up() -> None:
+def test_set_of_running_workloads_must_settle_only_during_trial() -> None:
     trial, rest = (
         cluster_checks(promise(node()), HEALTHY, on_trial=on)[1] for on in (True, False)
     )
@@ -404,17 +412,17 @@ def test_only_a_trial_waits_until_the_same_workloads_are_up() -> None:
     assert not trial.may_recover
 
 
-def test_pods_in_the_hosts_network_promise_nothing_of_the_pod_network() -> None:
+def test_host_network_pods_add_no_pod_network_line_to_contract() -> None:
     learned = promise(with_pods(ETCD))
     assert not learned.running_pods
     assert cluster_checks(learned, AWAY, on_trial=True)[1].reasons == ("workloads: no answer",)
 
 
-def test_packets_do_not_wait_for_pods_and_resources() -> None:
+def test_failing_workload_and_resource_checks_do_not_delay_pings() -> None:
     broken = replace(view(unready(CSI), ETCD), unready="PLEG")
-    waiting = as_waiting(cluster_checks(promise(node()), broken, on_trial=True))
+    waiting = mark_as_waiting(cluster_checks(promise(node()), broken, on_trial=True))
     assert [check.waits for check in waiting] == [False, True, True]
-    healthy = as_waiting(cluster_checks(promise(node()), HEALTHY, on_trial=True))
+    healthy = mark_as_waiting(cluster_checks(promise(node()), HEALTHY, on_trial=True))
     assert not any(check.waits for check in healthy)
 
 
@@ -438,7 +446,7 @@ def failing(name: str) -> tuple[Check, ...]:
         (STALE, (), 0, True, False),
     ],
 )
-def test_a_healthy_node_at_rest_polls_once(
+def test_api_poll_repeats_only_during_trial_or_after_failure(
     seen: object, last: tuple[Check, ...], age: float, on_trial: bool, is_due: bool
 ) -> None:
     assert is_poll_due(seen, last, age, on_trial=on_trial) is is_due

@@ -22,27 +22,32 @@ from trialboot.core.gate.board import Membership
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.core.words import Level
-from trialboot.features.doctor.examination import examine
+from trialboot.features.doctor.examination import read_host_facts
 from trialboot.features.doctor.rules.diagnosis import diagnose
-from trialboot.features.doctor.rules.facts import Examined, Kept, Room, SeenBoard
+from trialboot.features.doctor.rules.facts import (
+    BoardStatus,
+    DiskSpace,
+    DoctorFacts,
+    KnownGoodFacts,
+)
 from trialboot.workers import snapshot
 from trialboot.writers import store
 from trialboot.writers.vault import boot_sets
-from trialboot.writers.vault.boot_sets import Sources
+from trialboot.writers.vault.boot_sets import BootSetSources
 
 
-def look(host: Debian) -> Examined:
-    return examine(host.host)
+def look(host: Debian) -> DoctorFacts:
+    return read_host_facts(host.host)
 
 
 def keep_what_runs(host: Debian, *, pinned: bool) -> None:
     snapshot.work(host.host)
     found: Any = store.load(host.host, store.OUTLOOK, Outlook)
     good = found.running.boot_set
-    boot_sets.keep(
+    boot_sets.keep_boot_set(
         host.host,
         good,
-        Sources(
+        BootSetSources(
             kernel=f"/boot/vmlinuz-{OLD}",
             initrds=(f"/boot/initrd.img-{OLD}",),
             firmware="/lib/firmware",
@@ -52,14 +57,14 @@ def keep_what_runs(host: Debian, *, pinned: bool) -> None:
     store.save_decision(host.host, Decision(trial=trial))
 
 
-def test_a_debian_host_is_looked_at_in_all_its_parts(tmp_path: Path) -> None:
+def test_debian_host_is_examined_without_writing_state(tmp_path: Path) -> None:
     seen = look(debian(tmp_path))
     assert seen.as_root is (os.geteuid() == 0)
     assert (seen.uncontrolled, seen.kept, seen.daemon) == ("", None, "")
     assert isinstance(seen.running, str)
     assert "panic=10" in seen.running
     assert seen.following == seen.running.partition(" ")[2]
-    assert isinstance(seen.boot, Room)
+    assert isinstance(seen.boot, DiskSpace)
     sizes = [f"boot/vmlinuz-{OLD}", f"boot/initrd.img-{OLD}"]
     assert seen.boot.needed == sum((tmp_path / name).stat().st_size for name in sizes)
     found = diagnose(seen)
@@ -67,42 +72,42 @@ def test_a_debian_host_is_looked_at_in_all_its_parts(tmp_path: Path) -> None:
     assert not (tmp_path / "var/lib/trialboot").exists()
 
 
-def test_the_known_good_is_hashed_where_it_lies(tmp_path: Path) -> None:
+def test_missing_entry_and_changed_files_of_known_good_are_detected(tmp_path: Path) -> None:
     host = debian(tmp_path)
     keep_what_runs(host, pinned=False)
     kept = look(host).kept
-    assert isinstance(kept, Kept)
+    assert isinstance(kept, KnownGoodFacts)
     assert (kept.release, kept.pinned, kept.damage) == (OLD, False, ())
     assert not kept.entry_has_booted
     keep_what_runs(host, pinned=True)
     kept = look(host).kept
-    assert isinstance(kept, Kept)
+    assert isinstance(kept, KnownGoodFacts)
     # It lies whole in the vault, and no menu has its entry.
     assert kept.damage == ("the boot menu has no entry for the known-good any more",)
     (tmp_path / f"boot/trialboot/{kept.fingerprint}/vmlinuz").write_text("other")
     kept = look(host).kept
-    assert isinstance(kept, Kept)
+    assert isinstance(kept, KnownGoodFacts)
     assert isinstance(kept.damage, tuple)
     assert "vmlinuz has changed since it was kept" in kept.damage[0]
 
 
-def test_a_known_good_that_cannot_be_looked_at_is_not_taken_for_whole(tmp_path: Path) -> None:
+def test_known_good_that_cannot_be_checked_has_unknown_damage(tmp_path: Path) -> None:
     host = debian(tmp_path)
     keep_what_runs(host, pinned=True)
     (tmp_path / "proc/version").unlink()
     kept = look(host).kept
-    assert isinstance(kept, Kept)
+    assert isinstance(kept, KnownGoodFacts)
     assert isinstance(kept.damage, Unknown)
 
 
-def test_a_record_that_is_not_understood_is_left_where_it_is(tmp_path: Path) -> None:
+def test_corrupt_decision_record_is_unknown_and_left_untouched(tmp_path: Path) -> None:
     host = debian(tmp_path)
     record = host.write("/var/lib/trialboot/decision.json", "garbage")
     assert isinstance(look(host).kept, Unknown)
     assert record.read_text() == "garbage"
 
 
-def test_files_of_the_next_boot_that_are_gone_are_not_known(tmp_path: Path) -> None:
+def test_missing_initrd_makes_boot_space_and_early_watchdog_unknown(tmp_path: Path) -> None:
     host = debian(tmp_path)
     (tmp_path / f"boot/initrd.img-{OLD}").unlink()
     seen = look(host)
@@ -110,7 +115,7 @@ def test_files_of_the_next_boot_that_are_gone_are_not_known(tmp_path: Path) -> N
     assert isinstance(seen.watchdogs.early, Unknown)
 
 
-def test_without_a_menu_each_part_says_so_by_itself(tmp_path: Path) -> None:
+def test_missing_boot_menu_makes_dependent_facts_unknown(tmp_path: Path) -> None:
     host = debian(tmp_path)
     shutil.rmtree(tmp_path / "boot/grub")
     seen = look(host)
@@ -121,7 +126,7 @@ def test_without_a_menu_each_part_says_so_by_itself(tmp_path: Path) -> None:
     assert seen.grub is None
 
 
-def test_the_daemon_and_the_age_of_its_state_are_told(tmp_path: Path) -> None:
+def test_state_file_age_and_unreachable_daemon_are_reported(tmp_path: Path) -> None:
     host = debian(tmp_path)
     assert isinstance(look(host).state_age, Unknown)
     state = host.write(store.STATE_FILE, "{}")
@@ -132,12 +137,12 @@ def test_the_daemon_and_the_age_of_its_state_are_told(tmp_path: Path) -> None:
     def nobody(*_: Any, **__: Any) -> Any:
         raise HostError("nobody has the name")
 
-    seen = examine(folder_host(tmp_path, call=nobody))
+    seen = read_host_facts(folder_host(tmp_path, call=nobody))
     assert seen.daemon == "nobody has the name"
     assert isinstance(seen.watchdogs.runtime, Unknown)
 
 
-def test_programs_that_no_kernel_can_be_asked_about_are_told(tmp_path: Path) -> None:
+def test_untestable_ebpf_objects_are_reported(tmp_path: Path) -> None:
     host = debian(tmp_path)
     assert look(host).untried == ""
     with_cilium(host.host)
@@ -146,7 +151,7 @@ def test_programs_that_no_kernel_can_be_asked_about_are_told(tmp_path: Path) -> 
     assert look(host).untried.startswith("3 of 4 objects could not be tried: bpf_lxc.o, ")
 
 
-def test_unit_without_its_link_is_disabled(tmp_path: Path) -> None:
+def test_unit_without_wants_symlink_counts_as_disabled(tmp_path: Path) -> None:
     host = debian(tmp_path)
     source = Path(__file__).parents[4] / "systemd"
     for file in (*source.glob("trialboot*"), *source.glob("trialboot*/*.conf")):
@@ -181,57 +186,61 @@ def node(tmp_path: Path, keys: pki.PKI, server: ApiServer) -> Debian:
     return debian(tmp_path)
 
 
-def test_a_host_without_a_credential_asks_no_board(tmp_path: Path) -> None:
-    assert examine(debian(tmp_path).host).board is None
+def test_board_is_not_queried_without_kubelet_credential(tmp_path: Path) -> None:
+    assert read_host_facts(debian(tmp_path).host).board is None
 
 
 @pytest.mark.parametrize(
     "text", ["node.enabled = false", 'fleet.lock = "https://lock.example"', "mod = 1"]
 )
-def test_a_node_that_asks_no_board_has_none(node: Debian, text: str) -> None:
+def test_board_is_skipped_if_disabled_replaced_or_config_is_invalid(
+    node: Debian, text: str
+) -> None:
     node.write("/etc/trialboot/trialboot.toml", text)
-    assert examine(node.host).board is None
+    assert read_host_facts(node.host).board is None
 
 
 def test_board_is_found_as_soon_as_it_is_applied(node: Debian, server: ApiServer) -> None:
-    assert look(node).board == SeenBoard(seen=False)
+    assert look(node).board == BoardStatus(seen=False)
     server.add_board()
-    assert look(node).board == SeenBoard(seen=True, has_policies=True)
+    assert look(node).board == BoardStatus(seen=True, has_policies=True)
     assert server.writes == []
     assert not node.host.exists(store.STATE)
 
 
-def test_deleted_board_is_gone_whatever_the_node_remembers(
+def test_deleted_board_is_reported_missing_despite_stored_membership(
     node: Debian, server: ApiServer
 ) -> None:
     store.save(node.host, store.MEMBERSHIP, Membership(seen=True))
     server.add_board()
     server.cluster.board = None
-    assert look(node).board == SeenBoard(seen=False)
+    assert look(node).board == BoardStatus(seen=False)
 
 
-def test_mistakes_in_the_boards_settings_are_read(node: Debian, server: ApiServer) -> None:
+def test_invalid_board_settings_are_reported(node: Debian, server: ApiServer) -> None:
     server.add_board({"soak": "an hour"})
     board = look(node).board
-    assert isinstance(board, SeenBoard)
+    assert isinstance(board, BoardStatus)
     assert board.mistakes == (
         "soak: «an hour» is not a duration such as 1h30m, so one day is used",
     )
 
 
-def test_silent_server_is_never_taken_for_a_missing_board(node: Debian, server: ApiServer) -> None:
+def test_unreachable_api_server_does_not_count_as_missing_board(
+    node: Debian, server: ApiServer
+) -> None:
     server.refuse_connections()
     assert isinstance(look(node).board, Unknown)
     store.save(node.host, store.MEMBERSHIP, Membership(seen=True))
     board = look(node).board
-    assert isinstance(board, SeenBoard)
+    assert isinstance(board, BoardStatus)
     assert "did not answer" in board.trouble
 
 
-def test_lost_right_to_read_a_known_board_is_trouble(node: Debian) -> None:
+def test_lost_read_access_to_known_board_is_reported(node: Debian) -> None:
     store.save(node.host, store.MEMBERSHIP, Membership(seen=True))
     board = look(node).board
-    assert isinstance(board, SeenBoard)
+    assert isinstance(board, BoardStatus)
     assert "nodes have no right to read" in board.trouble
 
 

@@ -8,7 +8,7 @@ from tests.unit.boot_hosts import BootHost
 from tests.unit.loaders.host_folder import OURS, PLAIN
 from trialboot.core.facts import Unknown
 from trialboot.features.doctor import safeguards
-from trialboot.features.doctor.rules.facts import GrubFiles
+from trialboot.features.doctor.rules.facts import GrubConfigFacts
 from trialboot.features.doctor.safeguards import asks_for_password, scripts_before_ours
 from trialboot.host.door import Host
 from trialboot.writers import apt_protection
@@ -32,19 +32,21 @@ def node(tmp_path: Path) -> BootHost:
 # --- GRUB ---------------------------------------------------------------------------------------
 
 
-def test_debians_own_menu_is_in_nobodys_way(node: BootHost) -> None:
-    fine = GrubFiles(script=True, before_ours=(), other_default=(), waits=False, password=False)
+def test_stock_debian_grub_config_has_no_findings(node: BootHost) -> None:
+    fine = GrubConfigFacts(
+        script=True, before_ours=(), other_default=(), waits=False, password=False
+    )
     assert safeguards.read_grub_files(node.host) == fine
     node.write("/boot/grub/grub.cfg", OURS)
     assert safeguards.read_grub_files(node.host) == fine
 
 
-def test_a_script_that_does_not_run_is_seen(node: BootHost) -> None:
+def test_non_executable_trialboot_grub_script_is_detected(node: BootHost) -> None:
     (node.root / "etc/grub.d/09_trialboot").chmod(0o644)
     assert not safeguards.read_grub_files(node.host).script
 
 
-def test_scripts_before_ours_are_named() -> None:
+def test_grub_scripts_adding_entries_before_trialboot_are_listed() -> None:
     text = (
         section("00_header", "set timeout=5")
         + section("06_mine", "menuentry 'x' {", "}")
@@ -56,7 +58,7 @@ def test_scripts_before_ours_are_named() -> None:
     assert scripts_before_ours(PLAIN) == ()
 
 
-def test_only_files_after_ours_replace_the_default(node: BootHost) -> None:
+def test_only_drop_ins_after_trialboot_cfg_override_grub_default(node: BootHost) -> None:
     for name, text in {
         "00-a.cfg": "GRUB_DEFAULT=0\n",
         "trialboot-panic.cfg": "GRUB_CMDLINE_LINUX=x\n",
@@ -72,12 +74,12 @@ def test_only_files_after_ours_replace_the_default(node: BootHost) -> None:
     assert found.other_default == ("/etc/default/grub.d/y-1.cfg", "/etc/default/grub.d/y.cfg")
 
 
-def test_a_menu_that_waits_for_ever_is_seen(node: BootHost) -> None:
+def test_infinite_grub_timeout_is_detected(node: BootHost) -> None:
     node.write("/boot/grub/grub.cfg", PLAIN.replace("set timeout=5", "set timeout=-1"))
     assert safeguards.read_grub_files(node.host).waits
 
 
-def test_a_password_counts_where_the_hosts_own_entries_ask_for_it() -> None:
+def test_grub_password_counts_only_if_host_entries_are_restricted() -> None:
     locked = f'set superusers="root"\npassword_pbkdf2 root grub.x\n{OURS}'
     assert asks_for_password(locked)
     free = locked.replace("--class gnu-linux", "--class gnu-linux --unrestricted")
@@ -86,7 +88,7 @@ def test_a_password_counts_where_the_hosts_own_entries_ask_for_it() -> None:
     assert not asks_for_password(f'set superusers=""\n{OURS}')
 
 
-def test_a_menu_that_cannot_be_read_is_not_known(node: BootHost) -> None:
+def test_missing_grub_cfg_is_unknown_with_its_path(node: BootHost) -> None:
     (node.root / "boot/grub/grub.cfg").unlink()
     assert "/boot/grub/grub.cfg" in safeguards.read_grub_files(node.host).why
 
@@ -94,43 +96,47 @@ def test_a_menu_that_cannot_be_read_is_not_known(node: BootHost) -> None:
 # --- the host -----------------------------------------------------------------------------------
 
 
-def test_settings_that_this_kernel_does_not_have_are_left_out(node: BootHost) -> None:
-    assert safeguards.read_lockups(node.host) == ()
+def test_missing_or_unparsable_lockup_sysctls_are_omitted(node: BootHost) -> None:
+    assert safeguards.read_lockup_sysctls(node.host) == ()
     node.write("/proc/sys/kernel/softlockup_panic", "1\n")
     node.write("/proc/sys/kernel/hung_task_panic", "garbage\n")
-    assert safeguards.read_lockups(node.host) == (("softlockup_panic", 1),)
+    assert safeguards.read_lockup_sysctls(node.host) == (("softlockup_panic", 1),)
 
 
-def test_room_is_asked_for_where_the_folder_will_be(node: BootHost) -> None:
-    found = safeguards.read_room(node.host, "/var/lib/trialboot", 7)
+def test_free_space_is_measured_for_directory_not_yet_created(node: BootHost) -> None:
+    found = safeguards.read_free_space(node.host, "/var/lib/trialboot", 7)
     assert (found.needed, found.free > 0) == (7, True)
 
 
-def test_room_that_cannot_be_asked_for_is_not_known() -> None:
-    assert isinstance(safeguards.read_room(Host(root=Path("/nowhere/at/all")), "/x"), Unknown)
+def test_free_space_is_unknown_if_root_does_not_exist() -> None:
+    assert isinstance(
+        safeguards.read_free_space(Host(root=Path("/nowhere/at/all")), "/x"), Unknown
+    )
 
 
-def test_units_are_there_by_their_links(node: BootHost) -> None:
-    missing = safeguards.read_rescue(node.host)
+def test_rescue_and_boot_check_units_are_detected_by_symlinks(node: BootHost) -> None:
+    missing = safeguards.find_missing_rescue_links(node.host)
     assert len(missing) == 3
-    assert not safeguards.has_gate(node.host)
+    assert not safeguards.is_boot_check_enabled(node.host)
     links = (*missing, "boot-complete.target.requires/trialboot-boot-check.service")
     for link in links:
         place = node.root / "etc/systemd/system" / link
         place.parent.mkdir(parents=True, exist_ok=True)
         place.symlink_to("/usr/lib/systemd/system/x.service")
-    assert safeguards.read_rescue(node.host) == ()
-    assert safeguards.has_gate(node.host)
+    assert safeguards.find_missing_rescue_links(node.host) == ()
+    assert safeguards.is_boot_check_enabled(node.host)
 
 
-def test_what_apt_keeps_is_read_as_it_was_written(node: BootHost) -> None:
+def test_release_protected_from_apt_autoremove_is_read_back(node: BootHost) -> None:
     def kept() -> str | Unknown | None:
-        return safeguards.read_kept_by_apt(node.host, apt_protection.FOLDER, apt_protection.FILE)
+        return safeguards.read_apt_protected_release(
+            node.host, apt_protection.FOLDER, apt_protection.FILE
+        )
 
     assert kept() is None
     (node.root / apt_protection.FOLDER.lstrip("/")).mkdir(parents=True)
     assert kept() == ""
-    apt_protection.protect(node.host, "6.12.1+deb13-amd64")
+    apt_protection.protect_kernel_packages(node.host, "6.12.1+deb13-amd64")
     assert kept() == "6.12.1+deb13-amd64"
     before = 'APT::NeverAutoRemove { "^linux-.*-6[.]12[.]1[+]deb13-amd64$"; };\n'
     node.write(apt_protection.FILE, before)
@@ -142,22 +148,22 @@ def test_what_apt_keeps_is_read_as_it_was_written(node: BootHost) -> None:
     assert isinstance(kept(), Unknown)
 
 
-def test_reasons_to_skip_the_boot_loader_are_named(node: BootHost) -> None:
-    assert safeguards.read_kexec(node.host) == ()
+def test_staged_kernel_and_active_kexec_tools_are_reported(node: BootHost) -> None:
+    assert safeguards.read_kexec_bypass_reasons(node.host) == ()
     node.write("/sbin/kexec")
     node.write("/etc/init.d/kexec")
     node.write("/sys/kernel/kexec_loaded", "1\n")
     node.write("/etc/default/kexec", "LOAD_KEXEC=false\n")
-    assert safeguards.read_kexec(node.host) == ("a kernel is staged by kexec",)
+    assert safeguards.read_kexec_bypass_reasons(node.host) == ("a kernel is staged by kexec",)
     node.write("/etc/default/kexec", 'LOAD_KEXEC="true"\n')
-    assert len(safeguards.read_kexec(node.host)) == 2
+    assert len(safeguards.read_kexec_bypass_reasons(node.host)) == 2
     mask = node.write("/usr/lib/systemd/system/kexec.service")  # as Debian 12 has it now
     mask.unlink()
     mask.symlink_to("/dev/null")
-    assert safeguards.read_kexec(node.host) == ("a kernel is staged by kexec",)
+    assert safeguards.read_kexec_bypass_reasons(node.host) == ("a kernel is staged by kexec",)
     mask.unlink()
     (node.root / "sbin/kexec").unlink()  # kexec-tools was removed, and not purged
-    assert safeguards.read_kexec(node.host) == ("a kernel is staged by kexec",)
+    assert safeguards.read_kexec_bypass_reasons(node.host) == ("a kernel is staged by kexec",)
 
 
 @pytest.mark.parametrize(
@@ -173,7 +179,7 @@ def test_reasons_to_skip_the_boot_loader_are_named(node: BootHost) -> None:
         ({"kexec": "LOAD_KEXEC=true\n", "kexec.d/off.cfg": "LOAD_KEXEC=false\n"}, "kexec"),
     ],
 )
-def test_the_last_setting_of_kexec_tools_counts(
+def test_last_load_kexec_assignment_wins(
     node: BootHost, files: dict[str, str], is_on_in: str
 ) -> None:
     node.write("/sbin/kexec")
@@ -181,14 +187,16 @@ def test_the_last_setting_of_kexec_tools_counts(
     for name, text in files.items():
         node.write(f"/etc/default/{name}", text)
     reasons = (f"LOAD_KEXEC is on in /etc/default/{is_on_in}",) if is_on_in else ()
-    assert safeguards.read_kexec(node.host) == reasons
+    assert safeguards.read_kexec_bypass_reasons(node.host) == reasons
 
 
 @pytest.mark.parametrize(
     ("content", "state"),
     [(b"\x06\0\0\0\1", "on"), (b"\x06\0\0\0\0", "off"), (None, "off")],
 )
-def test_secure_boot_is_one_byte(node: BootHost, content: bytes | None, state: str) -> None:
+def test_secure_boot_state_is_read_from_efi_variable(
+    node: BootHost, content: bytes | None, state: str
+) -> None:
     assert safeguards.read_secure_boot(node.host) is None
     (node.root / "sys/firmware/efi").mkdir(parents=True)
     if content is not None:
@@ -196,7 +204,7 @@ def test_secure_boot_is_one_byte(node: BootHost, content: bytes | None, state: s
     assert safeguards.read_secure_boot(node.host) is (state == "on")
 
 
-def test_secure_boot_that_is_no_byte_is_not_known(node: BootHost) -> None:
+def test_truncated_or_unreadable_secure_boot_variable_is_unknown(node: BootHost) -> None:
     node.write(SECURE, b"\x06\0\0\0")
     assert isinstance(safeguards.read_secure_boot(node.host), Unknown)
     (node.root / SECURE.lstrip("/")).unlink()
@@ -204,7 +212,7 @@ def test_secure_boot_that_is_no_byte_is_not_known(node: BootHost) -> None:
     assert isinstance(safeguards.read_secure_boot(node.host), Unknown)
 
 
-def test_a_host_of_rpms_is_one_without_dpkg(node: BootHost) -> None:
+def test_rpm_host_has_rpm_database_and_no_dpkg_status(node: BootHost) -> None:
     assert not safeguards.uses_rpm(node.host)
     node.write("/var/lib/rpm/rpmdb.sqlite")
     assert safeguards.uses_rpm(node.host)

@@ -76,7 +76,7 @@ def machine(tmp_path: Path) -> Machine:
 
 
 @pytest.mark.parametrize("dracut", [True, False])
-def test_dracut_host_is_warned_that_panic_does_not_cover_a_lost_root(
+def test_set_panic_mentions_rd_emergency_only_on_dracut_hosts(
     machine: Machine, *, dracut: bool
 ) -> None:
     if dracut:
@@ -85,7 +85,7 @@ def test_dracut_host_is_warned_that_panic_does_not_cover_a_lost_root(
     assert ("rd.emergency=reboot" in machine.err) is dracut
 
 
-def test_panic_is_set_in_a_file_of_its_own_and_the_menu_made_anew(machine: Machine) -> None:
+def test_set_and_unset_panic_change_drop_in_and_regenerate_menu(machine: Machine) -> None:
     assert machine.cli("--set", "panic") == 0
     assert machine.has(PANIC)
     assert machine.menu() == PLAIN
@@ -97,7 +97,7 @@ def test_panic_is_set_in_a_file_of_its_own_and_the_menu_made_anew(machine: Machi
     assert machine.menu() == BARE
 
 
-def test_what_is_set_already_is_not_set_twice(machine: Machine) -> None:
+def test_set_panic_does_nothing_if_already_on_command_line(machine: Machine) -> None:
     machine.write("/boot/grub/grub.cfg", PLAIN)
     assert machine.cli("--set", "panic") == 0
     assert "nothing to do" in machine.err
@@ -105,7 +105,7 @@ def test_what_is_set_already_is_not_set_twice(machine: Machine) -> None:
     assert machine.ran == []
 
 
-def test_what_does_not_come_out_is_taken_back(machine: Machine) -> None:
+def test_set_panic_is_reverted_if_another_file_overrides_it(machine: Machine) -> None:
     machine.obeys = False
     assert machine.cli("--set", "panic") == 74
     assert "another file sets GRUB_CMDLINE_LINUX after ours" in machine.err
@@ -114,7 +114,9 @@ def test_what_does_not_come_out_is_taken_back(machine: Machine) -> None:
 
 
 @pytest.mark.parametrize("command", ["grub-mkconfig", "grub-script-check"])
-def test_where_the_menu_cannot_be_made_nothing_has_changed(machine: Machine, command: str) -> None:
+def test_set_panic_changes_nothing_if_menu_generation_fails(
+    machine: Machine, command: str
+) -> None:
     machine.refuse = command
     assert machine.cli("--set", "panic") == 74
     assert f"«{command}» exited with 1" in machine.err
@@ -122,7 +124,7 @@ def test_where_the_menu_cannot_be_made_nothing_has_changed(machine: Machine, com
     assert machine.menu() == BARE
 
 
-def test_a_setting_stays_where_the_menu_cannot_be_made_without_it(machine: Machine) -> None:
+def test_unset_panic_keeps_drop_in_if_menu_generation_fails(machine: Machine) -> None:
     machine.cli("--set", "panic")
     machine.refuse = "grub-mkconfig"
     assert machine.cli("--unset", "panic") == 74
@@ -130,7 +132,7 @@ def test_a_setting_stays_where_the_menu_cannot_be_made_without_it(machine: Machi
     assert machine.menu() == PLAIN
 
 
-def test_panic_is_left_to_the_operator_with_systemd_boot(shell: Shell) -> None:
+def test_set_panic_is_refused_on_systemd_boot(shell: Shell) -> None:
     systemd_boot(shell.root)
     assert shell.run("doctor", "--set", "panic") == 74
     assert "/etc/kernel/cmdline" in shell.err
@@ -176,7 +178,7 @@ class Fedora(Shell):
         return ""
 
 
-def test_panic_reaches_own_entries_and_later_kernels_but_not_the_known_good(
+def test_set_panic_updates_bls_entries_and_defaults_but_not_known_good(
     tmp_path: Path,
 ) -> None:
     host = Fedora(tmp_path)
@@ -200,7 +202,7 @@ def test_panic_is_undone_if_grubby_fails_halfway(tmp_path: Path) -> None:
     assert not host.host.exists(PANIC)
 
 
-def test_doctor_advises_nothing_that_a_host_with_boot_entries_refuses(tmp_path: Path) -> None:
+def test_doctor_suggests_only_commands_that_work_on_a_bls_host(tmp_path: Path) -> None:
     host = Fedora(tmp_path)
     assert host.run("doctor", "--verbose") == 0
     assert "doctor --set panic" in host.out
@@ -261,7 +263,7 @@ def test_metrics_setting_is_undone_if_the_socket_does_not_start(tmp_path: Path) 
 # --- watchdogs ----------------------------------------------------------------------------------
 
 
-def test_without_hardware_there_is_nothing_to_arm(machine: Machine) -> None:
+def test_set_watchdog_is_refused_without_hardware_watchdog(machine: Machine) -> None:
     for setting in ("watchdog", "watchdog-in-initrd"):
         assert machine.cli("--set", setting) == 74
         said = machine.err
@@ -271,7 +273,7 @@ def test_without_hardware_there_is_nothing_to_arm(machine: Machine) -> None:
     assert not machine.has(EARLY)
 
 
-def test_the_watchdog_is_set_for_running_and_for_reboots(machine: Machine) -> None:
+def test_set_watchdog_writes_runtime_and_reboot_timeouts(machine: Machine) -> None:
     machine.with_watchdog()
     assert machine.cli("--set", "watchdog") == 0
     assert "systemctl daemon-reexec" in machine.err
@@ -290,7 +292,7 @@ def test_the_watchdog_is_set_for_running_and_for_reboots(machine: Machine) -> No
         ("/run/systemd/system.conf.d/90-vendor.conf", "#RuntimeWatchdogSec=off", 0),
     ],
 )
-def test_a_watchdog_that_another_file_sets_after_ours_is_not_set(
+def test_set_watchdog_is_refused_if_later_drop_in_overrides_it(
     machine: Machine, path: str, text: str, code: int
 ) -> None:
     machine.with_watchdog()
@@ -300,7 +302,7 @@ def test_a_watchdog_that_another_file_sets_after_ours_is_not_set(
     assert machine.has(WATCHDOG) is not bool(code)
 
 
-def test_an_initrd_arms_no_watchdog_that_systemd_would_not_feed(machine: Machine) -> None:
+def test_initrd_watchdog_requires_systemd_runtime_watchdog(machine: Machine) -> None:
     machine.with_watchdog()
     assert machine.cli("--set", "watchdog-in-initrd") == 74
     assert "first «trialboot doctor --set watchdog», then «systemctl daemon-reexec»" in machine.err
@@ -311,7 +313,7 @@ def test_an_initrd_arms_no_watchdog_that_systemd_would_not_feed(machine: Machine
     assert EARLY == WATCHDOG_IN_INITRD
 
 
-def test_systemd_feeds_the_watchdog_as_long_as_initrds_are_to_arm_it(machine: Machine) -> None:
+def test_unset_watchdog_is_refused_while_initrd_watchdog_is_set(machine: Machine) -> None:
     machine.with_watchdog()
     machine.runtime = 60_000_000
     machine.cli("--set", "watchdog")
@@ -326,7 +328,9 @@ def test_systemd_feeds_the_watchdog_as_long_as_initrds_are_to_arm_it(machine: Ma
 
 
 @pytest.mark.parametrize("setting", DoctorSetting)
-def test_what_is_not_there_need_not_be_removed(machine: Machine, setting: DoctorSetting) -> None:
+def test_unset_of_absent_setting_succeeds_without_changes(
+    machine: Machine, setting: DoctorSetting
+) -> None:
     assert machine.cli("--unset", str(setting)) == 0
     assert "is not there: nothing to remove" in machine.err
     assert machine.ran == []

@@ -21,7 +21,7 @@ from trialboot.core.trial.values import Decision, Hold
 from trialboot.core.words import Answer, Phase, Said
 from trialboot.features.fleet import ask_worker
 from trialboot.features.fleet.rules.messages import entry_text, parse_board
-from trialboot.nextboot.waiting import is_waiting
+from trialboot.nextboot.waiting import is_candidate_waiting
 from trialboot.writers import store
 
 pytestmark = pytest.mark.usefixtures("compared")
@@ -74,7 +74,7 @@ def said(server):
     return parse_board(server.board, "").entry_of("node-a")
 
 
-def test_the_first_node_says_that_it_tries_the_candidate_and_may_go(down, server):
+def test_first_node_writes_trying_entry_gets_permission_and_cordons(down, server):
     asked = down.asks()
     assert asked.permission.answer is Answer.GO
     assert asked.fingerprint == ARMED.candidate.boot_set.fingerprint
@@ -87,10 +87,10 @@ def test_the_first_node_says_that_it_tries_the_candidate_and_may_go(down, server
     assert is_cordoned(server)
 
 
-def test_what_failed_here_before_stays_on_the_board(down, server):
+def test_earlier_failure_of_this_node_stays_on_board(down, server):
     failed = replace(says("node-a", Said.WORSE, 0, "kernel 1"), why="no route")
     server.add_board({MINE: entry_text(failed)})
-    assert down.asks().permission.is_given
+    assert down.asks().permission.is_granted
     assert [each.said for each in said(server).all] == [Said.TRYING, Said.WORSE]
     assert failed in said(server).all
 
@@ -103,7 +103,7 @@ def test_the_second_node_waits_and_writes_nothing(down, server):
     assert [entry.node for entry in asked.entries] == ["worker-1"]
     assert sent(server) == ["GET"]
     assert store.load_membership(down.host).claim is None
-    assert is_waiting(down.host, ARMED)
+    assert is_candidate_waiting(down.host, ARMED)
     assert not is_cordoned(server), "it boots the known-good"
 
 
@@ -116,7 +116,7 @@ def alone(down):
 
 
 @pytest.mark.parametrize("others", [Said.TRYING, Said.WORSE])
-def test_on_the_operators_word_a_node_goes_alone_and_says_so(alone, server, others):
+def test_go_alone_overrides_denial_and_writes_trying_entry(alone, server, others):
     server.add_board({"node.worker-1": entry_text(says("worker-1", others))})
     asked = alone.asks()
     assert asked.permission.answer is Answer.GO
@@ -126,20 +126,20 @@ def test_on_the_operators_word_a_node_goes_alone_and_says_so(alone, server, othe
     assert store.load_membership(alone.host).claim.candidate == NEW
 
 
-def test_a_node_that_goes_alone_needs_no_cluster(alone, server):
+def test_go_alone_gives_permission_with_api_server_down(alone, server):
     server.refuse_connections()
     asked = alone.asks()
     assert asked.permission.answer is Answer.GO
     assert store.load_membership(alone.host).claim.candidate == NEW
 
 
-def test_whoever_goes_alone_is_still_remembered(alone):
+def test_go_alone_still_waits_if_outlook_is_missing(alone):
     """Without what it changes nothing can be claimed, and a failure would not count."""
     alone.host.path(store.OUTLOOK).unlink()
     assert alone.asks().permission.answer is Answer.WAIT
 
 
-def test_who_is_overtaken_decides_again_and_not_for_ever(down, server):
+def test_write_conflict_is_retried_until_timeout(down, server):
     server.fail_next(409, method="PATCH", path="configmaps")
     assert down.asks().permission.answer is Answer.GO
     assert sent(server) == ["GET", "PATCH"] * 2
@@ -151,7 +151,7 @@ def test_who_is_overtaken_decides_again_and_not_for_ever(down, server):
 
 
 @pytest.mark.parametrize("status", [0, 401, 403, 503])
-def test_no_answer_is_a_no(down, server, status):
+def test_api_server_error_denies_permission(down, server, status):
     if status:
         server.fail_next(status, times=9)
     else:
@@ -160,14 +160,14 @@ def test_no_answer_is_a_no(down, server, status):
     assert store.load_membership(down.host) == Membership(seen=True)
 
 
-def test_a_board_that_was_deleted_asks_nothing_of_anybody(down, server):
+def test_deleted_board_ends_fleet_membership(down, server):
     server.remove_board()
     assert down.asks().permission.answer is Answer.OFF
     assert not store.load_membership(down.host).seen
-    assert is_waiting(down.host, ARMED)
+    assert is_candidate_waiting(down.host, ARMED)
 
 
-def test_what_waits_goes_without_a_question_where_there_is_no_board_any_more(down, server):
+def test_waiting_candidate_needs_no_request_after_board_is_gone(down, server):
     candidate = ARMED.candidate
     store.save(down.host, store.MEMBERSHIP, Membership())
     waiting = Waiting(entry=candidate.entry, fingerprint=candidate.boot_set.fingerprint)
@@ -183,7 +183,7 @@ def single(down):
     return down
 
 
-def test_a_node_that_never_saw_a_board_asks_nothing_and_cordons(single, server, capsys):
+def test_node_without_board_cordons_without_requesting_permission(single, server, capsys):
     server.date = "Tue, 22 Dec 2026 12:00:00 GMT"
     assert single.asks() is None
     assert capsys.readouterr().err == ""
@@ -208,7 +208,7 @@ NO_TRIAL: dict[str, object] = {
 
 @pytest.mark.parametrize("seen", [True, False], ids=["with a board", "without"])
 @pytest.mark.parametrize("why", NO_TRIAL.values(), ids=NO_TRIAL)
-def test_what_leads_into_no_trial_asks_nobody_and_does_not_cordon(down, server, why, seen):
+def test_reboot_without_trial_sends_no_board_request_and_does_not_cordon(down, server, why, seen):
     store.save(down.host, store.MEMBERSHIP, Membership(seen=seen))
     if isinstance(why, str):
         write(down.host.root, "/etc/trialboot/trialboot.toml", why)
@@ -218,33 +218,33 @@ def test_what_leads_into_no_trial_asks_nobody_and_does_not_cordon(down, server, 
     assert not is_cordoned(server)
 
 
-def test_what_an_earlier_boot_has_armed_does_not_cordon(single, server):
+def test_candidate_armed_in_earlier_boot_does_not_cordon(single, server):
     single.host.path("/proc/sys/kernel/random/boot_id").write_text("another\n")
     assert single.asks() is None
     assert not is_cordoned(server)
 
 
-def test_a_cluster_that_is_away_holds_no_reboot_up(single, server, capsys):
+def test_unreachable_api_server_postpones_cordon_without_failing(single, server, capsys):
     server.refuse_connections()
     assert single.asks() is None
     assert "the node is cordoned once it runs again: " in capsys.readouterr().err
 
 
-def test_the_cordon_of_somebody_else_stays_his(single, server):
+def test_cordon_set_by_someone_else_gets_no_ownership_annotation(single, server):
     server.cordon_as("kubectl-cordon")
     single.asks()
     assert "trialboot.io/cordoned" not in server.nodes["node-a"]["metadata"]["annotations"]
 
 
 @pytest.mark.parametrize("jobs", ["  9 poweroff.target start waiting\n", "no jobs\n"])
-def test_only_a_reboot_asks_and_an_older_answer_is_gone(down, server, jobs):
+def test_non_reboot_shutdown_sends_no_request_and_clears_old_answer(down, server, jobs):
     assert down.asks()
     server.log.clear()
     down.jobs = jobs
     assert (down.asks(), sent(server)) == (None, [])
 
 
-def test_what_cannot_be_told_for_a_reboot_has_no_permission(down, server):
+def test_no_permission_is_requested_if_systemctl_list_jobs_fails(down, server):
     down.jobs = ""
     with pytest.raises(HostError, match="no permission is asked for: «systemctl» exited with 1"):
         down.asks()
@@ -252,7 +252,7 @@ def test_what_cannot_be_told_for_a_reboot_has_no_permission(down, server):
 
 
 @pytest.mark.parametrize("change", ["gone", "unread", "another"])
-def test_what_the_last_outlook_does_not_know_is_not_asked_for(down, server, change):
+def test_candidate_missing_from_outlook_waits_without_board_request(down, server, change):
     if change == "gone":
         down.host.path(store.OUTLOOK).unlink()
     else:
@@ -265,23 +265,23 @@ def test_what_the_last_outlook_does_not_know_is_not_asked_for(down, server, chan
     assert sent(server) == []
 
 
-def test_leave_that_cannot_be_remembered_is_none(down):
+def test_permission_that_cannot_be_stored_becomes_wait(down):
     """Else a candidate that fails would count as one that was never tried."""
     down.host.path(f"{store.STATE}/.fleet.json.draft").mkdir()
     asked = down.asks()
     assert asked.permission.answer is Answer.WAIT
     assert "fleet.json cannot be written" in asked.permission.why
-    assert is_waiting(down.host, ARMED)
+    assert is_candidate_waiting(down.host, ARMED)
 
 
-def test_a_candidate_that_was_taken_and_never_came_up_is_not_asked_for_again(down, server):
+def test_permission_is_not_requested_again_after_turn_was_used(down, server):
     assert down.asks()
     store.remove(down.host, store.WAITING)  # as `take_turn` does
     server.log.clear()
     assert (down.asks(), sent(server)) == (None, [])
 
 
-def test_a_retry_counts_for_the_very_next_reboot(down, server):
+def test_retry_takes_effect_at_the_next_reboot(down, server):
     """Also before the next look at the board."""
     server.add_board({MINE: entry_text(says("node-a", Said.WORSE))})
     assert down.asks().permission.answer is Answer.FAILED
@@ -290,7 +290,7 @@ def test_a_retry_counts_for_the_very_next_reboot(down, server):
     assert down.asks().permission.answer is Answer.GO
 
 
-def test_a_lock_is_asked_instead_of_the_board(down, server):
+def test_configured_fleetlock_server_is_used_instead_of_board(down, server):
     machine = down.host.path("/etc/machine-id")
     machine.unlink()
     with LockServer() as lock:
@@ -300,8 +300,8 @@ def test_a_lock_is_asked_instead_of_the_board(down, server):
         assert down.asks().permission.answer is Answer.GO
         store.save(down.host, store.MEMBERSHIP, Membership())
         lock.holders["default"] = {"somebody"}
-        assert not down.asks().permission.is_given
+        assert not down.asks().permission.is_granted
         alone = replace(ARMED, alone=ARMED.candidate.boot_set.fingerprint)
         store.save_decision(down.host, Decision(trial=alone))
-        assert down.asks().permission.is_given
+        assert down.asks().permission.is_granted
     assert sent(server) == []

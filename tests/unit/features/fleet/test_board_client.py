@@ -13,7 +13,11 @@ from trialboot.core.errors import ClusterAwayError, RefusedError
 from trialboot.core.gate.board import Entry, Gate
 from trialboot.core.words import Said
 from trialboot.features.fleet import board_client as boards
-from trialboot.features.fleet.board_client import has_policies, read_board, write_entry
+from trialboot.features.fleet.board_client import (
+    read_board,
+    supports_admission_policies,
+    write_entry,
+)
 from trialboot.features.fleet.rules.messages import entry_text
 
 pytestmark = pytest.mark.usefixtures("compared")
@@ -24,7 +28,9 @@ MINE = "node.node-a"
 # Reading
 
 
-def test_the_board_tells_settings_and_entries(api: Api, server: ApiServer) -> None:
+def test_read_board_returns_settings_and_entries_in_one_request(
+    api: Api, server: ApiServer
+) -> None:
     server.add_board({"gate": "closed", "node.node-b": entry_text(entry(Said.WORSE, "node-b"))})
     board = read(api)
     assert board.rules.gate is Gate.CLOSED
@@ -38,7 +44,7 @@ def test_without_a_configmap_there_is_no_board(api: Api, server: ApiServer) -> N
     assert read_board(api) is None
 
 
-def test_without_a_role_the_error_says_what_is_missing(api: Api) -> None:
+def test_forbidden_read_names_missing_role_and_rolebinding(api: Api) -> None:
     with pytest.raises(RefusedError, match=r"no right to read .*Role and RoleBinding"):
         read_board(api)
 
@@ -56,7 +62,9 @@ ODD: dict[str, dict[str, Any]] = {
 
 
 @pytest.mark.parametrize("case", ODD)
-def test_what_is_no_configmap_is_no_answer(api: Api, server: ApiServer, case: str) -> None:
+def test_malformed_configmap_counts_as_cluster_unreachable(
+    api: Api, server: ApiServer, case: str
+) -> None:
     server.add_board()
     server.fail_next(200, answer=Refused(200, {**CONFIGMAP, **ODD[case]}))
     with pytest.raises(ClusterAwayError, match="sent no ConfigMap"):
@@ -73,7 +81,7 @@ def test_what_is_no_configmap_is_no_answer(api: Api, server: ApiServer, case: st
     ],
     ids=["a web server", "odd details", "no such path", "another object"],
 )
-def test_only_the_api_server_can_say_that_there_is_no_board(
+def test_unrelated_404_does_not_count_as_missing_board(
     api: Api, server: ApiServer, page: Refused
 ) -> None:
     server.fail_next(404, answer=page)
@@ -96,7 +104,7 @@ def test_a_node_writes_changes_and_removes_its_entry(api: Api, server: ApiServer
     assert sent(server) == [("GET", 200), *[("PATCH", 200)] * 3, ("GET", 200)]
 
 
-def test_a_board_that_others_have_changed_takes_no_write(api: Api, server: ApiServer) -> None:
+def test_write_to_concurrently_changed_board_raises_conflict(api: Api, server: ApiServer) -> None:
     server.add_board()
     board = read(api)
     server.change_board({"gate": "closed"})
@@ -105,7 +113,7 @@ def test_a_board_that_others_have_changed_takes_no_write(api: Api, server: ApiSe
     assert server.board == {"gate": "closed"}
 
 
-def test_a_board_that_was_deleted_is_to_be_read_again(api: Api, server: ApiServer) -> None:
+def test_write_to_deleted_board_raises_conflict(api: Api, server: ApiServer) -> None:
     server.add_board()
     board = read(api)
     server.remove_board()
@@ -113,7 +121,7 @@ def test_a_board_that_was_deleted_is_to_be_read_again(api: Api, server: ApiServe
         write_entry(api, board, "node-a", entry())
 
 
-def test_without_the_right_to_write_the_error_says_so(api: Api, server: ApiServer) -> None:
+def test_forbidden_write_reports_missing_write_access(api: Api, server: ApiServer) -> None:
     server.add_board()
     board = read(api)
     server.cluster.has_role = False
@@ -121,14 +129,16 @@ def test_without_the_right_to_write_the_error_says_so(api: Api, server: ApiServe
         write_entry(api, board, "node-a", entry())
 
 
-def test_a_refusal_by_the_policy_is_told_in_its_words(api: Api, server: ApiServer) -> None:
+def test_admission_policy_denial_is_reported_with_its_message(api: Api, server: ApiServer) -> None:
     server.add_board()
     with pytest.raises(RefusedError, match="denied request: a node writes only its own entry"):
         write_entry(api, read(api), "node-b", entry(node="node-b"))
     assert server.board == {}
 
 
-def test_a_full_board_takes_no_new_entry_but_results(api: Api, server: ApiServer) -> None:
+def test_full_board_rejects_new_entries_but_allows_update_and_removal(
+    api: Api, server: ApiServer
+) -> None:
     rows = {f"node.old-{number}": "x" * 4000 for number in range(226)}
     server.add_board(rows)
     board = read(api)
@@ -146,7 +156,7 @@ def test_a_full_board_takes_no_new_entry_but_results(api: Api, server: ApiServer
 
 
 @pytest.mark.parametrize("wanted", [entry(), None])
-def test_a_write_that_timed_out_and_was_taken_is_found(
+def test_timed_out_write_that_was_applied_is_not_repeated(
     api: Api, server: ApiServer, wanted: Entry | None
 ) -> None:
     server.add_board({MINE: entry_text(entry(Said.SOUND))})
@@ -191,10 +201,10 @@ def test_a_lost_write_on_a_board_that_has_changed_is_not_repeated(
 @pytest.mark.parametrize(
     ("minor", "has"), [("29", False), ("30", True), ("31+", True), ("odd", None)]
 )
-def test_old_clusters_have_no_policy(
+def test_admission_policy_support_is_detected_from_server_version(
     api: Api, server: ApiServer, minor: str, *, has: bool | None
 ) -> None:
     """A server without a version is not taken for an old one."""
     server.fail_next(200, answer=Refused(200, {"major": "1", "minor": minor}))
     with nullcontext() if has is not None else pytest.raises(ClusterAwayError, match="version"):
-        assert has_policies(api) is has
+        assert supports_admission_policies(api) is has

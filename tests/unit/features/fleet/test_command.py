@@ -20,7 +20,7 @@ ASKED = Asked(
 )
 
 
-def test_the_answer_comes_with_its_age(shell: Shell) -> None:
+def test_fleet_command_shows_last_answer_and_its_age(shell: Shell) -> None:
     armed = trial(Phase.ARMED, candidate=NEW)
     shell.knows(state(armed, asked=ASKED, is_member=True, no_permission=FIRST))
     assert shell.run("fleet") == 0
@@ -48,7 +48,7 @@ def test_board_that_was_just_applied_is_found(shell: Shell) -> None:
     assert json.loads(shell.out)["fleet"]["at"] == NOW
 
 
-def test_answer_that_there_is_no_board_ends_the_wait(shell: Shell) -> None:
+def test_fleet_command_returns_immediately_if_there_is_no_board(shell: Shell) -> None:
     shell.knows(state(trial(Phase.STEADY)))
     off = Asked(at=NOW, permission=Permission(answer=Answer.OFF, why="no board"))
     store.save(shell.host, store.ASKED, off)
@@ -56,7 +56,7 @@ def test_answer_that_there_is_no_board_ends_the_wait(shell: Shell) -> None:
     assert (shell.asked, shell.clock.seconds) == (["LookAtBoard"], 0)
 
 
-def test_tools_read_what_a_reboot_does_and_what_nodes_say(shell: Shell) -> None:
+def test_fleet_json_has_phase_boot_sets_and_board_answer(shell: Shell) -> None:
     made = state(
         trial(Phase.ARMED, candidate=NEW), asked=ASKED, is_member=True, no_permission=FIRST
     )
@@ -67,7 +67,7 @@ def test_tools_read_what_a_reboot_does_and_what_nodes_say(shell: Shell) -> None:
     assert found == {key: made[key] for key in ("phase", "known_good", "candidate", "fleet")}
 
 
-def test_a_fleetlock_server_is_named(shell: Shell) -> None:
+def test_fleet_command_shows_configured_fleetlock_server(shell: Shell) -> None:
     shell.knows(state(trial(Phase.STEADY)))
     shell.configure('[fleet]\nlock = "https://locks.example.com"\n')
     assert shell.run("fleet") == 0
@@ -76,7 +76,7 @@ def test_a_fleetlock_server_is_named(shell: Shell) -> None:
     )
 
 
-def test_a_configuration_with_a_mistake_hides_no_answer(shell: Shell) -> None:
+def test_fleet_command_works_with_invalid_configuration(shell: Shell) -> None:
     shell.knows(state(trial(Phase.STEADY)))
     shell.configure("[fleet\n")
     assert shell.run("fleet") == 0

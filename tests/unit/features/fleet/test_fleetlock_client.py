@@ -12,7 +12,11 @@ from trialboot.core.errors import ClusterAwayError
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Permission
 from trialboot.core.words import Answer
-from trialboot.features.fleet.fleetlock_client import before_reboot, read_node_id, steady_state
+from trialboot.features.fleet.fleetlock_client import (
+    read_node_id,
+    release_slot,
+    request_pre_reboot_slot,
+)
 from trialboot.host.door import Host
 
 
@@ -22,32 +26,32 @@ def server():
         yield running
 
 
-def test_a_slot_is_held_until_it_is_given_back(server):
+def test_slot_blocks_other_nodes_until_its_holder_releases_it(server):
     yes = Permission(answer=Answer.GO, why="the FleetLock server gave this node a slot")
     no = Permission(
         answer=Answer.WAIT,
         why="the FleetLock server gives no slot: all 1 semaphore slots currently locked",
     )
-    assert before_reboot(server.url, "default", "a") == yes
-    assert before_reboot(server.url, "default", "a") == yes
-    assert before_reboot(server.url, "default", "b") == no
-    steady_state(server.url, "default", "b")
-    assert before_reboot(server.url, "default", "b") == no
-    steady_state(server.url, "default", "a")
-    assert before_reboot(server.url, "default", "b") == yes
+    assert request_pre_reboot_slot(server.url, "default", "a") == yes
+    assert request_pre_reboot_slot(server.url, "default", "a") == yes
+    assert request_pre_reboot_slot(server.url, "default", "b") == no
+    release_slot(server.url, "default", "b")
+    assert request_pre_reboot_slot(server.url, "default", "b") == no
+    release_slot(server.url, "default", "a")
+    assert request_pre_reboot_slot(server.url, "default", "b") == yes
     assert server.holders == {"default": {"b"}, "workers": set()}
 
 
-def test_a_group_that_the_server_does_not_know_is_named(server):
-    permission = before_reboot(server.url, "others", "a")
+def test_unknown_group_error_from_server_is_reported(server):
+    permission = request_pre_reboot_slot(server.url, "others", "a")
     assert permission.answer is Answer.WAIT
     assert permission.why == 'the FleetLock server gives no slot: unknown group "others"'
     with pytest.raises(ClusterAwayError, match='not take the slot back: unknown group "others"'):
-        steady_state(server.url, "others", "a")
+        release_slot(server.url, "others", "a")
 
 
-def test_the_base_url_may_have_a_path(server):
-    permission = before_reboot(f"{server.url}/base/", "default", "a")
+def test_path_of_base_url_is_used_in_request(server):
+    permission = request_pre_reboot_slot(f"{server.url}/base/", "default", "a")
     assert permission == Permission(answer=Answer.AWAY, why="no FleetLock server: it answers 404")
 
 
@@ -67,38 +71,38 @@ def test_the_base_url_may_have_a_path(server):
         (b"", "URL did not answer: Remote end closed connection without response"),
     ],
 )
-def test_another_answer_is_no_permission(server, instead, why):
+def test_unexpected_server_response_denies_permission(server, instead, why):
     server.instead = instead.replace(b"URL", server.url.encode())
-    permission = before_reboot(server.url, "default", "a")
+    permission = request_pre_reboot_slot(server.url, "default", "a")
     assert permission.answer is Answer.AWAY
     assert permission.why.strip() == why.replace("URL", server.url)
     assert server.holders["default"] == set()
 
 
-def test_a_server_that_is_not_there_is_no_permission():
+def test_refused_connection_denies_permission():
     with socket.create_server(("127.0.0.1", 0)) as free:
         url = f"http://127.0.0.1:{free.getsockname()[1]}"
-    permission = before_reboot(url, "default", "a")
-    assert (permission.answer, permission.is_given) == (Answer.AWAY, False)
+    permission = request_pre_reboot_slot(url, "default", "a")
+    assert (permission.answer, permission.is_granted) == (Answer.AWAY, False)
     assert permission.why == f"{url} did not answer: [Errno 111] Connection refused"
     with pytest.raises(ClusterAwayError, match="Connection refused"):
-        steady_state(url, "default", "a")
+        release_slot(url, "default", "a")
 
 
-def test_only_an_authority_of_the_system_is_trusted(
+def test_tls_requires_system_ca_and_matching_hostname(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ):
     keys = pki.make(tmp_path)
     with LockServer(pair=keys.server) as server:
-        permission = before_reboot(server.url, "default", "a")
+        permission = request_pre_reboot_slot(server.url, "default", "a")
         assert permission.answer is Answer.AWAY
         assert permission.why.startswith(
             f"{server.url} has a certificate that this host does not trust"
         )
         monkeypatch.setenv("SSL_CERT_FILE", str(keys.ca))  # OpenSSL's own name for the system's
-        assert before_reboot(server.url, "default", "a").answer is Answer.GO
+        assert request_pre_reboot_slot(server.url, "default", "a").answer is Answer.GO
         other = server.url.replace("127.0.0.1", "localhost")
-        permission = before_reboot(other, "default", "a")
+        permission = request_pre_reboot_slot(other, "default", "a")
         assert "Hostname mismatch" in permission.why
 
 

@@ -16,7 +16,7 @@ from trialboot.cluster.api import Api, ConflictError
 from trialboot.core.errors import ClusterError
 from trialboot.core.gate.board import Board, Entry
 from trialboot.core.words import Said
-from trialboot.features.fleet.board_client import settle_entry, write_entry
+from trialboot.features.fleet.board_client import update_entry_with_retries, write_entry
 from trialboot.features.fleet.rules.decision import ask
 from trialboot.features.fleet.rules.messages import entry_text
 from trialboot.host.door import Host
@@ -51,7 +51,7 @@ def at_once(
         return dict(zip(names, pool.map(live, names), strict=True))
 
 
-def test_of_two_hundred_nodes_at_once_one_is_first(server: ApiServer, tmp_path: Path) -> None:
+def test_exactly_one_of_200_concurrent_writes_succeeds(server: ApiServer, tmp_path: Path) -> None:
     def try_first(api: Api, board: Board, name: str) -> str:
         try:
             write_entry(api, board, name, entry(node=name))
@@ -69,17 +69,17 @@ def test_of_two_hundred_nodes_at_once_one_is_first(server: ApiServer, tmp_path: 
     assert Counter(sent(server)) == answers
 
 
-def test_many_nodes_that_ask_for_a_few_places_all_get_an_answer(
+def test_concurrent_nodes_fill_exactly_the_free_turns_with_few_requests(
     server: ApiServer, tmp_path: Path
 ) -> None:
     def ask_for_a_place(api: Api, board: Board, name: str) -> bool:
         given = []
 
         def decide(board: Board) -> Entry | None:
-            given.append(ask(board, name, KERNEL, now="2026-12-20T00:00:00Z").is_given)
+            given.append(ask(board, name, KERNEL, now="2026-12-20T00:00:00Z").is_granted)
             return entry(node=name) if given[-1] else None
 
-        settle_entry(api, board, name, decide)
+        update_entry_with_retries(api, board, name, decide)
         return given[-1]
 
     proofs = {f"node.old-{n}": entry_text(entry(Said.SOUND, f"old-{n}")) for n in range(8)}

@@ -9,7 +9,7 @@ from tests.fakes.apiserver import ApiServer
 from tests.fakes.folder import folder_host, write
 from tests.unit.features.fleet.rules.nodes import BLESSED, RECOVERED, WAITING
 from trialboot.core.errors import ClusterAwayError
-from trialboot.core.trial.values import Decision, Trial, tell_cluster
+from trialboot.core.trial.values import Decision, Trial, make_node_update
 from trialboot.features.fleet.rules.summary import RETRY, SUMMARY, parse_summary
 from trialboot.host.door import Host
 from trialboot.workers import node, uninstall
@@ -30,7 +30,7 @@ def host(host: Host, server: ApiServer) -> Host:
 def deliver(host: Host, trial: Trial, reason: str = "BootProven") -> None:
     write(host.root, "/proc/sys/kernel/random/boot_id", f"{trial.boot}\n")
     store.save_decision(host, Decision(trial=trial))
-    store.save_desired(host, tell_cluster(trial, AT, reason, "words").desired)
+    store.save_desired_state(host, make_node_update(trial, AT, reason, "words").desired)
     node.work(host)
 
 
@@ -42,7 +42,9 @@ def conditions(server: ApiServer) -> set[str]:
     return {condition["type"] for condition in server.nodes["node-a"]["status"]["conditions"]}
 
 
-def test_labels_name_what_waits_until_it_is_the_known_good(host: Host, server: ApiServer) -> None:
+def test_waiting_release_label_becomes_known_good_label_after_bless(
+    host: Host, server: ApiServer
+) -> None:
     deliver(host, WAITING)
     assert metadata(server)["labels"] == {
         "trialboot.io/phase": "armed",
@@ -65,7 +67,7 @@ def test_api_server_accepts_the_label_of_any_release(
     assert parse_summary(metadata(server)["annotations"][SUMMARY]).known_good == release
 
 
-def test_node_at_rest_sends_one_request(host: Host, server: ApiServer) -> None:
+def test_unchanged_summary_causes_only_one_get_request(host: Host, server: ApiServer) -> None:
     deliver(host, WAITING)
     server.log.clear()
     deliver(host, replace(WAITING, judged=BLESSED.judged))
@@ -84,7 +86,7 @@ def test_disarming_removes_labels_and_condition(host: Host, server: ApiServer) -
     assert [request.method for request in server.log] == ["GET"]
 
 
-def test_removal_of_the_package_removes_them_and_leaves_a_cordon(
+def test_uninstall_removes_labels_and_condition_but_keeps_cordon(
     host: Host, server: ApiServer, capsys: pytest.CaptureFixture[str]
 ) -> None:
     deliver(host, Trial(boot=BLESSED.boot), "Stranded")
@@ -95,7 +97,7 @@ def test_removal_of_the_package_removes_them_and_leaves_a_cordon(
     assert "«kubectl uncordon node-a» ends that" in capsys.readouterr().err
 
 
-def test_removal_succeeds_without_the_api_server(
+def test_uninstall_succeeds_with_api_server_down(
     host: Host, server: ApiServer, capsys: pytest.CaptureFixture[str]
 ) -> None:
     deliver(host, Trial(boot=BLESSED.boot))
@@ -104,14 +106,12 @@ def test_removal_succeeds_without_the_api_server(
     assert "the Node may keep trialboot's labels" in capsys.readouterr().err
 
 
-def test_removal_from_a_node_that_only_observed_sends_nothing(
-    host: Host, server: ApiServer
-) -> None:
+def test_uninstall_on_never_armed_node_sends_no_request(host: Host, server: ApiServer) -> None:
     uninstall.work(host)
     assert server.log == []
 
 
-def test_refused_labels_are_no_failure_and_lost_ones_are_sent_again(
+def test_label_patch_403_is_only_logged_and_503_is_retried(
     host: Host, server: ApiServer, capsys: pytest.CaptureFixture[str]
 ) -> None:
     deliver(host, BLESSED)

@@ -78,7 +78,9 @@ def has_called(host: Host, server: ApiServer) -> bool:
 # --- is there a board? --------------------------------------------------------------------------
 
 
-def test_a_cluster_without_the_manifest_has_no_board(host: Host, server: ApiServer) -> None:
+def test_node_needs_no_permission_if_board_rbac_was_never_applied(
+    host: Host, server: ApiServer
+) -> None:
     server.cluster.has_role = False
     poll_worker.work(host)
     assert sent(server) == ["GET"]
@@ -89,7 +91,9 @@ def test_a_cluster_without_the_manifest_has_no_board(host: Host, server: ApiServ
     assert read_why_no_permission(host, WAITING) == ""
 
 
-def test_a_host_without_a_cluster_has_no_board(host: Host, server: ApiServer) -> None:
+def test_missing_kubelet_credential_is_an_error_only_for_fleet_member(
+    host: Host, server: ApiServer
+) -> None:
     host.path("/etc/kubernetes/kubelet.conf").unlink()
     poll_worker.work(host)
     assert sent(server) == []
@@ -100,7 +104,7 @@ def test_a_host_without_a_cluster_has_no_board(host: Host, server: ApiServer) ->
     assert asked(host).permission.answer is Answer.AWAY
 
 
-def test_a_node_at_rest_asks_once_and_at_first_what_guards_the_board(
+def test_idle_poll_is_one_get_plus_version_check_on_first_poll(
     host: Host, server: ApiServer
 ) -> None:
     remembers(host, trials.STEADY)
@@ -113,7 +117,7 @@ def test_a_node_at_rest_asks_once_and_at_first_what_guards_the_board(
     assert asked(host).fingerprint is None
 
 
-def test_a_board_that_was_deleted_is_none_any_more(host: Host, server: ApiServer) -> None:
+def test_deleted_board_ends_fleet_membership(host: Host, server: ApiServer) -> None:
     poll_worker.work(host)
     assert store.load_membership(host).seen
     server.remove_board()
@@ -122,7 +126,7 @@ def test_a_board_that_was_deleted_is_none_any_more(host: Host, server: ApiServer
     assert asked(host).permission.answer is Answer.OFF
 
 
-def test_a_server_that_is_away_is_a_no_once_the_board_was_seen(
+def test_unreachable_api_server_denies_permission_once_board_was_seen(
     host: Host, server: ApiServer
 ) -> None:
     server.refuse_connections()
@@ -139,7 +143,9 @@ def test_a_server_that_is_away_is_a_no_once_the_board_was_seen(
     assert store.load_membership(host).looked_at == looked_at
 
 
-def test_a_right_that_was_lost_is_a_no_and_an_error(host: Host, server: ApiServer) -> None:
+def test_lost_read_access_denies_permission_and_raises_error(
+    host: Host, server: ApiServer
+) -> None:
     poll_worker.work(host)
     server.cluster.has_role = False
     with pytest.raises(RefusedError, match="no right to read"):
@@ -148,7 +154,7 @@ def test_a_right_that_was_lost_is_a_no_and_an_error(host: Host, server: ApiServe
     assert "no right to read" in read_why_no_permission(host, WAITING)
 
 
-def test_who_has_the_node_part_switched_off_asks_nobody_and_waits_for_nobody(
+def test_node_enabled_false_ends_membership_without_requests(
     host: Host, server: ApiServer
 ) -> None:
     poll_worker.work(host)
@@ -159,16 +165,14 @@ def test_who_has_the_node_part_switched_off_asks_nobody_and_waits_for_nobody(
     assert not store.load_membership(host).seen
 
 
-def test_a_memory_that_cannot_be_read_is_set_aside(host: Host) -> None:
+def test_corrupt_membership_record_is_moved_aside(host: Host) -> None:
     write(host.root, store.MEMBERSHIP, "half")
     poll_worker.work(host)
     assert store.load_membership(host).looked_at == asked(host).at
     assert len(list(host.path(store.STATE).glob("fleet.json.unreadable-*"))) == 1
 
 
-def test_a_server_that_tells_nobody_its_version_spoils_no_look(
-    host: Host, server: ApiServer
-) -> None:
+def test_forbidden_version_request_does_not_fail_the_poll(host: Host, server: ApiServer) -> None:
     server.add_board()
     had_leave(host)
     remembers(host, BLESSED)
@@ -182,7 +186,7 @@ def test_a_server_that_tells_nobody_its_version_spoils_no_look(
 # --- the answer, and the entry ------------------------------------------------------------------
 
 
-def test_the_answer_names_who_goes_first_and_what_the_fleet_says(
+def test_answer_names_node_on_trial_and_lists_related_entries(
     host: Host, server: ApiServer
 ) -> None:
     first, other = says("worker-1", Said.TRYING), says("worker-2", Said.SOUND, 0, "kernel 1")
@@ -193,7 +197,7 @@ def test_the_answer_names_who_goes_first_and_what_the_fleet_says(
     assert (asked(host).candidate, asked(host).entries) == (NEW, (first,))
 
 
-def test_what_changed_since_it_was_armed_has_no_permission(host: Host) -> None:
+def test_boot_set_changed_since_arming_gets_no_permission(host: Host) -> None:
     store.save(host, store.OUTLOOK, replace(OUTLOOK, wanted=trials.OTHER, parts=NEW.parts))
     poll_worker.work(host)
     assert "was not read since it was armed" in read_why_no_permission(host, WAITING)
@@ -202,7 +206,7 @@ def test_what_changed_since_it_was_armed_has_no_permission(host: Host) -> None:
 @pytest.mark.parametrize(
     ("trial", "word"), [(BLESSED, Said.SOUND), (trials.BACK, Said.WORSE), (trials.STEADY, None)]
 )
-def test_what_the_trial_has_come_to_replaces_that_it_is_tried(
+def test_trial_result_replaces_trying_entry(
     host: Host, server: ApiServer, trial: Trial, word: Said | None
 ) -> None:
     server.add_board({MINE: entry_text(says("node-a", Said.TRYING))})
@@ -215,7 +219,7 @@ def test_what_the_trial_has_come_to_replaces_that_it_is_tried(
     assert "PATCH" not in sent(server)
 
 
-def test_before_the_trial_knows_this_boot_nothing_is_taken_back(
+def test_trying_entry_is_kept_while_record_is_from_previous_boot(
     host: Host, server: ApiServer
 ) -> None:
     server.add_board({MINE: entry_text(says("node-a", Said.TRYING))})
@@ -225,7 +229,7 @@ def test_before_the_trial_knows_this_boot_nothing_is_taken_back(
     assert said(server) is Said.TRYING
 
 
-def test_a_board_that_is_deleted_meanwhile_is_none(host: Host, server: ApiServer) -> None:
+def test_board_deleted_during_write_retry_ends_membership(host: Host, server: ApiServer) -> None:
     had_leave(host)
     remembers(host, BLESSED)
     server.fail_next(409, method="PATCH")
@@ -242,20 +246,20 @@ def looked(host: Host) -> Looked:
     return found
 
 
-def test_a_candidate_that_an_earlier_boot_has_armed_calls_for_a_reboot(
-    host: Host, server: ApiServer
-) -> None:
+def test_candidate_armed_in_earlier_boot_requests_reboot(host: Host, server: ApiServer) -> None:
     poll_worker.work(host)
     assert (said(server), looked(host).calls) == (Said.NEXT, True)
 
 
-def test_nobody_calls_for_a_reboot_twice(host: Host, server: ApiServer) -> None:
+def test_no_reboot_is_requested_if_reboot_required_flag_exists(
+    host: Host, server: ApiServer
+) -> None:
     write(host.root, reboot_flag.FLAG, "*** System restart required ***\n")
     poll_worker.work(host)
     assert not has_called(host, server)
 
 
-def test_a_clock_that_is_years_ahead_calls_for_no_reboot(host: Host, server: ApiServer) -> None:
+def test_clock_years_ahead_does_not_cause_reboot_request(host: Host, server: ApiServer) -> None:
     remembers(host, replace(WAITING, story=(replace(ARMED, at="2026-01-01T11:00:00Z"),)))
     server.date = "Thu, 01 Jan 2026 12:00:00 GMT"
     ahead = replace(host, now=lambda: NOON + timedelta(days=4000))
@@ -263,7 +267,7 @@ def test_a_clock_that_is_years_ahead_calls_for_no_reboot(host: Host, server: Api
     assert not has_called(host, server)
 
 
-def test_what_this_boot_has_armed_calls_for_no_reboot(host: Host, server: ApiServer) -> None:
+def test_candidate_armed_in_this_boot_requests_no_reboot(host: Host, server: ApiServer) -> None:
     remembers(host, replace(WAITING, story=(replace(ARMED, at=host.moment()),)))
     poll_worker.work(host)
     assert not has_called(host, server)
@@ -282,7 +286,9 @@ def goes_down(host: Host) -> Host:
     return folder_host(host.path("/"), run=run)
 
 
-def test_first_node_writes_its_offer_its_trial_and_its_soak(host: Host, server: ApiServer) -> None:
+def test_first_node_writes_board_entry_three_times_per_trial(
+    host: Host, server: ApiServer
+) -> None:
     configure(host, "")
     store.save(host, store.MEMBERSHIP, Membership(seen=True, has_policies=True))
     remembers(host, replace(WAITING, story=(replace(ARMED, at=host.moment()),)))
@@ -298,7 +304,7 @@ def test_first_node_writes_its_offer_its_trial_and_its_soak(host: Host, server: 
 # --- FleetLock ----------------------------------------------------------------------------------
 
 
-def test_a_slot_is_given_back_after_a_sound_boot_and_no_board_is_asked(
+def test_fleetlock_slot_is_released_after_sound_boot_without_using_board(
     host: Host, server: ApiServer
 ) -> None:
     with LockServer() as lock:
@@ -317,7 +323,7 @@ def test_a_slot_is_given_back_after_a_sound_boot_and_no_board_is_asked(
     assert sent(server) == []
 
 
-def test_without_an_identity_no_slot_is_given_back(host: Host) -> None:
+def test_slot_release_fails_without_machine_id(host: Host) -> None:
     configure(host, '[fleet]\nlock = "http://127.0.0.1:1"')
     remembers(host, BLESSED)
     host.path("/etc/machine-id").unlink()

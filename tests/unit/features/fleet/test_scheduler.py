@@ -14,14 +14,14 @@ from tests.unit.features.fleet.rules.answers import GO, NO
 from tests.unit.features.fleet.rules.nodes import RECALLED
 from tests.unit.features.fleet.rules.own_entries import BLESSED, CLAIM
 from tests.unit.features.fleet.rules.samples import NEW, at
-from trialboot.config import Config, Fleet, Node
+from trialboot.config import Config, FleetConfig, NodeConfig
 from trialboot.core.errors import ClusterAwayError, RefusedError
 from trialboot.core.gate.board import Asked, Membership, Permission, Recall
 from trialboot.core.trial.values import Decision, Moment
 from trialboot.core.words import Answer
 from trialboot.features.fleet.rules.poll import Looked
 from trialboot.features.fleet.rules.poll_times import RARELY, SOON
-from trialboot.features.fleet.scheduler import LONGEST_RUN, FleetLooks
+from trialboot.features.fleet.scheduler import LONGEST_RUN, FleetPollScheduler
 from trialboot.features.fleet.stored_state import LOOKED
 from trialboot.writers import reboot_flag, store
 
@@ -48,7 +48,7 @@ class FleetDesk(Desk):
         self.write("/proc/uptime", "5000.00 9.00\n")
 
     def begins(self) -> None:
-        self.fleet = FleetLooks(
+        self.fleet = FleetPollScheduler(
             super().begins(),
             trials.HERE,
             lambda: (self.decision, self.outlook, self.config),
@@ -82,7 +82,7 @@ class FleetDesk(Desk):
         while self.clock.seconds < end:
             self.clock.sleep(10)
             self.fleet.learn()
-            if self.fleet.start in self.loop.take_due():
+            if self.fleet.start in self.loop.pop_due_timers():
                 before = len(self.starts)
                 self.fleet.start()
                 if len(self.starts) > before and not self.refuses_jobs:
@@ -101,14 +101,14 @@ def desk(tmp_path: Path) -> FleetDesk:
 # --- when to look -------------------------------------------------------------------------------
 
 
-def test_a_node_at_rest_makes_one_request_a_day(desk: FleetDesk) -> None:
+def test_idle_node_polls_once_a_day(desk: FleetDesk) -> None:
     desk.later(DAY)  # it also looks when it was installed
     assert len(desk.later(10 * DAY)) == 10
     desk.begins()
     assert len(desk.later(10 * DAY)) == 10
 
 
-def test_what_is_armed_is_asked_for_at_once_and_then_every_ten_minutes(desk: FleetDesk) -> None:
+def test_armed_node_polls_immediately_and_then_every_ten_minutes(desk: FleetDesk) -> None:
     desk.later(DAY)
     desk.arms()
     assert desk.later(HOUR) == [10, *(10 + SOON * n for n in range(1, 6))]
@@ -126,7 +126,7 @@ def test_each_request_of_the_operator_reads_the_board(desk: FleetDesk, *, seen: 
         assert desk.later(20) == [10]
 
 
-def test_request_before_the_first_snapshot_leaves_the_entry_alone(desk: FleetDesk) -> None:
+def test_operator_request_before_first_snapshot_starts_no_poll(desk: FleetDesk) -> None:
     desk.remembers(Membership(seen=True))
     desk.decision = Decision(trial=replace(trials.STEADY, boot=trials.LATER))
     desk.later(20)
@@ -134,21 +134,21 @@ def test_request_before_the_first_snapshot_leaves_the_entry_alone(desk: FleetDes
     assert desk.later(20) == []
 
 
-def test_where_no_board_is_nobody_is_asked_again(desk: FleetDesk) -> None:
+def test_armed_node_without_board_polls_only_daily(desk: FleetDesk) -> None:
     desk.seen, desk.permission = False, Permission(answer=Answer.OFF, why="no board")
     desk.arms()
     assert len(desk.later(DAY)) <= 2
     assert len(desk.later(10 * DAY)) == 10
 
 
-def test_a_result_is_told_at_once(desk: FleetDesk) -> None:
+def test_trial_result_triggers_immediate_poll(desk: FleetDesk) -> None:
     desk.later(DAY)
     desk.remembers(replace(store.load_membership(desk.host), claim=CLAIM))
     desk.decision = Decision(trial=BLESSED)
     assert desk.later(20) == [10]
 
 
-def test_first_it_is_read_what_runs_and_what_would_boot_next(desk: FleetDesk) -> None:
+def test_no_poll_until_running_and_next_boot_are_known(desk: FleetDesk) -> None:
     desk.decision = Decision(trial=replace(trials.WAITING, boot=trials.LATER))
     assert desk.later(HOUR) == []
     desk.arms()
@@ -158,21 +158,21 @@ def test_first_it_is_read_what_runs_and_what_would_boot_next(desk: FleetDesk) ->
     assert desk.later(20) == [10]
 
 
-def test_without_the_node_part_nothing_is_asked(desk: FleetDesk) -> None:
-    desk.config = Config(node=Node(enabled=False))
+def test_node_enabled_false_disables_polling(desk: FleetDesk) -> None:
+    desk.config = Config(node=NodeConfig(enabled=False))
     desk.arms()
     assert desk.later(3 * DAY) == []
     assert desk.fleet.why_no_permission == ""
 
 
-def test_who_switches_the_node_part_off_leaves_the_fleet(desk: FleetDesk) -> None:
+def test_setting_node_enabled_false_triggers_one_final_poll(desk: FleetDesk) -> None:
     desk.arms()
     desk.later(HOUR)
-    desk.config, desk.seen = Config(node=Node(enabled=False)), False
+    desk.config, desk.seen = Config(node=NodeConfig(enabled=False)), False
     assert len(desk.later(DAY)) == 1
 
 
-def test_a_server_that_is_away_is_asked_again_and_one_that_refuses_rarely(desk: FleetDesk) -> None:
+def test_poll_backs_off_on_outage_and_is_rare_on_access_denial(desk: FleetDesk) -> None:
     desk.later(DAY)
     desk.arms()
     desk.error = ClusterAwayError("no answer")
@@ -186,13 +186,13 @@ def test_a_server_that_is_away_is_asked_again_and_one_that_refuses_rarely(desk: 
     assert desk.publisher.trouble == ()
 
 
-def test_where_no_board_was_seen_a_silent_server_is_no_trouble(desk: FleetDesk) -> None:
+def test_unreachable_api_server_is_not_reported_if_no_board_was_seen(desk: FleetDesk) -> None:
     desk.error = ClusterAwayError("no answer")
     assert 20 < len(desk.later(DAY)) < 35
     assert desk.publisher.trouble == ()
 
 
-def test_a_look_whose_end_is_missed_is_repeated(desk: FleetDesk) -> None:
+def test_poll_that_does_not_start_or_finish_is_retried(desk: FleetDesk) -> None:
     desk.arms()
     desk.refuses_jobs = True
     assert desk.later(HOUR)[:2] == [10, 10 + SOON]
@@ -201,18 +201,18 @@ def test_a_look_whose_end_is_missed_is_repeated(desk: FleetDesk) -> None:
     desk.clock.sleep(SOON)
     desk.fleet.start()
     desk.clock.sleep(LONGEST_RUN)
-    assert desk.loop.take_due() == [desk.fleet.start]
+    assert desk.loop.pop_due_timers() == [desk.fleet.start]
 
 
-def test_a_record_that_was_damaged_does_not_end_the_daemon(desk: FleetDesk) -> None:
+def test_corrupt_membership_record_is_reported_without_crashing(desk: FleetDesk) -> None:
     desk.remembers(Membership(seen=True, looked_at="yesterday"))
     assert desk.later(HOUR / 2) == []
     (trouble,) = desk.publisher.trouble
     assert trouble.startswith("fleet: when to read the rollout board: Invalid isoformat")
 
 
-def test_with_a_lock_the_slot_is_given_back_once_in_each_boot(desk: FleetDesk) -> None:
-    desk.config = Config(fleet=Fleet(lock="http://127.0.0.1:1"))
+def test_fleetlock_slot_is_released_once_per_boot(desk: FleetDesk) -> None:
+    desk.config = Config(fleet=FleetConfig(lock="http://127.0.0.1:1"))
     desk.decision = Decision(trial=replace(BLESSED, judged=None))
     assert desk.later(HOUR) == []
     desk.decision = Decision(trial=BLESSED)
@@ -221,10 +221,10 @@ def test_with_a_lock_the_slot_is_given_back_once_in_each_boot(desk: FleetDesk) -
     assert (desk.fleet.asked, desk.fleet.why_no_permission) == (None, "")
 
 
-def test_with_a_lock_a_missed_candidate_needs_an_answer_before_the_next_reboot(
+def test_overdue_candidate_needs_fleetlock_answer_before_next_reboot(
     desk: FleetDesk,
 ) -> None:
-    desk.config = Config(fleet=Fleet(lock="http://127.0.0.1:1"))
+    desk.config = Config(fleet=FleetConfig(lock="http://127.0.0.1:1"))
     story = (Moment(at=at(0), boot=trials.LATER, text="armed"),)
     desk.decision = Decision(trial=replace(trials.WAITING, story=story))
     assert "has not been asked yet" in desk.fleet.why_no_permission
@@ -240,7 +240,7 @@ def test_with_a_lock_a_missed_candidate_needs_an_answer_before_the_next_reboot(
 # --- what follows from the answer ---------------------------------------------------------------
 
 
-def test_people_are_told_why_a_reboot_would_not_try_it(desk: FleetDesk) -> None:
+def test_denial_reason_is_exposed_until_permission_is_given(desk: FleetDesk) -> None:
     assert desk.fleet.asked is None
     desk.arms()
     desk.later(20)
@@ -250,7 +250,7 @@ def test_people_are_told_why_a_reboot_would_not_try_it(desk: FleetDesk) -> None:
     assert desk.fleet.why_no_permission == ""
 
 
-def test_this_host_asks_for_a_reboot_while_it_is_its_turn(desk: FleetDesk) -> None:
+def test_reboot_required_flag_exists_only_during_own_turn(desk: FleetDesk) -> None:
     flag = desk.host.path(reboot_flag.FLAG)
     desk.arms()
     desk.calls = True
@@ -266,7 +266,7 @@ def test_this_host_asks_for_a_reboot_while_it_is_its_turn(desk: FleetDesk) -> No
     assert not flag.exists()
 
 
-def test_a_call_ends_with_its_boot(desk: FleetDesk) -> None:
+def test_reboot_request_from_another_boot_sets_no_flag(desk: FleetDesk) -> None:
     store.save(desk.host, LOOKED, Looked(boot=trials.LATER, calls=True))
     desk.remembers(Membership(seen=True, looked_at=at(719)))
     desk.arms()
@@ -274,7 +274,7 @@ def test_a_call_ends_with_its_boot(desk: FleetDesk) -> None:
     assert not desk.host.exists(reboot_flag.FLAG)
 
 
-def test_a_flag_that_cannot_be_written_is_a_trouble(desk: FleetDesk) -> None:
+def test_unwritable_reboot_required_flag_is_reported(desk: FleetDesk) -> None:
     desk.arms()
     desk.calls = True
     place = desk.host.path("/run")
@@ -289,7 +289,7 @@ def test_a_flag_that_cannot_be_written_is_a_trouble(desk: FleetDesk) -> None:
 # --- mistakes and recalls -----------------------------------------------------------------------
 
 
-def test_mistake_on_the_board_is_a_trouble_until_it_is_corrected(desk: FleetDesk) -> None:
+def test_invalid_board_setting_is_reported_until_corrected(desk: FleetDesk) -> None:
     desk.arms()
     desk.more = {"mistakes": ("colour: no such setting",)}
     desk.later(20)
@@ -313,7 +313,7 @@ def test_recall_is_passed_to_the_trial_or_reported_as_impossible(desk: FleetDesk
 
 
 @pytest.mark.parametrize(("turn", "is_raised"), [(GO.permission, True), (NO.permission, False)])
-def test_recalled_node_raises_the_flag_only_in_its_turn(
+def test_recalled_node_sets_reboot_required_only_in_its_turn(
     desk: FleetDesk, turn: Permission, *, is_raised: bool
 ) -> None:
     desk.remembers(Membership(seen=True))

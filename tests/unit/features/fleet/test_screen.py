@@ -10,7 +10,7 @@ from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, at, says
 from tests.unit.report.states import NEW, state, trial
 from trialboot.core.gate.board import Asked, Candidate, Entry, Permission
 from trialboot.core.words import Answer, Phase, Said
-from trialboot.features.fleet.board_reports import shown_part
+from trialboot.features.fleet.board_reports import format_change_part
 from trialboot.features.fleet.screen import fleet_screen
 from trialboot.report.layout import Style, render
 
@@ -40,7 +40,7 @@ def waiting(*entries: Entry, why: str = FIRST) -> list[str]:
     return lines(asked=asked, is_member=True, no_permission=why)
 
 
-def test_a_node_that_does_not_know_its_kind_is_of_no_other_one() -> None:
+def test_unknown_cohort_is_not_marked_as_another_kind_of_node() -> None:
     entries = (says("a", Said.SOUND, like=""), says("b", Said.SOUND, like="mlx5"))
     asked = replace(ASKED, candidate=replace(BOTH, parts=(KERNEL,)), entries=entries)
     known = lines(asked=asked, is_member=True, no_permission=FIRST)
@@ -49,7 +49,7 @@ def test_a_node_that_does_not_know_its_kind_is_of_no_other_one() -> None:
     assert "another kind" not in "".join(lines(asked=unknown, is_member=True, no_permission=FIRST))
 
 
-def test_a_large_fleet_has_the_worst_first_and_a_count_of_the_rest() -> None:
+def test_large_fleet_lists_failures_first_and_counts_the_rest() -> None:
     proofs = [says(f"w-{number}", Said.SOUND) for number in range(300)]
     found = reports(waiting(*proofs, says("bad", Said.WORSE)))
     assert found[0].split()[:2] == ["bad", "failed"]
@@ -66,17 +66,17 @@ def test_a_large_fleet_has_the_worst_first_and_a_count_of_the_rest() -> None:
         ({"is_member": True, "asked": replace(ASKED, fingerprint="f" * 64)}, NOT_KNOWN),
     ],
 )
-def test_without_an_answer_nothing_is_made_up(view: Any, said: str) -> None:
+def test_missing_or_stale_answer_shows_no_board_or_not_known(view: Any, said: str) -> None:
     assert lines(**view)[0] == said
 
 
-def test_an_older_state_file_has_no_answer() -> None:
+def test_state_file_without_fleet_key_shows_no_board() -> None:
     made = state(trial(Phase.STEADY))
     del made["fleet"]
     assert fleet_screen(made, "")[0].state == "NO BOARD"
 
 
-def test_at_rest_the_last_candidate_is_told() -> None:
+def test_idle_screen_shows_last_tried_candidate() -> None:
     permission = Permission(answer=Answer.GO, why="no change waits here")
     asked = replace(
         ASKED, permission=permission, fingerprint=None, entries=(says("b", Said.SOUND),)
@@ -94,7 +94,7 @@ def test_at_rest_the_last_candidate_is_told() -> None:
     assert lines(Phase.STEADY, asked=asked, is_member=True)[2:] == ["  asked  4 minutes ago"]
 
 
-def test_node_that_waits_to_go_back_says_for_whom() -> None:
+def test_node_waiting_to_roll_back_shows_which_node_goes_first() -> None:
     asked = replace(ASKED, return_turn=Permission(answer=Answer.WAIT, why="a goes first"))
     found = lines(Phase.RECOVERED, asked=asked, is_member=True)
     assert found[0] == "WAITING: this node needs a reboot, but a goes first"
@@ -111,23 +111,23 @@ def test_node_that_waits_to_go_back_says_for_whom() -> None:
         ("firmware x13 505c6d608bf4", "13 changes of kind firmware"),
     ],
 )
-def test_a_part_is_told_without_its_digest(part: str, shown: str) -> None:
-    assert shown_part(part) == shown
+def test_change_part_is_shown_without_its_digest(part: str, shown: str) -> None:
+    assert format_change_part(part) == shown
 
 
-def test_a_node_that_goes_alone_is_told_by_whose_word() -> None:
+def test_go_alone_is_shown_as_cleared_by_operator() -> None:
     reboot = lines(asked=ASKED, is_member=True)[0]
     assert reboot == f"CLEARED: by the operator's decision, although {FIRST}"
 
 
-def test_a_fleet_that_was_not_reached_is_not_silent() -> None:
+def test_unreachable_board_shows_no_answer_with_reason() -> None:
     away = replace(ASKED, permission=Permission(answer=Answer.AWAY, why="no route to host"))
     said = lines(asked=away, is_member=True, no_permission="no route to host")
     assert said[0] == "NO ANSWER: no route to host"
     assert "reported" not in "".join(said)
 
 
-def test_silent_node_and_mistakes_on_the_board_are_named() -> None:
+def test_silent_nodes_and_invalid_board_settings_are_shown() -> None:
     entries = tuple(
         replace(says(node, Said.SOUND, minute), soaking=True)
         for node, minute in (("a", 0), ("b", 6))
@@ -138,7 +138,7 @@ def test_silent_node_and_mistakes_on_the_board_are_named() -> None:
     assert "  mistake  on the board, colour: no such setting" in found
 
 
-def test_node_that_must_reserve_its_turn_says_how() -> None:
+def test_required_reservation_shows_may_reboot_hint() -> None:
     go = Permission(answer=Answer.GO, why="this node tries it first")
     found = lines(asked=replace(ASKED, permission=go, must_reserve=True), is_member=True)
     assert found[-1] == "Reserve the turn before the reboot: trialboot may-reboot"

@@ -18,7 +18,7 @@ from trialboot.core.gate.board import Asked
 from trialboot.core.trial.values import Decision, Moment
 from trialboot.core.words import Answer
 from trialboot.features.fleet import ask_worker, poll_worker
-from trialboot.features.fleet.stored_state import read_answer
+from trialboot.features.fleet.stored_state import read_last_fleet_answer
 from trialboot.host.door import Host
 from trialboot.writers import store
 from trialboot.writers.store import REBOOT_INTENT
@@ -55,7 +55,7 @@ class Node:
 
     def poll(self) -> Asked:
         poll_worker.work(self.host)
-        asked = read_answer(self.host)
+        asked = read_last_fleet_answer(self.host)
         assert asked is not None
         return asked
 
@@ -76,13 +76,13 @@ def node(tmp_path: Path) -> Iterator[Node]:
         yield Node(tmp_path, lock)
 
 
-def test_poll_takes_no_slot_and_demands_a_reservation(node: Node) -> None:
+def test_poll_acquires_no_slot_and_marks_reservation_as_required(node: Node) -> None:
     asked = node.poll()
-    assert (asked.permission.is_given, asked.must_reserve, asked.reserved_at) == (True, True, "")
+    assert (asked.permission.is_granted, asked.must_reserve, asked.reserved_at) == (True, True, "")
     assert node.slots == set()
 
 
-def test_answer_is_no_until_a_slot_is_free(node: Node) -> None:
+def test_may_reboot_is_denied_until_a_slot_is_free(node: Node) -> None:
     node.slots.add("a node that has failed")
     assert "gives no slot" in node.may_reboot().permission.why
     node.slots.clear()
@@ -90,7 +90,7 @@ def test_answer_is_no_until_a_slot_is_free(node: Node) -> None:
     assert node.shut_down() is Answer.GO
 
 
-def test_shutdown_relies_on_the_slot_if_the_server_went_down_with_this_node(node: Node) -> None:
+def test_shutdown_uses_reserved_slot_if_lock_server_is_down(node: Node) -> None:
     node.may_reboot()
     node.lock.instead = NO_ANSWER
     assert node.shut_down() is Answer.GO
@@ -108,9 +108,9 @@ def test_unused_slot_is_given_back_after_an_hour(node: Node) -> None:
     assert node.slots == set()
 
 
-def test_two_reboots_in_vain_with_a_slot_end_the_requests(node: Node) -> None:
+def test_permission_is_denied_after_two_reserved_reboots_without_trial(node: Node) -> None:
     for boot in ("second", "third"):
-        assert node.may_reboot().permission.is_given
+        assert node.may_reboot().permission.is_granted
         assert node.shut_down() is Answer.GO
         node.boot(boot)
         node.minute += 30

@@ -22,7 +22,7 @@ from trialboot.core.verify.contract import Contract
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet import ask_worker, poll_worker
 from trialboot.features.fleet.rules.messages import parse_board
-from trialboot.features.fleet.stored_state import read_answer, read_reservation
+from trialboot.features.fleet.stored_state import read_last_fleet_answer, read_reservation
 from trialboot.host.door import Host
 from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
@@ -96,7 +96,7 @@ def test_soak_begins_when_the_cordon_is_lifted(soaking: Node) -> None:
     assert [why_unconfirmed(soaking.poll(minute)) for minute in (40, 69, 70)] == ["", "", None]
 
 
-def test_lost_gpu_holds_the_soak_although_the_contract_has_forgotten_it(soaking: Node) -> None:
+def test_lost_gpu_blocks_soak_even_after_contract_is_relearned(soaking: Node) -> None:
     contract = Contract(format=1, learned_at=CLAIM.at, boot="", kernel="", **NO_NETWORK)
     with_gpu = replace(contract, resources=(Resource(name=GPU, amount=1),))
     store.save(soaking.at(0), CONTRACTS, (with_gpu,))
@@ -133,9 +133,9 @@ def reserve(node: Node, minute: int) -> Entry | None:
     return node.poll(minute)
 
 
-def test_control_plane_takes_no_turn_until_may_reboot_asks(control_plane: Node) -> None:
+def test_control_plane_reserves_no_turn_without_may_reboot(control_plane: Node) -> None:
     assert control_plane.poll(0) is None
-    asked = read_answer(control_plane.at(0))
+    asked = read_last_fleet_answer(control_plane.at(0))
     assert asked is not None
     assert asked.must_reserve
     assert control_plane.shut_down_without_api_server(1) is Answer.AWAY

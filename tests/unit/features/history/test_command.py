@@ -22,7 +22,7 @@ def lines(boots: History, width: int = 80) -> list[str]:
     return history_lines(boots, NOW, width)
 
 
-def test_the_incident_in_80_columns() -> None:
+def test_history_of_failed_trial_fits_in_80_columns() -> None:
     assert lines(incident().history) == [
         "started UTC boot kernel             took trial end       why",
         "12-21 04:00 230b 6.12.121+deb12-cl… 1:13       recovered all 13 checks passed",
@@ -35,7 +35,7 @@ def test_the_incident_in_80_columns() -> None:
     ]
 
 
-def test_a_sound_boot_after_a_drill_says_how_that_has_ended() -> None:
+def test_drill_result_is_shown_only_for_sound_boot() -> None:
     past = incident().history[-1]
     drilled = replace(past, drill="this host survives a panic: back after 143 s")
     assert "this host survives a panic: back after 143 s" in lines((drilled,), 200)[1]
@@ -43,7 +43,7 @@ def test_a_sound_boot_after_a_drill_says_how_that_has_ended() -> None:
     assert "survives" not in lines((replace(bad, drill=drilled.drill),), 200)[1]
 
 
-def test_it_says_how_long_trials_have_kept_the_node_out_of_service() -> None:
+def test_history_shows_time_out_of_service() -> None:
     first, *others = incident().history
     *_, last = others
     assert lines((first, *others[:-1], replace(last, away=462.0)))[-3:] == [
@@ -58,7 +58,7 @@ def test_a_wide_terminal_shows_more_of_the_reason() -> None:
     assert reason in lines(incident().history, 120)[2]
 
 
-def test_a_candidate_that_never_came_up_and_a_boot_that_got_worse() -> None:
+def test_history_shows_unbooted_candidate_and_earlier_worse_verdict() -> None:
     node = stories.played(*stories.NEVER_CAME_UP, WORSE, SOUND)
     assert lines(node.history) == [
         "started UTC boot   kernel   took trial end       why",
@@ -71,11 +71,11 @@ def test_a_candidate_that_never_came_up_and_a_boot_that_got_worse() -> None:
     ]
 
 
-def test_nothing_is_recorded_yet() -> None:
+def test_empty_history_prints_an_explanation() -> None:
     assert lines(()) == ["No boot is recorded yet: that happens with its first verdict."]
 
 
-def test_a_time_that_is_none_is_shown_as_it_is() -> None:
+def test_unparsable_timestamp_is_shown_verbatim() -> None:
     past = PastBoot(boot=BootId("b"), at="yesterday", release="6.1", end=End.ON_TRIAL)
     assert lines((past,)) == [
         "started UTC boot kernel took trial end      why",
@@ -83,14 +83,14 @@ def test_a_time_that_is_none_is_shown_as_it_is() -> None:
     ]
 
 
-def test_boots_are_told_apart_by_as_many_digits_as_it_takes() -> None:
+def test_boot_ids_are_abbreviated_to_unique_prefixes() -> None:
     first = incident().history[0]
     twin = replace(first, boot=BootId("a3423c"))
     shown = [line.split()[2] for line in lines((first, twin))[1:3]]
     assert shown == ["a3423c", "a3423b"]
 
 
-def test_tools_get_all_of_it(shell: Shell) -> None:
+def test_history_json_has_boots_verdicts_and_boot_times(shell: Shell) -> None:
     store.save(shell.host, HISTORY, incident().history)
     assert shell.run("history", "--json") == 0
     found = json.loads(shell.out)
@@ -113,7 +113,7 @@ def test_tools_get_all_of_it(shell: Shell) -> None:
     }
 
 
-def test_the_command_prints_the_lines(shell: Shell) -> None:
+def test_history_is_not_truncated_without_a_terminal(shell: Shell) -> None:
     store.save(shell.host, HISTORY, incident().history)
     assert shell.run("history") == 0
     (trial,) = (line for line in shell.out.splitlines() if " failed " in line)
@@ -121,7 +121,7 @@ def test_the_command_prints_the_lines(shell: Shell) -> None:
     assert "…" not in trial
 
 
-def test_a_history_that_cannot_be_read_says_what_to_do(shell: Shell) -> None:
+def test_corrupt_history_exits_74_with_explanation(shell: Shell) -> None:
     shell.write(HISTORY, "{")
     assert shell.run("history") == 74
     assert "sets it aside at the next event" in shell.err

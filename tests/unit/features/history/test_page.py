@@ -14,9 +14,13 @@ from trialboot.core.nextboot.change import Change
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.values import Moment
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
-from trialboot.features.history.page import trial_page
+from trialboot.features.history.page import render_trial_page
 from trialboot.features.history.rules.boots import End, History, PastBoot
-from trialboot.features.history.rules.past_trial import headline, last_trial, trial_at
+from trialboot.features.history.rules.past_trial import (
+    format_trial_headline,
+    index_of_latest_trial,
+    trial_at_index,
+)
 from trialboot.features.history.timeline import MAX_DOTS
 
 VOID = {"meta"}
@@ -55,17 +59,17 @@ class Page(HTMLParser):
 
 
 def page_of(history: History, node: str = "node-7") -> Page:
-    told = trial_at(history, last_trial(history))
-    return Page(trial_page(told, node, "2026-12-22T08:00:00Z"))
+    told = trial_at_index(history, index_of_latest_trial(history))
+    return Page(render_trial_page(told, node, "2026-12-22T08:00:00Z"))
 
 
-def test_the_page_of_the_incident_has_all_that_is_known() -> None:
+def test_failed_trial_page_has_events_reasons_evidence_and_changes() -> None:
     history = incident().history
     page = page_of(history)
-    told = trial_at(history, 1)
+    told = trial_at_index(history, 1)
     verdict = worse()
     expected = [
-        headline(told, "node-7"),
+        format_trial_headline(told, "node-7"),
         *(moment.text for moment in told.story),
         *verdict.reasons,
         *verdict.evidence,
@@ -80,14 +84,14 @@ def test_the_page_of_the_incident_has_all_that_is_known() -> None:
     assert [text for text in expected if text not in page.text] == []
 
 
-def test_the_page_says_how_long_the_node_was_out_of_service() -> None:
+def test_page_shows_time_out_of_service() -> None:
     history = incident().history
     assert "out of service" not in page_of(history).text
     told = page_of((*history[:-1], replace(history[-1], away=462.0))).texts
     assert told[told.index("out of service") :][:2] == ["out of service", "462 s"]
 
 
-def test_the_page_needs_nothing_from_outside_and_no_script() -> None:
+def test_page_has_no_scripts_or_external_resources() -> None:
     page = page_of(incident().history)
     assert not {"script", "link", "img", "iframe", "object", "a"} & set(page.names)
     assert not {name for name, _ in page.attributes if name in {"src", "href", "style"}}
@@ -95,7 +99,7 @@ def test_the_page_needs_nothing_from_outside_and_no_script() -> None:
 
 
 @pytest.mark.parametrize("name", [name for name in stories.STORIES if stories.STORIES[name][1]])
-def test_each_story_has_a_page(name: str) -> None:
+def test_every_scenario_renders_with_one_heading_and_one_diagram(name: str) -> None:
     steps, _ = stories.STORIES[name]
     page = page_of(stories.played(*steps).history)
     assert page.names.count("svg") == 1
@@ -120,7 +124,7 @@ def evil(boot: PastBoot) -> PastBoot:
     )
 
 
-def test_hostile_text_is_text() -> None:
+def test_html_and_control_characters_are_escaped() -> None:
     good, bad, back = incident().history
     calm, page = page_of((good, bad, back)), page_of((good, evil(bad), back), node=EVIL)
     assert set(page.names) == set(calm.names)
@@ -139,7 +143,7 @@ def test_a_verdict_without_checks_has_one_list_of_reasons() -> None:
     assert "Services" not in page.texts
 
 
-def test_what_could_not_be_tried_was_not_lost() -> None:
+def test_undecided_checks_are_listed_once_and_idle_checks_omitted() -> None:
     good, bad, _ = incident().history
     why = "load test: 3 of 4 objects could not be tried"
     load = Check(name="load", answer=CheckAnswer.NO_VERDICT, reasons=(why,))
@@ -153,7 +157,7 @@ def test_what_could_not_be_tried_was_not_lost() -> None:
         assert "Connections from pods" not in page.texts
 
 
-def test_numbers_do_not_touch_each_other_however_long_the_story_is() -> None:
+def test_timeline_markers_are_capped_for_long_event_list() -> None:
     good, bad, back = incident().history
     story = tuple(Moment(at=f"{n:03}", boot=GOOD_BOOT, text=f"moment {n}") for n in range(40))
     page = page_of((good, replace(bad, story=story), back))
@@ -161,7 +165,7 @@ def test_numbers_do_not_touch_each_other_however_long_the_story_is() -> None:
     assert "moment 20" in page.text
 
 
-def test_a_boot_that_has_no_entry_is_drawn_where_it_was() -> None:
+def test_unrecorded_boot_gets_placeholder_row_in_timeline() -> None:
     node = stories.played(*stories.ARMED, GOOD)
     assert [past.end for past in node.history] == [End.SOUND, End.CONDEMNED]
     rows = ["6.1-good: sound", "6.1-new: failed", "the boot after it"]

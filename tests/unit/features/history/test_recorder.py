@@ -13,7 +13,7 @@ from trialboot.core.trial.downtime import Absence
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.values import Decision
 from trialboot.features.history.history_file import HISTORY, read_history
-from trialboot.features.history.recorder import Historian
+from trialboot.features.history.recorder import HistoryRecorder
 from trialboot.features.history.rules.boots import End
 from trialboot.host.door import Host
 from trialboot.writers import store
@@ -26,15 +26,15 @@ def host(tmp_path: Path) -> Host:
     return folder_host(tmp_path)
 
 
-def test_a_history_is_read_as_it_was_written(host: Host) -> None:
+def test_history_survives_save_and_load(host: Host) -> None:
     history = incident().history
     store.save(host, HISTORY, history)
     assert read_history(host) == history
 
 
-def test_it_records_what_the_trial_has_come_to(host: Host) -> None:
+def test_trial_outcome_and_boot_duration_are_recorded(host: Host) -> None:
     store.save(host, store.BOOT_DURATION, 73.5)
-    Historian(host, BACK_BOOT).record(TRIAL, OUTLOOK)
+    HistoryRecorder(host, BACK_BOOT).record(TRIAL, OUTLOOK)
     history = read_history(host)
     assert isinstance(history, tuple)
     failed, runs = history
@@ -42,9 +42,9 @@ def test_it_records_what_the_trial_has_come_to(host: Host) -> None:
     assert (runs.at, runs.seconds) == ("2026-01-01T11:58:29Z", 73.5)
 
 
-def test_it_adds_how_long_the_node_was_out_of_service(host: Host) -> None:
+def test_time_out_of_service_is_added_to_current_boot(host: Host) -> None:
     """That is known some seconds after the verdict."""
-    historian = Historian(host, BACK_BOOT)
+    historian = HistoryRecorder(host, BACK_BOOT)
     historian.record(TRIAL, OUTLOOK)
     for boot in (GOOD_BOOT, BACK_BOOT):
         absence = Absence(boot=boot, since="2026-01-01T11:50:00Z", seconds=462.0)
@@ -55,15 +55,15 @@ def test_it_adds_how_long_the_node_was_out_of_service(host: Host) -> None:
         assert history[-1].away == (462.0 if boot == BACK_BOOT else None)
 
 
-def test_a_kernel_whose_boot_set_is_not_known_has_its_own_name(host: Host) -> None:
+def test_unknown_boot_set_is_recorded_with_running_kernel_release(host: Host) -> None:
     trial = replace(TRIAL, running=None, condemned=())
-    Historian(host, BACK_BOOT).record(trial, None)
+    HistoryRecorder(host, BACK_BOOT).record(trial, None)
     (past,) = read_history(host) or ()
     assert past.release == "6.12.121"
 
 
-def test_it_waits_until_the_trial_knows_this_boot(host: Host) -> None:
-    Historian(host, GOOD_BOOT).record(TRIAL, OUTLOOK)
+def test_nothing_is_recorded_while_trial_record_is_from_another_boot(host: Host) -> None:
+    HistoryRecorder(host, GOOD_BOOT).record(TRIAL, OUTLOOK)
     assert read_history(host) == ()
 
 
@@ -72,20 +72,20 @@ def test_it_waits_until_the_trial_knows_this_boot(host: Host) -> None:
     [(BLESSING, End.BLESSED), (step(BLESSING.trial, UNKEPT, ARMED), End.NOT_KEPT)],
     ids=["kept", "not kept"],
 )
-def test_what_a_boot_has_proven_may_be_kept_in_the_next_one(
+def test_bless_finished_in_next_boot_updates_outcome_of_trial_boot(
     host: Host, after: Decision, end: End
 ) -> None:
     """A pin worker that fails tries again, also after a reboot that comes in between."""
-    before = Historian(host, ON_TRIAL.trial.boot)
+    before = HistoryRecorder(host, ON_TRIAL.trial.boot)
     before.record(ON_TRIAL.trial, None)
     before.record(BLESSING.trial, None)
-    Historian(host, BACK_BOOT).record(after.trial, None)
+    HistoryRecorder(host, BACK_BOOT).record(after.trial, None)
     (past,) = read_history(host) or ()
     assert past.end is end
 
 
-def test_it_writes_only_what_is_new(host: Host) -> None:
-    historian = Historian(host, BACK_BOOT)
+def test_unchanged_history_is_not_rewritten(host: Host) -> None:
+    historian = HistoryRecorder(host, BACK_BOOT)
     historian.record(TRIAL, OUTLOOK)
     file = host.path(HISTORY)
     written = file.stat().st_ino
@@ -94,23 +94,23 @@ def test_it_writes_only_what_is_new(host: Host) -> None:
     assert file.stat().st_ino == written
 
 
-def test_a_history_that_cannot_be_read_is_set_aside_and_begun_anew(
+def test_corrupt_history_is_moved_aside_and_restarted(
     host: Host, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level(logging.INFO, "trialboot")
     file = write(host.path("/"), HISTORY, "{")
-    Historian(host, BACK_BOOT).record(TRIAL, OUTLOOK)
+    HistoryRecorder(host, BACK_BOOT).record(TRIAL, OUTLOOK)
     (aside,) = file.parent.glob("history.json.unreadable-*")
     assert aside.read_text() == "{"
     assert len(read_history(host) or ()) == 2
     assert "a new history is begun" in caplog.text
 
 
-def test_a_history_that_cannot_be_written_is_told_once_and_made_up_for(
+def test_failed_history_write_is_logged_once_and_retried(
     host: Host, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level(logging.INFO, "trialboot")
-    historian = Historian(host, BACK_BOOT)
+    historian = HistoryRecorder(host, BACK_BOOT)
     folder = write(host.path("/"), store.STATE, "no folder")
     historian.record(TRIAL, OUTLOOK)
     historian.record(TRIAL, OUTLOOK)
@@ -122,9 +122,9 @@ def test_a_history_that_cannot_be_written_is_told_once_and_made_up_for(
     assert len(read_history(host) or ()) == 2
 
 
-def test_a_host_without_proc_stops_no_trial(
+def test_missing_proc_uptime_is_logged_and_not_raised(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level(logging.INFO, "trialboot")
-    Historian(folder_host(tmp_path), BACK_BOOT).record(TRIAL, None)
+    HistoryRecorder(folder_host(tmp_path), BACK_BOOT).record(TRIAL, None)
     assert "/proc/uptime" in caplog.text

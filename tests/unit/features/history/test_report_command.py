@@ -24,14 +24,14 @@ def node(shell: Shell) -> Shell:
     ],
     ids=["the last failure", "a rollback", "another boot"],
 )
-def test_it_prints_the_page_of_a_boot(node: Shell, boot: str, heading: str) -> None:
+def test_report_prints_html_page_for_selected_boot(node: Shell, boot: str, heading: str) -> None:
     assert node.run("report", "--boot", boot) == 0
     assert node.out.startswith("<!DOCTYPE html>")
     assert heading in node.out
     assert node.err == ""
 
 
-def test_it_writes_a_file(node: Shell) -> None:
+def test_report_output_option_writes_page_to_file(node: Shell) -> None:
     node.host.path("/tmp").mkdir()
     assert node.run("report", "--output", "/tmp/trial.html") == 0
     assert node.host.read_text("/tmp/trial.html").startswith("<!DOCTYPE html>")
@@ -47,7 +47,7 @@ def test_it_writes_a_file(node: Shell) -> None:
         (1, "--output", "/no/folder/x.html", "/no/folder/x.html: No such file"),
     ],
 )
-def test_it_says_what_is_wrong(
+def test_bad_boot_id_or_output_path_exits_74_with_reason(
     node: Shell, histories: int, option: str, value: str, why: str
 ) -> None:
     store.save(node.host, HISTORY, incident().history * histories)

@@ -13,14 +13,14 @@ import pytest
 from tests.fakes.folder import folder_host, write
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.features.install import command, local_files
-from trialboot.features.install.local_files import COMMAND, LIST, ORIGIN, REMOVE, Environment
+from trialboot.features.install.local_files import COMMAND, LIST, ORIGIN, REMOVE, PythonEnvironment
 from trialboot.host.door import Host
 from trialboot.writers import dropins
 
 ROOT = Path(__file__).parents[4]
 PYTHON = "/opt/trialboot/bin/python3"
 # The files of the wheel have the paths that they have in the repository.
-OURS = Environment(files=ROOT, python=PYTHON, base="/usr/bin/python3.11", build="one")
+OURS = PythonEnvironment(files=ROOT, python=PYTHON, base="/usr/bin/python3.11", build="one")
 DAEMON = "/etc/systemd/system/trialbootd.service"
 CONFIGURATION = "/etc/trialboot/trialboot.toml"
 APT = "/etc/apt/apt.conf.d/02trialboot"
@@ -53,7 +53,7 @@ class Machine:
     def files(self) -> set[str]:
         return {f"/{p.relative_to(self.root)}" for p in self.root.rglob("*") if p.is_file()}
 
-    def install(self, environment: Environment = OURS) -> list[str]:
+    def install(self, environment: PythonEnvironment = OURS) -> list[str]:
         """Install, and give what was run for it."""
         self.ran.clear()
         assert command.install(self.host, environment, dry_run=False) == 0
@@ -105,7 +105,7 @@ def machine(tmp_path: Path) -> Machine:
     return Machine(tmp_path / "root")
 
 
-def test_it_puts_the_daemon_on_a_host_and_starts_it(machine: Machine) -> None:
+def test_install_writes_enables_and_starts_the_daemon(machine: Machine) -> None:
     machine.write("/etc/apt/apt.conf.d/01autoremove", "")
     ran = machine.install()
     unit = machine.read(DAEMON)
@@ -125,7 +125,7 @@ def test_it_puts_the_daemon_on_a_host_and_starts_it(machine: Machine) -> None:
     assert ran[-1].startswith("systemctl start trialbootd.service ")
 
 
-def test_only_hooks_of_programs_that_the_host_has_are_written(machine: Machine) -> None:
+def test_hooks_are_installed_only_for_tools_present_on_host(machine: Machine) -> None:
     machine.write("/etc/apt/apt.conf.d/01autoremove", "")
     machine.install()
     files = machine.files()
@@ -145,26 +145,28 @@ def test_a_second_run_changes_nothing(
     assert {path: machine.read(path) for path in machine.files()} == before
 
 
-def test_another_build_restarts_the_daemon_and_enables_nothing_anew(machine: Machine) -> None:
+def test_upgrade_restarts_daemon_without_enabling_units_again(machine: Machine) -> None:
     machine.install()
     ran = machine.install(replace(OURS, build="two"))
     assert not any(" enable " in line or " start " in line for line in ran)
     assert ran[-1] == "systemctl try-restart trialbootd.service trialboot-metrics.socket"
 
 
-def test_files_of_another_build_are_known(machine: Machine) -> None:
-    assert local_files.is_current(machine.host, OURS) is None
+def test_files_installed_by_another_build_are_detected(machine: Machine) -> None:
+    assert local_files.is_installed_by_this_build(machine.host, OURS) is None
     machine.install()
-    assert local_files.is_current(machine.host, OURS) is True
-    assert local_files.is_current(machine.host, replace(OURS, build="two")) is False
+    assert local_files.is_installed_by_this_build(machine.host, OURS) is True
+    assert (
+        local_files.is_installed_by_this_build(machine.host, replace(OURS, build="two")) is False
+    )
 
 
-def test_a_checkout_has_nothing_to_install(machine: Machine) -> None:
+def test_install_from_source_checkout_is_refused(machine: Machine) -> None:
     with pytest.raises(HostError, match="has no files"):
-        machine.install(command.this_environment())
+        machine.install(command.current_python_environment())
 
 
-def test_a_start_that_failed_is_made_up_for_by_the_next_run(machine: Machine) -> None:
+def test_failed_enable_and_start_are_repeated_by_next_install(machine: Machine) -> None:
     machine.refused = "systemctl --no-reload enable"
     with pytest.raises(HostError, match="not now"):
         machine.install()
@@ -174,7 +176,7 @@ def test_a_start_that_failed_is_made_up_for_by_the_next_run(machine: Machine) ->
     assert any(" enable " in line and "trialbootd.service" in line for line in ran)
 
 
-def test_it_does_not_wait_for_a_cluster_that_cannot_start(machine: Machine) -> None:
+def test_failed_daemon_start_is_retried_ignoring_dependencies(machine: Machine) -> None:
     machine.refused = "systemctl start trialbootd.service"  # as after its time is over
     anyway = "systemctl start --job-mode=ignore-dependencies trialbootd.service "
     assert machine.install()[-1].startswith(anyway)
@@ -182,7 +184,7 @@ def test_it_does_not_wait_for_a_cluster_that_cannot_start(machine: Machine) -> N
     assert machine.install(replace(OURS, build="two"))[-1].startswith(anyway)
 
 
-def test_what_the_operator_changed_is_left_and_named(
+def test_modified_configuration_is_kept_and_reported(
     machine: Machine, capsys: pytest.CaptureFixture[str]
 ) -> None:
     machine.install()
@@ -209,7 +211,7 @@ def test_a_dry_run_writes_nothing(machine: Machine, capsys: pytest.CaptureFixtur
         ({"files": Path("/nowhere")}, "has no files"),
     ],
 )
-def test_an_environment_that_no_service_could_use_is_refused(
+def test_python_environment_unusable_by_systemd_units_is_refused(
     machine: Machine, change: dict[str, str], why: str
 ) -> None:
     before = machine.files()
@@ -232,7 +234,7 @@ def test_an_environment_that_lacks_a_library_is_refused(machine: Machine) -> Non
         ("/var/lib/dpkg/info/trialboot.list", "apt purge trialboot"),
     ],
 )
-def test_a_host_that_has_or_had_the_package_is_left_alone(
+def test_install_is_refused_if_package_is_installed_or_not_purged(
     machine: Machine, path: str, why: str
 ) -> None:
     machine.write(path, "")
@@ -249,14 +251,14 @@ def test_a_host_without_systemd_is_refused(machine: Machine) -> None:
 # --- removal ------------------------------------------------------------------------------------
 
 
-def test_a_removal_leaves_what_was_there_before(machine: Machine) -> None:
+def test_uninstall_restores_the_original_file_tree(machine: Machine) -> None:
     machine.write("/etc/apt/apt.conf.d/01autoremove", "")
     machine.write("/etc/grub.d/10_linux", "")
     machine.write("/etc/systemd/system.conf.d/theirs.conf", "")
     machine.write("/var/lib/trialboot/contracts.json", "")
     before = {str(path) for path in machine.root.rglob("*")}
     machine.install()
-    dropins.put(machine.host, dropins.DoctorSetting.WATCHDOG)
+    dropins.write_drop_in(machine.host, dropins.DoctorSetting.WATCHDOG)
     machine.uninstall()
     assert {str(path) for path in machine.root.rglob("*")} == before
     order = [
@@ -268,7 +270,7 @@ def test_a_removal_leaves_what_was_there_before(machine: Machine) -> None:
     assert order == [1, 2]
 
 
-def test_a_removal_leaves_a_changed_configuration_and_no_changed_unit(machine: Machine) -> None:
+def test_uninstall_keeps_modified_config_but_removes_modified_unit(machine: Machine) -> None:
     machine.install()
     machine.write(CONFIGURATION, 'mode = "armed"\n')
     machine.write(DAEMON, "[Service]\nExecStart=/opt/another\n")
@@ -277,14 +279,14 @@ def test_a_removal_leaves_a_changed_configuration_and_no_changed_unit(machine: M
     assert DAEMON not in machine.files()
 
 
-def test_the_script_names_what_it_leaves(machine: Machine) -> None:
+def test_removal_script_reports_modified_files_it_keeps(machine: Machine) -> None:
     machine.install()
     machine.write(CONFIGURATION, 'mode = "armed"\n')
     said = remove_local_files(machine.root)
     assert said == f"trialboot: {machine.root}{CONFIGURATION} was changed, and stays\n"
 
 
-def test_where_the_boot_loader_is_not_given_back_all_stays(machine: Machine) -> None:
+def test_uninstall_removes_nothing_if_boot_loader_restore_fails(machine: Machine) -> None:
     machine.install()
     before = machine.files()
     machine.refused = "trialboot.workers.uninstall"
@@ -294,7 +296,7 @@ def test_where_the_boot_loader_is_not_given_back_all_stays(machine: Machine) -> 
     assert machine.ran[-1].startswith("systemctl start trialbootd.service")
 
 
-def test_a_host_that_has_nothing_of_ours_is_told_so(
+def test_uninstall_without_installation_only_prints_a_notice(
     machine: Machine, capsys: pytest.CaptureFixture[str]
 ) -> None:
     machine.uninstall()
@@ -302,7 +304,7 @@ def test_a_host_that_has_nothing_of_ours_is_told_so(
     assert "nothing on this host" in capsys.readouterr().err
 
 
-def test_a_damaged_list_stops_an_installation(machine: Machine) -> None:
+def test_corrupt_file_list_aborts_install(machine: Machine) -> None:
     machine.install()
     machine.write(LIST, "\0\0\0\n")
     with pytest.raises(HostError, match="cannot be read"):

@@ -7,7 +7,7 @@ import pytest
 
 from tests.fakes.folder import write
 from trialboot.features.load_test import cni_objects
-from trialboot.features.load_test.cni_objects import CompiledObject, read_objects
+from trialboot.features.load_test.cni_objects import CompiledObject, read_compiled_objects
 from trialboot.host.door import Host
 
 STATE = "var/run/cilium/state"
@@ -24,11 +24,11 @@ def agent(root: Path, pid: int, comm: str = "calico-node", capabilities: str = F
 
 
 def names(root: Path) -> list[str]:
-    return [one.name for one in read_objects(Host(root=root))[0]]
+    return [one.name for one in read_compiled_objects(Host(root=root))[0]]
 
 
-def test_a_host_without_a_cni_has_none(tmp_path: Path) -> None:
-    assert read_objects(Host(root=tmp_path)) == ((), ())
+def test_host_without_cni_has_no_objects(tmp_path: Path) -> None:
+    assert read_compiled_objects(Host(root=tmp_path)) == ((), ())
 
 
 def test_objects_on_the_host_and_in_the_agents_image_are_found(tmp_path: Path) -> None:
@@ -36,7 +36,7 @@ def test_objects_on_the_host_and_in_the_agents_image_are_found(tmp_path: Path) -
     write(tmp_path, f"{STATE}/templates/0a/bpf_lxc.o", b"lxc")
     write(tmp_path, f"{STATE}/node_config.h")
     write(tmp_path, f"{agent(tmp_path, 12)}/to_wep.o", b"wep")
-    assert read_objects(Host(root=tmp_path)) == (
+    assert read_compiled_objects(Host(root=tmp_path)) == (
         (
             CompiledObject("/var/run/cilium/state/bpf_sock.o", b"sock", shipped=False),
             CompiledObject("/var/run/cilium/state/templates/0a/bpf_lxc.o", b"lxc", shipped=False),
@@ -54,14 +54,14 @@ def test_the_link_from_var_run_is_followed(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("comm", "capabilities"), [("calico-node", USUAL), ("calico-nod", FULL)])
-def test_a_pod_that_calls_itself_so_is_not_asked(
+def test_unprivileged_or_misnamed_agent_process_is_ignored(
     tmp_path: Path, comm: str, capabilities: str
 ) -> None:
     write(tmp_path, f"{agent(tmp_path, 12, comm, capabilities)}/to_wep.o")
     assert names(tmp_path) == []
 
 
-def test_no_link_leads_anywhere(tmp_path: Path) -> None:
+def test_symlinks_and_non_regular_files_are_ignored(tmp_path: Path) -> None:
     write(tmp_path, "etc/shadow.o", b"secret")
     folder = tmp_path / agent(tmp_path, 12)
     (folder / "a.o").symlink_to(tmp_path / "etc/shadow.o")
@@ -73,7 +73,7 @@ def test_no_link_leads_anywhere(tmp_path: Path) -> None:
     assert names(tmp_path) == []
 
 
-def test_a_linked_folder_of_the_image_is_not_entered(tmp_path: Path) -> None:
+def test_symlinked_directory_in_agent_image_is_not_followed(tmp_path: Path) -> None:
     write(tmp_path, "elsewhere/lib/calico/bpf/a.o")
     folder = tmp_path / agent(tmp_path, 12)
     folder.rmdir()
@@ -85,23 +85,23 @@ def test_a_linked_folder_of_the_image_is_not_entered(tmp_path: Path) -> None:
     assert names(tmp_path) == []
 
 
-def test_a_file_that_is_too_large_is_named(tmp_path: Path) -> None:
+def test_oversized_object_is_skipped_and_reported(tmp_path: Path) -> None:
     with write(tmp_path, f"{STATE}/huge.o").open("r+b") as file:
         file.truncate(cni_objects.LARGEST + 1)
-    found, left_out = read_objects(Host(root=tmp_path))
+    found, left_out = read_compiled_objects(Host(root=tmp_path))
     assert found == ()
     assert left_out == ("/var/run/cilium/state/huge.o: it is larger than 16 MiB",)
 
 
-def test_the_number_and_the_sum_of_sizes_have_an_end(tmp_path: Path) -> None:
+def test_objects_beyond_file_count_limit_are_skipped_and_reported(tmp_path: Path) -> None:
     for number in range(cni_objects.MAX_FILES + 3):
         write(tmp_path, f"{STATE}/{number:03}.o")
-    found, left_out = read_objects(Host(root=tmp_path))
+    found, left_out = read_compiled_objects(Host(root=tmp_path))
     assert len(found) == cni_objects.MAX_FILES
     assert left_out == ("3 more: 512 files and 128 MiB are read",)
 
 
-def test_objects_without_a_debug_log_come_first(tmp_path: Path) -> None:
+def test_no_log_variants_are_listed_before_debug_variants(tmp_path: Path) -> None:
     folder = agent(tmp_path, 12)
     for name in ("to_wep_debug.o", "to_wep_no_log.o"):
         write(tmp_path, f"{folder}/{name}")
@@ -111,7 +111,7 @@ def test_objects_without_a_debug_log_come_first(tmp_path: Path) -> None:
     ]
 
 
-def test_a_name_of_any_bytes_is_shown(tmp_path: Path) -> None:
+def test_non_utf8_file_name_is_decoded_with_replacement(tmp_path: Path) -> None:
     folder = tmp_path / agent(tmp_path, 12)
     (folder / os.fsdecode(b"\xff\n.o")).write_bytes(b"x")
     (name,) = names(tmp_path)
@@ -121,5 +121,5 @@ def test_a_name_of_any_bytes_is_shown(tmp_path: Path) -> None:
 def test_no_descriptor_is_left_open(tmp_path: Path) -> None:
     write(tmp_path, f"{STATE}/templates/0a/bpf_lxc.o")
     before = len(os.listdir("/proc/self/fd"))  # noqa: PTH208  names are enough
-    read_objects(Host(root=tmp_path))
+    read_compiled_objects(Host(root=tmp_path))
     assert len(os.listdir("/proc/self/fd")) == before  # noqa: PTH208  only counted

@@ -12,8 +12,8 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.features.load_test import load_test, object_store
-from trialboot.features.load_test.keep_objects import keep
-from trialboot.features.load_test.load_test import Kernels, Result, run
+from trialboot.features.load_test.keep_objects import keep_objects_for_load_test
+from trialboot.features.load_test.load_test import KernelCalls, Result, run_load_test
 from trialboot.features.load_test.rules.bpf_elf import program_names
 from trialboot.features.load_test.rules.in_use import LoadedProgram
 from trialboot.features.load_test.rules.result import (
@@ -39,7 +39,7 @@ class Kernel:
         self.answers = dict.fromkeys(no, refuses)
         self.asked: list[bytes] = []
         self.only: list[frozenset[str]] = []
-        self.ask = Kernels(load=self._load, probe=lambda _host: (), loaded=lambda: loaded)
+        self.ask = KernelCalls(load=self._load, probe=lambda _host: (), loaded=lambda: loaded)
 
     def _load(self, content: bytes, _name: str, only: frozenset[str]) -> Result:
         self.asked.append(content)
@@ -73,19 +73,19 @@ def kept(host: Host) -> Manifest:
 
 def judged(host: Host, found: LoadTest) -> CheckAnswer:
     store.save(host, load_test.RESULT, found)
-    return load_test.judge(host).answer
+    return load_test.judge_stored_result(host).answer
 
 
-def test_what_is_kept_was_tried_and_is_tried_on_another_kernel(tmp_path: Path) -> None:
+def test_objects_are_loaded_when_kept_and_again_on_new_kernel(tmp_path: Path) -> None:
     before = Kernel()
-    keep(node(tmp_path), seconds=9, ask=before.ask)
+    keep_objects_for_load_test(node(tmp_path), seconds=9, ask=before.ask)
     assert before.asked == [b"lxc", b"sock"]
     assert [one.control for one in kept(Host(root=tmp_path)).objects] == [
         Accepted(programs=(TAIL,))
     ] * 2
     host = node(tmp_path, "6.18")
     (tmp_path / "var/run/cilium/state/bpf_lxc.o").unlink()  # a tmpfs is empty after a boot
-    found = run(host, seconds=9, ask=Kernel(NO, b"lxc").ask)
+    found = run_load_test(host, seconds=9, ask=Kernel(NO, b"lxc").ask)
     assert found.release == "6.18"
     assert {one.name.rpartition("/")[2]: one.result for one in found.objects} == {
         "bpf_sock.o": Accepted(programs=(TAIL,)),
@@ -95,12 +95,12 @@ def test_what_is_kept_was_tried_and_is_tried_on_another_kernel(tmp_path: Path) -
 
 
 @pytest.mark.parametrize("control", [NO, Unknown("it took more than 20 s")])
-def test_what_the_kernel_before_did_not_take_is_not_even_tried(
+def test_object_not_accepted_by_previous_kernel_is_skipped(
     tmp_path: Path, control: RefusedProgram | Unknown
 ) -> None:
-    keep(node(tmp_path), seconds=9, ask=Kernel(control, b"lxc").ask)
+    keep_objects_for_load_test(node(tmp_path), seconds=9, ask=Kernel(control, b"lxc").ask)
     after = Kernel(NO, b"lxc")
-    found = run(node(tmp_path, "6.18"), seconds=9, ask=after.ask)
+    found = run_load_test(node(tmp_path, "6.18"), seconds=9, ask=after.ask)
     assert after.asked == [b"sock"]
     (untried,) = (each for each in found.objects if isinstance(each.result, Unknown))
     assert untried.name.endswith("/bpf_lxc.o")
@@ -120,32 +120,32 @@ def test_what_the_kernel_before_did_not_take_is_not_even_tried(
         ),
     ],
 )
-def test_where_there_is_nothing_to_test_nothing_is_loaded(
+def test_nothing_is_loaded_on_same_kernel_or_without_valid_manifest(
     tmp_path: Path, spoil: object, why: str
 ) -> None:
-    keep(node(tmp_path), seconds=9, ask=Kernel().ask)
+    keep_objects_for_load_test(node(tmp_path), seconds=9, ask=Kernel().ask)
     assert callable(spoil)
     (tmp_path / "var/lib/trialboot/copies/objects.json").unlink()
     spoil(tmp_path)
     after = Kernel()
-    assert why in run(node(tmp_path), seconds=9, ask=after.ask).not_needed
+    assert why in run_load_test(node(tmp_path), seconds=9, ask=after.ask).not_needed
     assert after.asked == []
 
 
-def test_a_rebuild_of_the_same_release_is_another_kernel(tmp_path: Path) -> None:
-    keep(node(tmp_path), seconds=9, ask=Kernel().ask)
+def test_rebuild_of_same_kernel_release_is_load_tested(tmp_path: Path) -> None:
+    keep_objects_for_load_test(node(tmp_path), seconds=9, ask=Kernel().ask)
     host = node(tmp_path)
     (tmp_path / "proc/version").write_text("Linux version 6.12 (cc) #2")
-    assert len(run(host, seconds=9, ask=Kernel().ask).objects) == 2
+    assert len(run_load_test(host, seconds=9, ask=Kernel().ask).objects) == 2
 
 
-def test_without_memory_nothing_is_loaded_and_nothing_is_told_of_the_kernel(
+def test_low_memory_skips_loading_without_failing_the_check(
     tmp_path: Path,
 ) -> None:
-    keep(node(tmp_path), seconds=9, ask=Kernel().ask)
+    keep_objects_for_load_test(node(tmp_path), seconds=9, ask=Kernel().ask)
     after = Kernel(NO, b"lxc")
     host = node(tmp_path, "6.18", memory="MemAvailable: 500000 kB\n")
-    found = run(host, seconds=9, ask=after.ask)
+    found = run_load_test(host, seconds=9, ask=after.ask)
     assert {one.result for one in found.objects} == {
         Unknown("less than 512 MiB of memory are available")
     }
@@ -153,40 +153,40 @@ def test_without_memory_nothing_is_loaded_and_nothing_is_told_of_the_kernel(
     assert judged(host, found) is CheckAnswer.PASS
 
 
-def test_when_the_time_is_up_the_rest_has_no_verdict(tmp_path: Path) -> None:
-    keep(node(tmp_path), seconds=9, ask=Kernel().ask)
+def test_objects_left_at_timeout_get_unknown_result(tmp_path: Path) -> None:
+    keep_objects_for_load_test(node(tmp_path), seconds=9, ask=Kernel().ask)
     after = Kernel()
     host = node(tmp_path, "6.18", seconds=5)
-    found = run(host, seconds=9, ask=after.ask)
+    found = run_load_test(host, seconds=9, ask=after.ask)
     assert after.asked == [b"lxc"]
     assert found.objects[1].result == Unknown("the time for the load test was up before its turn")
 
 
-def test_a_damaged_copy_has_no_verdict(tmp_path: Path) -> None:
-    keep(node(tmp_path), seconds=9, ask=Kernel().ask)
+def test_damaged_copy_gets_unknown_result(tmp_path: Path) -> None:
+    keep_objects_for_load_test(node(tmp_path), seconds=9, ask=Kernel().ask)
     for copy in (tmp_path / object_store.FOLDER.strip("/")).iterdir():
         copy.write_bytes(b"x")
-    found = run(node(tmp_path, "6.18"), seconds=9, ask=Kernel().ask)
+    found = run_load_test(node(tmp_path, "6.18"), seconds=9, ask=Kernel().ask)
     assert {one.result for one in found.objects} == {Unknown("its copy is damaged")}
 
 
-def test_the_same_again_is_nothing_to_do_and_a_new_object_is_tried_alone(tmp_path: Path) -> None:
-    keep(node(tmp_path), seconds=9, ask=Kernel().ask)
+def test_repeated_keep_loads_only_new_objects(tmp_path: Path) -> None:
+    keep_objects_for_load_test(node(tmp_path), seconds=9, ask=Kernel().ask)
     again = Kernel()
-    keep(node(tmp_path), seconds=9, ask=again.ask)
+    keep_objects_for_load_test(node(tmp_path), seconds=9, ask=again.ask)
     assert again.asked == []
     host = node(tmp_path)
     (tmp_path / "var/run/cilium/state/bpf_host.o").write_text("host")
     (tmp_path / "var/run/cilium/state/bpf_sock.o").unlink()
-    keep(host, seconds=9, ask=again.ask)
+    keep_objects_for_load_test(host, seconds=9, ask=again.ask)
     assert again.asked == [b"host"]
     assert len(list((tmp_path / object_store.FOLDER.strip("/")).iterdir())) == 2
 
 
-def test_on_another_kernel_everything_is_tried_anew(tmp_path: Path) -> None:
-    keep(node(tmp_path), seconds=9, ask=Kernel().ask)
+def test_keep_on_new_kernel_reloads_all_objects(tmp_path: Path) -> None:
+    keep_objects_for_load_test(node(tmp_path), seconds=9, ask=Kernel().ask)
     after = Kernel()
-    keep(node(tmp_path, "6.18"), seconds=9, ask=after.ask)
+    keep_objects_for_load_test(node(tmp_path, "6.18"), seconds=9, ask=after.ask)
     assert len(after.asked) == 2
     assert kept(Host(root=tmp_path)).release == "6.18"
 
@@ -201,31 +201,33 @@ def _calico(root: Path) -> None:
     (folder / "to_wep_debug.o").write_text("debug")
 
 
-def test_of_an_image_only_what_the_cni_has_loaded_is_kept(tmp_path: Path) -> None:
+def test_only_image_objects_loaded_by_the_cni_are_kept(tmp_path: Path) -> None:
     host = node(tmp_path)
     _calico(tmp_path)
     other = Accepted(programs=(replace(TAIL, tag="bb"),))
     before = Kernel(other, b"debug")
-    keep(host, seconds=9, ask=before.ask)
+    keep_objects_for_load_test(host, seconds=9, ask=before.ask)
     shipped = [one for one in kept(host).objects if one.shipped]
     assert [(one.name, one.used) for one in shipped] == [
         ("calico-node:/usr/lib/calico/bpf/to_wep_no_log.o", (TAIL,))
     ]
     assert kept(host).left_out == ("1 objects that the CNI does not use",)
     asked = list(before.asked)
-    assert keep(node(tmp_path), seconds=9, ask=before.ask) == kept(host)
+    assert keep_objects_for_load_test(node(tmp_path), seconds=9, ask=before.ask) == kept(host)
     assert before.asked == asked
     # Its programs are other ones now: the same objects are looked at once more.
-    assert keep(node(tmp_path), seconds=9, ask=Kernel(other, b"debug", tags=("bb",)).ask)
+    assert keep_objects_for_load_test(
+        node(tmp_path), seconds=9, ask=Kernel(other, b"debug", tags=("bb",)).ask
+    )
     assert [one.name for one in kept(host).objects if one.shipped] == [
         "calico-node:/usr/lib/calico/bpf/to_wep_debug.o"
     ]
 
 
-def test_a_kernel_that_cannot_be_told_is_an_error(tmp_path: Path) -> None:
+def test_unidentifiable_running_kernel_raises_error(tmp_path: Path) -> None:
     host = node(tmp_path)
     (tmp_path / "proc/version").unlink()
-    for work in (keep, run):
+    for work in (keep_objects_for_load_test, run_load_test):
         with pytest.raises(HostError, match="the running kernel is not known"):
             work(host, seconds=9, ask=Kernel().ask)
 
@@ -254,7 +256,11 @@ class Node:
 
     def keep(self) -> dict[str, set[str]]:
         """Return which objects are kept, each with its programs in use."""
-        keep(self.host, seconds=9, ask=Kernels(self._load, lambda _host: (), lambda: self.loaded))
+        keep_objects_for_load_test(
+            self.host,
+            seconds=9,
+            ask=KernelCalls(self._load, lambda _host: (), lambda: self.loaded),
+        )
         return {
             one.name.rpartition("/")[2]: {program.name for program in one.used}
             for one in kept(self.host).objects
@@ -266,17 +272,17 @@ class Node:
         return Accepted(programs=tuple(replace(TAIL, name=name) for name in names))
 
 
-def test_of_a_compiled_object_only_the_loaded_programs_are_tried(tmp_path: Path) -> None:
+def test_only_programs_in_use_are_loaded_from_compiled_object(tmp_path: Path) -> None:
     made = Node(tmp_path, "cil_from_container", "tail_00")
     used = {"cil_from_container", "tail_00"}
     assert made.keep() == {"bpf_lxc.o": used}
     assert made.asked == [("bpf_lxc.o", used)]
     after = Kernel()
-    run(node(tmp_path, "6.18"), seconds=9, ask=after.ask)
+    run_load_test(node(tmp_path, "6.18"), seconds=9, ask=after.ask)
     assert after.only == [used]
 
 
-def test_an_object_of_an_earlier_setting_is_not_kept(tmp_path: Path) -> None:
+def test_leftover_object_from_earlier_cni_config_is_not_kept(tmp_path: Path) -> None:
     made = Node(tmp_path, "cil_from_container")
     made.write("bpf_xdp.o", XDP)
     assert made.keep() == {"bpf_lxc.o": {"cil_from_container"}}
@@ -290,7 +296,7 @@ def test_an_object_that_only_shares_a_name_with_one_in_use_is_not_kept(tmp_path:
     assert made.keep() == {"bpf_lxc.o": {"cil_from_container", "drop_00"}}
 
 
-def test_a_program_that_is_used_from_now_on_is_tried_and_a_known_one_is_not(
+def test_object_is_reloaded_only_when_a_new_program_comes_into_use(
     tmp_path: Path,
 ) -> None:
     made = Node(tmp_path, "cil_from_container", "tail_00")
@@ -313,7 +319,7 @@ def test_a_damaged_copy_is_replaced(tmp_path: Path) -> None:
     assert (copy.read_bytes(), len(made.asked)) == (LXC, 1)
 
 
-def test_on_a_drained_node_the_programs_of_pods_stay_known(tmp_path: Path) -> None:
+def test_pod_programs_are_still_kept_on_drained_node(tmp_path: Path) -> None:
     made = Node(tmp_path, "cil_from_container")
     made.keep()
     made.loaded = []
@@ -321,7 +327,7 @@ def test_on_a_drained_node_the_programs_of_pods_stay_known(tmp_path: Path) -> No
 
 
 @pytest.mark.parametrize("content", [b"", LXC[:2000], None])
-def test_a_good_copy_outlives_what_the_agent_is_just_compiling(
+def test_good_copy_is_kept_while_agent_recompiles_the_object(
     tmp_path: Path, content: bytes | None
 ) -> None:
     made = Node(tmp_path, "cil_from_container")
@@ -338,7 +344,7 @@ def test_a_good_copy_outlives_what_the_agent_is_just_compiling(
     assert copies == {one.digest for one in kept(made.host).objects}
 
 
-def test_the_objects_of_a_cni_that_is_gone_are_forgotten(tmp_path: Path) -> None:
+def test_objects_of_uninstalled_cni_are_dropped(tmp_path: Path) -> None:
     made = Node(tmp_path, "cil_from_container")
     made.keep()
     made.loaded = []

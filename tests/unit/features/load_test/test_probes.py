@@ -11,19 +11,19 @@ import pytest
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.features.load_test.probes import read_probes
+from trialboot.features.load_test.probes import run_feature_probes
 from trialboot.features.load_test.rules.result import Accepted, RefusedProgram
 from trialboot.host.bpf import MAP_CREATE, Attributes, Syscall
 from trialboot.host.door import Host
-from trialboot.host.programs import Ran
+from trialboot.host.programs import ProgramResult
 
 MARK = "MARK of ip6tables"
 SHARED = "one prog array for two kinds of sock_addr"
 TC = "a tc program"
 
 
-def failed(code: int | None, *lines: str) -> Ran:
-    return Ran(code=code, output="\n".join(lines).encode(), seconds=0.1)
+def failed(code: int | None, *lines: str) -> ProgramResult:
+    return ProgramResult(code=code, output="\n".join(lines).encode(), seconds=0.1)
 
 
 # As ip6tables 1.8.9 answers on a kernel without the module that is named.
@@ -62,12 +62,12 @@ def willing(_command: int, _attributes: Attributes) -> int:
     return os.open("/dev/null", os.O_RDONLY | os.O_CLOEXEC)
 
 
-def tables(mark: Ran | None, other: Ran) -> Callable[..., Ran]:
+def tables(mark: ProgramResult | None, other: ProgramResult) -> Callable[..., ProgramResult]:
     """Play ip6tables, by its answers to the rule with MARK and to another. None: it is missing."""
 
     def run(
         argv: Sequence[str], *, seconds: float, environment: Mapping[str, str], **_more: object
-    ) -> Ran:
+    ) -> ProgramResult:
         assert seconds <= 10
         # The old kind needs a lock, and at boot nobody has made the usual one.
         assert environment["XTABLES_LOCKFILE"].startswith("/run/trialboot/")
@@ -79,23 +79,26 @@ def tables(mark: Ran | None, other: Ran) -> Callable[..., Ran]:
 
 
 def asked(
-    root: Path, syscall: Syscall = willing, mark: Ran | None = TAKEN, other: Ran = TAKEN
+    root: Path,
+    syscall: Syscall = willing,
+    mark: ProgramResult | None = TAKEN,
+    other: ProgramResult = TAKEN,
 ) -> dict[str, Accepted | RefusedProgram | Unknown]:
     host = Host(root=root, run_check=tables(mark, other))
-    return {probe.name: probe.result for probe in read_probes(host, syscall)}
+    return {probe.name: probe.result for probe in run_feature_probes(host, syscall)}
 
 
-def test_a_willing_kernel_takes_all_that_needs_no_root(tmp_path: Path) -> None:
+def test_all_non_root_probes_pass_on_accepting_kernel(tmp_path: Path) -> None:
     (tmp_path / "sys/kernel/btf").mkdir(parents=True)
     (tmp_path / "sys/kernel/btf/vmlinux").touch()
     assert {result for name, result in asked(tmp_path).items() if name != MARK} == {Accepted()}
 
 
-def test_a_kernel_without_btf_says_so(tmp_path: Path) -> None:
+def test_missing_kernel_btf_is_reported(tmp_path: Path) -> None:
     assert asked(tmp_path)["BTF of the kernel"].log == ("there is no /sys/kernel/btf/vmlinux",)
 
 
-def test_the_second_program_of_a_shared_array_may_be_refused(tmp_path: Path) -> None:
+def test_refused_second_program_fails_only_shared_prog_array_probe(tmp_path: Path) -> None:
     def kernel(command: int, attributes: Attributes) -> int:
         attach = struct.unpack_from("=I", attributes, 68) if len(attributes) >= 72 else (0,)
         if command != MAP_CREATE and attach == (14,):
@@ -119,9 +122,7 @@ def test_the_second_program_of_a_shared_array_may_be_refused(tmp_path: Path) -> 
         OSError(errno.ENOMEM, "Cannot allocate memory", "bpf(2)"),
     ],
 )
-def test_without_a_word_of_the_verifier_there_is_no_verdict(
-    tmp_path: Path, error: OSError
-) -> None:
+def test_bpf_error_without_verifier_log_is_unknown(tmp_path: Path, error: OSError) -> None:
     def kernel(_command: int, _attributes: Attributes) -> int:
         raise error
 
@@ -144,7 +145,9 @@ def _root() -> None:
         (NO_MARK_1_8_7, 'ip6tables v1.8.7 (nf_tables): unknown option "--set-xmark"'),
     ],
 )
-def test_a_kernel_that_lacks_mark_alone_refuses_it(tmp_path: Path, answer: Ran, line: str) -> None:
+def test_mark_probe_is_refused_if_only_mark_target_is_missing(
+    tmp_path: Path, answer: ProgramResult, line: str
+) -> None:
     found = asked(tmp_path, mark=answer)[MARK]
     assert found == RefusedProgram(program="probe", error="ENOENT", log=(line,))
 
@@ -163,12 +166,12 @@ def test_a_kernel_that_lacks_mark_alone_refuses_it(tmp_path: Path, answer: Ran, 
         (None, TAKEN, "cannot be started: No such file or directory"),
     ],
 )
-def test_where_ip6tables_does_not_work_nothing_is_known_of_mark(
-    tmp_path: Path, mark: Ran | None, other: Ran, why: str
+def test_mark_probe_is_unknown_if_ip6tables_does_not_work(
+    tmp_path: Path, mark: ProgramResult | None, other: ProgramResult, why: str
 ) -> None:
     assert why in asked(tmp_path, mark=mark, other=other)[MARK].why
 
 
 @pytest.mark.usefixtures("_root")
-def test_a_rule_that_is_taken_is_a_yes(tmp_path: Path) -> None:
+def test_mark_probe_passes_if_ip6tables_accepts_the_rule(tmp_path: Path) -> None:
     assert asked(tmp_path)[MARK] == Accepted()

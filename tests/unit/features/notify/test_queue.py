@@ -14,9 +14,9 @@ def delivery(text="t", program="10-a"):
 
 def taken(host, *without):
     found = []
-    while queued := queue.first(host, without):
+    while queued := queue.oldest_delivery(host, without):
         found.append(queued.delivery.notification.text)
-        queue.remove(queued)
+        queue.remove_delivery(queued)
     return found
 
 
@@ -27,47 +27,49 @@ def full(host, folder):
     path.touch()
 
 
-def test_deliveries_come_back_whole_and_in_order(host):
-    assert queue.first(host) is None
-    queue.add(host, [delivery("one"), delivery("two")])
-    queue.add(host, [delivery("thr\udcffe")])
-    assert queue.is_any_waiting(host)
-    assert queue.first(host).delivery == delivery("one")
+def test_queued_deliveries_are_returned_intact_and_in_order(host):
+    assert queue.oldest_delivery(host) is None
+    queue.enqueue_deliveries(host, [delivery("one"), delivery("two")])
+    queue.enqueue_deliveries(host, [delivery("thr\udcffe")])
+    assert queue.has_pending_deliveries(host)
+    assert queue.oldest_delivery(host).delivery == delivery("one")
     assert taken(host) == ["one", "two", "thr\udcffe"]
-    assert not queue.is_any_waiting(host)
+    assert not queue.has_pending_deliveries(host)
 
 
-def test_those_of_a_program_that_waits_are_passed_over(host):
-    queue.add(host, [delivery("one"), delivery("two", "20-b"), delivery("three")])
+def test_deliveries_for_excluded_program_are_skipped_and_kept(host):
+    queue.enqueue_deliveries(host, [delivery("one"), delivery("two", "20-b"), delivery("three")])
     assert taken(host, "10-a") == ["two"]
     assert taken(host) == ["one", "three"]
 
 
-def test_the_oldest_go_where_nobody_takes_them(host):
-    queue.add(host, [delivery(str(number)) for number in range(queue.MAX_NOTICES + 3)])
+def test_full_queue_drops_oldest_deliveries(host):
+    queue.enqueue_deliveries(
+        host, [delivery(str(number)) for number in range(queue.MAX_NOTICES + 3)]
+    )
     assert taken(host)[:2] == ["3", "4"]
 
 
-def test_while_the_disk_takes_nothing_they_wait_beside_it_in_their_order(host):
+def test_unwritable_queue_falls_back_to_run_and_keeps_order(host):
     full(host, queue.FOLDER)
-    queue.add(host, [delivery("one")])
+    queue.enqueue_deliveries(host, [delivery("one")])
     assert len(list(host.path(queue.BESIDE).iterdir())) == 1
     host.path(queue.FOLDER).unlink()
-    queue.add(host, [delivery("two")])
+    queue.enqueue_deliveries(host, [delivery("two")])
     assert taken(host) == ["one", "two"]
 
 
-def test_what_can_be_stored_nowhere_is_trouble(host):
+def test_add_raises_if_queue_and_fallback_are_both_unwritable(host):
     full(host, queue.FOLDER)
     full(host, queue.BESIDE)
     with pytest.raises(StoreError, match=r"cannot be stored: /run/trialboot/notices: "):
-        queue.add(host, [delivery()])
+        queue.enqueue_deliveries(host, [delivery()])
 
 
 @pytest.mark.parametrize("content", ["", "[]", '{"format": 2}', '{"format": 1, "value": {}}'])
-def test_a_damaged_file_is_kept_and_holds_nothing_up(host, content):
-    queue.add(host, [delivery("one"), delivery("two")])
-    damaged = queue.first(host).path
+def test_corrupt_file_is_moved_aside_and_does_not_block_queue(host, content):
+    queue.enqueue_deliveries(host, [delivery("one"), delivery("two")])
+    damaged = queue.oldest_delivery(host).path
     damaged.write_text(content)
     assert taken(host) == ["two"]
     (kept,) = damaged.parent.iterdir()

@@ -13,7 +13,12 @@ from trialboot.core.trial.actions import Action, PinKnownGood
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.core.words import Phase
 from trialboot.features.notify.queue import BESIDE, FOLDER
-from trialboot.features.notify.scheduler import BEFORE_REBOOT, FIRST_PAUSE, LONGEST_PAUSE, Notices
+from trialboot.features.notify.scheduler import (
+    BEFORE_REBOOT,
+    FIRST_PAUSE,
+    LONGEST_PAUSE,
+    NotificationScheduler,
+)
 
 STEADY = Trial(known_good=GOOD.boot_set, pinned=True)
 TRIAL = replace(STEADY, phase=Phase.TRIAL, candidate=NEW)
@@ -32,7 +37,7 @@ class NoticeDesk(Desk):
         self.program.chmod(0o755)
 
     def begins(self) -> None:
-        self.notices = Notices(super().begins(), Decision(trial=self.trial))
+        self.notices = NotificationScheduler(super().begins(), Decision(trial=self.trial))
         self.end = self.notices.end
 
     def work(self) -> None:
@@ -49,7 +54,7 @@ def desk(tmp_path: Path) -> NoticeDesk:
     return NoticeDesk(tmp_path)
 
 
-def test_an_event_is_queued_and_told_once(desk: NoticeDesk) -> None:
+def test_event_is_queued_and_delivered_once(desk: NoticeDesk) -> None:
     desk.learns(TRIAL)
     desk.learns(TRIAL)
     assert waiting(desk.host) == ["trial-began"]
@@ -57,7 +62,7 @@ def test_an_event_is_queued_and_told_once(desk: NoticeDesk) -> None:
     assert waiting(desk.host) == []
 
 
-def test_what_fails_is_a_trouble_and_is_tried_again(desk: NoticeDesk) -> None:
+def test_failed_delivery_is_reported_and_retried(desk: NoticeDesk) -> None:
     desk.error = HostError("10-a said «no route» (exit 7)")
     desk.learns(TRIAL)
     desk.later(1)
@@ -68,7 +73,7 @@ def test_what_fails_is_a_trouble_and_is_tried_again(desk: NoticeDesk) -> None:
     assert desk.publisher.trouble == ()
 
 
-def test_what_is_left_is_told_although_the_end_of_the_worker_was_missed(desk: NoticeDesk) -> None:
+def test_delivery_is_retried_even_if_worker_exit_was_missed(desk: NoticeDesk) -> None:
     desk.error, desk.end = HostError("no route"), lambda _result: None
     desk.learns(TRIAL)
     assert desk.later(1) == 1
@@ -77,11 +82,11 @@ def test_what_is_left_is_told_although_the_end_of_the_worker_was_missed(desk: No
     assert waiting(desk.host) == []
 
 
-def test_what_a_rollback_does_not_wait_for_follows_after_it(desk: NoticeDesk) -> None:
+def test_events_undelivered_before_rollback_are_retried_after_reboot(desk: NoticeDesk) -> None:
     desk.error = HostError("it ran into its time limit")
     desk.learns(TRIAL)
     desk.learns(replace(TRIAL, phase=Phase.CONDEMNED))
-    desk.notices.hurry()
+    desk.notices.deliver_before_reboot()
     assert len(desk.starts) == 1
     assert waiting(desk.host) == ["trial-began", "trial-failed"]
     desk.begins()
@@ -89,13 +94,13 @@ def test_what_a_rollback_does_not_wait_for_follows_after_it(desk: NoticeDesk) ->
     assert len(desk.starts) == 2
 
 
-def test_nothing_is_waited_for_where_nothing_is_to_be_told(desk: NoticeDesk) -> None:
-    desk.notices.hurry()
+def test_empty_queue_starts_no_worker(desk: NoticeDesk) -> None:
+    desk.notices.deliver_before_reboot()
     desk.notices.start()
     assert desk.starts == []
 
 
-def test_what_was_decided_just_before_a_cut_is_told_after_it(desk: NoticeDesk) -> None:
+def test_decision_made_just_before_crash_is_queued_after_restart(desk: NoticeDesk) -> None:
     desk.learns(TRIAL)
     desk.trial = BLESSED
     desk.begins()
@@ -103,7 +108,7 @@ def test_what_was_decided_just_before_a_cut_is_told_after_it(desk: NoticeDesk) -
     assert waiting(desk.host) == ["trial-began", "blessed"]
 
 
-def test_a_blessing_is_told_once_its_boot_set_is_pinned(desk: NoticeDesk) -> None:
+def test_blessed_event_is_queued_only_after_pinning(desk: NoticeDesk) -> None:
     desk.learns(TRIAL)
     desk.learns(BLESSED, PinKnownGood(NEW.boot_set))
     assert waiting(desk.host) == ["trial-began"]
@@ -111,7 +116,7 @@ def test_a_blessing_is_told_once_its_boot_set_is_pinned(desk: NoticeDesk) -> Non
     assert waiting(desk.host) == ["trial-began", "blessed"]
 
 
-def test_who_adds_the_first_program_hears_no_old_news(desk: NoticeDesk) -> None:
+def test_newly_added_program_receives_no_past_events(desk: NoticeDesk) -> None:
     desk.program.chmod(0o644)
     desk.learns(TRIAL)
     desk.program.chmod(0o755)
@@ -120,13 +125,13 @@ def test_who_adds_the_first_program_hears_no_old_news(desk: NoticeDesk) -> None:
     assert desk.later(FIRST_PAUSE) == 0
 
 
-def test_a_disk_that_takes_nothing_stops_nothing(desk: NoticeDesk) -> None:
+def test_unwritable_queue_is_reported_and_event_is_queued_later(desk: NoticeDesk) -> None:
     for folder in (FOLDER, BESIDE):
         desk.write(folder, "")
     desk.learns(TRIAL)
     (trouble,) = desk.publisher.trouble
     assert trouble.startswith("notices: a notification cannot be stored: ")
-    desk.notices.hurry()
+    desk.notices.deliver_before_reboot()
     assert desk.starts == []
     for folder in (FOLDER, BESIDE):
         desk.host.path(folder).unlink()
@@ -134,14 +139,14 @@ def test_a_disk_that_takes_nothing_stops_nothing(desk: NoticeDesk) -> None:
     assert (waiting(desk.host), desk.publisher.trouble) == (["trial-began"], ())
 
 
-def test_what_comes_while_the_worker_ends_is_no_trouble(desk: NoticeDesk) -> None:
+def test_event_queued_as_worker_exits_is_delivered_without_error(desk: NoticeDesk) -> None:
     desk.learns(TRIAL)
     desk.notices.end("done")
     assert desk.publisher.trouble == ()
     assert desk.later(FIRST_PAUSE) == 1
 
 
-def test_damage_that_was_not_looked_for_yet_is_the_one_that_was_told(desk: NoticeDesk) -> None:
+def test_known_damage_is_not_notified_again_after_restart(desk: NoticeDesk) -> None:
     desk.notices.learn(Decision(trial=desk.trial), ("vmlinuz differs",))
     desk.begins()
     desk.notices.learn(Decision(trial=TRIAL), None)

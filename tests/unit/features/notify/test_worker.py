@@ -47,7 +47,9 @@ def program(host, name, script):
 def happens(host, *texts, programs=("10-a",)):
     for text in texts:
         event = Notification(event=NotifiedEvent.BLESSED, text=text, at=AT, boot="b")
-        queue.add(host, [Delivery(program=each, notification=event) for each in programs])
+        queue.enqueue_deliveries(
+            host, [Delivery(program=each, notification=event) for each in programs]
+        )
 
 
 def log(host):
@@ -55,7 +57,7 @@ def log(host):
     return path.read_text().splitlines() if path.exists() else []
 
 
-def test_a_program_gets_word_line_and_document(host):
+def test_program_gets_event_and_message_as_arguments_and_json_on_stdin(host):
     program(host, "10-a", 'echo "$#|$1|$2|$TRIALBOOT_BOOT" >>$log; cat >>$log')
     happens(host, "all is well")
     worker.work(host)
@@ -85,7 +87,7 @@ def test_each_program_is_started_once_for_each_event_in_order(host):
     ]
 
 
-def test_one_that_fails_holds_up_no_other_and_gets_all_later_in_order(host):
+def test_failing_program_blocks_no_other_and_gets_events_later_in_order(host):
     program(
         host, "10-a", f'[ -e {host.root}/up ] || {{ echo "no route"; exit 7; }}; echo "$2" >>$log'
     )
@@ -99,7 +101,7 @@ def test_one_that_fails_holds_up_no_other_and_gets_all_later_in_order(host):
     assert log(host)[2:] == ["node7: one", "node7: two"]
 
 
-def test_one_that_never_ends_is_ended(host, monkeypatch):
+def test_hanging_program_is_killed_at_timeout(host, monkeypatch):
     monkeypatch.setattr(worker, "SECONDS", 0.3)
     program(host, "10-a", "sleep 60")
     program(host, "20-b", 'echo "$2" >>$log')
@@ -109,34 +111,34 @@ def test_one_that_never_ends_is_ended(host, monkeypatch):
     assert log(host) == ["node7: one"]
 
 
-def test_after_a_day_a_program_has_its_last_chance(host, capsys):
+def test_event_older_than_a_day_is_dropped_after_one_last_attempt(host, capsys):
     program(host, "10-a", "echo try >>$log; exit 1")
     happens(host, "one")
     worker.work(machine(host.root, later=worker.GIVEN_UP + 60))
     assert log(host) == ["try"]
     assert capsys.readouterr().out == "blessed: 10-a said nothing (exit 1)\n"
-    assert not queue.is_any_waiting(host)
+    assert not queue.has_pending_deliveries(host)
 
 
-def test_a_clock_that_is_years_ahead_after_the_start_gives_nothing_up(host):
+def test_clock_years_ahead_just_after_boot_drops_no_event(host):
     program(host, "10-a", "exit 1")
     happens(host, "one")
     (host.root / "proc/uptime").write_text("40.00 0.00\n")
     with pytest.raises(HostError, match="10-a said nothing"):
         worker.work(machine(host.root, later=3e8))
-    assert queue.is_any_waiting(host)
+    assert queue.has_pending_deliveries(host)
 
 
-def test_all_together_have_a_limit_and_the_rest_stays(host):
+def test_events_left_at_total_time_limit_stay_queued(host):
     program(host, "10-a", 'echo "$2" >>$log')
     happens(host, "one", "two")
     clock = iter([0.0, 0.0, worker.MAX_SECONDS])
     worker.work(machine(host.root, clock=lambda: next(clock)))
     assert log(host) == ["node7: one"]
-    assert queue.is_any_waiting(host)
+    assert queue.has_pending_deliveries(host)
 
 
-def test_what_others_can_write_is_not_run_until_that_is_repaired(host):
+def test_world_writable_program_is_not_run_until_mode_is_fixed(host):
     program(host, "10-a", 'echo "$2" >>$log')
     path = host.root / "etc/trialboot/notify.d/10-a"
     path.chmod(0o777)
@@ -149,13 +151,13 @@ def test_what_others_can_write_is_not_run_until_that_is_repaired(host):
     assert log(host) == ["node7: one"]
 
 
-def test_a_program_that_is_gone_is_waited_for_no_longer(host):
+def test_events_for_removed_program_are_dropped(host):
     happens(host, "one")
     worker.work(host)
-    assert not queue.is_any_waiting(host)
+    assert not queue.has_pending_deliveries(host)
 
 
-def test_where_the_document_cannot_be_written_the_event_waits(host):
+def test_event_stays_queued_if_json_file_cannot_be_written(host):
     program(host, "10-a", 'echo "$2" >>$log')
     happens(host, "one")
     (host.root / "run/trialboot/.notification.json.draft").mkdir()
@@ -163,10 +165,10 @@ def test_where_the_document_cannot_be_written_the_event_waits(host):
         HostError, match=r"was not run: /run/trialboot/notification\.json: Is a dir"
     ):
         worker.work(host)
-    assert queue.is_any_waiting(host)
+    assert queue.has_pending_deliveries(host)
 
 
-def test_the_operator_can_try_all_programs(host):
+def test_requested_test_event_is_sent_once_to_every_program(host):
     for name in ("10-a", "20-b"):
         program(host, name, 'echo "$1 $2" >>$log')
     host.path(worker.TEST).touch()

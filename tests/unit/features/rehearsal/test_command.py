@@ -18,7 +18,7 @@ from trialboot.features.rehearsal.rules.result import Rehearsal
 
 
 @pytest.mark.parametrize(("why", "waits"), [(NOT_LOOKED_AT, 60), (PACKAGE_RUN, 0)])
-def test_what_was_not_looked_at_is_not_rehearsed(shell: Shell, why: str, waits: int) -> None:
+def test_rehearse_fails_if_snapshot_is_outdated(shell: Shell, why: str, waits: int) -> None:
     write(shell.root, "usr/bin/qemu-system-x86_64", "")
     shell.knows(seen(outdated=why))
     assert shell.run("rehearse") == HostError.exit_code
@@ -26,7 +26,7 @@ def test_what_was_not_looked_at_is_not_rehearsed(shell: Shell, why: str, waits: 
     assert round(shell.clock.seconds) == waits
 
 
-def test_with_nothing_to_rehearse_json_is_still_json(shell: Shell) -> None:
+def test_json_output_is_valid_when_there_is_nothing_to_rehearse(shell: Shell) -> None:
     def systemd(*words: Any, **_: Any) -> Any:
         return {"Job": (0,), "Result": "success"}.get(words[-1])
 
@@ -36,7 +36,7 @@ def test_with_nothing_to_rehearse_json_is_still_json(shell: Shell) -> None:
     assert json.loads(shell.out) == {"format": 1, "release": None}
 
 
-def test_without_an_answer_it_is_told_what_is_refused_all_the_same() -> None:
+def test_refusal_is_shown_even_if_rehearsal_was_inconclusive() -> None:
     found = Rehearsal(
         fingerprint=Fingerprint("f"),
         release="6.2",

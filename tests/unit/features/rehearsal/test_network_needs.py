@@ -4,8 +4,8 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from tests.fakes.folder import folder_host, write
-from trialboot.features.rehearsal.network_needs import read_needs
-from trialboot.features.rehearsal.rules.guest import Needs
+from trialboot.features.rehearsal.network_needs import read_network_needs
+from trialboot.features.rehearsal.rules.guest import NetworkNeeds
 
 LOADED = "vxlan 155648 0 - Live 0x0\ncard 90000 0 - Live 0x0\ngraphics 9000000 0 - Live 0x0\n"
 
@@ -15,14 +15,14 @@ def _node(root: Path) -> None:
         write(root, path)
 
 
-def _read(root: Path) -> Needs:
+def _read(root: Path) -> NetworkNeeds:
     def answer(command: Sequence[str], **_options: float) -> str:
         return '[{"linkinfo": {"info_kind": "veth"}}]' if command[-1] == "link" else "[]"
 
-    return read_needs(folder_host(root, run=answer), "7.2")
+    return read_network_needs(folder_host(root, run=answer), "7.2")
 
 
-def test_modules_that_were_built_here_count_unless_they_are_huge(tmp_path: Path) -> None:
+def test_out_of_tree_modules_are_included_unless_oversized(tmp_path: Path) -> None:
     _node(tmp_path)
     write(tmp_path, "proc/modules", LOADED)
     write(tmp_path, "lib/modules/7.2/modules.dep", "updates/card.ko:\nupdates/graphics.ko:\n")
@@ -37,14 +37,14 @@ def test_modules_that_were_built_here_count_unless_they_are_huge(tmp_path: Path)
     assert programs <= set(needs.programs)
 
 
-def test_nothing_is_asked_of_a_kernel_whose_modules_are_not_there(tmp_path: Path) -> None:
+def test_network_steps_are_skipped_if_module_tree_is_missing(tmp_path: Path) -> None:
     """It would refuse all that it has as a module, and that would be a false alarm."""
     _node(tmp_path)
     write(tmp_path, "proc/modules", LOADED)
-    assert _read(tmp_path) == Needs()
+    assert _read(tmp_path) == NetworkNeeds()
 
 
-def test_a_kernel_without_modules_is_no_reason_to_withhold_those_of_the_next(
+def test_next_module_tree_is_used_even_if_running_kernel_has_no_modules(
     tmp_path: Path,
 ) -> None:
     _node(tmp_path)

@@ -30,9 +30,9 @@ from trialboot.features.load_test.rules.result import (
     Tried,
 )
 from trialboot.features.load_test.rules.result import RefusedProgram as RefusedByVerifier
-from trialboot.features.rehearsal.guest.image import Contents, write_image
-from trialboot.features.rehearsal.last_result import RECORD, can_rehearse, read_rehearsed
-from trialboot.features.rehearsal.rules.guest import FOLDER, Guest, Needs, Plan, Report
+from trialboot.features.rehearsal.guest.image import GuestContents, write_initramfs
+from trialboot.features.rehearsal.last_result import RECORD, can_rehearse, read_rehearsed_changes
+from trialboot.features.rehearsal.rules.guest import FOLDER, Guest, NetworkNeeds, Plan, Report
 from trialboot.features.rehearsal.rules.result import LostProgram, Rehearsal
 from trialboot.features.rehearsal.rules.root_disk import RootDisk
 from trialboot.features.rehearsal.run import read_root_disk, rehearse
@@ -124,26 +124,26 @@ def guests(host: BootHost) -> Guests:
 
 
 def _rehearse(guests: Guests, outlook: Outlook = OUTLOOK) -> Rehearsal:
-    found = rehearse(guests.host.host, outlook, guests.run, lambda _release: Needs())
+    found = rehearse(guests.host.host, outlook, guests.run, lambda _release: NetworkNeeds())
     assert found
     return found
 
 
-def test_a_kernel_that_takes_all_is_asked_once_and_nothing_is_left(guests: Guests) -> None:
+def test_clean_rehearsal_is_not_repeated_and_removes_its_files(guests: Guests) -> None:
     found = _rehearse(guests)
     assert (found.release, found.programs, found.taken, found.unknown) == (NEW, "cni-1", 1, "")
     assert guests.kernels == ["new", "new"]  # with its own initrd, and with ours
     assert not guests.host.host.exists(FOLDER)
 
 
-def test_after_a_refusal_it_is_asked_again_and_then_the_running_kernel(guests: Guests) -> None:
+def test_refusal_triggers_a_second_run_and_a_run_of_current_kernel(guests: Guests) -> None:
     guests.refusing = "new"
     found = _rehearse(guests)
     assert [each.program for each in found.refused] == ["cil_sock"]
     assert sorted(guests.kernels[1:]) == ["new", "new", "old"]
 
 
-def test_a_guest_that_says_nothing_is_started_three_times_and_refuses_nothing(
+def test_guest_without_output_is_retried_and_result_is_unknown(
     guests: Guests,
 ) -> None:
     guests.silent = 99
@@ -152,7 +152,7 @@ def test_a_guest_that_says_nothing_is_started_three_times_and_refuses_nothing(
     assert len(guests.started) == 4
 
 
-def test_where_kvm_cannot_run_a_guest_the_processor_is_emulated(guests: Guests) -> None:
+def test_failed_kvm_guest_falls_back_to_emulation(guests: Guests) -> None:
     guests.host.write("/dev/kvm")
     guests.host.write("/run/trialboot/any")
     guests.silent = 1
@@ -166,7 +166,7 @@ def test_where_kvm_cannot_run_a_guest_the_processor_is_emulated(guests: Guests) 
     [((NEW,), "", "Decoding failed"), ((OLD, NEW), "", ""), ((), "", ""), ((NEW,), OLD, "")],
     ids=["the next one alone", "both", "none", "the next one, and no answer of the running one"],
 )
-def test_an_initrd_counts_as_damaged_only_if_the_running_kernel_can_use_its_own(
+def test_initrd_failure_counts_only_if_current_initrd_works_in_guest(
     guests: Guests, complaining: tuple[str, ...], mute: str, why: str
 ) -> None:
     guests.complaining, guests.mute = complaining, mute
@@ -179,7 +179,7 @@ def test_the_guest_gets_the_libbpf_that_this_host_has(host: BootHost, library: s
     host.write(f"/usr/lib/{library}", "the library")
     cache = f"\t{library} (libc6,{host.host.architecture.linker}) => /usr/lib/{library}\n"
     door = replace(host.host, run=lambda argv: cache if argv[0] == "ldconfig" else _run(argv))
-    write_image(door, "/image", Contents(plan=Plan(nonce="", seconds=0), files={}))
+    write_initramfs(door, "/image", GuestContents(plan=Plan(nonce="", seconds=0), files={}))
     assert b"the library" in door.path("/image").read_bytes()
 
 
@@ -194,18 +194,18 @@ def test_several_initrds_are_joined_as_grub_does_it(guests: Guests) -> None:
         joined.append(guests.host.host.path(guest.initrd).read_bytes())
         guests.run(guest)
 
-    rehearse(guests.host.host, OUTLOOK, run, lambda _release: Needs())
+    rehearse(guests.host.host, OUTLOOK, run, lambda _release: NetworkNeeds())
     assert f"odd\0initrd {NEW}".encode() in joined
 
 
-def test_a_kernel_whose_initrd_is_missing_is_not_asked(guests: Guests) -> None:
+def test_missing_initrd_starts_no_guest(guests: Guests) -> None:
     (guests.host.root / f"boot/initrd.img-{NEW}").unlink()
     found = _rehearse(guests)
     assert "is missing: GRUB would load none" in found.unknown
     assert guests.kernels == []
 
 
-def test_an_initrd_is_to_find_a_root_like_that_of_this_host(host: BootHost) -> None:
+def test_raid_root_is_emulated_as_one_disk_with_same_driver(host: BootHost) -> None:
     """It lies on an array of two disks: the machine gets one on a controller like theirs."""
     host.write("/proc/self/mountinfo", "22 1 9:0 / / rw,relatime shared:1 - ext4 /dev/md0 rw\n")
     host.write("/run/udev/data/b9:0", "E:ID_FS_TYPE=ext4\nE:ID_FS_UUID=1-2\nE:ID_FS_LABEL=top\n")
@@ -236,15 +236,17 @@ def _link(host: BootHost, path: str, target: str) -> None:
     place.symlink_to(host.root / target.lstrip("/"))
 
 
-def test_where_nothing_changes_nothing_is_asked(guests: Guests) -> None:
+def test_unchanged_or_unknown_boot_set_starts_no_guest(guests: Guests) -> None:
     unchanged = replace(OUTLOOK, wanted=OUTLOOK.running)
-    assert rehearse(guests.host.host, unchanged, guests.run, lambda _release: Needs()) is None
+    assert (
+        rehearse(guests.host.host, unchanged, guests.run, lambda _release: NetworkNeeds()) is None
+    )
     with pytest.raises(HostError, match="not known: no menu"):
         _rehearse(guests, replace(OUTLOOK, wanted=Unknown("no menu")))
     assert guests.started == []
 
 
-def test_a_busy_host_and_an_entry_that_is_gone_give_no_answer(guests: Guests) -> None:
+def test_low_memory_or_missing_menu_entry_gives_unknown_result(guests: Guests) -> None:
     gone = replace(_choice(NEW), entry=EntryId("gone"))
     found = _rehearse(guests, replace(OUTLOOK, wanted=gone))
     assert found.unknown == "the boot menu has no entry «gone»"
@@ -267,13 +269,13 @@ SHOWN = Rehearsal(
 CANDIDATE = Candidate(parts=("kernel",), like="c")
 
 
-def test_a_change_is_to_be_rehearsed_where_qemu_is_installed(host: BootHost) -> None:
+def test_rehearsal_is_due_only_if_enabled_and_qemu_is_installed(host: BootHost) -> None:
     assert not can_rehearse(host.host)
-    assert not read_rehearsed(host.host, WANTED, (ROW,), None).is_due
+    assert not read_rehearsed_changes(host.host, WANTED, (ROW,), None).is_due
     host.write("/usr/bin/qemu-system-x86_64")
-    found = read_rehearsed(host.host, WANTED, (ROW,), None)
+    found = read_rehearsed_changes(host.host, WANTED, (ROW,), None)
     assert (found.is_due, found.rows, found.sentence) == (True, (ROW,), "")
-    only_settings = read_rehearsed(host.host, WANTED, (ROW,), None, runs=WANTED)
+    only_settings = read_rehearsed_changes(host.host, WANTED, (ROW,), None, runs=WANTED)
     assert not only_settings.is_due, "else it would begin again each minute"
     host.write("/etc/trialboot/trialboot.toml", "rehearsal.enabled = false")
     assert not can_rehearse(host.host)
@@ -281,24 +283,24 @@ def test_a_change_is_to_be_rehearsed_where_qemu_is_installed(host: BootHost) -> 
     assert not can_rehearse(host.host)
 
 
-def test_what_it_has_shown_stands_until_the_cni_has_other_programs(host: BootHost) -> None:
+def test_stored_result_is_valid_until_cni_programs_change(host: BootHost) -> None:
     host.write("/usr/bin/qemu-system-x86_64")
     store.save(host.host, RECORD, SHOWN)
-    found = read_rehearsed(host.host, WANTED, (ROW,), None)
+    found = read_rehearsed_changes(host.host, WANTED, (ROW,), None)
     assert (found.is_due, found.taken_with) == (False, "cni-1")
     assert found.sentence == f"Rehearsed: {NEW} accepted 1 eBPF object."
     store.save(host.host, RECORD, replace(SHOWN, programs="cni-0"))
-    assert read_rehearsed(host.host, WANTED, (ROW,), None).is_due
-    assert read_rehearsed(host.host, Fingerprint("other"), (ROW,), None).sentence == ""
+    assert read_rehearsed_changes(host.host, WANTED, (ROW,), None).is_due
+    assert read_rehearsed_changes(host.host, Fingerprint("other"), (ROW,), None).sentence == ""
 
 
-def test_a_proof_of_a_node_alike_lifts_what_is_compiled_here(host: BootHost) -> None:
+def test_success_in_cohort_downgrades_refusal_of_locally_compiled_program(host: BootHost) -> None:
     refused = LostProgram(name="sock.o", program="cil_sock", why="EINVAL: no", shipped=False)
     store.save(host.host, RECORD, replace(SHOWN, refused=(refused,)))
-    (row, _) = read_rehearsed(host.host, WANTED, (ROW,), CANDIDATE).rows
+    (row, _) = read_rehearsed_changes(host.host, WANTED, (ROW,), CANDIDATE).rows
     assert row.risk is Risk.DANGER
     entry = Entry(node="node-b", said=Said.SOUND, at="", candidate=CANDIDATE)
     permission = Permission(answer=Answer.GO, why="")
     store.save(host.host, store.ASKED, Asked(at="", permission=permission, entries=(entry,)))
-    rows = read_rehearsed(host.host, WANTED, (ROW,), CANDIDATE).rows
+    rows = read_rehearsed_changes(host.host, WANTED, (ROW,), CANDIDATE).rows
     assert {each.risk for each in rows} == {Risk.CAUTION}

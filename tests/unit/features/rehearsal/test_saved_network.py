@@ -9,7 +9,7 @@ from tests.fakes.folder import folder_host, write
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.features.rehearsal.rules.network_needs import Saved
-from trialboot.features.rehearsal.saved_network import read_saved
+from trialboot.features.rehearsal.saved_network import dump_network_state
 
 ALL = (
     "ip",
@@ -39,15 +39,15 @@ def _answer(command: Sequence[str], **_options: float) -> str:
 
 
 def _subjects(root: Path) -> Saved:
-    return read_saved(folder_host(root, run=_answer))
+    return dump_network_state(folder_host(root, run=_answer))
 
 
-def test_a_kernel_without_rule_sets_is_only_asked_for_links_and_rules(tmp_path: Path) -> None:
+def test_only_links_and_ip_rules_are_saved_without_netfilter_modules(tmp_path: Path) -> None:
     _node(tmp_path, *ALL)
     assert list(_subjects(tmp_path)) == ["links", "rules", "rules of IPv6"]
 
 
-def test_what_the_kernel_has_is_saved(tmp_path: Path) -> None:
+def test_state_of_each_loaded_netfilter_subsystem_is_saved(tmp_path: Path) -> None:
     _node(tmp_path, *ALL)
     for module in ("nf_tables", "ip_set"):
         write(tmp_path, f"sys/module/{module}/refcnt")
@@ -66,14 +66,14 @@ def test_what_the_kernel_has_is_saved(tmp_path: Path) -> None:
     }
 
 
-def test_what_is_built_in_counts(tmp_path: Path) -> None:
+def test_built_in_subsystem_counts_as_loaded(tmp_path: Path) -> None:
     _node(tmp_path, "ipset", "nft")
     write(tmp_path, "proc/sys/kernel/osrelease", "6.1\n")
     write(tmp_path, "lib/modules/6.1/modules.builtin", "kernel/net/netfilter/ipset/ip_set.ko\n")
     assert list(_subjects(tmp_path)) == ["ipset"]
 
 
-def test_without_modules_nothing_can_be_loaded_by_asking(tmp_path: Path) -> None:
+def test_all_tools_are_run_on_kernel_without_module_support(tmp_path: Path) -> None:
     _node(tmp_path, "ipset", "nft", modules=None)
     assert list(_subjects(tmp_path)) == ["ipset", "nft"]
 
@@ -82,7 +82,7 @@ def test_without_modules_nothing_can_be_loaded_by_asking(tmp_path: Path) -> None
     ("broken", "subject"),
     [("ipset save", "ipset"), ("nft list tables", "nft"), ("table inet host", "nft")],
 )
-def test_a_tool_that_fails_is_not_one_that_has_nothing_to_say(
+def test_failing_tool_gives_unknown_instead_of_empty_output(
     tmp_path: Path, broken: str, subject: str
 ) -> None:
     _node(tmp_path, "ipset", "nft", modules=None)
@@ -92,4 +92,4 @@ def test_a_tool_that_fails_is_not_one_that_has_nothing_to_say(
             raise HostError("it hangs")
         return _answer(command)
 
-    assert read_saved(folder_host(tmp_path, run=answer))[subject] == Unknown("it hangs")
+    assert dump_network_state(folder_host(tmp_path, run=answer))[subject] == Unknown("it hangs")

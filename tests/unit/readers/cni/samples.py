@@ -1,10 +1,10 @@
 """A CNI configuration and the time span of a boot, for the tests of the readers."""
 
 from tests.unit.readers.cni.nodes import BEGAN, NOW
-from trialboot.readers.cni.pods import ThisBoot
+from trialboot.readers.cni.pods import BootTimeSpan
 
 CALICO = b'{"name": "k8s", "plugins": [{"type": "calico"}, {"type": "portmap"}]}'
 
 
-BOOT = ThisBoot(began=BEGAN, now=NOW.timestamp())
+BOOT = BootTimeSpan(began=BEGAN, now=NOW.timestamp())
 """2024-05-01, 09:50 to 10:00 UTC."""

@@ -19,7 +19,7 @@ from tests.unit.readers.cni.nodes import (
 )
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.facts import Agent
-from trialboot.core.verify.refusals import streaks_of
+from trialboot.core.verify.refusals import find_refusal_streaks
 from trialboot.readers.cni.agents import read_agents
 from trialboot.readers.cni.inventory import read_cni
 
@@ -57,13 +57,13 @@ def cilium(node: Node, *, age: float = 500.0) -> None:
     )
 
 
-def test_an_agent_under_containerd_has_its_age_and_image(node: Node) -> None:
+def test_age_and_image_of_agent_under_containerd_are_read(node: Node) -> None:
     cilium(node)
     node.log(POD, "cilium-agent", 0)
     assert only(node) == Agent(name="cilium-agent", age=500.0, restarts=0, image=IMAGE, pod=CILIUM)
 
 
-def test_an_agent_with_another_name_is_known_by_its_container(node: Node) -> None:
+def test_agent_with_generic_process_name_is_identified_by_container_name(node: Node) -> None:
     """Calico 3.33 has one program for all its parts: felix and kube-controllers are `calico`."""
     controllers = "6f1a2b3c-0000-4111-8222-0123456789ac"
     for pid, uid, letter, container in (
@@ -78,11 +78,11 @@ def test_an_agent_with_another_name_is_known_by_its_container(node: Node) -> Non
     assert only(node) == Agent(name="calico-node", age=450.0, restarts=0, image=IMAGE, pod=CILIUM)
 
 
-def test_a_node_without_agents_has_none(node: Node) -> None:
+def test_empty_node_yields_no_agents(node: Node) -> None:
     assert agents(node) == ()
 
 
-def test_on_k3s_its_own_process_stands_for_the_agents_in_it(node: Node) -> None:
+def test_k3s_server_process_is_reported_as_agent(node: Node) -> None:
     node.process(800, "k3s-server", "0::/system.slice/k3s.service\n")
     assert [agent.name for agent in agents(node)] == ["k3s-server"]
 
@@ -97,7 +97,7 @@ def test_an_agent_in_a_pod_of_k3s_is_found(node: Node) -> None:
     )
 
 
-def test_under_crio_the_image_has_its_digest(node: Node) -> None:
+def test_agent_image_under_crio_is_reported_by_digest(node: Node) -> None:
     node.process(5, "ovnkube", slice_of(CILIUM, identity("c"), "crio"))
     node.bundle(
         CRIO,
@@ -116,7 +116,7 @@ def test_under_crio_the_image_has_its_digest(node: Node) -> None:
     assert agent.refusals == ("BPF program is too large",)
 
 
-def test_a_crash_loop_is_seen_between_two_runs(node: Node) -> None:
+def test_crash_loop_is_detected_from_logs_while_no_process_runs(node: Node) -> None:
     node.log(POD, "cilium-agent", 4, at=BEGAN - 90)  # of the boot before
     for number in range(4):
         node.log(POD, "cilium-agent", 5 + number, REFUSED)
@@ -126,7 +126,7 @@ def test_a_crash_loop_is_seen_between_two_runs(node: Node) -> None:
     assert agent.refusals == ("BPF program is too large",)
 
 
-def test_logs_that_the_kubelet_removed_are_made_up_for_by_its_own_files(node: Node) -> None:
+def test_restarts_are_counted_from_kubelet_files_when_logs_were_removed(node: Node) -> None:
     """It keeps two logs, and a file for each start."""
     for number, at in enumerate((-500, -400, -300, -200, -100, 60, 160, 260, 360)):
         node.start(CILIUM, "cilium-agent", number, at=BEGAN + at)
@@ -135,7 +135,7 @@ def test_logs_that_the_kubelet_removed_are_made_up_for_by_its_own_files(node: No
     assert only(node).restarts == 3
 
 
-def test_an_agent_that_was_restarted_before_this_boot_only_was_not_in_it(node: Node) -> None:
+def test_restarts_and_refusals_of_previous_boot_are_not_counted(node: Node) -> None:
     cilium(node)
     for number in range(6):
         node.log(POD, "cilium-agent", number, REFUSED, at=BEGAN - 600 + 60 * number)
@@ -146,18 +146,18 @@ def test_an_agent_that_was_restarted_before_this_boot_only_was_not_in_it(node: N
     assert (agent.restarts, agent.refusals) == (0, ())
 
 
-def test_logs_of_the_boot_before_are_no_agent(node: Node) -> None:
+def test_logs_of_previous_boot_alone_yield_no_agent(node: Node) -> None:
     node.log(POD, "cilium-agent", 3, REFUSED, at=BEGAN - 10)
     assert agents(node) == ()
 
 
-def test_without_logs_and_without_the_kubelets_files_nothing_is_known(node: Node) -> None:
+def test_restart_count_is_unknown_without_logs_or_kubelet_files(node: Node) -> None:
     cilium(node)
     agent = only(node)
     assert (agent.restarts, agent.pod) == (None, CILIUM)
 
 
-def test_docker_s_logs_are_read_through_the_kubelet_s_links(node: Node) -> None:
+def test_docker_logs_are_read_through_kubelet_symlinks(node: Node) -> None:
     node.process(70, "kube-proxy", slice_of(CILIUM, identity("d"), "docker"))
     target = f"/var/lib/docker/containers/{identity('d')}/{identity('d')}-json.log"
     line = {"log": "Extension MARK revision 0 not supported, missing kernel module?\n"}
@@ -186,30 +186,30 @@ def test_docker_s_logs_are_read_through_the_kubelet_s_links(node: Node) -> None:
         restarts=1,
         image="k8s.gcr.io/kube-proxy@sha256:02",
         refusals=(quote,),
-        streaks=streaks_of([(60.0, quote)]),
+        streaks=find_refusal_streaks([(60.0, quote)]),
         pod=CILIUM,
     )
 
 
-def test_probes_that_run_beside_an_agent_in_its_container_do_not_make_it_young(node: Node) -> None:
+def test_exec_probe_process_does_not_lower_agent_age(node: Node) -> None:
     cilium(node, age=450.0)
     node.process(9000, "cilium-agent", slice_of(CILIUM, identity("a")), age=1.0)
     node.log(POD, "cilium-agent", 0)
     assert only(node).age == 450.0
 
 
-def test_an_agent_that_is_a_service_has_the_restarts_that_systemd_counts(node: Node) -> None:
+def test_service_agent_restart_count_comes_from_systemd(node: Node) -> None:
     node.process(33, "ovs-vswitchd", "0::/system.slice/ovs-vswitchd.service\n")
     node.units = {"ovs-vswitchd.service": 4}
     assert only(node) == Agent(name="ovs-vswitchd", age=500.0, restarts=4, image="")
 
 
-def test_of_a_service_that_systemd_does_not_know_no_restarts_are_known(node: Node) -> None:
+def test_restart_count_is_unknown_for_unit_unknown_to_systemd(node: Node) -> None:
     node.process(33, "kube-router", "0::/system.slice/odd.service\n")
     assert only(node).restarts is None
 
 
-def test_a_rollout_shows_as_another_pod_of_the_same_image(node: Node) -> None:
+def test_old_and_new_pod_of_rollout_are_separate_agents(node: Node) -> None:
     """The pod of before may still have logs: until it has ended there are two agents."""
     cilium(node)
     other = CILIUM.replace("6f", "7f")
@@ -219,7 +219,7 @@ def test_a_rollout_shows_as_another_pod_of_the_same_image(node: Node) -> None:
     assert [(agent.pod, agent.age) for agent in agents(node)] == [(CILIUM, 500.0), (other, 20.0)]
 
 
-def test_a_crash_loop_in_a_tenant_s_namespace_is_no_agent_s(node: Node) -> None:
+def test_pod_in_tenant_namespace_is_not_treated_as_agent(node: Node) -> None:
     """Otherwise a user who may make pods could have a healthy node condemned."""
     for number in range(5):
         node.log(f"shop_evil_{CILIUM}", "cilium-agent", number, REFUSED)
@@ -227,13 +227,13 @@ def test_a_crash_loop_in_a_tenant_s_namespace_is_no_agent_s(node: Node) -> None:
     assert agents(node) == ()
 
 
-def test_without_proc_it_is_not_known_which_agents_run(tmp_path: Path) -> None:
+def test_agents_are_unknown_without_proc_uptime(tmp_path: Path) -> None:
     node = Node(tmp_path)
     (tmp_path / "proc/uptime").unlink()
     assert read_agents(node.host).why.startswith("/proc/uptime: ")
 
 
-def test_the_whole_is_configuration_and_agents(node: Node) -> None:
+def test_read_cni_returns_configuration_and_agents(node: Node) -> None:
     cilium(node)
     cni = read_cni(node.host)
     assert cni.configuration is None
@@ -275,7 +275,7 @@ def folder(place: Path, _root: Path) -> None:
 
 
 @pytest.mark.parametrize("make", [pipe, link, link_around, link_to_a_link, loop, folder])
-def test_what_is_no_log_among_the_logs_is_left_alone(
+def test_fifo_folder_or_unsafe_symlink_in_place_of_log_is_not_read(
     node: Node, make: Callable[[Path, Path], None]
 ) -> None:
     for path in ("/etc/shadow", SECRET, "/var/lib/docker/containers/x"):
@@ -287,7 +287,7 @@ def test_what_is_no_log_among_the_logs_is_left_alone(
     assert only(node).refusals == ()
 
 
-def test_a_huge_log_is_read_at_its_end_alone(node: Node) -> None:
+def test_only_tail_of_huge_log_is_read(node: Node) -> None:
     log = node.log(POD, "cilium-agent", 0, REFUSED)
     with log.open("ab") as file:
         file.truncate(1 << 40)
@@ -299,7 +299,7 @@ def test_a_huge_log_is_read_at_its_end_alone(node: Node) -> None:
     assert len(line) == 300
 
 
-def test_a_streak_spans_both_logs_and_counts_only_lines_with_a_time_of_this_boot(
+def test_streak_spans_two_logs_and_counts_only_lines_dated_in_this_boot(
     node: Node,
 ) -> None:
     line = "2024-05-01T{}Z stderr F Verifier error\n".format
@@ -308,7 +308,7 @@ def test_a_streak_spans_both_logs_and_counts_only_lines_with_a_time_of_this_boot
     assert [(one.ago, one.lasted) for one in only(node).streaks] == [(10, 50)]
 
 
-def test_no_more_than_three_lines_of_the_newest_two_logs_are_kept(node: Node) -> None:
+def test_refusals_are_limited_to_three_lines_from_newest_two_logs(node: Node) -> None:
     for number in range(3):
         lines = [f"2024-05-01T09:59:0{n}Z stderr F Verifier error {number}.{n}" for n in range(2)]
         node.log(POD, "cilium-agent", number, "\n".join(lines))
@@ -329,7 +329,7 @@ def test_no_more_than_three_lines_of_the_newest_two_logs_are_kept(node: Node) ->
         b"kube-system_\n_" + CILIUM.encode(),
     ],
 )
-def test_folders_that_no_kubelet_made_are_no_pods(node: Node, name: bytes) -> None:
+def test_malformed_pod_log_folder_names_are_ignored(node: Node, name: bytes) -> None:
     folder = os.fsencode(node.root) + b"/var/log/pods/" + name + b"/cilium-agent"
     Path(os.fsdecode(folder)).mkdir(parents=True)
     assert agents(node) == ()
@@ -339,23 +339,21 @@ def test_folders_that_no_kubelet_made_are_no_pods(node: Node, name: bytes) -> No
     "specification",
     [b"", b"[" * 100_000, b"null", b"[1]", b'{"annotations": 7, "Config": []}', b"\xff" * 99],
 )
-def test_a_specification_that_makes_no_sense_has_no_image(
-    node: Node, specification: bytes
-) -> None:
+def test_invalid_container_spec_yields_empty_image(node: Node, specification: bytes) -> None:
     cilium(node)
     node.write(CONTAINERD.format(identity("a")), specification)
     node.log(POD, "cilium-agent", 0)
     assert only(node) == Agent(name="cilium-agent", age=500.0, restarts=0, image="", pod=CILIUM)
 
 
-def test_a_container_s_name_is_never_a_path(node: Node) -> None:
+def test_path_traversal_in_container_name_is_ignored(node: Node) -> None:
     cilium(node)
     node.bundle(CONTAINERD, identity("a"), {"io.kubernetes.cri.container-name": "../../../evil"})
     node.log(POD, "cilium-agent", 0)
     assert only(node).restarts == 0
 
 
-def test_a_pipe_where_a_runtime_keeps_its_file_is_not_waited_for(node: Node) -> None:
+def test_fifo_in_place_of_container_spec_does_not_block(node: Node) -> None:
     cilium(node)
     place = node.root / CONTAINERD.format(identity("a")).lstrip("/")
     place.unlink()

@@ -27,18 +27,18 @@ def why(root: Path) -> str:
     return read(root).why
 
 
-def test_without_a_folder_there_is_none(tmp_path: Path) -> None:
+def test_missing_cni_folder_yields_no_configuration(tmp_path: Path) -> None:
     assert read(tmp_path) is None
 
 
-def test_a_folder_with_other_files_alone_has_none(tmp_path: Path) -> None:
+def test_folder_with_only_unrelated_files_yields_no_configuration(tmp_path: Path) -> None:
     write(tmp_path, f"{FOLDER}/05-cilium.conflist.cilium_bak", SINGLE)
     write(tmp_path, f"{FOLDER}/calico-kubeconfig", b"")
     (tmp_path / "etc/cni/net.d/01-folder.conf").mkdir()
     assert read(tmp_path) is None
 
 
-def test_the_first_file_by_name_is_the_one(tmp_path: Path) -> None:
+def test_alphabetically_first_file_is_used(tmp_path: Path) -> None:
     write(tmp_path, f"{FOLDER}/87-podman-bridge.conflist", SINGLE)
     write(tmp_path, f"{FOLDER}/10-calico.conflist", CALICO)
     assert read(tmp_path) == CniConfiguration(
@@ -48,13 +48,15 @@ def test_the_first_file_by_name_is_the_one(tmp_path: Path) -> None:
     )
 
 
-def test_a_file_of_one_plugin_is_that_plugin(tmp_path: Path) -> None:
+def test_single_plugin_conf_file_is_parsed(tmp_path: Path) -> None:
     write(tmp_path, f"{FOLDER}/05-cilium.conf", SINGLE)
     assert read(tmp_path).plugins == ("cilium-cni",)
 
 
 @pytest.mark.parametrize("folder", [K3S, "/var/snap/microk8s/current/args/cni-network"])
-def test_the_folder_of_a_distribution_comes_first(tmp_path: Path, folder: str) -> None:
+def test_k3s_and_microk8s_folders_take_precedence_over_etc_cni(
+    tmp_path: Path, folder: str
+) -> None:
     write(tmp_path, f"{FOLDER}/00-podman.conflist", SINGLE)
     write(tmp_path, f"{folder}/10-flannel.conflist", CALICO)
     assert read(tmp_path).path == f"{folder}/10-flannel.conflist"
@@ -72,7 +74,7 @@ def test_k3s_folder_counts_only_while_its_containerd_uses_it(
     assert read(tmp_path).path == f"{used}/10-first.conf"
 
 
-def test_an_empty_folder_of_a_distribution_is_passed_over(tmp_path: Path) -> None:
+def test_empty_k3s_folder_is_skipped(tmp_path: Path) -> None:
     (tmp_path / K3S.lstrip("/")).mkdir(parents=True)
     write(tmp_path, f"{FOLDER}/05-cilium.conf", SINGLE)
     assert isinstance(read(tmp_path), CniConfiguration)
@@ -91,7 +93,7 @@ def test_an_empty_folder_of_a_distribution_is_passed_over(tmp_path: Path) -> Non
         (b'{"plugins": []}', "it names no plugin"),
     ],
 )
-def test_a_first_file_that_makes_no_sense_is_unknown(
+def test_invalid_first_file_makes_configuration_unknown(
     tmp_path: Path, content: bytes, why_not: str
 ) -> None:
     write(tmp_path, f"{FOLDER}/00-bad.conflist", content)
@@ -100,7 +102,7 @@ def test_a_first_file_that_makes_no_sense_is_unknown(
 
 
 @pytest.mark.parametrize("socket", ["/run/crio/crio.sock", "/run/cri-dockerd.sock"])
-def test_cri_o_and_cri_dockerd_pass_over_what_makes_no_sense(tmp_path: Path, socket: str) -> None:
+def test_invalid_files_are_skipped_under_crio_and_cri_dockerd(tmp_path: Path, socket: str) -> None:
     write(tmp_path, f"{FOLDER}/00-bad.conflist", b"{")
     write(tmp_path, f"{FOLDER}/01-empty.conflist", b'{"name": "a", "plugins": []}')
     write(tmp_path, f"{FOLDER}/02-list.conf", CALICO)
@@ -114,19 +116,19 @@ def test_cri_o_and_cri_dockerd_pass_over_what_makes_no_sense(tmp_path: Path, soc
     assert (found.path, found.plugins) == (f"{FOLDER}/10-calico.conflist", ("calico", "portmap"))
 
 
-def test_a_file_without_an_end_is_unknown(tmp_path: Path) -> None:
+def test_oversized_file_makes_configuration_unknown(tmp_path: Path) -> None:
     write(tmp_path, f"{FOLDER}/00-bad.conf", b"")
     os.truncate(tmp_path / "etc/cni/net.d/00-bad.conf", 1 << 40)
     assert why(tmp_path) == f"{FOLDER}/00-bad.conf: File too large"
 
 
-def test_a_pipe_is_not_waited_for(tmp_path: Path) -> None:
+def test_fifo_is_rejected_without_blocking(tmp_path: Path) -> None:
     write(tmp_path, f"{FOLDER}/kubeconfig", b"")
     os.mkfifo(tmp_path / "etc/cni/net.d/00-pipe.conf")
     assert why(tmp_path) == f"{FOLDER}/00-pipe.conf: it is not a regular file"
 
 
-def test_a_link_to_nowhere_is_unknown_and_not_absent(tmp_path: Path) -> None:
+def test_dangling_symlink_is_unknown_not_absent(tmp_path: Path) -> None:
     write(tmp_path, f"{FOLDER}/kubeconfig", b"")
     (tmp_path / "etc/cni/net.d/00-a.conf").symlink_to("nowhere")
     assert why(tmp_path) == f"{FOLDER}/00-a.conf: No such file or directory"
@@ -152,19 +154,19 @@ def plugins(root: Path) -> tuple[str, ...]:
         (None, ()),
     ],
 )
-def test_the_delegates_that_multus_holds_follow_it(
+def test_multus_delegates_are_listed_after_multus(
     tmp_path: Path, delegates: object, types: tuple[str, ...]
 ) -> None:
     multus(tmp_path, delegates=delegates)
     assert plugins(tmp_path) == ("multus", *types)
 
 
-def test_a_blank_after_the_type_of_multus_is_ignored(tmp_path: Path) -> None:
+def test_trailing_space_in_multus_type_is_ignored(tmp_path: Path) -> None:
     multus(tmp_path, type="multus ", delegates=[{"type": "calico"}])
     assert plugins(tmp_path) == ("multus", "calico")
 
 
-def test_only_multus_has_delegates(tmp_path: Path) -> None:
+def test_delegates_are_ignored_for_plugins_other_than_multus(tmp_path: Path) -> None:
     content = b'{"type": "bridge", "delegates": [{"type": "calico"}], "clusterNetwork": "k8s"}'
     write(tmp_path, f"{FOLDER}/00-bridge.conf", content)
     write(tmp_path, f"{FOLDER}/10-calico.conflist", CALICO)
@@ -184,7 +186,9 @@ def test_only_multus_has_delegates(tmp_path: Path) -> None:
         ("k8s", "/etc/cni/multus/net.d/10-calico.conflist"),
     ],
 )
-def test_the_network_that_multus_names_is_found(tmp_path: Path, network: str, place: str) -> None:
+def test_multus_cluster_network_is_resolved_by_path_or_name(
+    tmp_path: Path, network: str, place: str
+) -> None:
     write(tmp_path, f"{FOLDER}/05-broken.conflist", b"{")
     write(tmp_path, f"{FOLDER}/07-other.conf", SINGLE)
     write(tmp_path, place, CALICO)
@@ -193,13 +197,13 @@ def test_the_network_that_multus_names_is_found(tmp_path: Path, network: str, pl
     assert plugins(tmp_path) == ("multus-shim", "calico", "portmap")
 
 
-def test_the_folder_of_a_distribution_has_another_path_in_the_pod(tmp_path: Path) -> None:
+def test_multus_in_pod_path_is_mapped_to_k3s_folder(tmp_path: Path) -> None:
     write(tmp_path, f"{K3S}/10-flannel.conflist", CALICO)
     multus(tmp_path, f"{K3S}/00-multus.conf", clusterNetwork=f"/host{FOLDER}/10-flannel.conflist")
     assert plugins(tmp_path) == ("multus", "calico", "portmap")
 
 
-def test_a_folder_of_its_own_is_searched_by_name(tmp_path: Path) -> None:
+def test_multus_conf_dir_is_searched_for_network_name(tmp_path: Path) -> None:
     write(tmp_path, "/srv/cni/10-calico.conflist", CALICO)
     multus(tmp_path, clusterNetwork="k8s", confDir="/srv/cni")
     assert plugins(tmp_path) == ("multus", "calico", "portmap")
@@ -210,13 +214,13 @@ def test_a_folder_of_its_own_is_searched_by_name(tmp_path: Path) -> None:
     ["a-network-attachment", "multus-cni-network", f"{FOLDER}/00-multus.conf", "/", "/nowhere",
      "/a\0b", "\ud800/", "a/" * 9_000, 7, ["k8s"]],
 )  # fmt: skip
-def test_a_network_that_is_not_found_is_left_out(tmp_path: Path, network: object) -> None:
+def test_unresolvable_multus_cluster_network_is_omitted(tmp_path: Path, network: object) -> None:
     write(tmp_path, f"{FOLDER}/10-calico.conflist", CALICO)
     multus(tmp_path, clusterNetwork=network, confDir="/a\0b")
     assert plugins(tmp_path) == ("multus",)
 
 
-def test_the_digest_is_that_of_both_files(tmp_path: Path) -> None:
+def test_multus_digest_changes_with_cluster_network_file(tmp_path: Path) -> None:
     multus(tmp_path, clusterNetwork="k8s")
     digests = []
     for more in (b"", b" ", b""):
@@ -227,6 +231,6 @@ def test_the_digest_is_that_of_both_files(tmp_path: Path) -> None:
     assert digests[0] == digests[2] != digests[1]
 
 
-def test_what_a_configuration_names_can_be_shown() -> None:
+def test_control_characters_in_plugin_and_file_names_are_sanitized() -> None:
     assert parse_configuration("a.conf", b'{"type": "a\\u001bb"}').plugins == ("a b",)
     assert parse_configuration("\x1b.conf", b"7").why == ".conf: it is not a CNI configuration"

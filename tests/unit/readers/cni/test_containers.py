@@ -3,7 +3,11 @@
 import pytest
 
 from tests.unit.readers.cni.nodes import CILIUM, identity, slice_of
-from trialboot.readers.cni.containers import ProcessPlace, parse_container, parse_place
+from trialboot.readers.cni.containers import (
+    CgroupMembership,
+    parse_cgroup_membership,
+    parse_container,
+)
 
 A = identity("a")
 STATIC = "0123456789abcdef" * 2
@@ -12,51 +16,53 @@ STATIC = "0123456789abcdef" * 2
 @pytest.mark.parametrize(
     ("case", "text", "place"),
     [
-        ("containerd", slice_of(CILIUM, A), ProcessPlace(pod=CILIUM, container=A)),
-        ("CRI-O", slice_of(CILIUM, A, "crio"), ProcessPlace(pod=CILIUM, container=A)),
+        ("containerd", slice_of(CILIUM, A), CgroupMembership(pod=CILIUM, container=A)),
+        ("CRI-O", slice_of(CILIUM, A, "crio"), CgroupMembership(pod=CILIUM, container=A)),
         (
             "the cgroupfs driver",
             f"0::/kubepods/burstable/pod{CILIUM}/{A}\n",
-            ProcessPlace(pod=CILIUM, container=A),
+            CgroupMembership(pod=CILIUM, container=A),
         ),
-        ("a static pod", slice_of(STATIC, A), ProcessPlace(pod=STATIC, container=A)),
+        ("a static pod", slice_of(STATIC, A), CgroupMembership(pod=STATIC, container=A)),
         (
             "cgroups of version 1",
             f"11:memory:/kubepods/pod{CILIUM}/{A}\n1:name=systemd:/kubepods/pod{CILIUM}/{A}\n0::/\n",
-            ProcessPlace(pod=CILIUM, container=A),
+            CgroupMembership(pod=CILIUM, container=A),
         ),
         (
             "a node that is a container itself",
             f"0::/kubelet.slice/kubelet-kubepods.slice/kubelet-kubepods-pod{CILIUM}.slice/x-{A}.scope",
-            ProcessPlace(pod=CILIUM, container=A),
+            CgroupMembership(pod=CILIUM, container=A),
         ),
         (
             "a group that the container made",
             f"0::/kubepods/pod{CILIUM}/{A}/init.scope",
-            ProcessPlace(pod=CILIUM, container=A),
+            CgroupMembership(pod=CILIUM, container=A),
         ),
-        ("docker alone", f"0::/system.slice/docker-{A}.scope", ProcessPlace(container=A)),
-        ("a service", "0::/system.slice/ovs.service", ProcessPlace(unit="ovs.service")),
+        ("docker alone", f"0::/system.slice/docker-{A}.scope", CgroupMembership(container=A)),
+        ("a service", "0::/system.slice/ovs.service", CgroupMembership(unit="ovs.service")),
         (
             "a part of a service",
             "0::/system.slice/ovs.service/x",
-            ProcessPlace(unit="ovs.service"),
+            CgroupMembership(unit="ovs.service"),
         ),
         (
             "a service of a user",
             "0::/user.slice/user-0.slice/user@0.service/app.slice/x.service",
-            ProcessPlace(),
+            CgroupMembership(),
         ),
-        ("a session", "0::/user.slice/user-0.slice/session-1.scope", ProcessPlace()),
-        ("nothing", "", ProcessPlace()),
-        ("a pod that is none", "0::/kubepods/pod../x", ProcessPlace()),
-        ("too long for an id", f"0::/docker-{A}a.scope", ProcessPlace()),
+        ("a session", "0::/user.slice/user-0.slice/session-1.scope", CgroupMembership()),
+        ("nothing", "", CgroupMembership()),
+        ("a pod that is none", "0::/kubepods/pod../x", CgroupMembership()),
+        ("too long for an id", f"0::/docker-{A}a.scope", CgroupMembership()),
     ],
 )
-def test_places(case: str, text: str, place: ProcessPlace) -> None:
-    assert parse_place(text) == place, case
+def test_cgroup_path_is_parsed_into_pod_container_or_unit(
+    case: str, text: str, place: CgroupMembership
+) -> None:
+    assert parse_cgroup_membership(text) == place, case
 
 
-def test_the_image_of_a_container_can_be_shown() -> None:
+def test_control_characters_in_image_name_are_sanitized() -> None:
     found = parse_container(b'{"annotations": {"io.kubernetes.cri.image-name": "a\\u001bb"}}')
     assert found.image == "a b"

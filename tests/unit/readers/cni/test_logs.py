@@ -9,7 +9,7 @@ import pytest
 from tests.unit.readers.cni.samples import BOOT
 from trialboot.core.errors import HostError
 from trialboot.host.door import Host
-from trialboot.readers.cni.logs import parse_refusals, read_splats
+from trialboot.readers.cni.logs import parse_refusals, read_verifier_kernel_warnings
 
 
 @pytest.mark.parametrize(
@@ -29,13 +29,13 @@ from trialboot.readers.cni.logs import parse_refusals, read_splats
         ("2024-05-01T09:55:00Z stderr F all is well", None),
     ],
 )
-def test_a_line_is_returned_without_the_runtimes_marks_if_it_is_of_this_boot(
+def test_refusal_lines_of_this_boot_are_returned_without_runtime_prefix(
     line: str, text: str | None
 ) -> None:
     assert [quote for _, quote in parse_refusals(line, BOOT)] == ([text] if text else [])
 
 
-def test_the_newest_comes_first() -> None:
+def test_refusals_are_returned_newest_first() -> None:
     assert parse_refusals("failed to probe 1\nx\nfailed to probe 2\n", BOOT) == [
         (None, "failed to probe 2"),
         (None, "failed to probe 1"),
@@ -59,19 +59,19 @@ class Journal:
         return Host(root=root, run=self.run)
 
 
-def test_the_newest_lines_of_a_broken_verifier_are_returned_once(tmp_path: Path) -> None:
+def test_verifier_bug_lines_are_deduplicated_newest_first(tmp_path: Path) -> None:
     warning = "WARNING: CPU: 0 PID: 1 at kernel/bpf/verifier.c:2731 reg_bounds_sanity_check+0x1"
     lines = ["a", warning, "verifier bug: REG INVARIANTS VIOLATION (true_reg1)", warning, "b"]
     journal = Journal("\n".join(lines))
-    assert read_splats(journal.host(tmp_path)) == (warning, lines[2])
+    assert read_verifier_kernel_warnings(journal.host(tmp_path)) == (warning, lines[2])
     assert len(journal.asked) == 1
     assert {"--dmesg", "--boot"} <= set(journal.asked[0])
 
 
-def test_a_long_line_of_the_kernel_is_quoted_from_the_match_on(tmp_path: Path) -> None:
+def test_long_kernel_log_line_is_quoted_starting_at_match(tmp_path: Path) -> None:
     journal = Journal(f"{'R1=scalar() ' * 40}verifier bug: not inlined")
-    assert read_splats(journal.host(tmp_path)) == ("verifier bug: not inlined",)
+    assert read_verifier_kernel_warnings(journal.host(tmp_path)) == ("verifier bug: not inlined",)
 
 
-def test_a_journal_that_cannot_be_read_is_no_evidence(tmp_path: Path) -> None:
-    assert read_splats(Journal(HostError("no journal")).host(tmp_path)) == ()
+def test_unreadable_journal_yields_no_verifier_bug_lines(tmp_path: Path) -> None:
+    assert read_verifier_kernel_warnings(Journal(HostError("no journal")).host(tmp_path)) == ()

@@ -10,14 +10,14 @@ from tests.unit.readers.cni.nodes import BEGAN, CILIUM, NOW, Node
 from trialboot.core.facts import Unknown
 from trialboot.readers.cni import pods
 
-BOOT = pods.ThisBoot(began=BEGAN, now=NOW.timestamp())
+BOOT = pods.BootTimeSpan(began=BEGAN, now=NOW.timestamp())
 
 
-def log(attempt: int, *, this_boot: bool = True) -> pods.Log:
-    return pods.Log(attempt=attempt, this_boot=this_boot, path="")
+def log(attempt: int, *, this_boot: bool = True) -> pods.ContainerLog:
+    return pods.ContainerLog(attempt=attempt, this_boot=this_boot, path="")
 
 
-def before(attempt: int) -> pods.Log:
+def before(attempt: int) -> pods.ContainerLog:
     return log(attempt, this_boot=False)
 
 
@@ -40,13 +40,13 @@ def before(attempt: int) -> pods.Log:
         ("more starts than runs ever", [log(1), log(2)], 40, 2),
     ],
 )
-def test_restarts_in_this_boot(
-    case: str, logs: list[pods.Log], starts: int | None, restarts: int | None
+def test_restarts_in_this_boot_are_counted_from_logs_and_starts(
+    case: str, logs: list[pods.ContainerLog], starts: int | None, restarts: int | None
 ) -> None:
     assert pods.count_restarts(logs, starts) == restarts, case
 
 
-def test_logs_are_parted_by_the_boot_that_wrote_them(tmp_path: Path) -> None:
+def test_logs_are_attributed_to_this_boot_by_mtime(tmp_path: Path) -> None:
     node = Node(tmp_path)
     pod = f"kube-system_cilium-1_{CILIUM}"
     node.log(pod, "agent", 10, at=BEGAN + 5)
@@ -54,7 +54,7 @@ def test_logs_are_parted_by_the_boot_that_wrote_them(tmp_path: Path) -> None:
     node.log(pod, "agent", 11, at=NOW.timestamp() + 300)
     for name in ("x.log", "9.log.20240501-095500.gz", "10.log.20240501-095600"):
         node.write(f"/var/log/pods/{pod}/agent/{name}", "", BEGAN + 60)
-    found = pods.read_logs(pods.read_pods(node.host)[CILIUM], "agent", BOOT)
+    found = pods.list_container_logs(pods.read_pods_with_logs(node.host)[CILIUM], "agent", BOOT)
     assert [(log.attempt, log.this_boot) for log in found] == [
         (9, False),
         (10, True),
@@ -62,12 +62,12 @@ def test_logs_are_parted_by_the_boot_that_wrote_them(tmp_path: Path) -> None:
     ]
 
 
-def test_pods_are_known_by_the_uid_at_the_end(tmp_path: Path) -> None:
+def test_pods_are_keyed_by_uid_suffix_of_log_folder(tmp_path: Path) -> None:
     node = Node(tmp_path)
     static = "0123456789abcdef" * 2
     node.log(f"kube-system_kube-proxy-node.example_{static}", "kube-proxy", 0)
     (tmp_path / "var/log/pods/kube-system_file_abc").write_bytes(b"")
-    assert pods.read_pods(node.host) == {
+    assert pods.read_pods_with_logs(node.host) == {
         static: pods.LoggedPod(
             namespace="kube-system",
             uid=static,
@@ -77,33 +77,33 @@ def test_pods_are_known_by_the_uid_at_the_end(tmp_path: Path) -> None:
 
 
 def test_without_logs_there_are_no_pods(tmp_path: Path) -> None:
-    assert pods.read_pods(Node(tmp_path).host) == {}
+    assert pods.read_pods_with_logs(Node(tmp_path).host) == {}
 
 
 @pytest.mark.parametrize(
     "root",
     ["/var/lib/kubelet", "/var/lib/k0s/kubelet", "/var/snap/microk8s/common/var/lib/kubelet"],
 )
-def test_starts_are_counted_wherever_the_kubelet_lives(tmp_path: Path, root: str) -> None:
+def test_starts_are_counted_in_every_known_kubelet_root(tmp_path: Path, root: str) -> None:
     node = Node(tmp_path)
     for number, at in enumerate((BEGAN - 50, BEGAN + 50, BEGAN + 90)):
         node.start(CILIUM, "agent", number, at, root)
     pod = pods.LoggedPod(namespace="kube-system", uid=CILIUM, folder="")
-    assert pods.read_starts(node.host, pod, "agent", BOOT) == 2
-    assert pods.read_starts(node.host, pod, "other", BOOT) is None
+    assert pods.count_container_starts(node.host, pod, "agent", BOOT) == 2
+    assert pods.count_container_starts(node.host, pod, "other", BOOT) is None
 
 
-def test_a_folder_with_too_many_starts_has_no_number(tmp_path: Path) -> None:
+def test_start_count_is_unknown_for_folder_with_too_many_files(tmp_path: Path) -> None:
     folder = tmp_path / f"var/lib/kubelet/pods/{CILIUM}/containers/agent"
     folder.mkdir(parents=True)
     for number in range(10_000):
         os.mknod(folder / str(number))
     pod = pods.LoggedPod(namespace="kube-system", uid=CILIUM, folder="")
-    assert pods.read_starts(Node(tmp_path).host, pod, "agent", BOOT) is None
+    assert pods.count_container_starts(Node(tmp_path).host, pod, "agent", BOOT) is None
 
 
-def test_this_boot_lasts_from_the_kernels_start_until_now(tmp_path: Path) -> None:
-    assert pods.read_this_boot(Node(tmp_path).host) == BOOT
+def test_this_boot_spans_kernel_start_until_now(tmp_path: Path) -> None:
+    assert pods.read_boot_time_span(Node(tmp_path).host) == BOOT
     assert [BOOT.includes(BEGAN + at) for at in (-1, 0, 600, 629, 700)] == [
         False,
         True,
@@ -133,7 +133,7 @@ OTHER = CILIUM.replace(CILIUM[:8], "00000000")
     ],
 )
 @pytest.mark.parametrize("root", ["var/lib/kubelet", "var/lib/k0s/kubelet"])
-def test_the_kubelets_folders_tell_which_pods_are_bound_here(
+def test_non_host_network_pods_are_counted_from_kubelet_folders(
     tmp_path: Path,
     root: str,
     hosts: dict[str, str | None] | None,
@@ -149,4 +149,4 @@ def test_the_kubelets_folders_tell_which_pods_are_bound_here(
         folder.mkdir()
         if text is not None:
             (folder / "etc-hosts").write_text(text)
-    assert pods.read_bound_pods(folder_host(tmp_path)) == bound
+    assert pods.count_bound_pods(folder_host(tmp_path)) == bound

@@ -7,14 +7,14 @@ from tests.unit.core.verify.cluster_views import pod, view
 from tests.unit.readers.cni.nodes import BEGAN, CILIUM, Node, identity, slice_of
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.cluster_view import PodContainer
-from trialboot.readers.cni.runs import with_runs
+from trialboot.readers.cni.runs import with_container_age_and_restarts
 
 REPORTED = PodContainer(name="main", identity=identity("a"))
 VIEW = view(replace(pod("csi"), uid=CILIUM, containers=(REPORTED,)))
 
 
 def container(node: Node) -> PodContainer:
-    return with_runs(node.host, VIEW).pods[0].containers[0]
+    return with_container_age_and_restarts(node.host, VIEW).pods[0].containers[0]
 
 
 def test_a_container_is_as_old_as_its_oldest_process(tmp_path: Path) -> None:
@@ -25,7 +25,7 @@ def test_a_container_is_as_old_as_its_oldest_process(tmp_path: Path) -> None:
     assert round(container(node).age) == 200
 
 
-def test_a_container_of_the_boot_before_does_not_run(tmp_path: Path) -> None:
+def test_container_without_local_process_is_not_marked_running(tmp_path: Path) -> None:
     node = Node(tmp_path)
     node.process(20, "driver", slice_of(CILIUM, identity("b")))
     assert container(node) == REPORTED
@@ -39,7 +39,7 @@ def test_only_restarts_of_this_boot_count(tmp_path: Path) -> None:
     assert (container(node).restarts, container(node).has_started) == (2, True)
 
 
-def test_without_a_list_of_processes_nothing_is_known(tmp_path: Path) -> None:
+def test_container_runs_are_unknown_when_proc_is_unreadable(tmp_path: Path) -> None:
     node = Node(tmp_path)
     (tmp_path / "proc/uptime").unlink()
-    assert isinstance(with_runs(node.host, VIEW), Unknown)
+    assert isinstance(with_container_age_and_restarts(node.host, VIEW), Unknown)

@@ -78,13 +78,13 @@ def host(root: Path, files: dict[str, str]) -> Host:
     ],
     ids=lambda value: value.kind if isinstance(value, Device) else "",
 )
-def test_a_device_tells_its_firmware(
+def test_firmware_version_is_read_for_each_device_kind(
     tmp_path: Path, files: dict[str, str], device: Device
 ) -> None:
     assert read_devices(host(tmp_path, files)) == ((device,), ())
 
 
-def test_a_machine_without_any_of_these_has_no_devices_and_no_trouble(tmp_path: Path) -> None:
+def test_host_without_firmware_files_yields_no_devices_or_errors(tmp_path: Path) -> None:
     files = {
         "proc/cpuinfo": "processor\t: 0\n",
         "sys/block/vda/device/vendor": "0x1af4\n",
@@ -94,7 +94,7 @@ def test_a_machine_without_any_of_these_has_no_devices_and_no_trouble(tmp_path: 
     assert read_devices(host(tmp_path, files)) == ((), ())
 
 
-def test_both_versions_of_a_gpu_are_read(tmp_path: Path) -> None:
+def test_nvidia_vbios_and_firmware_versions_are_read(tmp_path: Path) -> None:
     place = f"proc/driver/nvidia/gpus/{BUS}/information"
     name = f"{BUS} NVIDIA A100-SXM4-80GB"
     assert read_devices(host(tmp_path, {place: NVIDIA}))[0] == (
@@ -103,12 +103,12 @@ def test_both_versions_of_a_gpu_are_read(tmp_path: Path) -> None:
     )
 
 
-def test_all_revisions_of_the_processors_are_read() -> None:
+def test_all_distinct_microcode_revisions_are_read() -> None:
     text = "microcode\t: 0x2\nmicrocode\t: 0x10\nmicrocode\t: 0x2\nxmicrocode : 0x3\n"
     assert parse_microcode(text) == ("0x10", "0x2")
 
 
-def test_a_source_that_cannot_be_read_is_a_sentence_and_the_others_are_read(
+def test_unreadable_source_is_reported_and_others_are_still_read(
     tmp_path: Path,
 ) -> None:
     (tmp_path / "sys/class/dmi/id/bios_version").mkdir(parents=True)
@@ -121,7 +121,7 @@ def test_a_source_that_cannot_be_read_is_a_sentence_and_the_others_are_read(
     )
 
 
-def test_words_of_a_device_are_fit_to_be_printed(tmp_path: Path) -> None:
+def test_device_strings_are_sanitized_and_truncated(tmp_path: Path) -> None:
     files = {"sys/block/sda/device/rev": "\x1b[31m \t1\x00" + "x" * 500}
     ((device,), _) = read_devices(host(tmp_path, files))
     assert device.running.startswith("?[31m 1?xx")

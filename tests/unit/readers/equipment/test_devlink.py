@@ -20,7 +20,7 @@ DONE = ended(3)
 NAME = "pci/0000:3b:00.0"
 
 
-def test_what_waits_in_a_device_stands_beside_what_runs() -> None:
+def test_stored_firmware_version_is_reported_with_running_version() -> None:
     assert read_devlink(kernel(FOUND + ended(2), WAITING + DONE)) == (
         (
             Device(kind="devlink", name=f"{NAME} fw.mgmt", running="7.2.1", stored="7.4.0"),
@@ -30,15 +30,15 @@ def test_what_waits_in_a_device_stands_beside_what_runs() -> None:
     )
 
 
-def test_a_kernel_without_devlink_has_no_such_devices() -> None:
+def test_kernel_without_devlink_yields_no_devices_or_errors() -> None:
     assert read_devlink(kernel(ended(2, -errno.ENOENT))) == ((), ())
 
 
-def test_a_host_without_such_devices_has_none() -> None:
+def test_empty_dump_yields_no_devices_or_errors() -> None:
     assert read_devlink(kernel(FOUND + ended(2), DONE)) == ((), ())
 
 
-def test_an_end_without_a_code_is_a_good_end() -> None:
+def test_done_message_without_error_code_counts_as_success() -> None:
     devices, _ = read_devlink(kernel(FOUND + ended(2), WAITING + message(3, b"")))
     assert devices[0].running == "7.2.1"
 
@@ -58,11 +58,13 @@ def test_an_end_without_a_code_is_a_good_end() -> None:
         ((message(0x10, b""),), "devlink: the answer is cut short"),
     ],
 )
-def test_what_goes_wrong_is_a_sentence(answers: tuple[bytes | int, ...], why: str) -> None:
+def test_netlink_failure_is_returned_as_error_message(
+    answers: tuple[bytes | int, ...], why: str
+) -> None:
     assert read_devlink(kernel(*answers)) == ((), (why,))
 
 
-def test_a_socket_that_waited_too_long_says_so() -> None:
+def test_socket_timeout_is_returned_as_error_message() -> None:
     def slow(_: bytes) -> Iterator[bytes]:
         raise TimeoutError("timed out")
 

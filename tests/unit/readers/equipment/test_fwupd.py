@@ -8,7 +8,10 @@ import pytest
 from trialboot.core.errors import HostError
 from trialboot.core.nextboot.facts import Device
 from trialboot.host.door import Host
-from trialboot.readers.equipment.fwupd import parse_pending, read_pending
+from trialboot.readers.equipment.fwupd import (
+    parse_pending_firmware_updates,
+    read_pending_firmware_updates,
+)
 
 ROWS = [
     {"Name": "System Firmware", "Version": "1.2", "UpdateState": 4, "UpdateVersion": "1.3"},
@@ -45,30 +48,30 @@ def host(root: Path, bus: Bus) -> Host:
     return Host(root=root, call=bus.call)
 
 
-def test_updates_that_wait_for_the_next_start_are_read(tmp_path: Path) -> None:
+def test_updates_pending_reboot_are_read(tmp_path: Path) -> None:
     bus = Bus(owned=True, rows=ROWS)
-    assert read_pending(host(tmp_path, bus)) == (WAITING, ())
+    assert read_pending_firmware_updates(host(tmp_path, bus)) == (WAITING, ())
     assert bus.asked == [
         "org.freedesktop.DBus NameHasOwner org.freedesktop.fwupd",
         "org.freedesktop.fwupd GetDevices",
     ]
 
 
-def test_fwupd_is_never_started_for_this(tmp_path: Path) -> None:
+def test_fwupd_is_not_activated_if_not_running(tmp_path: Path) -> None:
     bus = Bus(owned=False, rows=ROWS)
-    assert read_pending(host(tmp_path, bus)) == ((), ())
+    assert read_pending_firmware_updates(host(tmp_path, bus)) == ((), ())
     assert bus.asked == ["org.freedesktop.DBus NameHasOwner org.freedesktop.fwupd"]
 
 
-def test_a_host_without_a_bus_is_not_asked(tmp_path: Path) -> None:
+def test_no_dbus_call_is_made_without_system_bus(tmp_path: Path) -> None:
     bus = Bus(owned=True, rows=ROWS)
-    assert read_pending(Host(root=tmp_path, call=bus.call)) == ((), ())
+    assert read_pending_firmware_updates(Host(root=tmp_path, call=bus.call)) == ((), ())
     assert bus.asked == []
 
 
-def test_an_answer_that_does_not_come_is_a_sentence(tmp_path: Path) -> None:
+def test_missing_reply_is_returned_as_error_message(tmp_path: Path) -> None:
     bus = Bus(owned=True, rows=HostError("org.freedesktop.fwupd GetDevices: no reply"))
-    assert read_pending(host(tmp_path, bus)) == (
+    assert read_pending_firmware_updates(host(tmp_path, bus)) == (
         (),
         ("fwupd: org.freedesktop.fwupd GetDevices: no reply",),
     )
@@ -87,10 +90,12 @@ def test_an_answer_that_does_not_come_is_a_sentence(tmp_path: Path) -> None:
         ),
     ],
 )
-def test_an_incomplete_row_is_read_as_far_as_it_goes(row: dict[str, Any], device: Device) -> None:
-    assert parse_pending([row]) == (device,)
+def test_missing_or_mistyped_device_fields_get_defaults(
+    row: dict[str, Any], device: Device
+) -> None:
+    assert parse_pending_firmware_updates([row]) == (device,)
 
 
 @pytest.mark.parametrize("answer", [None, 7, "a", {}, [7, None, [], {"UpdateState": "4"}]])
-def test_an_answer_of_another_kind_has_no_devices(answer: object) -> None:
-    assert parse_pending(answer) == ()
+def test_malformed_reply_yields_no_devices(answer: object) -> None:
+    assert parse_pending_firmware_updates(answer) == ()

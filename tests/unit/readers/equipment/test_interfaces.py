@@ -76,22 +76,22 @@ class Net:
         return interfaces.read_interfaces(Host(root=self.root), ask=ask)
 
 
-def test_the_driver_tells_its_words() -> None:
+def test_driver_info_is_parsed_into_name_firmware_and_bus() -> None:
     words = ("ice", "4.40 0x8001c967", "0000:3b:00.0")
     assert interfaces.parse_driver_info(drvinfo(*words)) == words
 
 
 @pytest.mark.parametrize("firmware", ["", "N/A", " ", "\x1b"])
-def test_a_driver_without_firmware_tells_none(firmware: str) -> None:
+def test_placeholder_firmware_version_is_parsed_as_empty(firmware: str) -> None:
     assert interfaces.parse_driver_info(drvinfo("veth", firmware)) == ("veth", "", "")
 
 
-def test_default_routes_name_their_links_but_unreachable_ones_do_not() -> None:
-    assert interfaces.parse_default_links(IPV4, "") == {"bond0.7", "wlan0"}
-    assert interfaces.parse_default_links("", IPV6) == {"br0"}
+def test_only_usable_default_routes_yield_interfaces() -> None:
+    assert interfaces.parse_default_route_links(IPV4, "") == {"bond0.7", "wlan0"}
+    assert interfaces.parse_default_route_links("", IPV6) == {"br0"}
 
 
-def test_the_module_comes_from_sys_and_the_rest_from_the_driver(tmp_path: Path) -> None:
+def test_module_name_comes_from_sysfs_and_other_fields_from_ethtool(tmp_path: Path) -> None:
     net = Net(tmp_path)
     net.add("eth0", module="virtio-net")
     net.add("vx0")
@@ -105,7 +105,7 @@ def test_the_module_comes_from_sys_and_the_rest_from_the_driver(tmp_path: Path) 
     )
 
 
-def test_what_a_default_route_is_built_on_counts_too(tmp_path: Path) -> None:
+def test_lower_devices_of_default_route_interface_are_flagged_too(tmp_path: Path) -> None:
     net = Net(tmp_path)
     net.routes(IPV4, IPV6)
     net.add("bond0.7", lower=("bond0",))
@@ -123,7 +123,7 @@ def test_what_a_default_route_is_built_on_counts_too(tmp_path: Path) -> None:
     ]
 
 
-def test_where_the_driver_tells_no_address_the_device_s_link_does(tmp_path: Path) -> None:
+def test_bus_address_falls_back_to_sysfs_device_symlink(tmp_path: Path) -> None:
     net = Net(tmp_path)
     net.add("eth0")
     device = tmp_path / "sys/devices/pci0000:3a/0000:3b:00.0"
@@ -134,7 +134,7 @@ def test_where_the_driver_tells_no_address_the_device_s_link_does(tmp_path: Path
     assert found == (Interface(name="eth0", driver="bnxt_en", bus="0000:3b:00.0"),)
 
 
-def test_links_that_lie_on_each_other_are_followed_once(tmp_path: Path) -> None:
+def test_cycle_in_lower_devices_does_not_loop(tmp_path: Path) -> None:
     net = Net(tmp_path)
     net.add("bond0.7", lower=("eth0",))
     net.add("eth0", lower=("bond0.7", "gone"))
@@ -147,13 +147,13 @@ def test_a_host_without_ipv6_is_read(tmp_path: Path) -> None:
     assert net.read(kernel()) == ()
 
 
-def test_an_interface_that_went_away_meanwhile_has_no_driver(tmp_path: Path) -> None:
+def test_interface_removed_during_read_has_empty_driver(tmp_path: Path) -> None:
     net = Net(tmp_path)
     net.add("veth1")
     assert net.read(kernel(veth1=errno.ENODEV)) == (Interface(name="veth1", driver=""),)
 
 
-def test_a_driver_that_may_not_be_asked_makes_all_unknown(tmp_path: Path) -> None:
+def test_ethtool_permission_error_makes_interfaces_unknown(tmp_path: Path) -> None:
     net = Net(tmp_path)
     net.add("eth0")
     assert net.read(kernel(eth0=errno.EPERM)) == Unknown("driver of eth0: Operation not permitted")

@@ -14,7 +14,7 @@ def refuse(_: object) -> bytes:
     raise OSError(errno.EPERM, os.strerror(errno.EPERM))
 
 
-def test_sources_fail_one_by_one(tmp_path: Path) -> None:
+def test_failing_source_does_not_affect_other_sources(tmp_path: Path) -> None:
     (tmp_path / "proc").mkdir()
     (tmp_path / "proc/cpuinfo").write_text("microcode : 0x1\n")
     found = read_equipment(Host(root=tmp_path), ask=refuse, exchange=refuse)
@@ -23,7 +23,7 @@ def test_sources_fail_one_by_one(tmp_path: Path) -> None:
     assert found.unread == ("devlink: Operation not permitted",)
 
 
-def test_interfaces_and_devices_come_together(tmp_path: Path) -> None:
+def test_equipment_inventory_includes_interfaces(tmp_path: Path) -> None:
     (tmp_path / "proc/net").mkdir(parents=True)
     (tmp_path / "proc/net/route").touch()
     (tmp_path / "sys/class/net/lo").mkdir(parents=True)

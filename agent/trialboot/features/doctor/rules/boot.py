@@ -9,15 +9,15 @@ from trialboot.core.protection import FIRST_REBOOT
 from trialboot.core.words import Level
 from trialboot.features.doctor.rules.facts import (
     ALMOST_FULL,
+    DoctorFacts,
     DoctorRow,
-    Examined,
-    GrubFiles,
-    Kept,
+    GrubConfigFacts,
+    KnownGoodFacts,
     Severity,
     blocks,
     fine,
+    format_mebibytes,
     lowers,
-    mebibytes,
     note,
     unknown,
     warning,
@@ -28,12 +28,12 @@ _WITHOUT_BLOCK: Final = "see «What carries the one-shot» in one-shots.md"
 """The loader's reasons say what would help, which differs between loaders."""
 
 
-def boot_loader(host: Examined) -> DoctorRow:
+def check_boot_loader(host: DoctorFacts) -> DoctorRow:
     """Judge whether the boot loader is known, and trialboot may write it."""
     if host.instead:
         return blocks(host.instead.found, host.instead.remedy)
     if isinstance(host.menu, Unknown):
-        is_held = isinstance(host.kept, Kept) and host.kept.pinned
+        is_held = isinstance(host.kept, KnownGoodFacts) and host.kept.pinned
         held = ", and this host stays on the known-good" if is_held else ""
         return DoctorRow(
             Severity.BLOCKS if host.as_root else Severity.UNKNOWN,
@@ -42,11 +42,11 @@ def boot_loader(host: Examined) -> DoctorRow:
         )
     if host.uncontrolled:
         return blocks(host.uncontrolled, "leave it in observe mode: it judges each boot there too")
-    against = against_order(host.order) if host.order else None
-    return against or against_twin(host.twin) or fine(host.menu.loader)
+    against = check_efi_boot_order(host.order) if host.order else None
+    return against or check_cloned_boot_partition(host.twin) or fine(host.menu.loader)
 
 
-def against_order(order: BootOrder) -> DoctorRow | None:
+def check_efi_boot_order(order: BootOrder) -> DoctorRow | None:
     """Return a row if the firmware may boot something other than this host's menu."""
     if order.before:
         text = (
@@ -83,7 +83,7 @@ def against_order(order: BootOrder) -> DoctorRow | None:
     return None
 
 
-def against_twin(device: str) -> DoctorRow | None:
+def check_cloned_boot_partition(device: str) -> DoctorRow | None:
     """Warn that GRUB may read its menu from a copy of /boot; `device` is empty without a copy."""
     if not device:
         return None
@@ -97,13 +97,13 @@ def against_twin(device: str) -> DoctorRow | None:
     return note(text, remedy)
 
 
-def one_shot(host: Examined) -> DoctorRow:
+def check_one_shot(host: DoctorFacts) -> DoctorRow:
     """Judge what holds the one-shot, or why nothing can hold it."""
     protection = host.protection
     if isinstance(protection, Unknown):
         needs_menu = "it needs a boot loader that trialboot can write"
         why = needs_menu if isinstance(host.menu, Unknown) else protection.why
-        return unknown(why, _ask_root(host))
+        return unknown(why, _sudo_hint(host))
     if protection.level is Level.NONE:
         reasons = protection.against_once or protection.reasons
         return blocks("; ".join(reasons) or "no one-shot can be relied on", _WITHOUT_BLOCK)
@@ -111,27 +111,27 @@ def one_shot(host: Examined) -> DoctorRow:
     return fine(f"held by {_VARIABLE if by_variable else protection.carrier}")
 
 
-def _ask_root(host: Examined) -> str:
+def _sudo_hint(host: DoctorFacts) -> str:
     return "" if host.as_root else "sudo trialboot doctor"
 
 
-def known_good(host: Examined) -> DoctorRow:
+def check_known_good(host: DoctorFacts) -> DoctorRow:
     """Judge whether there is an intact known-good to roll back to."""
     kept = host.kept
     if isinstance(kept, Unknown):
-        return unknown(kept.why, _ask_root(host))
+        return unknown(kept.why, _sudo_hint(host))
     if kept is None and host.uncontrolled:
         return note("none: it needs a boot loader that trialboot can write")
     if kept is None or not kept.pinned:
-        return _against_keeping(host) or _not_kept(host, kept)
-    return _pinned(host, kept)
+        return _check_running_can_be_kept(host) or _describe_not_kept_yet(host, kept)
+    return _check_pinned_known_good(host, kept)
 
 
-def _pinned(host: Examined, kept: Kept) -> DoctorRow:
+def _check_pinned_known_good(host: DoctorFacts, kept: KnownGoodFacts) -> DoctorRow:
     """Judge the known-good that is the boot loader's default."""
     if isinstance(kept.damage, Unknown):
         text = f"{kept.release} is kept; whether it is intact is not known: {kept.damage.why}"
-        return unknown(text, _ask_root(host))
+        return unknown(text, _sudo_hint(host))
     if kept.damage:
         text = f"{kept.release} is not whole: {'; '.join(kept.damage)}"
         remedy = "systemctl restart trialbootd: it repairs what it can, or says why not"
@@ -141,12 +141,12 @@ def _pinned(host: Examined, kept: Kept) -> DoctorRow:
     return fine(f"{kept.release} is proven and kept, and its hashes match")
 
 
-def _against_keeping(host: Examined) -> DoctorRow | None:
+def _check_running_can_be_kept(host: DoctorFacts) -> DoctorRow | None:
     """Return why the running boot set cannot be kept; None if it can or another row says why."""
     if not host.unread_running or isinstance(host.menu, Unknown):
         return None
     if not host.as_root:
-        return unknown(host.unread_running, _ask_root(host))
+        return unknown(host.unread_running, _sudo_hint(host))
     if host.unread_wanted:
         text = f"no boot set of this host can be read, so none can be kept: {host.unread_wanted}"
         return blocks(text, "«trialboot next --now» reads them again")
@@ -154,7 +154,7 @@ def _against_keeping(host: Examined) -> DoctorRow | None:
     return warning(text, FIRST_REBOOT)
 
 
-def _not_kept(host: Examined, kept: Kept | None) -> DoctorRow:
+def _describe_not_kept_yet(host: DoctorFacts, kept: KnownGoodFacts | None) -> DoctorRow:
     """Describe a host on which nothing is kept yet, but can be."""
     remedy = "" if host.is_armed else "trialboot arm"
     if host.provisional:
@@ -169,14 +169,14 @@ def _not_kept(host: Examined, kept: Kept | None) -> DoctorRow:
 # --- the menu -----------------------------------------------------------------------------------
 
 
-def menu_entry(host: Examined) -> DoctorRow | None:
+def check_known_good_entry(host: DoctorFacts) -> DoctorRow | None:
     """Judge whether our entry is the first of the menu, or will be."""
     if isinstance(host.menu, Unknown):
         return None
-    return _against_scripts(host.grub) or _entry(host, host.menu)
+    return _check_grub_scripts(host.grub) or _check_entry_in_menu(host, host.menu)
 
 
-def _against_scripts(grub: GrubFiles | Unknown | None) -> DoctorRow | None:
+def _check_grub_scripts(grub: GrubConfigFacts | Unknown | None) -> DoctorRow | None:
     """Return which of GRUB's scripts keeps our entry from being the first one."""
     if grub is None:
         return None
@@ -191,10 +191,10 @@ def _against_scripts(grub: GrubFiles | Unknown | None) -> DoctorRow | None:
     return None
 
 
-def _entry(host: Examined, menu: Menu) -> DoctorRow:
+def _check_entry_in_menu(host: DoctorFacts, menu: Menu) -> DoctorRow:
     kept = host.kept
     if isinstance(kept, Unknown):
-        return unknown(kept.why, _ask_root(host))
+        return unknown(kept.why, _sudo_hint(host))
     if kept is None or not kept.pinned:
         return fine("none is needed yet; nothing sorts before it")
     if menu.known_good != kept.fingerprint or not menu.entries:
@@ -210,7 +210,7 @@ def _entry(host: Examined, menu: Menu) -> DoctorRow:
     return fine("in the menu")
 
 
-def default(host: Examined) -> DoctorRow | None:
+def check_default_entry(host: DoctorFacts) -> DoctorRow | None:
     """Judge whether trialboot can set the boot loader's default."""
     menu = host.menu
     if isinstance(menu, Unknown):
@@ -219,15 +219,17 @@ def default(host: Examined) -> DoctorRow | None:
         text = f"what this host itself boots next is not known: {host.following.why}"
         remedy = "correct that entry or GRUB_DEFAULT: a host that is armed would stay on what runs"
         return blocks(text, remedy)
-    if set_elsewhere := _against_other_defaults(host.grub, menu):
+    if set_elsewhere := _check_default_overrides(host.grub, menu):
         return set_elsewhere
     if menu.loader == GRUB_BLS and menu.default_spec != SAVED:
         text = f"GRUB_DEFAULT is «{menu.default_spec}», not saved"
-        return blocks(text, f"set GRUB_DEFAULT=saved in /etc/default/grub; {_make_menu(menu)}")
-    return _pinned_default(host, menu)
+        return blocks(
+            text, f"set GRUB_DEFAULT=saved in /etc/default/grub; {_regenerate_menu_command(menu)}"
+        )
+    return _check_pinned_default(host, menu)
 
 
-def _pinned_default(host: Examined, menu: Menu) -> DoctorRow:
+def _check_pinned_default(host: DoctorFacts, menu: Menu) -> DoctorRow:
     is_pinned = menu.known_good and host.grub is not None
     if is_pinned and menu.default_spec != SAVED:
         text = f"GRUB_DEFAULT is «{menu.default_spec}», not saved"
@@ -238,25 +240,27 @@ def _pinned_default(host: Examined, menu: Menu) -> DoctorRow:
     return fine("the known-good" if menu.known_good else "the host's own until armed")
 
 
-def _against_other_defaults(grub: GrubFiles | Unknown | None, menu: Menu) -> DoctorRow | None:
+def _check_default_overrides(
+    grub: GrubConfigFacts | Unknown | None, menu: Menu
+) -> DoctorRow | None:
     """Return what sets another default after us, so that GRUB would not follow ours."""
     if menu.sets_default:
         text = f"{menu.sets_default} overrides the one-shot: no change can be tried"
         remedy = "remove «set default» there, and name the entry in GRUB_DEFAULT"
-        return blocks(text, f"{remedy}; {_make_menu(menu)}")
-    if isinstance(grub, GrubFiles) and grub.other_default:
+        return blocks(text, f"{remedy}; {_regenerate_menu_command(menu)}")
+    if isinstance(grub, GrubConfigFacts) and grub.other_default:
         file = grub.other_default[0]
         text = f"{file} sets GRUB_DEFAULT or GRUB_SAVEDEFAULT after trialboot.cfg"
         return blocks(text, f"remove it from {file} and run update-grub")
     return None
 
 
-def _make_menu(menu: Menu) -> str:
+def _regenerate_menu_command(menu: Menu) -> str:
     """Return the command that regenerates this menu."""
     return "grub2-mkconfig -o /boot/grub2/grub.cfg" if menu.loader == GRUB_BLS else "update-grub"
 
 
-def entries(host: Examined) -> DoctorRow | None:
+def check_ambiguous_entries(host: DoctorFacts) -> DoctorRow | None:
     """Judge whether some entries are never tried, because it is not known what they boot."""
     menu = host.menu
     if isinstance(menu, Unknown) or not menu.entries:
@@ -269,7 +273,7 @@ def entries(host: Examined) -> DoctorRow | None:
     return note(text, "give each entry an id of its own, one kernel, and literal arguments")
 
 
-def menu_waits(host: Examined) -> DoctorRow | None:
+def check_menu_is_unattended(host: DoctorFacts) -> DoctorRow | None:
     """Judge whether a trial can begin and end without a person at the menu."""
     grub, menu = host.grub, host.menu
     if isinstance(menu, Menu) and menu.loader == SYSTEMD_BOOT and menu.waits:
@@ -291,14 +295,14 @@ def menu_waits(host: Examined) -> DoctorRow | None:
 # --- room and surroundings ----------------------------------------------------------------------
 
 
-def room_in_boot(host: Examined) -> DoctorRow:
+def check_free_space_in_boot(host: DoctorFacts) -> DoctorRow:
     """Judge whether /boot has room for another boot set.
 
     A kept boot set is linked, but takes room of its own once packages replace their files.
     """
     if isinstance(host.boot, Unknown):
         return unknown(host.boot.why)
-    free, needed = mebibytes(host.boot.free), mebibytes(host.boot.needed)
+    free, needed = format_mebibytes(host.boot.free), format_mebibytes(host.boot.needed)
     text = f"{free} free, a boot set takes {needed}"
     if host.boot.free < max(host.boot.needed, ALMOST_FULL):
         remove = "remove old kernels" if host.rpm else "apt-get autoremove --purge"
@@ -306,7 +310,7 @@ def room_in_boot(host: Examined) -> DoctorRow:
     return fine(text)
 
 
-def kexec(host: Examined) -> DoctorRow:
+def check_kexec(host: DoctorFacts) -> DoctorRow:
     """Judge whether a reboot may bypass the boot loader, and so not start a trial."""
     if host.kexec:
         why = "; ".join(host.kexec)
@@ -315,7 +319,7 @@ def kexec(host: Examined) -> DoctorRow:
     return fine("reboots go through the boot loader")
 
 
-def secure_boot(host: Examined) -> DoctorRow | None:
+def check_secure_boot(host: DoctorFacts) -> DoctorRow | None:
     """Describe what Secure Boot means for kept boot sets. trialboot signs nothing itself."""
     if host.secure_boot is None:
         return None
@@ -326,7 +330,7 @@ def secure_boot(host: Examined) -> DoctorRow | None:
     return fine("off")
 
 
-def rpm_host(host: Examined) -> DoctorRow | None:
+def check_rpm_host(host: DoctorFacts) -> DoctorRow | None:
     """Warn on a host with rpm or with BLS entries: trials there are untested on real hosts."""
     is_bls = isinstance(host.menu, Menu) and host.menu.loader == GRUB_BLS
     if not (host.rpm or is_bls):

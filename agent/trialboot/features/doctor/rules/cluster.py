@@ -4,9 +4,9 @@ from typing import Final
 
 from trialboot.core.facts import Unknown
 from trialboot.features.doctor.rules.facts import (
+    BoardStatus,
+    DoctorFacts,
     DoctorRow,
-    Examined,
-    SeenBoard,
     fine,
     note,
     unknown,
@@ -19,12 +19,16 @@ _LOCAL: Final = ("127.", "[::1]:", "/", "@")
 """The beginnings of socket addresses that no other host can reach."""
 
 
-def fleet(host: Examined) -> DoctorRow | None:
+def check_fleet(host: DoctorFacts) -> DoctorRow | None:
     """Judge whether this node can use the rollout board. Without a board, nothing is wrong."""
-    return None if host.board is None else _board(host.board)._replace(is_prominent=True)
+    return (
+        None
+        if host.board is None
+        else _check_rollout_board(host.board)._replace(is_prominent=True)
+    )
 
 
-def _board(board: SeenBoard | Unknown) -> DoctorRow:
+def _check_rollout_board(board: BoardStatus | Unknown) -> DoctorRow:
     if isinstance(board, Unknown):
         return unknown(board.why)
     if not board.seen:
@@ -43,7 +47,7 @@ def _board(board: SeenBoard | Unknown) -> DoctorRow:
     return fine("the nodes take turns on the rollout board")
 
 
-def metrics(host: Examined) -> DoctorRow | None:
+def check_metrics_socket(host: DoctorFacts) -> DoctorRow | None:
     """Judge whether Prometheus can scrape this host."""
     socket = host.metrics
     if socket is None:

@@ -1,9 +1,9 @@
 """Judges which evidence of a crash a host keeps for the boot after it."""
 
-from trialboot.features.doctor.rules.facts import DoctorRow, Examined, fine, note
+from trialboot.features.doctor.rules.facts import DoctorFacts, DoctorRow, fine, note
 
 
-def crash_evidence(host: Examined) -> DoctorRow | None:
+def check_crash_evidence(host: DoctorFacts) -> DoctorRow | None:
     """Judge whether a panic can be distinguished from a power cut."""
     keepers = host.keepers
     if keepers is None:

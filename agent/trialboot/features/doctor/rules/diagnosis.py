@@ -13,42 +13,42 @@ from trialboot.core.facts import Unknown
 from trialboot.core.protection import Protection
 from trialboot.core.words import Level
 from trialboot.features.doctor.rules import boot, cluster, crashes, host, updates
-from trialboot.features.doctor.rules.facts import DoctorRow, Examined, Severity
+from trialboot.features.doctor.rules.facts import DoctorFacts, DoctorRow, Severity
 
-ROWS: Final[Mapping[str, Callable[[Examined], DoctorRow | None]]] = {
-    "boot loader": boot.boot_loader,
-    "one-shot": boot.one_shot,
-    "known-good": boot.known_good,
-    "known-good entry": boot.menu_entry,
-    "default": boot.default,
-    "entries": boot.entries,
-    "menu": boot.menu_waits,
-    "room in /boot": boot.room_in_boot,
-    "panic= of this boot": partial(host.panic, "running"),
-    "panic= of the next boot": partial(host.panic, "next"),
-    "hardware watchdog": host.hardware_watchdog,
-    "RuntimeWatchdogSec": host.runtime_watchdog,
-    "watchdog in the initrd": host.early_watchdog,
-    "RebootWatchdogSec": host.reboot_watchdog,
-    "lockups": host.lockups,
-    "emergency and rescue": host.rescue,
-    "crash evidence": crashes.crash_evidence,
-    "drill": host.drill,
-    "contract": host.contract,
-    "rehearsal": host.rehearsal,
-    "room in /": host.room_in_root,
-    "boot-complete.target": host.boot_complete,
-    "autoremove": host.autoremove,
-    "kernel updates": updates.kernel_updates,
-    "daemon": host.daemon,
-    "units": host.units,
-    "state file": host.state_file,
-    "installed files": host.installed_files,
-    "fleet": cluster.fleet,
-    "metrics": cluster.metrics,
-    "kexec": boot.kexec,
-    "Secure Boot": boot.secure_boot,
-    "rpm host": boot.rpm_host,
+ROWS: Final[Mapping[str, Callable[[DoctorFacts], DoctorRow | None]]] = {
+    "boot loader": boot.check_boot_loader,
+    "one-shot": boot.check_one_shot,
+    "known-good": boot.check_known_good,
+    "known-good entry": boot.check_known_good_entry,
+    "default": boot.check_default_entry,
+    "entries": boot.check_ambiguous_entries,
+    "menu": boot.check_menu_is_unattended,
+    "room in /boot": boot.check_free_space_in_boot,
+    "panic= of this boot": partial(host.check_panic_argument, "running"),
+    "panic= of the next boot": partial(host.check_panic_argument, "next"),
+    "hardware watchdog": host.check_hardware_watchdog,
+    "RuntimeWatchdogSec": host.check_runtime_watchdog,
+    "watchdog in the initrd": host.check_initrd_watchdog,
+    "RebootWatchdogSec": host.check_reboot_watchdog,
+    "lockups": host.check_lockup_sysctls,
+    "emergency and rescue": host.check_rescue_mode,
+    "crash evidence": crashes.check_crash_evidence,
+    "drill": host.check_last_drill,
+    "contract": host.check_contract,
+    "rehearsal": host.check_rehearsal_support,
+    "room in /": host.check_free_space_in_root,
+    "boot-complete.target": host.check_boot_complete_target,
+    "autoremove": host.check_apt_autoremove,
+    "kernel updates": updates.check_kernel_updates,
+    "daemon": host.check_daemon,
+    "units": host.check_units_enabled,
+    "state file": host.check_state_file_age,
+    "installed files": host.check_installed_files,
+    "fleet": cluster.check_fleet,
+    "metrics": cluster.check_metrics_socket,
+    "kexec": boot.check_kexec,
+    "Secure Boot": boot.check_secure_boot,
+    "rpm host": boot.check_rpm_host,
 }
 """The function that judges each subject. docs/operations/arming.md lists the same subjects."""
 _WITHOUT_TRIALS: Final = frozenset({
@@ -84,12 +84,12 @@ class Diagnosis:
     has_daemon: bool = True
 
     @property
-    def blocking(self) -> tuple[DoctorRow, ...]:
+    def blocking_rows(self) -> tuple[DoctorRow, ...]:
         """The rows that prevent arming."""
         return tuple(row for row in self.rows if row.severity is Severity.BLOCKS)
 
 
-def diagnose(examined: Examined) -> Diagnosis:
+def diagnose(examined: DoctorFacts) -> Diagnosis:
     """Judge a host."""
     is_only_read = bool(examined.uncontrolled) and not isinstance(examined.menu, Unknown)
     subjects = _WITHOUT_TRIALS if is_only_read else ROWS
@@ -109,8 +109,8 @@ def diagnose(examined: Examined) -> Diagnosis:
     )
 
 
-def against_arming(diagnosis: Diagnosis) -> tuple[str, ...]:
+def arming_obstacles(diagnosis: Diagnosis) -> tuple[str, ...]:
     """Return why a host cannot be armed, whatever its operator accepts; empty if it can."""
     if isinstance(diagnosis.level, Unknown):
         return (f"what this host can survive is not known: {diagnosis.level.why}",)
-    return tuple(f"{row.subject}: {row.found}" for row in diagnosis.blocking)
+    return tuple(f"{row.subject}: {row.found}" for row in diagnosis.blocking_rows)

@@ -8,7 +8,7 @@ from trialboot.core.boot_set import Fingerprint
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Keepers, Package, Unknown
 from trialboot.core.language import Word
-from trialboot.core.loaders.boot_path import BootOrder, Instead
+from trialboot.core.loaders.boot_path import BootOrder, MenuDiversion
 from trialboot.core.loaders.menu import Menu
 from trialboot.core.protection import Protection
 from trialboot.core.timestamp import Timestamp
@@ -54,7 +54,7 @@ fine: Final = partial(DoctorRow, Severity.FINE)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Kept:
+class KnownGoodFacts:
     """The known-good, in the record and on disk."""
 
     fingerprint: Fingerprint
@@ -67,7 +67,7 @@ class Kept:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class GrubFiles:
+class GrubConfigFacts:
     """The parts of GRUB's own configuration that may interfere with trialboot."""
 
     script: bool
@@ -83,20 +83,20 @@ class GrubFiles:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Room:
+class DiskSpace:
     """Room on a file system, in bytes."""
 
     free: int
     needed: int
 
 
-def mebibytes(size: int) -> str:
+def format_mebibytes(size: int) -> str:
     """Return a size in bytes as text in MiB."""
     return f"{size >> 20} MiB"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Watchdogs:
+class WatchdogFacts:
     """The watchdog hardware, and what arms it. Times are in seconds; 0 is off."""
 
     identities: tuple[str, ...] | Unknown
@@ -111,7 +111,7 @@ class Watchdogs:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class SeenBoard:
+class BoardStatus:
     """The rollout board, as this node finds it now."""
 
     seen: bool
@@ -163,7 +163,7 @@ class LastDrill:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Examined:
+class DoctorFacts:
     """All facts about a host. Each part that could not be read is Unknown."""
 
     as_root: bool
@@ -180,7 +180,7 @@ class Examined:
     invalid: str = ""
     """Why the configuration is refused; empty if it is valid."""
     menu: Menu | Unknown
-    instead: Instead | None = None
+    instead: MenuDiversion | None = None
     """None if GRUB reads the host's own menu, as far as that is known."""
     order: BootOrder | None = None
     """None without UEFI, with a loader other than GRUB, or if it is not known."""
@@ -189,7 +189,7 @@ class Examined:
     uncontrolled: str
     """Why trialboot does not write the boot loader; empty if it does."""
     protection: Protection | Unknown
-    kept: Kept | Unknown | None
+    kept: KnownGoodFacts | Unknown | None
     """None as long as no boot set has proven itself."""
     provisional: str = ""
     """Why the first known-good has never booted with its present files; empty if it has."""
@@ -201,13 +201,13 @@ class Examined:
     """Command line of the kernel that runs."""
     following: str | Unknown
     """Command line of the entry that the host's configuration boots next."""
-    watchdogs: Watchdogs
-    grub: GrubFiles | Unknown | None
+    watchdogs: WatchdogFacts
+    grub: GrubConfigFacts | Unknown | None
     """None if the boot loader is not GRUB."""
     lockups: tuple[tuple[str, int], ...]
     """The kernel.* settings that turn a lockup into a panic, as far as this kernel has them."""
-    boot: Room | Unknown
-    root: Room | Unknown
+    boot: DiskSpace | Unknown
+    root: DiskSpace | Unknown
     rescue: tuple[str, ...] | Unknown
     """Missing links of the units that act in emergency and rescue mode."""
     gate: bool
@@ -232,7 +232,7 @@ class Examined:
     """Why the daemon does not answer; empty if it does."""
     state_age: float | Unknown
     """Seconds since the state file was written."""
-    board: SeenBoard | Unknown | None = None
+    board: BoardStatus | Unknown | None = None
     """None if no board is used: without a cluster, or with a FleetLock server."""
     rehearses: bool | None = None
     """Whether QEMU, which rehearsals need, is installed; None if rehearsals are disabled."""

@@ -5,15 +5,20 @@ from typing import Final
 
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import GRUB_BLS, SYSTEMD_BOOT, Menu
-from trialboot.core.safety import against_early, against_panic, against_runtime, against_watchdog
+from trialboot.core.safety import (
+    hardware_watchdog_obstacles,
+    initrd_watchdog_obstacles,
+    panic_reset_obstacles,
+    runtime_watchdog_obstacles,
+)
 from trialboot.features.doctor.rules.facts import (
     ALMOST_FULL,
+    DoctorFacts,
     DoctorRow,
-    Examined,
-    Kept,
+    KnownGoodFacts,
     fine,
+    format_mebibytes,
     lowers,
-    mebibytes,
     note,
     unknown,
     warning,
@@ -33,7 +38,9 @@ _JUDGED_ELSEWHERE: Final = frozenset({
 """The units that have rows of their own."""
 
 
-def _judge(against: tuple[str, ...], good: str, remedy: str, fact: object) -> DoctorRow:
+def _row_from_problems(
+    against: tuple[str, ...], good: str, remedy: str, fact: object
+) -> DoctorRow:
     """Judge a fact by the reasons that `core.safety` has against it."""
     if not against:
         return fine(good)
@@ -41,17 +48,17 @@ def _judge(against: tuple[str, ...], good: str, remedy: str, fact: object) -> Do
     return judged(against[0], remedy)
 
 
-def panic(which: str, host: Examined) -> DoctorRow:
+def check_panic_argument(which: str, host: DoctorFacts) -> DoctorRow:
     """Judge whether a panic of the `running` or the `next` kernel ends in a reset."""
     command_line = host.running if which == "running" else host.following
-    against = against_panic(which, command_line)
-    return _judge(against, "panic= is set", _set_panic(host), command_line)
+    against = panic_reset_obstacles(which, command_line)
+    return _row_from_problems(against, "panic= is set", _panic_remedy(host), command_line)
 
 
-def _set_panic(host: Examined) -> str:
+def _panic_remedy(host: DoctorFacts) -> str:
     """Return the next step to get panic= onto the running command line."""
     loader = host.menu.loader if isinstance(host.menu, Menu) else ""
-    if not against_panic("next", host.following):
+    if not panic_reset_obstacles("next", host.following):
         return "set from the next boot on"
     if loader == SYSTEMD_BOOT:
         return "add panic=10 to /etc/kernel/cmdline: see by-hand.md"
@@ -60,7 +67,7 @@ def _set_panic(host: Examined) -> str:
     return "trialboot doctor --set panic"
 
 
-def hardware_watchdog(host: Examined) -> DoctorRow:
+def check_hardware_watchdog(host: DoctorFacts) -> DoctorRow:
     """Judge whether there is hardware that ends a hang."""
     identities = host.watchdogs.identities
     good = "" if isinstance(identities, Unknown) else ", ".join(identities)
@@ -68,41 +75,43 @@ def hardware_watchdog(host: Examined) -> DoctorRow:
         "enable it in the firmware's setup, if it has one, and load its driver "
         f"({host.architecture.watchdogs}); softdog does not count: see arming.md"
     )
-    row = _judge(against_watchdog(identities), good, remedy, identities)
+    row = _row_from_problems(hardware_watchdog_obstacles(identities), good, remedy, identities)
     return row._replace(brief="no hardware watchdog found")
 
 
-def runtime_watchdog(host: Examined) -> DoctorRow:
+def check_runtime_watchdog(host: DoctorFacts) -> DoctorRow:
     """Judge whether systemd arms the watchdog. If not, an initrd does not arm it either."""
     seconds = host.watchdogs.runtime
     good = "" if isinstance(seconds, Unknown) else _describe_timeout(seconds)
     remedy = "systemctl daemon-reexec" if host.watchdogs.asked_runtime else _SET_WATCHDOG
-    return _judge(against_runtime(seconds), good, _if_watchdog(host, remedy), seconds)
+    return _row_from_problems(
+        runtime_watchdog_obstacles(seconds), good, _remedy_if_has_watchdog(host, remedy), seconds
+    )
 
 
 def _describe_timeout(seconds: float) -> str:
     return "after the device's own time" if math.isinf(seconds) else f"{seconds:.0f} s"
 
 
-def _if_watchdog(host: Examined, command: str) -> str:
+def _remedy_if_has_watchdog(host: DoctorFacts, command: str) -> str:
     """Return `command` if the host has a hardware watchdog, otherwise an empty string."""
-    return "" if against_watchdog(host.watchdogs.identities) else command
+    return "" if hardware_watchdog_obstacles(host.watchdogs.identities) else command
 
 
-def early_watchdog(host: Examined) -> DoctorRow:
+def check_initrd_watchdog(host: DoctorFacts) -> DoctorRow:
     """Judge whether a hang before systemd runs ends in a reset."""
     early = host.watchdogs.early
-    rebuild = rebuild_initrds(has_dracut=host.has_dracut)
-    remedy = rebuild if host.watchdogs.asked_early else _if_watchdog(host, _SET_EARLY)
-    return _judge(against_early(early), "armed there", remedy, early)
+    rebuild = rebuild_initrds_command(has_dracut=host.has_dracut)
+    remedy = rebuild if host.watchdogs.asked_early else _remedy_if_has_watchdog(host, _SET_EARLY)
+    return _row_from_problems(initrd_watchdog_obstacles(early), "armed there", remedy, early)
 
 
-def rebuild_initrds(*, has_dracut: bool) -> str:
+def rebuild_initrds_command(*, has_dracut: bool) -> str:
     """Return the command that rebuilds all initrds."""
     return "dracut -f --regenerate-all" if has_dracut else "update-initramfs -u -k all"
 
 
-def reboot_watchdog(host: Examined) -> DoctorRow:
+def check_reboot_watchdog(host: DoctorFacts) -> DoctorRow:
     """Judge whether a reboot that hangs ends in a reset."""
     seconds = host.watchdogs.reboot
     if isinstance(seconds, Unknown):
@@ -110,10 +119,10 @@ def reboot_watchdog(host: Examined) -> DoctorRow:
     if seconds:
         return fine(_describe_timeout(seconds))
     text = "off: a roll-back whose shutdown hangs waits for somebody"
-    return note(text, _if_watchdog(host, _SET_WATCHDOG))
+    return note(text, _remedy_if_has_watchdog(host, _SET_WATCHDOG))
 
 
-def lockups(host: Examined) -> DoctorRow | None:
+def check_lockup_sysctls(host: DoctorFacts) -> DoctorRow | None:
     """Judge which lockups end in a panic. The operator decides that, so it is only a note."""
     off = [name for name, value in host.lockups if not value]
     if not host.lockups:
@@ -126,20 +135,22 @@ def lockups(host: Examined) -> DoctorRow | None:
     return note(text, f"if you want that: printf '%s\\n' {lines} >{file}; sysctl --system")
 
 
-def rescue(host: Examined) -> DoctorRow:
+def check_rescue_mode(host: DoctorFacts) -> DoctorRow:
     """Judge whether a trial that ends in emergency or rescue mode is still rolled back."""
     if isinstance(host.rescue, Unknown):
         return unknown(host.rescue.why)
     if host.rescue:
         text = f"{', '.join(host.rescue)} not enabled: a trial that ends there waits"
-        remedy = _enable(host, "trialboot-standstill.service trialboot-late-start.timer")
+        remedy = _enable_units_remedy(
+            host, "trialboot-standstill.service trialboot-late-start.timer"
+        )
         return lowers(text, remedy)
     return fine("a trial goes back there")
 
 
-def drill(host: Examined) -> DoctorRow | None:
+def check_last_drill(host: DoctorFacts) -> DoctorRow | None:
     """Judge whether an armed host has shown that it comes back by itself."""
-    if not isinstance(host.kept, Kept) or not host.kept.pinned:
+    if not isinstance(host.kept, KnownGoodFacts) or not host.kept.pinned:
         return None
     last = host.drill
     if last is None:
@@ -151,7 +162,7 @@ def drill(host: Examined) -> DoctorRow | None:
     return warning(text, "trialboot drill, once that is repaired")
 
 
-def contract(host: Examined) -> DoctorRow | None:
+def check_contract(host: DoctorFacts) -> DoctorRow | None:
     """Judge whether a trial could be judged by what this node's network promises."""
     if host.no_trial is None:
         return None
@@ -160,7 +171,7 @@ def contract(host: Examined) -> DoctorRow | None:
     return fine("a trial can be judged")
 
 
-def rehearsal(host: Examined) -> DoctorRow | None:
+def check_rehearsal_support(host: DoctorFacts) -> DoctorRow | None:
     """Judge whether the next kernel can be rehearsed before it is booted."""
     if host.rehearses is None:
         return None
@@ -176,35 +187,35 @@ def rehearsal(host: Examined) -> DoctorRow | None:
     return note("off: QEMU is not installed (124 MB on Debian 12)", f"apt install {guest.package}")
 
 
-def room_in_root(host: Examined) -> DoctorRow:
+def check_free_space_in_root(host: DoctorFacts) -> DoctorRow:
     """Judge whether there is room to store decisions."""
     if isinstance(host.root, Unknown):
         return unknown(host.root.why)
-    text = f"{mebibytes(host.root.free)} free in /var/lib/trialboot"
+    text = f"{format_mebibytes(host.root.free)} free in /var/lib/trialboot"
     if host.root.free < ALMOST_FULL:
         return lowers(text, "make room: trialboot acts only after it has stored its decision")
     return fine(text)
 
 
-def boot_complete(host: Examined) -> DoctorRow:
+def check_boot_complete_target(host: DoctorFacts) -> DoctorRow:
     """Judge whether boot-complete.target waits for the verdict: some boot loaders count tries."""
     if host.gate:
         return fine("waits for the verdict where boots are counted")
     text = "does not wait for the verdict: services that rely on it mark a boot as good too early"
-    return note(text, _enable(host, "trialboot-boot-check.service"))
+    return note(text, _enable_units_remedy(host, "trialboot-boot-check.service"))
 
 
-def _enable(host: Examined, units: str) -> str:
+def _enable_units_remedy(host: DoctorFacts, units: str) -> str:
     """Return how to enable units. An installation by pip alone has none."""
     if host.has_units:
         return f"systemctl enable {units}"
     return "install trialboot's package; where there is none: trialboot install"
 
 
-def autoremove(host: Examined) -> DoctorRow | None:
+def check_apt_autoremove(host: DoctorFacts) -> DoctorRow | None:
     """Judge whether apt keeps the packages of the known-good."""
     kept = host.kept
-    if host.autoremove is None or not isinstance(kept, Kept) or not kept.pinned:
+    if host.autoremove is None or not isinstance(kept, KnownGoodFacts) or not kept.pinned:
         return None
     if isinstance(host.autoremove, Unknown):
         return unknown(host.autoremove.why)
@@ -214,17 +225,17 @@ def autoremove(host: Examined) -> DoctorRow | None:
     return lowers(text, "systemctl restart trialbootd")
 
 
-def daemon(host: Examined) -> DoctorRow:
+def check_daemon(host: DoctorFacts) -> DoctorRow:
     """Judge whether the daemon, which judges trials, is running."""
     if not host.daemon:
         return fine("trialbootd answers")
     text = f"trialbootd does not answer ({host.daemon}): no trial would be judged"
     if host.invalid:
         return lowers(text, f"correct the configuration first: {host.invalid}")
-    return lowers(text, _enable(host, "--now trialbootd.service"))
+    return lowers(text, _enable_units_remedy(host, "--now trialbootd.service"))
 
 
-def units(host: Examined) -> DoctorRow | None:
+def check_units_enabled(host: DoctorFacts) -> DoctorRow | None:
     """Judge whether each boot starts our units: a preset may have left them disabled."""
     if not host.has_units or host.daemon:
         return None  # the row of the daemon says what to do first
@@ -233,7 +244,7 @@ def units(host: Examined) -> DoctorRow | None:
     return fine("each boot starts them")
 
 
-def installed_files(host: Examined) -> DoctorRow | None:
+def check_installed_files(host: DoctorFacts) -> DoctorRow | None:
     """Judge whether units and hooks installed without a package match this build."""
     if host.is_current is None:
         return None
@@ -244,7 +255,7 @@ def installed_files(host: Examined) -> DoctorRow | None:
     return warning("units and hooks are those of another build", "trialboot install")
 
 
-def state_file(host: Examined) -> DoctorRow:
+def check_state_file_age(host: DoctorFacts) -> DoctorRow:
     """Judge whether the state file, which other programs read, is fresh."""
     age, remedy = host.state_age, "systemctl status trialbootd"
     if isinstance(age, Unknown):

@@ -7,7 +7,7 @@ from trialboot.core.language import Word
 from trialboot.features.doctor.rules.facts import DoctorRow, Severity
 
 
-class Recovers(Word):
+class RecoveryAnswer(Word):
     """Whether a host recovers from a failure without a person."""
 
     YES = "yes"
@@ -16,25 +16,25 @@ class Recovers(Word):
     UNKNOWN = "unknown"
 
 
-class Recovery(NamedTuple):
+class FailureRecovery(NamedTuple):
     """The answer for one kind of failure."""
 
     failure: str
-    recovers: Recovers
+    recovers: RecoveryAnswer
     next_step: str = ""
 
 
-_NEEDS: Final[Mapping[str, Mapping[str, Recovers]]] = {
-    "lost network": {"daemon": Recovers.NO},
-    "emergency mode": {"emergency and rescue": Recovers.NO},
+_NEEDS: Final[Mapping[str, Mapping[str, RecoveryAnswer]]] = {
+    "lost network": {"daemon": RecoveryAnswer.NO},
+    "emergency mode": {"emergency and rescue": RecoveryAnswer.NO},
     "kernel panic": {
-        "panic= of the next boot": Recovers.NO,
-        "panic= of this boot": Recovers.PARTLY,
+        "panic= of the next boot": RecoveryAnswer.NO,
+        "panic= of this boot": RecoveryAnswer.PARTLY,
     },
     "hang": {
-        "hardware watchdog": Recovers.NO,
-        "RuntimeWatchdogSec": Recovers.NO,
-        "watchdog in the initrd": Recovers.PARTLY,
+        "hardware watchdog": RecoveryAnswer.NO,
+        "RuntimeWatchdogSec": RecoveryAnswer.NO,
+        "watchdog in the initrd": RecoveryAnswer.PARTLY,
     },
 }
 """For each failure: the subjects that it depends on, in the order in which to set them up, and the
@@ -43,16 +43,16 @@ SUBJECTS: Final = frozenset(subject for needs in _NEEDS.values() for subject in 
 """The subjects whose rows the recoveries sum up."""
 
 
-def recoveries(rows: Iterable[DoctorRow]) -> tuple[Recovery, ...]:
+def assess_recoveries(rows: Iterable[DoctorRow]) -> tuple[FailureRecovery, ...]:
     """Return the answer for each failure, on a host that can be armed."""
     missing = {row.subject: row for row in rows if row.severity is not Severity.FINE}
-    return tuple(_recovery(failure, missing) for failure in _NEEDS)
+    return tuple(_assess_recovery(failure, missing) for failure in _NEEDS)
 
 
-def _recovery(failure: str, missing: Mapping[str, DoctorRow]) -> Recovery:
+def _assess_recovery(failure: str, missing: Mapping[str, DoctorRow]) -> FailureRecovery:
     for subject, answer in _NEEDS[failure].items():
         if row := missing.get(subject):
             if row.severity is Severity.UNKNOWN:
-                return Recovery(failure, Recovers.UNKNOWN, row.found)
-            return Recovery(failure, answer, row.brief or row.remedy)
-    return Recovery(failure, Recovers.YES)
+                return FailureRecovery(failure, RecoveryAnswer.UNKNOWN, row.found)
+            return FailureRecovery(failure, answer, row.brief or row.remedy)
+    return FailureRecovery(failure, RecoveryAnswer.YES)

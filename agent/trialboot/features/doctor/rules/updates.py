@@ -12,8 +12,8 @@ from trialboot.core.regex import regex
 from trialboot.features.doctor.rules.facts import (
     AptKernels,
     DnfKernels,
+    DoctorFacts,
     DoctorRow,
-    Examined,
     fine,
     unknown,
     warning,
@@ -33,17 +33,17 @@ _RED_HAT: Final = regex(r".*\.(?:el|fc|amzn)\d+(?:_\d+)*\.(?:x86_64|aarch64)")
 _NONE: Final = "none will come"
 
 
-def kernel_updates(host: Examined) -> DoctorRow | None:
+def check_kernel_updates(host: DoctorFacts) -> DoctorRow | None:
     """Judge whether the package manager would install the next kernel."""
     kernels = host.kernels
     if isinstance(kernels, Unknown):
         return unknown(kernels.why)
     if isinstance(kernels, AptKernels):
-        return _by_apt(kernels)
-    return _by_dnf(kernels) if kernels else None
+        return _check_apt_updates(kernels)
+    return _check_dnf_updates(kernels) if kernels else None
 
 
-def _by_apt(kernels: AptKernels) -> DoctorRow | None:
+def _check_apt_updates(kernels: AptKernels) -> DoctorRow | None:
     metapackages = [each.name for each in kernels.installed if is_metapackage(each.name)]
     if following := [name for name in metapackages if name not in kernels.held]:
         return fine(f"they come with {', '.join(following)}")
@@ -65,7 +65,7 @@ def _by_apt(kernels: AptKernels) -> DoctorRow | None:
     return warning(f"{_NONE}: no kernel metapackage is installed", remedy)
 
 
-def _by_dnf(kernels: DnfKernels) -> DoctorRow | None:
+def _check_dnf_updates(kernels: DnfKernels) -> DoctorRow | None:
     patterns = [pattern for pattern in kernels.excluded if fnmatchcase("kernel", pattern)]
     if not patterns or not _RED_HAT.fullmatch(kernels.running):
         return None

@@ -12,7 +12,7 @@ from trialboot.core.errors import TrialbootError
 from trialboot.features.fleet.kubectl import commands
 from trialboot.host.kubectl import Kubectl
 from trialboot.host.output import write
-from trialboot.report.layout import Block, Command, render, style_of
+from trialboot.report.layout import Block, Command, detect_terminal_style, render
 
 PASSED_ON: Final = ("context", "kubeconfig", "cluster", "user", "as", "request-timeout")
 """The options that each call of kubectl gets."""
@@ -35,19 +35,19 @@ def main(
     argv: Sequence[str] | None = None, connect: Callable[[Sequence[str]], Kubectl] = Kubectl
 ) -> int:
     """Run a command, and return the exit code."""
-    given = vars(_parser().parse_args(argv))
+    given = vars(_build_parser().parse_args(argv))
     options = [f"--{name}={given[name]}" for name in PASSED_ON if name in given]
     try:
-        _print(sys.stdout, _run(connect(options), given), options)
+        _print_screen(sys.stdout, _run_command(connect(options), given), options)
     except TrialbootError as error:
-        _print(sys.stderr, [f"error: {error}"])
+        _print_screen(sys.stderr, [f"error: {error}"])
         return error.exit_code
     except KeyboardInterrupt:
         return _INTERRUPTED
     return 0
 
 
-def _parser() -> argparse.ArgumentParser:
+def _build_parser() -> argparse.ArgumentParser:
     shared = argparse.ArgumentParser(add_help=False, argument_default=argparse.SUPPRESS)
     group = shared.add_argument_group("options that are passed on to kubectl")
     for name in PASSED_ON:
@@ -78,25 +78,25 @@ def _parser() -> argparse.ArgumentParser:
     return parser
 
 
-def _run(kubectl: Kubectl, given: dict[str, Any]) -> list[Block]:
+def _run_command(kubectl: Kubectl, given: dict[str, Any]) -> list[Block]:
     confirm = partial(_confirm, yes=given.get("yes", False))
     change = " ".join(given.get("change", ()))
     if given.get("cancel"):
         return commands.cancel_recall(kubectl, change)
     run: dict[str, Callable[[], list[Block]]] = {
-        "status": lambda: commands.status(kubectl, all_nodes=given.get("all", False)),
-        "why": lambda: commands.why(kubectl, given["node"]),
-        "pause": lambda: commands.pause(kubectl),
-        "resume": lambda: commands.resume(kubectl),
-        "retry": lambda: commands.retry(kubectl, given["node"], confirm),
-        "recall": lambda: commands.recall(kubectl, change, confirm),
+        "status": lambda: commands.show_rollout_status(kubectl, all_nodes=given.get("all", False)),
+        "why": lambda: commands.explain_node(kubectl, given["node"]),
+        "pause": lambda: commands.pause_rollout(kubectl),
+        "resume": lambda: commands.resume_rollout(kubectl),
+        "retry": lambda: commands.request_retry(kubectl, given["node"], confirm),
+        "recall": lambda: commands.recall_change(kubectl, change, confirm),
     }
     return run[given["command"] or "status"]()
 
 
 def _confirm(plan: Sequence[Block], *, yes: bool) -> None:
     """Show what will be done, and raise unless the user agrees. Without a terminal that is no."""
-    _print(sys.stderr, plan)
+    _print_screen(sys.stderr, plan)
     if not yes and sys.stdin.isatty():
         write(sys.stderr, "Go on? [y/N] ")
         yes = sys.stdin.readline().strip().lower() in {"y", "yes"}
@@ -104,7 +104,7 @@ def _confirm(plan: Sequence[Block], *, yes: bool) -> None:
         raise TrialbootError("nothing was done; --yes skips the question")
 
 
-def _print(stream: TextIO, screen: Sequence[Block], options: Sequence[str] = ()) -> None:
+def _print_screen(stream: TextIO, screen: Sequence[Block], options: Sequence[str] = ()) -> None:
     """Print a screen. An advised kubectl command gets the options, to reach the same cluster."""
     blocks = (
         block._replace(command=f"{block.command} {shlex.join(options)}".rstrip())
@@ -112,4 +112,4 @@ def _print(stream: TextIO, screen: Sequence[Block], options: Sequence[str] = ())
         else block
         for block in screen
     )
-    write(stream, "".join(f"{line}\n" for line in render(blocks, style_of(stream))))
+    write(stream, "".join(f"{line}\n" for line in render(blocks, detect_terminal_style(stream))))

@@ -30,7 +30,7 @@ def read_nodes(kubectl: Kubectl) -> list[ClusterNode]:
 def read_stored_board(kubectl: Kubectl) -> StoredBoard | None:
     """Return the board; None if this cluster has none."""
     found = kubectl.run("get", *_BOARD, "--ignore-not-found")
-    return _parse(found) if found else None
+    return _parse_stored_board(found) if found else None
 
 
 def read_events(kubectl: Kubectl, node: str) -> list[dict[str, Any]]:
@@ -44,21 +44,23 @@ def read_events(kubectl: Kubectl, node: str) -> list[dict[str, Any]]:
         return []
 
 
-def change_board(kubectl: Kubectl, data: Mapping[str, str | None], version: str = "") -> Board:
+def patch_board(kubectl: Kubectl, data: Mapping[str, str | None], version: str = "") -> Board:
     """Set or delete keys of the board; with `version`, only if it is still as it was read."""
     metadata = {"metadata": {"resourceVersion": version}} if version else {}
-    return _parse(_patch(kubectl, _BOARD, {**metadata, "data": dict(data)})).board
+    return _parse_stored_board(
+        _merge_patch(kubectl, _BOARD, {**metadata, "data": dict(data)})
+    ).board
 
 
-def annotate(kubectl: Kubectl, node: str, key: str, value: str) -> None:
+def annotate_node(kubectl: Kubectl, node: str, key: str, value: str) -> None:
     """Set an annotation of a Node."""
-    _patch(kubectl, ("node", node), {"metadata": {"annotations": {key: value}}})
+    _merge_patch(kubectl, ("node", node), {"metadata": {"annotations": {key: value}}})
 
 
-def _patch(kubectl: Kubectl, target: tuple[str, ...], patch: object) -> dict[str, Any]:
+def _merge_patch(kubectl: Kubectl, target: tuple[str, ...], patch: object) -> dict[str, Any]:
     return kubectl.run("patch", *target, "--type=merge", f"--patch={json.dumps(patch)}")
 
 
-def _parse(found: Mapping[str, Any]) -> StoredBoard:
+def _parse_stored_board(found: Mapping[str, Any]) -> StoredBoard:
     data = found.get("data") or {}
     return StoredBoard(board=parse_board(data, found["metadata"]["resourceVersion"]), data=data)

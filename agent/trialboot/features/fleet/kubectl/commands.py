@@ -10,18 +10,26 @@ from trialboot.core.words import Said
 from trialboot.features.fleet.board_reports import mistake_rows
 from trialboot.features.fleet.kubectl.cluster import (
     StoredBoard,
-    annotate,
-    change_board,
+    annotate_node,
+    patch_board,
     read_events,
     read_nodes,
     read_stored_board,
 )
-from trialboot.features.fleet.kubectl.status_screen import count, names, status_screen
+from trialboot.features.fleet.kubectl.status_screen import (
+    format_count,
+    format_node_names,
+    status_screen,
+)
 from trialboot.features.fleet.kubectl.why_screen import why_screen
-from trialboot.features.fleet.rules.decision import recalled_part
+from trialboot.features.fleet.rules.decision import find_recalled_part
 from trialboot.features.fleet.rules.messages import entry_key
-from trialboot.features.fleet.rules.overview import Stage, Standing, standings
-from trialboot.features.fleet.rules.settings import parse_rules, recall_texts
+from trialboot.features.fleet.rules.overview import (
+    NodeRolloutStatus,
+    RolloutStage,
+    derive_node_statuses,
+)
+from trialboot.features.fleet.rules.settings import parse_rules, split_recall_setting
 from trialboot.features.fleet.rules.summary import RETRY
 from trialboot.host.kubectl import Kubectl
 from trialboot.report.layout import Block, Command, Headline, Table, Tone
@@ -30,22 +38,24 @@ Confirm: TypeAlias = Callable[[Sequence[Block]], None]
 """Shows what will be done, and raises `TrialbootError` unless the user agrees."""
 
 
-def status(kubectl: Kubectl, *, all_nodes: bool) -> list[Block]:
+def show_rollout_status(kubectl: Kubectl, *, all_nodes: bool) -> list[Block]:
     """Return the state of the rollout."""
-    found, board = _read(kubectl)
+    found, board = _read_statuses_and_board(kubectl)
     return status_screen(found, board, kubectl.moment(), all_nodes=all_nodes)
 
 
-def why(kubectl: Kubectl, name: str) -> list[Block]:
+def explain_node(kubectl: Kubectl, name: str) -> list[Block]:
     """Return one node's state and its reason."""
-    found, board = _read(kubectl)
-    return why_screen(_find(found, name), board, read_events(kubectl, name), kubectl.moment())
+    found, board = _read_statuses_and_board(kubectl)
+    return why_screen(
+        _find_node_status(found, name), board, read_events(kubectl, name), kubectl.moment()
+    )
 
 
-def pause(kubectl: Kubectl) -> list[Block]:
+def pause_rollout(kubectl: Kubectl) -> list[Block]:
     """Close the gate."""
     before = _require_board(kubectl).board.rules.gate
-    board = change_board(kubectl, {"gate": Gate.CLOSED})
+    board = patch_board(kubectl, {"gate": Gate.CLOSED})
     was = "; the gate was open" if before is Gate.OPEN else ""
     return [
         Headline(Tone.WARNING, "PAUSED", f"no node begins a trial, and running ones go on{was}"),
@@ -55,25 +65,25 @@ def pause(kubectl: Kubectl) -> list[Block]:
     ]
 
 
-def resume(kubectl: Kubectl) -> list[Block]:
+def resume_rollout(kubectl: Kubectl) -> list[Block]:
     """Make the nodes take turns again."""
     _require_board(kubectl)
-    board = change_board(kubectl, {"gate": Gate.ASKS})
+    board = patch_board(kubectl, {"gate": Gate.ASKS})
     if board.rules.gate is not Gate.ASKS:
         raise TrialbootError(f"a mistake on the board stops all nodes: {'; '.join(board.unread)}")
     return [Headline(Tone.GOOD, "RESUMED", "nodes take turns"), Table(mistake_rows(board.unread))]
 
 
-def retry(kubectl: Kubectl, name: str, confirm: Confirm) -> list[Block]:
+def request_retry(kubectl: Kubectl, name: str, confirm: Confirm) -> list[Block]:
     """Request `trialboot retry` on a node; of a deleted Node, remove the entry."""
     nodes, stored = read_nodes(kubectl), read_stored_board(kubectl)
     board = stored.board if stored else None
     entry = board.entry_of(name) if board else None
     if stored and entry_key(name) in stored.data and all(node.name != name for node in nodes):
         confirm([f"{name} is not in the cluster. Its entry, with any failure, will be removed."])
-        change_board(kubectl, {entry_key(name): None}, stored.board.version)
+        patch_board(kubectl, {entry_key(name): None}, stored.board.version)
         return [Headline(Tone.GOOD, "REMOVED", f"no node waits for {name} any more")]
-    standing = _find(standings(nodes, board, kubectl.moment()), name)
+    standing = _find_node_status(derive_node_statuses(nodes, board, kubectl.moment()), name)
     summary = standing.node.summary
     if summary is None:
         raise TrialbootError(
@@ -81,21 +91,21 @@ def retry(kubectl: Kubectl, name: str, confirm: Confirm) -> list[Block]:
         )
     reports = (each for each in entry.all if each.said is not Said.SOUND) if entry else ()
     reasons = dict.fromkeys(filter(None, (summary.failure, *(each.why for each in reports))))
-    if not reasons and standing.stage not in {Stage.FAILED, Stage.STRANDED}:
+    if not reasons and standing.stage not in {RolloutStage.FAILED, RolloutStage.STRANDED}:
         raise TrialbootError(f"nothing has failed on {name}")
     what = f"{name} will withdraw its failures, and each node may try these changes again."
     confirm([what, Table([("reason", reason) for reason in reasons], most=3)])
-    annotate(kubectl, name, RETRY, summary.token)
+    annotate_node(kubectl, name, RETRY, summary.token)
     text = f"{name} reads this after its next verification, normally within 10 minutes"
     return [Headline(Tone.GOOD, "REQUESTED", text)]
 
 
-def recall(kubectl: Kubectl, change: str, confirm: Confirm) -> list[Block]:
+def recall_change(kubectl: Kubectl, change: str, confirm: Confirm) -> list[Block]:
     """Add a change to the board's recalls."""
     part, stored = _parse_change(change), _require_board(kubectl)
     if part not in stored.board.rules.recall:
-        found = standings(read_nodes(kubectl), stored.board, kubectl.moment())
-        confirm(_effects(part, found, stored.board))
+        found = derive_node_statuses(read_nodes(kubectl), stored.board, kubectl.moment())
+        confirm(_preview_recall(part, found, stored.board))
         _write_recalls(kubectl, lambda texts: [*texts, part])
     text = f"no node tries {part}; those that accepted it go back, and ask for a reboot in turn"
     return [Headline(Tone.WARNING, "RECALLED", text), "", Command("kubectl trialboot status")]
@@ -106,18 +116,20 @@ def cancel_recall(kubectl: Kubectl, change: str) -> list[Block]:
     part = _parse_change(change)
     if part not in _require_board(kubectl).board.rules.recall:
         raise TrialbootError(f"{part} is not recalled")
-    _write_recalls(kubectl, lambda texts: [text for text in texts if _parse(text) != (part,)])
+    _write_recalls(
+        kubectl, lambda texts: [text for text in texts if _parse_recall_setting(text) != (part,)]
+    )
     text = f"nodes may try {part}; those that went back need «kubectl trialboot retry NODE»"
     return [Headline(Tone.GOOD, "CANCELLED", text)]
 
 
-def _read(kubectl: Kubectl) -> tuple[list[Standing], Board | None]:
+def _read_statuses_and_board(kubectl: Kubectl) -> tuple[list[NodeRolloutStatus], Board | None]:
     nodes, stored = read_nodes(kubectl), read_stored_board(kubectl)
     board = stored.board if stored else None
-    return standings(nodes, board, kubectl.moment()), board
+    return derive_node_statuses(nodes, board, kubectl.moment()), board
 
 
-def _find(found: Sequence[Standing], name: str) -> Standing:
+def _find_node_status(found: Sequence[NodeRolloutStatus], name: str) -> NodeRolloutStatus:
     for standing in found:
         if standing.node.name == name:
             return standing
@@ -133,14 +145,14 @@ def _require_board(kubectl: Kubectl) -> StoredBoard:
     return stored
 
 
-def _parse(text: str) -> tuple[str, ...]:
+def _parse_recall_setting(text: str) -> tuple[str, ...]:
     return parse_rules({"recall": text})[0].recall
 
 
 def _parse_change(text: str) -> str:
     """Return one part as the board names it. An invalid one would stop all nodes."""
-    parts = _parse(text)
-    if len(parts) != 1 or len(recall_texts(text)) != 1:
+    parts = _parse_recall_setting(text)
+    if len(parts) != 1 or len(split_recall_setting(text)) != 1:
         raise TrialbootError(f"«{text}» is not one change, such as «kernel 6.12.9-amd64»")
     return parts[0]
 
@@ -148,11 +160,11 @@ def _parse_change(text: str) -> str:
 def _write_recalls(kubectl: Kubectl, edit: Callable[[list[str]], list[str]]) -> None:
     """Edit the list of recalls as it is now: nodes may have written while the user was asked."""
     stored = _require_board(kubectl)
-    texts = edit(recall_texts(stored.data.get("recall", "")))
-    change_board(kubectl, {"recall": ", ".join(texts) or None}, stored.board.version)
+    texts = edit(split_recall_setting(stored.data.get("recall", "")))
+    patch_board(kubectl, {"recall": ", ".join(texts) or None}, stored.board.version)
 
 
-def _effects(part: str, found: Sequence[Standing], board: Board) -> list[Block]:
+def _preview_recall(part: str, found: Sequence[NodeRolloutStatus], board: Board) -> list[Block]:
     """Return which nodes a recall concerns, so that a typing error shows."""
     rules = replace(board.rules, recall=(part,))
     having: list[str] = []
@@ -164,9 +176,9 @@ def _effects(part: str, found: Sequence[Standing], board: Board) -> list[Block]:
         last = max(proven, key=lambda e: e.at, default=None)
         kernel = f"kernel {summary.known_good if summary else node.kernel}"
         others = (p for p in (last.candidate.parts if last else ()) if not p.startswith("kernel "))
-        if recalled_part(rules, (kernel, *others)):
+        if find_recalled_part(rules, (kernel, *others)):
             (having if summary else older).append(node.name)
-        elif recalled_part(rules, each.parts):
+        elif find_recalled_part(rules, each.parts):
             (wanting if summary else older).append(node.name)
     rows = (
         ("will go back", having),
@@ -174,6 +186,8 @@ def _effects(part: str, found: Sequence[Standing], board: Board) -> list[Block]:
         ("will ignore this", older),
     )
     table = [
-        (what, f"{count(len(nodes), 'node')}: {names(nodes)}") for what, nodes in rows if nodes
+        (what, f"{format_count(len(nodes), 'node')}: {format_node_names(nodes)}")
+        for what, nodes in rows
+        if nodes
     ]
     return [f"{part} will be recalled.", Table(table) if table else "  No node shows this change."]

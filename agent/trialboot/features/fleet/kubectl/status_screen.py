@@ -10,26 +10,42 @@ from typing import Final
 
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import ENOUGH, Board, Gate, Rules
-from trialboot.core.timestamp import Timestamp, seconds_since, to_the_minute
-from trialboot.features.fleet.board_reports import mistake_rows, shown_change
-from trialboot.features.fleet.rules.decision import recalled_part
+from trialboot.core.timestamp import Timestamp, format_short_time, seconds_since
+from trialboot.features.fleet.board_reports import format_change, mistake_rows
+from trialboot.features.fleet.rules.decision import find_recalled_part
 from trialboot.features.fleet.rules.messages import NAME, NAMESPACE
-from trialboot.features.fleet.rules.overview import Progress, Stage, Standing, progress
-from trialboot.report.layout import Block, Cell, Command, Headline, Table, Tone, Toned, faint
+from trialboot.features.fleet.rules.overview import (
+    ChangeProgress,
+    NodeRolloutStatus,
+    RolloutStage,
+    summarize_changes,
+)
+from trialboot.report.layout import Block, Cell, ColoredText, Command, Headline, Table, Tone, faint
 
 MAX_NODES: Final = 30
 """In a larger cluster only `MAX_OF_A_STAGE` nodes of each stage are listed."""
 MAX_OF_A_STAGE: Final = 5
-NEEDS_PERSON: Final = (Stage.STRANDED, Stage.SILENT, Stage.GONE, Stage.UNSURE, Stage.STALLED)
-TONES: Final[Mapping[Stage, Tone]] = MappingProxyType(
+NEEDS_PERSON: Final = (
+    RolloutStage.STRANDED,
+    RolloutStage.SILENT,
+    RolloutStage.GONE,
+    RolloutStage.UNSURE,
+    RolloutStage.STALLED,
+)
+TONES: Final[Mapping[RolloutStage, Tone]] = MappingProxyType(
     {
-        **dict.fromkeys(Stage, Tone.WARNING),
-        **dict.fromkeys((*NEEDS_PERSON, Stage.FAILED, Stage.WORSE), Tone.BAD),
-        Stage.STEADY: Tone.GOOD,
-        Stage.UNARMED: Tone.FAINT,
+        **dict.fromkeys(RolloutStage, Tone.WARNING),
+        **dict.fromkeys((*NEEDS_PERSON, RolloutStage.FAILED, RolloutStage.WORSE), Tone.BAD),
+        RolloutStage.STEADY: Tone.GOOD,
+        RolloutStage.UNARMED: Tone.FAINT,
     }
 )
-_WAITS: Final = (Stage.CLEARED, Stage.WAITING, Stage.BLOCKED, Stage.HELD)
+_WAITS: Final = (
+    RolloutStage.CLEARED,
+    RolloutStage.WAITING,
+    RolloutStage.BLOCKED,
+    RolloutStage.HELD,
+)
 _MAX_NAMES: Final = 2
 _EDIT_BOARD: Final = f"kubectl -n {NAMESPACE} edit configmap {NAME}"
 _OLDER: Final = "  * trialboot 0.3.0 or older: a change that waits there is not shown"
@@ -38,18 +54,22 @@ _Answer = tuple[Headline, str]
 
 
 def status_screen(
-    found: Sequence[Standing], board: Board | None, now: Timestamp, *, all_nodes: bool = False
+    found: Sequence[NodeRolloutStatus],
+    board: Board | None,
+    now: Timestamp,
+    *,
+    all_nodes: bool = False,
 ) -> list[Block]:
     """Return the screen. Without `all_nodes`, a large cluster is abridged."""
-    headline, command = next(_answers(_Fleet(found), board, now))
-    changes = [_change_row(each) for each in progress(found, board, now)]
+    headline, command = next(_headlines_by_urgency(_NodesByStage(found), board, now))
+    changes = [_change_row(each) for each in summarize_changes(found, board, now)]
     header = ("CHANGE", "PROVEN", "TRYING", "WAITING", "FAILED", "")
     rules = _describe_rules(board.rules) if board else "none: nodes take no turns"
-    has_older = any(_is_older(each) for each in found)
+    has_older = any(_runs_older_trialboot(each) for each in found)
     return [
         headline,
         "",
-        *_node_blocks(found, now, all_nodes=all_nodes),
+        *_node_table_blocks(found, now, all_nodes=all_nodes),
         "",
         Table(changes, header if changes else ()),
         "",
@@ -60,22 +80,22 @@ def status_screen(
     ]
 
 
-def _short_change(parts: Sequence[str]) -> str:
+def _abbreviate_change(parts: Sequence[str]) -> str:
     """Return a change in a few characters: its kernel or first part, and how many more it has."""
-    first = shown_change(parts).partition(", ")[0].removeprefix("kernel ")
+    first = format_change(parts).partition(", ")[0].removeprefix("kernel ")
     return f"{first} +{len(parts) - 1}" if len(parts) > 1 else first
 
 
-def detail_of(standing: Standing, now: Timestamp) -> str:
+def format_stage_details(standing: NodeRolloutStatus, now: Timestamp) -> str:
     """Return the reason for a node's stage, with its times."""
     node = standing.node
-    until = standing.until and f"until {_describe_end(standing.until, now)}"
-    if until and standing.stage is Stage.WAITING:
-        until = f"not before {_describe_end(standing.until, now)}"
-    is_calm = standing.stage in {Stage.STEADY, *_WAITS}
+    until = standing.until and f"until {_format_deadline(standing.until, now)}"
+    if until and standing.stage is RolloutStage.WAITING:
+        until = f"not before {_format_deadline(standing.until, now)}"
+    is_calm = standing.stage in {RolloutStage.STEADY, *_WAITS}
     facts = (
         standing.why,
-        standing.since and f"since {to_the_minute(standing.since)}",
+        standing.since and f"since {format_short_time(standing.since)}",
         until,
         "a retry is requested" if node.is_retry_requested else "",
         "cordoned" if is_calm and node.is_cordoned else "",
@@ -84,24 +104,25 @@ def detail_of(standing: Standing, now: Timestamp) -> str:
     return "; ".join(filter(None, facts))
 
 
-def count(number: int, noun: str) -> str:
+def format_count(number: int, noun: str) -> str:
     """Return a number with its noun: `1 node`, `2 nodes`."""
     return f"{number} {noun}{'' if number == 1 else 's'}"
 
 
-def names(nodes: Iterable[str]) -> str:
+def format_node_names(nodes: Iterable[str]) -> str:
     """Return the first few names, and how many more there are."""
     every = sorted(nodes)
     more = len(every) - _MAX_NAMES
     return ", ".join(every[:_MAX_NAMES]) + (f" and {more} more" if more > 0 else "")
 
 
-def _describe_end(at: Timestamp, now: Timestamp) -> str:
+def _format_deadline(at: Timestamp, now: Timestamp) -> str:
     minutes = ceil(seconds_since(now, at) / 60)
-    return f"{to_the_minute(at)} ({f'in {_duration(60 * minutes)}' if minutes > 0 else 'due'})"
+    left = f"in {_format_duration(60 * minutes)}" if minutes > 0 else "due"
+    return f"{format_short_time(at)} ({left})"
 
 
-def _duration(seconds: float) -> str:
+def _format_duration(seconds: float) -> str:
     """Format a duration as the board's settings have it: `1h30m`."""
     whole = timedelta(seconds=seconds)
     amounts = (whole.days, whole.seconds // 3600, whole.seconds // 60 % 60, whole.seconds % 60)
@@ -111,147 +132,171 @@ def _duration(seconds: float) -> str:
 # --- the first line -----------------------------------------------------------------------------
 
 
-class _Fleet:
+class _NodesByStage:
     """The standings of all nodes, by stage."""
 
-    def __init__(self, found: Sequence[Standing]) -> None:
+    def __init__(self, found: Sequence[NodeRolloutStatus]) -> None:
         self._found = found
 
-    def at(self, *stages: Stage) -> list[Standing]:
+    def at(self, *stages: RolloutStage) -> list[NodeRolloutStatus]:
         """Return the nodes at these stages, in the order of the stages."""
         return [each for stage in stages for each in self._found if each.stage is stage]
 
-    def tally(self, *stages: Stage) -> str:
+    def format_stage_counts(self, *stages: RolloutStage) -> str:
         """Return how many nodes are at each of these stages: `1 trying, 2 waiting`."""
         return ", ".join(f"{len(self.at(stage))} {stage}" for stage in stages if self.at(stage))
 
 
-def _answers(fleet: _Fleet, board: Board | None, now: Timestamp) -> Iterator[_Answer]:
+def _headlines_by_urgency(
+    fleet: _NodesByStage, board: Board | None, now: Timestamp
+) -> Iterator[_Answer]:
     """Yield each true headline, the most urgent first. There is always one."""
     rules = board.rules if board else Rules()
-    yield from _needs_person(fleet, rules)
+    yield from _needs_operator_headlines(fleet, rules)
     if rules.gate is Gate.CLOSED:
-        busy = fleet.tally(Stage.TRYING, Stage.SOAKING, Stage.FAILED, Stage.RECALLED, *_WAITS)
+        busy = fleet.format_stage_counts(
+            RolloutStage.TRYING,
+            RolloutStage.SOAKING,
+            RolloutStage.FAILED,
+            RolloutStage.RECALLED,
+            *_WAITS,
+        )
         text = f"no node begins a trial{busy and f'; {busy}'}"
         yield Headline(Tone.WARNING, "PAUSED", text), "kubectl trialboot resume"
-    yield from _setbacks(fleet, rules)
-    yield from _rollout(fleet, board, now)
-    if steady := fleet.at(Stage.STEADY):
-        text = f"no change is under way on {count(len(steady), 'armed node')}"
+    yield from _setback_headlines(fleet, rules)
+    yield from _rollout_headlines(fleet, board, now)
+    if steady := fleet.at(RolloutStage.STEADY):
+        text = f"no change is under way on {format_count(len(steady), 'armed node')}"
         yield Headline(Tone.GOOD, "STEADY", text), ""
     yield Headline(Tone.WARNING, "NOT ARMED", "trialboot is armed on no node of this cluster"), ""
 
 
-def _why(standing: Standing) -> str:
+def _why_command_line(standing: NodeRolloutStatus) -> str:
     return f"kubectl trialboot why {standing.node.name}"
 
 
-def _names_of(found: Iterable[Standing]) -> str:
-    return names(each.node.name for each in found)
+def _format_names(found: Iterable[NodeRolloutStatus]) -> str:
+    return format_node_names(each.node.name for each in found)
 
 
-def _needs_person(fleet: _Fleet, rules: Rules) -> Iterator[_Answer]:
+def _needs_operator_headlines(fleet: _NodesByStage, rules: Rules) -> Iterator[_Answer]:
     if urgent := fleet.at(*NEEDS_PERSON):
         first, *others = urgent
-        more = f"; see also {_names_of(others)}" if others else ""
+        more = f"; see also {_format_names(others)}" if others else ""
         yield (
             Headline(Tone.BAD, "NEEDS YOU", f"{first.node.name} is {first.stage}{more}"),
-            _why(first),
+            _why_command_line(first),
         )
     if isinstance(rules.gate, Unknown):
         text = "no node begins a trial, because of a mistake on the board"
         yield Headline(Tone.BAD, "NEEDS YOU", text), _EDIT_BOARD
 
 
-def _setbacks(fleet: _Fleet, rules: Rules) -> Iterator[_Answer]:
+def _setback_headlines(fleet: _NodesByStage, rules: Rules) -> Iterator[_Answer]:
     """Yield the headlines for recalls, failures, and nodes that got worse."""
-    if recalled := fleet.at(Stage.RECALLED):
-        text = f"{count(len(recalled), 'node')} still to go back: {_names_of(recalled)}"
+    if recalled := fleet.at(RolloutStage.RECALLED):
+        text = f"{format_count(len(recalled), 'node')} still to go back: {_format_names(recalled)}"
         yield Headline(Tone.WARNING, "RECALLING", text), ""
-    yield from _failures(fleet, rules)
-    if worse := fleet.at(Stage.WORSE):
-        text = f"{_names_of(worse)} got worse, with no change to blame"
-        yield Headline(Tone.BAD, "WORSE", text), _why(worse[0])
+    yield from _failure_headlines(fleet, rules)
+    if worse := fleet.at(RolloutStage.WORSE):
+        text = f"{_format_names(worse)} got worse, with no change to blame"
+        yield Headline(Tone.BAD, "WORSE", text), _why_command_line(worse[0])
 
 
-def _failures(fleet: _Fleet, rules: Rules) -> Iterator[_Answer]:
+def _failure_headlines(fleet: _NodesByStage, rules: Rules) -> Iterator[_Answer]:
     """Yield the headline for a failed change, unless nodes have moved on to another one."""
-    blocked = [each for each in fleet.at(Stage.BLOCKED) if not recalled_part(rules, each.parts)]
-    going = fleet.at(Stage.TRYING, Stage.SOAKING, Stage.CLEARED)
-    for first in (*blocked, *fleet.at(Stage.FAILED))[:1]:
-        failed, exposed = _sharing(fleet.at(Stage.FAILED), first), _sharing(going, first)
-        where = f" on {_names_of(failed)}" if failed else ""
-        text = f"{shown_change(first.parts) or 'a change'} has failed{where}"
-        command = _why((*failed, first)[0])
+    blocked = [
+        each
+        for each in fleet.at(RolloutStage.BLOCKED)
+        if not find_recalled_part(rules, each.parts)
+    ]
+    going = fleet.at(RolloutStage.TRYING, RolloutStage.SOAKING, RolloutStage.CLEARED)
+    for first in (*blocked, *fleet.at(RolloutStage.FAILED))[:1]:
+        failed, exposed = (
+            _nodes_sharing_change(fleet.at(RolloutStage.FAILED), first),
+            _nodes_sharing_change(going, first),
+        )
+        where = f" on {_format_names(failed)}" if failed else ""
+        text = f"{format_change(first.parts) or 'a change'} has failed{where}"
+        command = _why_command_line((*failed, first)[0])
         if exposed:
-            more = f"{count(len(exposed), 'node')} may still run it"
+            more = f"{format_count(len(exposed), 'node')} may still run it"
             yield Headline(Tone.BAD, "FAILED", f"{text}; {more}"), command
         elif blocked or not going:
-            more = f"; {count(len(blocked), 'node')} will not try it" if blocked else ""
+            more = f"; {format_count(len(blocked), 'node')} will not try it" if blocked else ""
             yield Headline(Tone.BAD, "STOPPED", f"{text}{more}"), command
 
 
-def _sharing(found: Iterable[Standing], one: Standing) -> list[Standing]:
+def _nodes_sharing_change(
+    found: Iterable[NodeRolloutStatus], one: NodeRolloutStatus
+) -> list[NodeRolloutStatus]:
     return [each for each in found if each is one or {*each.parts} & {*one.parts}]
 
 
-def _rollout(fleet: _Fleet, board: Board | None, now: Timestamp) -> Iterator[_Answer]:
-    stages = (Stage.TRYING, Stage.SOAKING, *_WAITS)
+def _rollout_headlines(
+    fleet: _NodesByStage, board: Board | None, now: Timestamp
+) -> Iterator[_Answer]:
+    stages = (RolloutStage.TRYING, RolloutStage.SOAKING, *_WAITS)
     busy = fleet.at(*stages)
     if not busy:
         return
-    first, *others = dict.fromkeys(shown_change(each.parts) or "a change" for each in busy)
-    what = count(len(others) + 1, "change") if others else first
-    changes = (each for each in progress(busy, board, now) if each.trying or each.waiting)
+    first, *others = dict.fromkeys(format_change(each.parts) or "a change" for each in busy)
+    what = format_count(len(others) + 1, "change") if others else first
+    changes = (each for each in summarize_changes(busy, board, now) if each.trying or each.waiting)
     proven = len({name for each in changes for name in each.proven})
-    tally = f"{f'{proven} proven, ' if proven else ''}{fleet.tally(*stages)}"
-    if fleet.at(Stage.TRYING, Stage.SOAKING):
+    tally = f"{f'{proven} proven, ' if proven else ''}{fleet.format_stage_counts(*stages)}"
+    if fleet.at(RolloutStage.TRYING, RolloutStage.SOAKING):
         yield Headline(Tone.GOOD, "ROLLING OUT", f"{what}: {tally}"), ""
-    elif cleared := fleet.at(Stage.CLEARED):
-        text = f"{what} needs a reboot of {_names_of(cleared)}"
+    elif cleared := fleet.at(RolloutStage.CLEARED):
+        text = f"{what} needs a reboot of {_format_names(cleared)}"
         yield Headline(Tone.WARNING, "WAITING", text), ""
     else:
-        yield Headline(Tone.WARNING, "WAITING", f"{what}: {tally}"), _why(busy[0])
+        yield Headline(Tone.WARNING, "WAITING", f"{what}: {tally}"), _why_command_line(busy[0])
 
 
 # --- tables -------------------------------------------------------------------------------------
 
 
-def _node_blocks(found: Sequence[Standing], now: Timestamp, *, all_nodes: bool) -> list[Block]:
-    seen: Counter[Stage] = Counter()
+def _node_table_blocks(
+    found: Sequence[NodeRolloutStatus], now: Timestamp, *, all_nodes: bool
+) -> list[Block]:
+    seen: Counter[RolloutStage] = Counter()
     rows = []
     for each in found:
         seen[each.stage] += 1
         if all_nodes or len(found) <= MAX_NODES or seen[each.stage] <= MAX_OF_A_STAGE:
             rows.append(_node_row(each, now))
-    hidden = (f"{seen[s] - MAX_OF_A_STAGE} {s}" for s in Stage if seen[s] > MAX_OF_A_STAGE)
+    hidden = (f"{seen[s] - MAX_OF_A_STAGE} {s}" for s in RolloutStage if seen[s] > MAX_OF_A_STAGE)
     more = f"  … and {', '.join(hidden)}; --all lists them" if len(rows) < len(found) else ""
     return [Table(rows, ("NODE", "STATE", "KNOWN-GOOD", "CHANGE", "DETAIL"), most=3), more]
 
 
-def _node_row(standing: Standing, now: Timestamp) -> tuple[Cell, ...]:
+def _node_row(standing: NodeRolloutStatus, now: Timestamp) -> tuple[Cell, ...]:
     node, stage = standing.node, standing.stage
-    state = Toned(TONES[stage], stage, "*" if _is_older(standing) else "")
-    change = _short_change(standing.parts) or "-"
-    if stage in {Stage.WAITING, Stage.BLOCKED}:  # the cause has a row of its own
+    state = ColoredText(TONES[stage], stage, "*" if _runs_older_trialboot(standing) else "")
+    change = _abbreviate_change(standing.parts) or "-"
+    if stage in {RolloutStage.WAITING, RolloutStage.BLOCKED}:  # the cause has a row of its own
         standing = replace(standing, why=standing.why.partition(": ")[0])
     good = node.summary.known_good if node.summary else node.kernel and f"(runs {node.kernel})"
-    return node.name, state, good or "-", change, detail_of(standing, now)
+    return node.name, state, good or "-", change, format_stage_details(standing, now)
 
 
-def _is_older(standing: Standing) -> bool:
-    return standing.node.summary is None and standing.stage not in {Stage.UNARMED, Stage.GONE}
+def _runs_older_trialboot(standing: NodeRolloutStatus) -> bool:
+    return standing.node.summary is None and standing.stage not in {
+        RolloutStage.UNARMED,
+        RolloutStage.GONE,
+    }
 
 
-def _change_row(change: Progress) -> tuple[Cell, ...]:
+def _change_row(change: ChangeProgress) -> tuple[Cell, ...]:
     proven = len(change.proven)
-    where = f"on {names(change.failed)}" if change.failed else ""
+    where = f"on {format_node_names(change.failed)}" if change.failed else ""
     return (
-        shown_change(change.parts),
+        format_change(change.parts),
         f"{proven}+" if proven >= ENOUGH else str(proven),  # later nodes write no entry
         str(len(change.trying)),
         str(len(change.waiting)),
-        Toned(Tone.BAD if change.failed else Tone.PLAIN, str(len(change.failed))),
+        ColoredText(Tone.BAD if change.failed else Tone.PLAIN, str(len(change.failed))),
         "; ".join(filter(None, (where, "recalled" if change.is_recalled else ""))),
     )
 
@@ -259,7 +304,7 @@ def _change_row(change: Progress) -> tuple[Cell, ...]:
 def _describe_rules(rules: Rules) -> str:
     settings = (
         f"gate {'not known' if isinstance(rules.gate, Unknown) else rules.gate}",
-        f"soak {_duration(rules.soak)}",
+        f"soak {_format_duration(rules.soak)}",
         f"failures {rules.failures}" if rules.failures > 1 else "",
         f"first {', '.join(rules.first)}" if rules.first else "",
         f"recall {', '.join(rules.recall)}" if rules.recall else "",

@@ -5,31 +5,39 @@ from typing import Any, Final
 
 from trialboot.core.candidate import Candidate
 from trialboot.core.gate.board import Asked, Board, Gate, Permission
-from trialboot.core.timestamp import Timestamp, to_the_minute
+from trialboot.core.timestamp import Timestamp, format_short_time
 from trialboot.core.words import Answer
-from trialboot.features.fleet.board_reports import mistake_rows, report_blocks, shown_change
-from trialboot.features.fleet.kubectl.status_screen import TONES, detail_of
+from trialboot.features.fleet.board_reports import format_change, mistake_rows, report_blocks
+from trialboot.features.fleet.kubectl.status_screen import TONES, format_stage_details
 from trialboot.features.fleet.rules.cluster_nodes import ClusterNode
-from trialboot.features.fleet.rules.decision import said_of
-from trialboot.features.fleet.rules.overview import Stage, Standing
-from trialboot.report.fleet_state import fleet_of
+from trialboot.features.fleet.rules.decision import reports_on_parts
+from trialboot.features.fleet.rules.overview import NodeRolloutStatus, RolloutStage
+from trialboot.report.fleet_state import fleet_answer_to_json
 from trialboot.report.layout import Block, Command, Headline, Table
 
 MAX_EVENTS: Final = 5
-_ON_THE_NODE: Final = (Stage.STRANDED, Stage.UNSURE, Stage.WORSE, Stage.HELD)
+_ON_THE_NODE: Final = (
+    RolloutStage.STRANDED,
+    RolloutStage.UNSURE,
+    RolloutStage.WORSE,
+    RolloutStage.HELD,
+)
 
 
 def why_screen(
-    standing: Standing, board: Board | None, events: Sequence[Mapping[str, Any]], now: Timestamp
+    standing: NodeRolloutStatus,
+    board: Board | None,
+    events: Sequence[Mapping[str, Any]],
+    now: Timestamp,
 ) -> list[Block]:
     """Return the screen. `events` are trialboot's Event objects for this node."""
     node, stage = standing.node, standing.stage
-    detail = detail_of(standing, now)
+    detail = format_stage_details(standing, now)
     rows = (
         ("running", node.kernel),
         ("known-good", node.summary.known_good if node.summary else ""),
-        ("change", shown_change(standing.parts)),
-        ("Node", "" if stage is Stage.GONE else _describe_node(node)),
+        ("change", format_change(standing.parts)),
+        ("Node", "" if stage is RolloutStage.GONE else _describe_node(node)),
         ("condition", node.reason and f"{node.reason}: {node.message}"),
     )
     return [
@@ -37,13 +45,13 @@ def why_screen(
         "",
         Table([row for row in rows if row[1]], most=4),
         "",
-        *(_reports(standing, board, now) if board and standing.parts else ()),
+        *(_change_report_blocks(standing, board, now) if board and standing.parts else ()),
         "",
         *_event_blocks(events),
         "",
         Table(mistake_rows(board.unread if board else ())),
         "",
-        _advice(standing, board),
+        _suggested_command(standing, board),
     ]
 
 
@@ -56,17 +64,19 @@ def _describe_node(node: ClusterNode) -> str:
     return ", ".join(filter(None, facts))
 
 
-def _reports(standing: Standing, board: Board, now: Timestamp) -> list[Block]:
+def _change_report_blocks(
+    standing: NodeRolloutStatus, board: Board, now: Timestamp
+) -> list[Block]:
     """Return the reports of all nodes on this node's change, as the node itself shows them."""
     summary = standing.node.summary
     asked = Asked(
         at=now,
         permission=Permission(answer=Answer.WAIT, why=standing.why),
         candidate=Candidate(parts=standing.parts, like=summary.like if summary else ""),
-        entries=said_of(board, standing.parts),
+        entries=reports_on_parts(board, standing.parts),
         soak=board.rules.soak,
     )
-    return report_blocks(fleet_of(asked) or {}) if asked.entries else []
+    return report_blocks(fleet_answer_to_json(asked) or {}) if asked.entries else []
 
 
 def _event_blocks(events: Sequence[Mapping[str, Any]]) -> list[Block]:
@@ -74,23 +84,23 @@ def _event_blocks(events: Sequence[Mapping[str, Any]]) -> list[Block]:
         tuple(str(event.get(key) or "") for key in ("lastTimestamp", "reason", "message"))
         for event in events
     )
-    rows = [(to_the_minute(at), reason, text) for at, reason, text in found[-MAX_EVENTS:]]
+    rows = [(format_short_time(at), reason, text) for at, reason, text in found[-MAX_EVENTS:]]
     return [Table(rows, ("TIME", "EVENT", ""), most=3)] if rows else []
 
 
-def _advice(standing: Standing, board: Board | None) -> Block:
+def _suggested_command(standing: NodeRolloutStatus, board: Board | None) -> Block:
     node, stage = standing.node, standing.stage
     retry = f"kubectl trialboot retry {node.name}"
-    if stage is Stage.GONE:
+    if stage is RolloutStage.GONE:
         return Command(retry, "To remove its entry, so that the others go on:")
-    if stage is Stage.FAILED and not node.is_retry_requested:
+    if stage is RolloutStage.FAILED and not node.is_retry_requested:
         label = "If the change was not to blame"
         if node.summary:
             return Command(retry, f"{label}:")
         return Command("sudo trialboot retry", f"{label}, on {node.name}:")
     if stage in _ON_THE_NODE:
         return Command("trialboot why", f"On {node.name}, run:")
-    if stage is Stage.WAITING and board and board.rules.gate is Gate.CLOSED:
+    if stage is RolloutStage.WAITING and board and board.rules.gate is Gate.CLOSED:
         return Command("kubectl trialboot resume")
-    is_hidden = stage in {Stage.SILENT, Stage.STALLED}
+    is_hidden = stage in {RolloutStage.SILENT, RolloutStage.STALLED}
     return Command(f"kubectl describe node {node.name}") if is_hidden else ""

@@ -28,16 +28,19 @@ class ClusterNode:
 
 def parse_node(found: Mapping[str, Any]) -> ClusterNode:
     """Parse one Node object."""
-    metadata, status = _table(found, "metadata"), _table(found, "status")
-    annotations = _table(metadata, "annotations")
+    metadata, status = _mapping_or_empty(found, "metadata"), _mapping_or_empty(found, "status")
+    annotations = _mapping_or_empty(metadata, "annotations")
     conditions = {each.get("type"): each for each in status.get("conditions") or ()}
-    ours, summary = _table(conditions, CONDITION), parse_summary(annotations.get(SUMMARY, ""))
+    ours, summary = (
+        _mapping_or_empty(conditions, CONDITION),
+        parse_summary(annotations.get(SUMMARY, "")),
+    )
     return ClusterNode(
         name=metadata.get("name", ""),
-        kernel=_table(status, "nodeInfo").get("kernelVersion", ""),
-        is_ready=_table(conditions, "Ready").get("status") == "True",
-        is_cordoned=bool(_table(found, "spec").get("unschedulable")),
-        is_control_plane=not CONTROL_PLANE_ROLES.isdisjoint(_table(metadata, "labels")),
+        kernel=_mapping_or_empty(status, "nodeInfo").get("kernelVersion", ""),
+        is_ready=_mapping_or_empty(conditions, "Ready").get("status") == "True",
+        is_cordoned=bool(_mapping_or_empty(found, "spec").get("unschedulable")),
+        is_control_plane=not CONTROL_PLANE_ROLES.isdisjoint(_mapping_or_empty(metadata, "labels")),
         reason=ours.get("reason", ""),
         message=ours.get("message", ""),
         summary=summary,
@@ -45,5 +48,5 @@ def parse_node(found: Mapping[str, Any]) -> ClusterNode:
     )
 
 
-def _table(found: Mapping[str, Any], key: str) -> Mapping[str, Any]:
+def _mapping_or_empty(found: Mapping[str, Any], key: str) -> Mapping[str, Any]:
     return found.get(key) or {}

@@ -19,7 +19,7 @@ from trialboot.core.gate.board import (
     Gate,
     Permission,
     Rules,
-    is_silent,
+    is_confirmation_overdue,
 )
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_since
 from trialboot.core.words import Answer, Said
@@ -57,50 +57,56 @@ def ask(  # noqa: PLR0911  a table: the first row that fits is the answer
     - `control_plane`: the node lets a worker of its cohort go first.
     - `reserved`: the node has its turn already. Only a failure or the operator can end that.
     """
-    if permission := _answer_of_operator(board.rules, candidate):
+    if permission := _answer_by_gate_or_recall(board.rules, candidate):
         return permission
     own = (e for e in board.said_by(node) if e.candidate.parts == candidate.parts)
     if failed := next((each for each in own if each.said is Said.WORSE), None):
-        return _failed(f"{_failure(failed, 'this node')}; «trialboot retry» forgives it")
-    others = [e for e in board.said_by_others(node) if concerns(e, candidate.parts)]
-    successes = successes_of(board, node, candidate, now)
+        return _failed_answer(
+            f"{_describe_failure(failed, 'this node')}; «trialboot retry» forgives it"
+        )
+    others = [e for e in board.reports_by_others(node) if is_about_parts(e, candidate.parts)]
+    successes = confirmed_successes_of_others(board, node, candidate, now)
     old = [success for success in successes if seconds_since(success.at, now) >= late]
     proven = [success for success in old if success.candidate.like == candidate.like]
-    failures = [e for e in others if _holds_back(e, candidate, proven)]
+    failures = [e for e in others if _is_blocking_failure(e, candidate, proven)]
     failed_on, alike = count_nodes(failures), count_nodes(proven)
     if failed_on >= (board.rules.failures if alike >= ENOUGH else 1):
         more = f", and on {failed_on - 1} more" if failed_on > 1 else ""
-        return _failed(f"{_failure(failures[0], failures[0].node)}{more}")
+        return _failed_answer(f"{_describe_failure(failures[0], failures[0].node)}{more}")
     if alike >= ENOUGH:
         return Permission(answer=Answer.GO, why=f"proven by {alike} nodes like this one")
     if reserved:
         return Permission(answer=Answer.GO, why="this node has reserved its turn", claims=True)
     if late and not old and seconds_since(since, now) < late:
-        return _wait("this node follows others (fleet.late_seconds), and no success is old enough")
-    settled = [e for e in others if is_settled(e, board.rules, now)]
+        return _wait_answer(
+            "this node follows others (fleet.late_seconds), and no success is old enough"
+        )
+    settled = [e for e in others if is_confirmed_success(e, board.rules, now)]
     rivals = (e for e in others if control_plane or not e.control_plane)
-    busy = [e for e in rivals if _is_busy(e, board, now, calls=calls)]
-    first = _first_of(busy, settled, candidate, proven)
-    against = _turn_of(first, board.rules, now) if first else _why_outage(others)
-    worker = waiting_worker(others, candidate, now) if control_plane and not proven else None
-    if against := against or _why_not_first(board.rules, node, settled, worker):
-        return _wait(against)
+    busy = [e for e in rivals if _holds_a_turn(e, board, now, calls=calls)]
+    first = _find_entry_ahead(busy, settled, candidate, proven)
+    against = (
+        _describe_node_ahead(first, board.rules, now) if first else _why_wait_for_outage(others)
+    )
+    worker = find_waiting_worker(others, candidate, now) if control_plane and not proven else None
+    if against := against or _why_others_go_first(board.rules, node, settled, worker):
+        return _wait_answer(against)
     why = f"proven by {count_nodes(successes)}: this node is next"
     return Permission(answer=Answer.GO, why=why if successes else _FIRST, claims=True)
 
 
-def overruled(permission: Permission) -> Permission:
+def grant_by_operator_override(permission: Permission) -> Permission:
     """Return the answer for a node that the operator lets go alone: permission in any case.
 
     If the fleet had refused, the node still reports that it is trying the candidate.
     """
-    if permission.is_given:
+    if permission.is_granted:
         return permission
     why = f"by the operator's decision, although {permission.why}"
     return Permission(answer=Answer.GO, why=why, claims=True)
 
 
-def recalled_part(rules: Rules, parts: Iterable[str]) -> str:
+def find_recalled_part(rules: Rules, parts: Iterable[str]) -> str:
     """Return the operator's words for the first recalled one of these parts; or empty."""
     pairs = ((recall, part) for part in parts for recall in rules.recall)
     return next((recall for recall, part in pairs if f"{part} ".startswith(f"{recall} ")), "")
@@ -108,22 +114,25 @@ def recalled_part(rules: Rules, parts: Iterable[str]) -> str:
 
 def is_proven_enough(board: Board, node: str, candidate: Candidate, now: Timestamp) -> bool:
     """Return whether enough nodes of this cohort have proven a candidate for all to proceed."""
-    successes = successes_of(board, node, candidate, now)
+    successes = confirmed_successes_of_others(board, node, candidate, now)
     return count_nodes(p for p in successes if p.candidate.like == candidate.like) >= ENOUGH
 
 
-def successes_of(board: Board, node: str, candidate: Candidate, now: Timestamp) -> list[Entry]:
+def confirmed_successes_of_others(
+    board: Board, node: str, candidate: Candidate, now: Timestamp
+) -> list[Entry]:
     """Return other nodes' successes that cover all parts of a candidate and outlasted the soak."""
     return [
         entry
-        for entry in board.said_by_others(node)
-        if is_settled(entry, board.rules, now) and {*candidate.parts} <= {*entry.candidate.parts}
+        for entry in board.reports_by_others(node)
+        if is_confirmed_success(entry, board.rules, now)
+        and {*candidate.parts} <= {*entry.candidate.parts}
     ]
 
 
-def said_of(board: Board, parts: Sequence[str]) -> tuple[Entry, ...]:
+def reports_on_parts(board: Board, parts: Sequence[str]) -> tuple[Entry, ...]:
     """Return the reports of all nodes on these parts as a flat tuple."""
-    return tuple(said for e in board.entries for said in e.all if concerns(said, parts))
+    return tuple(said for e in board.entries for said in e.all if is_about_parts(said, parts))
 
 
 def count_nodes(entries: Iterable[Entry]) -> int:
@@ -131,43 +140,43 @@ def count_nodes(entries: Iterable[Entry]) -> int:
     return len({entry.node for entry in entries})
 
 
-def _answer_of_operator(rules: Rules, candidate: Candidate) -> Permission | None:
-    if part := recalled_part(rules, candidate.parts):
-        return _failed(f"the operator has recalled {part}")
+def _answer_by_gate_or_recall(rules: Rules, candidate: Candidate) -> Permission | None:
+    if part := find_recalled_part(rules, candidate.parts):
+        return _failed_answer(f"the operator has recalled {part}")
     match gate := rules.gate:
         case Unknown():
-            return _wait(f"the gate of the fleet is not known: {gate.why}")
+            return _wait_answer(f"the gate of the fleet is not known: {gate.why}")
         case Gate.CLOSED:
-            return _wait("the gate of the fleet is closed")
+            return _wait_answer("the gate of the fleet is closed")
         case Gate.OPEN:
             return Permission(answer=Answer.GO, why="the gate of the fleet is open")
         case Gate.ASKS:
             return None
 
 
-def _wait(why: str) -> Permission:
+def _wait_answer(why: str) -> Permission:
     return Permission(answer=Answer.WAIT, why=why)
 
 
-def _failed(why: str) -> Permission:
+def _failed_answer(why: str) -> Permission:
     return Permission(answer=Answer.FAILED, why=why)
 
 
 # --- what an entry means for a candidate --------------------------------------------------------
 
 
-def concerns(entry: Entry, parts: Sequence[str]) -> bool:
+def is_about_parts(entry: Entry, parts: Sequence[str]) -> bool:
     """Return whether an entry is about one of these parts; one without parts is about any."""
     own = entry.candidate.parts
     return not own or not {*own}.isdisjoint(parts)
 
 
-def _is_alike(entry: Entry, candidate: Candidate) -> bool:
+def _is_same_cohort(entry: Entry, candidate: Candidate) -> bool:
     """Return whether an entry is from the candidate's cohort, or names no cohort."""
     return entry.candidate.like in {"", candidate.like}
 
 
-def _holds_back(entry: Entry, candidate: Candidate, proven: Sequence[Entry]) -> bool:
+def _is_blocking_failure(entry: Entry, candidate: Candidate, proven: Sequence[Entry]) -> bool:
     """Return whether an entry is a failure that blocks this candidate.
 
     A success in this node's cohort outweighs a failure in another cohort, and any rehearsal.
@@ -175,11 +184,11 @@ def _holds_back(entry: Entry, candidate: Candidate, proven: Sequence[Entry]) -> 
     if entry.unless and {*entry.unless} <= {*candidate.parts}:
         return False
     if entry.said is Said.WORSE:
-        return not proven or _is_alike(entry, candidate)
+        return not proven or _is_same_cohort(entry, candidate)
     return entry.said is Said.REFUSED and not proven
 
 
-def is_settled(entry: Entry, rules: Rules, now: Timestamp) -> bool:
+def is_confirmed_success(entry: Entry, rules: Rules, now: Timestamp) -> bool:
     """Return whether an entry is a confirmed success that has outlasted the soak.
 
     Releases up to 0.3.0 confirm nothing: their successes count by age alone.
@@ -188,34 +197,34 @@ def is_settled(entry: Entry, rules: Rules, now: Timestamp) -> bool:
     return is_confirmed and seconds_since(entry.at, now) >= rules.soak
 
 
-def is_fresh_request(entry: Entry, now: Timestamp) -> bool:
+def is_fresh_reboot_request(entry: Entry, now: Timestamp) -> bool:
     """Return whether an entry is a `next` that has not expired."""
     return entry.said is Said.NEXT and seconds_since(entry.at, now) < NEXT_LASTS
 
 
-def _is_busy(entry: Entry, board: Board, now: Timestamp, *, calls: bool) -> bool:
+def _holds_a_turn(entry: Entry, board: Board, now: Timestamp, *, calls: bool) -> bool:
     match entry.said:
         case Said.TRYING:
             return entry.is_under_way
         case Said.SOUND:
-            return not is_settled(entry, board.rules, now)
+            return not is_confirmed_success(entry, board.rules, now)
         case Said.NEXT:
-            return calls and not entry.volunteers and is_fresh_request(entry, now)
+            return calls and not entry.volunteers and is_fresh_reboot_request(entry, now)
         case Said.WORSE | Said.REFUSED:
             return False
 
 
-def _first_of(
+def _find_entry_ahead(
     busy: Sequence[Entry], settled: Sequence[Entry], candidate: Candidate, proven: Sequence[Entry]
 ) -> Entry | None:
     """Return the entry of a node that goes first; None if it is this node's turn."""
     if not proven:
-        alike = (entry for entry in busy if _is_alike(entry, candidate))
+        alike = (entry for entry in busy if _is_same_cohort(entry, candidate))
         if first := next(alike, None):
             return first
     for part in candidate.parts:
-        trying = [entry for entry in busy if concerns(entry, (part,))]
-        proven_by = count_nodes(entry for entry in settled if concerns(entry, (part,)))
+        trying = [entry for entry in busy if is_about_parts(entry, (part,))]
+        proven_by = count_nodes(entry for entry in settled if is_about_parts(entry, (part,)))
         if count_nodes(trying) >= max(1, proven_by):
             return trying[0]
     return None
@@ -224,14 +233,18 @@ def _first_of(
 # --- who goes first -----------------------------------------------------------------------------
 
 
-def waiting_worker(entries: Iterable[Entry], candidate: Candidate, now: Timestamp) -> Entry | None:
+def find_waiting_worker(
+    entries: Iterable[Entry], candidate: Candidate, now: Timestamp
+) -> Entry | None:
     """Return the entry of a worker of this cohort that waits with all parts of a candidate."""
-    workers = (e for e in entries if is_fresh_request(e, now) and not e.control_plane)
+    workers = (e for e in entries if is_fresh_reboot_request(e, now) and not e.control_plane)
     alike = (e for e in workers if e.candidate.like == candidate.like)
     return next((e for e in alike if {*candidate.parts} <= {*e.candidate.parts}), None)
 
 
-def _why_not_first(rules: Rules, node: str, settled: Sequence[Entry], worker: Entry | None) -> str:
+def _why_others_go_first(
+    rules: Rules, node: str, settled: Sequence[Entry], worker: Entry | None
+) -> str:
     """Return why other nodes go before this one; `worker` is one that this node yields to."""
     if any(fnmatchcase(node, pattern) for pattern in rules.first):
         return ""
@@ -243,7 +256,7 @@ def _why_not_first(rules: Rules, node: str, settled: Sequence[Entry], worker: En
 # --- sentences ----------------------------------------------------------------------------------
 
 
-def _failure(entry: Entry, node: str) -> str:
+def _describe_failure(entry: Entry, node: str) -> str:
     what = f"it failed on {node}"
     if entry.said is Said.REFUSED:
         what = f"a rehearsal on {node} refused it"
@@ -252,7 +265,7 @@ def _failure(entry: Entry, node: str) -> str:
     return f"{what}: {entry.why}" if entry.why else what
 
 
-def _why_outage(others: Sequence[Entry]) -> str:
+def _why_wait_for_outage(others: Sequence[Entry]) -> str:
     """Return why to wait for the end of faults from elsewhere; empty if few nodes have one."""
     lasting = [entry for entry in others if entry.said is Said.TRYING and entry.shared]
     if count_nodes(lasting) < MAX_ELSEWHERE:
@@ -261,20 +274,20 @@ def _why_outage(others: Sequence[Entry]) -> str:
     return f"{names} have a fault on their known-good too, and are not sound again yet"
 
 
-def _soak_of(entry: Entry, rules: Rules, now: Timestamp) -> str:
-    if is_silent(entry, rules.soak, now):
+def _describe_pending_soak(entry: Entry, rules: Rules, now: Timestamp) -> str:
+    if is_confirmation_overdue(entry, rules.soak, now):
         return f"{entry.node} is silent: it has not confirmed its soak, and may hang"
     if entry.why:
         return f"{entry.node} cannot confirm its soak: {entry.why}"
     return f"{entry.node} has just proven it, and its soak time has not passed"
 
 
-def _turn_of(first: Entry, rules: Rules, now: Timestamp) -> str:
+def _describe_node_ahead(first: Entry, rules: Rules, now: Timestamp) -> str:
     if not first.candidate.parts:
         return f"{first.node} may be trying it: its entry does not say what it tries"
     match first.said:
         case Said.SOUND:
-            return _soak_of(first, rules, now)
+            return _describe_pending_soak(first, rules, now)
         case Said.NEXT:
             return f"{first.node} is to be rebooted first"
         case _ if first.why:

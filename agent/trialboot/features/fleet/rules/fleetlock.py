@@ -25,7 +25,7 @@ _OK: Final = 200
 _MAX_WORDS: Final = 200
 
 
-def node_id(machine_id: str) -> str | Unknown:
+def derive_zincati_node_id(machine_id: str) -> str | Unknown:
     """Return the id by which Zincati names the host with this `/etc/machine-id`.
 
     It equals the output of `systemd-id128 machine-id --app-specific=`, so the machine id stays
@@ -51,15 +51,17 @@ def parse_permission(status: int, raw: bytes) -> Permission:
         return Permission(answer=Answer.GO, why="the FleetLock server gave this node a slot")
     if words := _parse_refusal(raw):
         return Permission(answer=Answer.WAIT, why=f"the FleetLock server gives no slot: {words}")
-    return Permission(answer=Answer.AWAY, why=f"no FleetLock server: {_strange(status)}")
+    return Permission(
+        answer=Answer.AWAY, why=f"no FleetLock server: {_describe_unexpected_status(status)}"
+    )
 
 
-def why_kept(status: int, raw: bytes) -> str:
+def why_slot_not_released(status: int, raw: bytes) -> str:
     """Return why a server did not release a slot; empty if it did, or this node had none."""
-    return "" if status == _OK else _parse_refusal(raw) or _strange(status)
+    return "" if status == _OK else _parse_refusal(raw) or _describe_unexpected_status(status)
 
 
-def _strange(status: int) -> str:
+def _describe_unexpected_status(status: int) -> str:
     """Describe an answer that has no message. A redirect is not followed."""
     is_elsewhere = 300 <= status < 400  # noqa: PLR2004  the class 3xx of HTTP
     return f"it answers {status}{', go elsewhere' if is_elsewhere else ''}"

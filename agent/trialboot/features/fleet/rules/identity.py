@@ -15,7 +15,7 @@ from trialboot.core.nextboot.snapshot import BootDetail
 from trialboot.core.regex import regex
 from trialboot.core.verify.contract import CniPromise, Contract
 from trialboot.core.words import SHOWN_DIGITS
-from trialboot.features.fleet.rules.messages import json_size, printable
+from trialboot.features.fleet.rules.messages import json_size, replace_unprintable
 
 MAX_OF_A_KIND: Final = 12
 """The maximum number of parts of one kind. More are merged into one part with a digest."""
@@ -31,7 +31,7 @@ _MAKES_INITRDS: Final = regex(
 )
 
 
-def parts_of(
+def identify_changed_parts(
     before: BootDetail,
     after: BootDetail,
     rows: Iterable[Change],
@@ -46,16 +46,18 @@ def parts_of(
     if before.boot_set.fingerprint == after.boot_set.fingerprint:
         return ()
     kinds = {
-        "kernel": _kernel(before, after),
-        "firmware": _firmware(after, rows),
-        "module": _modules(before, after),
-        "argument": _arguments(before, after),
+        "kernel": _kernel_change_parts(before, after),
+        "firmware": _firmware_change_parts(after, rows),
+        "module": _module_change_parts(before, after),
+        "argument": _cmdline_change_parts(before, after),
     }
-    parts = sorted(part for kind, found in kinds.items() for part in _few(kind, found))
-    return tuple(parts) or (_initrd(after, packages),)
+    parts = sorted(
+        part for kind, found in kinds.items() for part in _merge_if_too_many(kind, found)
+    )
+    return tuple(parts) or (_initrd_change_part(after, packages),)
 
 
-def cohort_of(
+def compute_cohort_id(
     interfaces: Iterable[Interface] | Unknown,
     contract: Contract | None,
     label: str,
@@ -73,7 +75,7 @@ def cohort_of(
         return ""
     found = () if isinstance(interfaces, Unknown) else interfaces
     cni = contract.cni if contract else CniPromise()
-    return _digest(
+    return _short_digest(
         (
             f"machine {machine}",
             f"label {label}",
@@ -87,18 +89,18 @@ def cohort_of(
 # --- what differs -------------------------------------------------------------------------------
 
 
-def _few(kind: str, found: Iterable[str]) -> list[str]:
-    parts = sorted({printable(part) for part in found})
+def _merge_if_too_many(kind: str, found: Iterable[str]) -> list[str]:
+    parts = sorted({replace_unprintable(part) for part in found})
     if len(parts) <= MAX_OF_A_KIND and sum(map(json_size, parts)) <= ROOM[kind]:
         return parts
-    return [f"{kind} x{len(parts)} {_digest(parts)}"]
+    return [f"{kind} x{len(parts)} {_short_digest(parts)}"]
 
 
-def _digest(texts: Iterable[str]) -> str:
+def _short_digest(texts: Iterable[str]) -> str:
     return hashlib.sha256("\n".join(texts).encode("utf-8", "replace")).hexdigest()[:SHOWN_DIGITS]
 
 
-def _kernel(before: BootDetail, after: BootDetail) -> list[str]:
+def _kernel_change_parts(before: BootDetail, after: BootDetail) -> list[str]:
     """Name the kernel by its banner: an image that the host has signed has another hash."""
     old, new = before.boot_set, after.boot_set
     is_same_build = bool(after.build) and before.build == after.build
@@ -107,25 +109,25 @@ def _kernel(before: BootDetail, after: BootDetail) -> list[str]:
     return [f"kernel {new.release} {after.build or new.kernel[:SHOWN_DIGITS]}"]
 
 
-def _firmware(after: BootDetail, rows: Iterable[Change]) -> list[str]:
+def _firmware_change_parts(after: BootDetail, rows: Iterable[Change]) -> list[str]:
     """Name the changed firmware files that a loaded module requests, or may request."""
     files = dict(after.firmware.files)
     paths = [row.subject for row in rows if row.kind in _FIRMWARE]
     return [f"firmware {path} {files.get(path, 'gone')[:SHOWN_DIGITS]}" for path in paths]
 
 
-def _modules(before: BootDetail, after: BootDetail) -> list[str]:
+def _module_change_parts(before: BootDetail, after: BootDetail) -> list[str]:
     """Name changed out-of-tree modules in use, and module files that were added or removed."""
-    old, new = _foreign_modules(before), _foreign_modules(after)
+    old, new = _out_of_tree_modules(before), _out_of_tree_modules(after)
     changed = [f"module {name} {new[name]}" for name in new if old.get(name) != new[name]]
     gone = [f"no module {name}" for name in old.keys() - new.keys()]
     is_same_kernel = before.boot_set.release == after.boot_set.release
     if is_same_kernel and before.modules.names != after.modules.names:
-        changed.append(f"modules {after.boot_set.release} {_digest(after.modules.names)}")
+        changed.append(f"modules {after.boot_set.release} {_short_digest(after.modules.names)}")
     return [*changed, *gone]
 
 
-def _foreign_modules(boot: BootDetail) -> Mapping[str, str]:
+def _out_of_tree_modules(boot: BootDetail) -> Mapping[str, str]:
     """Map each module in use that does not come with the kernel's package to its version."""
     return {
         file.name: file.version or file.srcversion
@@ -134,14 +136,14 @@ def _foreign_modules(boot: BootDetail) -> Mapping[str, str]:
     }
 
 
-def _arguments(before: BootDetail, after: BootDetail) -> list[str]:
+def _cmdline_change_parts(before: BootDetail, after: BootDetail) -> list[str]:
     """Name the added and removed kernel arguments. The others differ from host to host."""
     old, new = ({*boot.boot_set.command_line.split()} for boot in (before, after))
     return [*(f"argument {word}" for word in new - old), *(f"no argument {w}" for w in old - new)]
 
 
-def _initrd(after: BootDetail, packages: Iterable[Package] | Unknown) -> str:
+def _initrd_change_part(after: BootDetail, packages: Iterable[Package] | Unknown) -> str:
     """Name the locally built initrd by the packages from which it is built."""
     known = () if isinstance(packages, Unknown) else packages
     makers = sorted({f"{p.name} {p.version}" for p in known if _MAKES_INITRDS.fullmatch(p.name)})
-    return f"initrd {printable(after.boot_set.release)} {_digest(makers)}"
+    return f"initrd {replace_unprintable(after.boot_set.release)} {_short_digest(makers)}"

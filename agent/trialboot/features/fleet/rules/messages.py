@@ -42,31 +42,31 @@ def entry_key(node: str) -> str:
 
 def parse_board(data: Mapping[str, str], version: str) -> Board:
     """Parse the data of the ConfigMap whose `resourceVersion` is given."""
-    said = {key: _parse_entry(key, data[key]) for key in sorted(data) if _name_of(key)}
+    said = {key: _parse_entry(key, data[key]) for key in sorted(data) if _entry_author(key)}
     rules, mistakes = parse_rules({key: data[key] for key in sorted(data) if key not in said})
     found = {**mistakes, **said}
     return Board(
         rules=rules,
         entries=tuple(
-            _unread_entry(key) if isinstance(entry, Unknown) else entry
+            _placeholder_entry(key) if isinstance(entry, Unknown) else entry
             for key, entry in said.items()
         ),
         version=version,
-        unread=tuple(_describe_unread(found)),
+        unread=tuple(_describe_parse_errors(found)),
         size=sum(len(value.encode("utf-8", "replace")) for value in data.values()),
     )
 
 
-def _name_of(key: str) -> str:
+def _entry_author(key: str) -> str:
     """Return the author of the entry with this key; empty if the key is not that of an entry."""
     if key.startswith(_NODE):
-        return printable(key.removeprefix(_NODE))
-    return printable(key) if key.startswith(NOTE) else ""
+        return replace_unprintable(key.removeprefix(_NODE))
+    return replace_unprintable(key) if key.startswith(NOTE) else ""
 
 
-def _describe_unread(found: Mapping[str, object]) -> Iterator[str]:
+def _describe_parse_errors(found: Mapping[str, object]) -> Iterator[str]:
     unread = ((key, value.why) for key, value in found.items() if isinstance(value, Unknown))
-    yield from (printable(f"{key}: {why}") for key, why in islice(unread, _MAX_UNREAD))
+    yield from (replace_unprintable(f"{key}: {why}") for key, why in islice(unread, _MAX_UNREAD))
     if more := sum(1 for _ in unread):
         yield f"{more} more"
 
@@ -74,32 +74,32 @@ def _describe_unread(found: Mapping[str, object]) -> Iterator[str]:
 # --- entries ------------------------------------------------------------------------------------
 
 
-def _unread_entry(key: str) -> Entry:
+def _placeholder_entry(key: str) -> Entry:
     """Return the placeholder for an unreadable entry: its author may be trying anything."""
-    return Entry(node=_name_of(key), said=Said.TRYING, at=NEVER, candidate=ANY)
+    return Entry(node=_entry_author(key), said=Said.TRYING, at=NEVER, candidate=ANY)
 
 
 def _parse_entry(key: str, text: str) -> Entry | Unknown:
-    found = _parse_object(text)
+    found = _parse_json_object(text)
     if isinstance(found, Unknown):
         return found
-    entry, rows = _entry_of(key, found), found.get("earlier", [])
+    entry, rows = _parse_report(key, found), found.get("earlier", [])
     if isinstance(entry, Unknown):
         return entry
     if not isinstance(rows, list) or not all(isinstance(row, dict) for row in rows):
         return Unknown("`earlier` is not a list of JSON objects")
-    earlier = tuple(_entry_of(key, row) for row in rows)
+    earlier = tuple(_parse_report(key, row) for row in rows)
     unread = next((each for each in earlier if isinstance(each, Unknown)), None)
     return unread or replace(entry, earlier=tuple(e for e in earlier if isinstance(e, Entry)))
 
 
-def _entry_of(key: str, found: Mapping[str, Any]) -> Entry | Unknown:
+def _parse_report(key: str, found: Mapping[str, Any]) -> Entry | Unknown:
     """Parse the JSON object of one report on a candidate."""
     try:
         said = Said(found.get("is"))
     except ValueError:
         return Unknown(f"`is` is none of {', '.join(Said)}")
-    at, like, why = (_text_of(found, key) for key in ("at", "like", "why"))
+    at, like, why = (_string_or_empty(found, key) for key in ("at", "like", "why"))
     time, parts = parse_time(at), _parse_parts(found, "parts")
     unless = _parse_parts(found, "unless")
     if isinstance(parts, Unknown):
@@ -108,25 +108,25 @@ def _entry_of(key: str, found: Mapping[str, Any]) -> Entry | Unknown:
         return unless
     if said in {Said.SOUND, Said.NEXT} and not (time and parts):
         return Unknown(f"«{said}» needs `parts`, and `at` as in 2026-01-31T12:00:00Z")
-    candidate = Candidate(parts=parts, like=printable(like))
+    candidate = Candidate(parts=parts, like=replace_unprintable(like))
     soaking = found.get("soaking") is True and said is Said.TRYING and bool(time and parts)
     return Entry(
-        node=_name_of(key),
+        node=_entry_author(key),
         said=Said.SOUND if soaking else said,
         at=time,
         candidate=candidate,
-        why=_cut_why(why),
-        boot_set=_word(_text_of(found, "set")),
+        why=_truncate_reason(why),
+        boot_set=_sanitize_short_value(_string_or_empty(found, "set")),
         unless=unless,
         shared=found.get("shared") is True and said in {Said.TRYING, Said.WORSE},
         soaking=soaking,
-        boot=_word(_text_of(found, "boot")),
+        boot=_sanitize_short_value(_string_or_empty(found, "boot")),
         volunteers=found.get("volunteers") is True,
         control_plane=found.get("control_plane") is True,
     )
 
 
-def _parse_object(text: str) -> Mapping[str, Any] | Unknown:
+def _parse_json_object(text: str) -> Mapping[str, Any] | Unknown:
     if len(text) > _LONGEST:
         return Unknown(f"it has more than {_LONGEST} characters")
     try:
@@ -136,7 +136,7 @@ def _parse_object(text: str) -> Mapping[str, Any] | Unknown:
     return found if isinstance(found, dict) else Unknown("it is not a JSON object")
 
 
-def _text_of(found: Mapping[str, Any], key: str) -> str:
+def _string_or_empty(found: Mapping[str, Any], key: str) -> str:
     value = found.get(key)
     return value if isinstance(value, str) else ""
 
@@ -147,21 +147,21 @@ def _parse_parts(found: Mapping[str, Any], key: str) -> tuple[str, ...] | Unknow
         return Unknown(f"`{key}` is not a list of strings")
     if len(value) > _MAX_PARTS:
         return Unknown(f"it has more than {_MAX_PARTS} parts")
-    return tuple(sorted({printable(part) for part in value}))
+    return tuple(sorted({replace_unprintable(part) for part in value}))
 
 
 def entry_text(entry: Entry) -> str:
     """Return the text of an entry for the board. Reason and parts are cut to fit `MAX_BYTES`."""
-    return _as_json(_row(entry))
+    return _to_compact_json(_entry_to_dict(entry))
 
 
-def _row(entry: Entry) -> dict[str, Any]:
+def _entry_to_dict(entry: Entry) -> dict[str, Any]:
     row = {
         "is": Said.TRYING if entry.soaking else entry.said,
         "at": entry.at,
-        "like": _word(entry.candidate.like),
-        "parts": list(_fitting(map(printable, entry.candidate.parts))),
-        "why": _cut_why(entry.why),
+        "like": _sanitize_short_value(entry.candidate.like),
+        "parts": list(_parts_that_fit(map(replace_unprintable, entry.candidate.parts))),
+        "why": _truncate_reason(entry.why),
         "set": entry.boot_set,
         "unless": list(entry.unless),
         "shared": entry.shared,
@@ -169,12 +169,12 @@ def _row(entry: Entry) -> dict[str, Any]:
         "boot": entry.boot,
         "volunteers": entry.volunteers,
         "control_plane": entry.control_plane,
-        "earlier": [_row(each) for each in entry.earlier],
+        "earlier": [_entry_to_dict(each) for each in entry.earlier],
     }
     return {key: value for key, value in row.items() if value}
 
 
-def _fitting(parts: Iterable[str]) -> Iterator[str]:
+def _parts_that_fit(parts: Iterable[str]) -> Iterator[str]:
     room = MAX_PARTS_BYTES
     for part in parts:
         room -= json_size(part)
@@ -185,23 +185,23 @@ def _fitting(parts: Iterable[str]) -> Iterator[str]:
 
 def json_size(part: str) -> int:
     """Return the size of a part in an entry, in bytes."""
-    return len(_as_json(part).encode()) + 1
+    return len(_to_compact_json(part).encode()) + 1
 
 
-def _as_json(value: object) -> str:
+def _to_compact_json(value: object) -> str:
     return json.dumps(value, ensure_ascii=False, separators=(",", ":"))
 
 
-def _cut_why(text: str) -> str:
-    text = printable(text)
+def _truncate_reason(text: str) -> str:
+    text = replace_unprintable(text)
     return text if len(text) <= _LONGEST_WHY else f"{text[: _LONGEST_WHY - 1]}…"
 
 
-def _word(text: str) -> str:
-    return printable(text[:_LONGEST_WORD])
+def _sanitize_short_value(text: str) -> str:
+    return replace_unprintable(text[:_LONGEST_WORD])
 
 
-def printable(text: str) -> str:
+def replace_unprintable(text: str) -> str:
     """Return a text of the board with `?` for anything unsafe for a terminal or not UTF-8."""
     if text.isprintable():
         return text

@@ -11,23 +11,26 @@ from typing import Final
 
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.armed import armed, candidate_of
+from trialboot.core.gate.armed import candidate_if_armed, to_fleet_candidate
 from trialboot.core.gate.board import ENOUGH, Board, Candidate, Claim, Entry, Gate
-from trialboot.core.nextboot.objection import objection_of
+from trialboot.core.nextboot.objection import objection_for_change
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_since
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.probation import why_crashed
+from trialboot.core.trial.probation import why_crashes_block_fleet
 from trialboot.core.trial.values import Condemned, Trial, first_reason
-from trialboot.core.words import Control, Outcome, Phase, Said, shown
+from trialboot.core.words import Control, Outcome, Phase, Said, short_fingerprint
 from trialboot.features.fleet.rules.decision import (
     count_nodes,
-    is_fresh_request,
+    is_confirmed_success,
+    is_fresh_reboot_request,
     is_proven_enough,
-    is_settled,
 )
 from trialboot.features.fleet.rules.messages import MAX_BYTES, entry_text
-from trialboot.features.fleet.rules.recall import is_return, return_report
-from trialboot.features.fleet.rules.soak import Observed, soaked
+from trialboot.features.fleet.rules.recall import (
+    current_return_reboot_report,
+    is_return_reboot_report,
+)
+from trialboot.features.fleet.rules.soak import SoakObservation, advance_soak
 
 LEAVE_LASTS: Final = 600.0
 """Seconds from a permission to its boot, after which the reboot counts as called off."""
@@ -52,14 +55,14 @@ class ThisNode:
     wanted: Candidate | Unknown = Unknown("nothing is armed")
     """What the armed candidate changes. While it waits, no failure is held against it."""
     refused: Entry | None = None
-    """The report of a rehearsal on this node: see `refusal_of`."""
+    """The report of a rehearsal on this node: see `rehearsal_refusal_report`."""
     since: Timestamp = NEVER
     """When the candidate was armed."""
     late: float = 0.0
     """As in `decision.ask`."""
     must_call: bool = False
     """The candidate waits, and nothing on this host asks for a reboot any more."""
-    observed: Observed | None = None
+    observed: SoakObservation | None = None
     """What this poll has seen of the node's work; None outside a soak."""
     is_control_plane: bool | None = None
     """None while the node's role is not known."""
@@ -69,7 +72,7 @@ class ThisNode:
     """Why no further reboot is requested for the candidate; or empty."""
 
 
-def own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | None:
+def build_own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | None:
     """Return a node's complete entry; None if it has nothing to report.
 
     Reports that are already on the board stay unchanged. A node that has lost the record of its
@@ -80,51 +83,65 @@ def own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | None:
         return board.entry_of(node)
     wanted = this.wanted if trial.phase is Phase.ARMED else None
     waits = None if isinstance(wanted, Unknown) else wanted
-    said = [beside(each, waits) for each in board.said_by(node) if not is_return(each)]
-    result, reserved = _result(board, said, this, now), _reserved(this, waits)
+    said = [
+        narrow_failure_report(each, waits)
+        for each in board.said_by(node)
+        if not is_return_reboot_report(each)
+    ]
+    result, reserved = (
+        _trial_result_report(board, said, this, now),
+        _reservation_report(this, waits),
+    )
     if result and reserved and result.boot_set == reserved.boot_set:
         result = None
-    due = (reserved or _called(said, trial, now), result and beside(result, waits), this.refused)
+    due = (
+        reserved or _pending_reboot_request(said, trial, now),
+        result and narrow_failure_report(result, waits),
+        this.refused,
+    )
     named = (replace(entry, node=node) for entry in due if entry)
-    new = list(_unless_needless(board, said, named, now))
-    back = filter(None, (return_report(board, node, trial, now),))
-    return joined(*new, *standing(said, new, board, trial, now), *back)
+    new = list(_drop_redundant_reports(board, said, named, now))
+    back = filter(None, (current_return_reboot_report(board, node, trial, now),))
+    return joined(*new, *still_valid_reports(said, new, board, trial, now), *back)
 
 
 def is_soaking(board: Board, node: str, claim: Claim | None, now: Timestamp) -> bool:
     """Return whether a node's success with its last candidate is on the board, and not settled."""
     own = (each for each in board.said_by(node) if claim and each.candidate == claim.candidate)
-    return any(each.said is Said.SOUND and not is_settled(each, board.rules, now) for each in own)
+    return any(
+        each.said is Said.SOUND and not is_confirmed_success(each, board.rules, now)
+        for each in own
+    )
 
 
-def _reserved(this: ThisNode, waits: Candidate | None) -> Entry | None:
+def _reservation_report(this: ThisNode, waits: Candidate | None) -> Entry | None:
     """Return the report of a node that has reserved its turn; None without a reservation."""
-    candidate = armed(this.trial)
+    candidate = candidate_if_armed(this.trial)
     if not (this.reserved and waits and candidate):
         return None
     fingerprint = candidate.boot_set.fingerprint
-    return _trying(Claim(fingerprint=fingerprint, candidate=waits, at=this.reserved))
+    return _trying_report(Claim(fingerprint=fingerprint, candidate=waits, at=this.reserved))
 
 
-def trying(board: Board, this: ThisNode, claim: Claim) -> Entry | None:
+def build_entry_with_claim(board: Board, this: ThisNode, claim: Claim) -> Entry | None:
     """Return a node's entry once it has permission for a candidate, with its earlier reports.
 
     The result of its last claim may not be on the board yet.
     """
-    told = own_entry(board, this, now=claim.at)
-    entry = replace(_trying(claim), node=this.node)
-    before = [each for each in told.all if not is_return(each)] if told else []
-    return joined(entry, *standing(before, (entry,), board, this.trial, claim.at))
+    told = build_own_entry(board, this, now=claim.at)
+    entry = replace(_trying_report(claim), node=this.node)
+    before = [each for each in told.all if not is_return_reboot_report(each)] if told else []
+    return joined(entry, *still_valid_reports(before, (entry,), board, this.trial, claim.at))
 
 
-def _trying(claim: Claim) -> Entry:
-    digits = shown(claim.fingerprint)
+def _trying_report(claim: Claim) -> Entry:
+    digits = short_fingerprint(claim.fingerprint)
     return Entry(
         node="", said=Said.TRYING, at=claim.at, candidate=claim.candidate, boot_set=digits
     )
 
 
-def _unless_needless(
+def _drop_redundant_reports(
     board: Board, said: Sequence[Entry], due: Iterable[Entry], now: Timestamp
 ) -> Iterator[Entry]:
     """Yield the due reports: existing ones with their old time, and new ones only if needed."""
@@ -135,33 +152,37 @@ def _unless_needless(
         has_result = before and (before.shared, bool(before.why)) < (entry.shared, bool(entry.why))
         if before and entry.said is not Said.SOUND and not has_failed_again and not has_result:
             yield replace(entry, at=before.at, why=before.why)
-        elif before or not _is_needless(board, entry, now):
+        elif before or not _is_redundant_report(board, entry, now):
             yield entry
 
 
-def _called(said: Iterable[Entry], trial: Trial, now: Timestamp) -> Entry | None:
+def _pending_reboot_request(said: Iterable[Entry], trial: Trial, now: Timestamp) -> Entry | None:
     """Return the node's reboot request, as long as its candidate waits; None without one."""
     call = next((each for each in said if each.said is Said.NEXT), None)
-    lasts = call and trial.phase is Phase.ARMED and is_fresh_request(call, now)
+    lasts = call and trial.phase is Phase.ARMED and is_fresh_reboot_request(call, now)
     return call if lasts else None
 
 
-def _result(board: Board, said: Iterable[Entry], this: ThisNode, now: Timestamp) -> Entry | None:
+def _trial_result_report(
+    board: Board, said: Iterable[Entry], this: ThisNode, now: Timestamp
+) -> Entry | None:
     """Return the report on the last candidate that had permission; None if there is no result."""
     trial, claim = this.trial, this.claim
     if claim is None:
         return None
-    entry = _trying(claim)
-    if failed := _failure_of(trial, claim):
-        return _report_of(failed, entry)
-    if _may_run(trial, claim, now):
+    entry = _trying_report(claim)
+    if failed := _find_failure_of_claim(trial, claim):
+        return _failure_report(failed, entry)
+    if _is_claim_in_progress(trial, claim, now):
         return entry
     if trial.known_good and trial.known_good.fingerprint == claim.fingerprint:
-        return _since_proven(board, said, this, claim, replace(entry, said=Said.SOUND, at=now))
+        return _report_on_proven_candidate(
+            board, said, this, claim, replace(entry, said=Said.SOUND, at=now)
+        )
     return None
 
 
-def _report_of(failed: Condemned, entry: Entry) -> Entry | None:
+def _failure_report(failed: Condemned, entry: Entry) -> Entry | None:
     """Return the report of a failed trial; None if its fault lay elsewhere, or after a recall.
 
     A fault that may lie elsewhere is never `worse`, unless the known-good turns out to be sound.
@@ -174,15 +195,15 @@ def _report_of(failed: Condemned, entry: Entry) -> Entry | None:
         said=Said.TRYING if is_open else Said.WORSE,
         at=failed.at,
         why=failed.why,
-        boot_set=shown(failed.fingerprint),
+        boot_set=short_fingerprint(failed.fingerprint),
         shared=failed.is_shared,
     )
 
 
-def _is_needless(board: Board, entry: Entry, now: Timestamp) -> bool:
+def _is_redundant_report(board: Board, entry: Entry, now: Timestamp) -> bool:
     """Return whether `ENOUGH` other nodes have reported the same, or nobody has to wait for it."""
     if entry.said is Said.WORSE:
-        told = (e for e in board.said_by_others(entry.node) if e.said is Said.WORSE)
+        told = (e for e in board.reports_by_others(entry.node) if e.said is Said.WORSE)
         parts, like = {*entry.candidate.parts}, entry.candidate.like
         same = (e for e in told if e.candidate.like == like and parts <= {*e.candidate.parts})
         return count_nodes(same) >= ENOUGH
@@ -190,7 +211,7 @@ def _is_needless(board: Board, entry: Entry, now: Timestamp) -> bool:
     return is_open or is_proven_enough(board, entry.node, entry.candidate, now)
 
 
-def _failure_of(trial: Trial, claim: Claim) -> Condemned | None:
+def _find_failure_of_claim(trial: Trial, claim: Claim) -> Condemned | None:
     """Return the failure of the candidate that had permission; None if it has not failed.
 
     A package run between the permission and the boot changes the candidate's fingerprint. So the
@@ -205,9 +226,9 @@ def _failure_of(trial: Trial, claim: Claim) -> Condemned | None:
     return next((failed for failed in trial.condemned if failed.at >= claim.at), None)
 
 
-def _may_run(trial: Trial, claim: Claim, now: Timestamp) -> bool:
+def _is_claim_in_progress(trial: Trial, claim: Claim, now: Timestamp) -> bool:
     """Return whether the candidate that had permission is running, or its reboot is under way."""
-    candidate = armed(trial)
+    candidate = candidate_if_armed(trial)
     if candidate is None or candidate.boot_set.fingerprint != claim.fingerprint:
         return trial.phase is Phase.TRIAL
     if claim.at < trial.forgiven_at:  # «retry» has armed it again: that permission is spent
@@ -215,7 +236,7 @@ def _may_run(trial: Trial, claim: Claim, now: Timestamp) -> bool:
     return trial.running is None or seconds_since(claim.at, now) < LEAVE_LASTS
 
 
-def _since_proven(
+def _report_on_proven_candidate(
     board: Board, said: Iterable[Entry], this: ThisNode, claim: Claim, sound: Entry
 ) -> Entry:
     """Return a node's report on a candidate that it has proven: `sound`, unless it broke since.
@@ -232,7 +253,7 @@ def _since_proven(
     broke = (
         before if before and not success and (before.said is Said.WORSE or before.why) else None
     )
-    if crash := why_crashed(trial):
+    if crash := why_crashes_block_fleet(trial):
         is_told = broke is not None and broke.said is Said.WORSE
         return broke if broke and is_told else replace(sound, said=Said.WORSE, why=crash)
     outcome = verdict.outcome if verdict else None
@@ -245,28 +266,30 @@ def _since_proven(
             return replace(sound, said=how, why=first_reason(verdict))
     elif broke and outcome is not Outcome.SOUND:
         return broke
-    if success and is_settled(success, board.rules, now):
+    if success and is_confirmed_success(success, board.rules, now):
         return success
-    return soaked(success or replace(sound, soaking=True), trial, this.observed, board.rules, now)
+    return advance_soak(
+        success or replace(sound, soaking=True), trial, this.observed, board.rules, now
+    )
 
 
 # --- the report of a rehearsal ------------------------------------------------------------------
 
 
-def refusal_of(trial: Trial, outlook: Outlook | None) -> Entry | None:
+def rehearsal_refusal_report(trial: Trial, outlook: Outlook | None) -> Entry | None:
     """Return the report of a rehearsal's refusal, without the node's name; None without one.
 
     A boot set that the operator has allowed does not count as refused.
     """
     if trial.refused is None or outlook is None or isinstance(outlook.wanted, Unknown):
         return None
-    candidate, rows = candidate_of(outlook), outlook.changes
+    candidate, rows = to_fleet_candidate(outlook), outlook.changes
     is_same = outlook.wanted.boot_set.fingerprint == trial.refused.fingerprint
     if candidate is None or isinstance(rows, Unknown) or not is_same:
         return None
-    why = next(filter(None, map(objection_of, rows)), "")
+    why = next(filter(None, map(objection_for_change, rows)), "")
     at = trial.refused.at
-    digits = shown(trial.refused.fingerprint)
+    digits = short_fingerprint(trial.refused.fingerprint)
     entry = Entry(node="", said=Said.REFUSED, at=at, candidate=candidate, why=why, boot_set=digits)
     return entry if why else None
 
@@ -279,7 +302,7 @@ def joined(*said: Entry) -> Entry | None:
     if not said:
         return None
     newest = sorted(said, key=lambda each: each.at, reverse=True)
-    first, *rest = sorted(newest, key=_rank)
+    first, *rest = sorted(newest, key=_report_sort_key)
     for each in rest:
         longer = replace(first, earlier=(*first.earlier, each))
         if len(entry_text(longer).encode()) <= MAX_BYTES:
@@ -287,32 +310,32 @@ def joined(*said: Entry) -> Entry | None:
     return first
 
 
-def _rank(report: Entry) -> int:
+def _report_sort_key(report: Entry) -> int:
     """Return a report's place in its entry. A fault from elsewhere must not hide a failure."""
     is_elsewhere = report.said is Said.TRYING and report.shared
     said = Said.TRYING if report.soaking else report.said
     return _ORDER.index(Said.SOUND if is_elsewhere else said)
 
 
-def standing(
+def still_valid_reports(
     said: Iterable[Entry], new: Sequence[Entry], board: Board, trial: Trial, now: Timestamp
 ) -> Iterator[Entry]:
     """Yield the node's earlier reports that are still valid and not replaced by `new` ones."""
-    failures = {shown(failed.fingerprint): failed for failed in trial.condemned}
+    failures = {short_fingerprint(failed.fingerprint): failed for failed in trial.condemned}
     for each in said:
-        if any(_replaces(one, each) for one in new):
+        if any(_supersedes_report(one, each) for one in new):
             continue
         if failed := failures.get(each.boot_set):
-            if report := _report_of(failed, each):
+            if report := _failure_report(failed, each):
                 yield each if (each.said, each.shared) == (report.said, report.shared) else report
         elif each.said is Said.SOUND:
-            if is_settled(each, board.rules, now) and board.size <= CROWDED:
+            if is_confirmed_success(each, board.rules, now) and board.size <= CROWDED:
                 yield each
-        elif each.said in {Said.WORSE, Said.REFUSED} and not _is_taken_back(each, trial):
+        elif each.said in {Said.WORSE, Said.REFUSED} and not _is_failure_withdrawn(each, trial):
             yield each
 
 
-def _replaces(new: Entry, before: Entry) -> bool:
+def _supersedes_report(new: Entry, before: Entry) -> bool:
     """Return whether a node's new report replaces an earlier one.
 
     `trying` does not replace the result of the same change in another boot set, and a rehearsal
@@ -325,16 +348,22 @@ def _replaces(new: Entry, before: Entry) -> bool:
     return new.said not in {Said.TRYING, Said.NEXT} and new.candidate == before.candidate
 
 
-def _is_taken_back(bad: Entry, trial: Trial) -> bool:
+def _is_failure_withdrawn(bad: Entry, trial: Trial) -> bool:
     """Return whether a failure is withdrawn: forgiven, or its boot set is armed or sound."""
     if trial.forgiven_at and bad.at <= trial.forgiven_at:
         return True
     is_sound = trial.judged is not None and trial.judged.outcome is Outcome.SOUND
-    well = (armed(trial), trial.running if is_sound and not why_crashed(trial) else None)
-    return any(choice and shown(choice.boot_set.fingerprint) == bad.boot_set for choice in well)
+    well = (
+        candidate_if_armed(trial),
+        trial.running if is_sound and not why_crashes_block_fleet(trial) else None,
+    )
+    return any(
+        choice and short_fingerprint(choice.boot_set.fingerprint) == bad.boot_set
+        for choice in well
+    )
 
 
-def beside(bad: Entry, wanted: Candidate | None) -> Entry:
+def narrow_failure_report(bad: Entry, wanted: Candidate | None) -> Entry:
     """Narrow a failure report so that it does not block the candidate now armed on the same node.
 
     Otherwise nodes on which the same change has failed would wait for one another. The same change

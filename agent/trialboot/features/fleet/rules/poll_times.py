@@ -10,15 +10,15 @@ from typing import Final
 
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.gate.armed import armed, is_answered
+from trialboot.core.gate.armed import candidate_if_armed, has_answer_for
 from trialboot.core.gate.board import Asked, Candidate, Claim, Entry, Membership, Rules
 from trialboot.core.sha256 import sha256
 from trialboot.core.timestamp import Timestamp, seconds_since
 from trialboot.core.trial.values import Trial, is_known_good
 from trialboot.core.words import Answer, Control, Outcome, Phase
 from trialboot.features.fleet.rules.own_entry import LEAVE_LASTS, ThisNode
-from trialboot.features.fleet.rules.poll import Looked, has_news
-from trialboot.features.fleet.rules.reservation import Reservation, held_since
+from trialboot.features.fleet.rules.poll import Looked, has_own_entry_changed
+from trialboot.features.fleet.rules.reservation import Reservation, reservation_renewed_at
 
 SOON, RARELY = 600.0, 3600.0
 """Seconds between two polls while a candidate waits; `RARELY` once it has failed somewhere."""
@@ -30,7 +30,7 @@ _SOAK: Final = Rules().soak
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Remembered:
+class LocalFleetState:
     """What a node knows without asking the cluster."""
 
     trial: Trial
@@ -42,21 +42,21 @@ class Remembered:
     asked: Asked | None
     last: Looked | None
     share: float
-    """See `share_of`."""
+    """See `jitter_fraction`."""
     reservation: Reservation | None = None
 
 
-def share_of(identity: str) -> float:
+def jitter_fraction(identity: str) -> float:
     """Return a node's time of day as a fraction from 0 to 1, so that not all poll at once."""
     digits = sha256(identity.encode("utf-8", "replace"))[:8]
     return int(digits, 16) / 0x1_0000_0000
 
 
-def until_look(known: Remembered, *, now: Timestamp) -> float:
+def seconds_until_next_poll(known: LocalFleetState, *, now: Timestamp) -> float:
     """Return the seconds until the next poll of the board; 0 means now."""
     trial, membership = known.trial, known.membership
-    candidate = armed(trial)
-    if candidate and not is_answered(candidate, known.asked):
+    candidate = candidate_if_armed(trial)
+    if candidate and not has_answer_for(candidate, known.asked):
         return 0.0
     wanted = known.wanted or Unknown("it was not read")
     this = ThisNode(
@@ -65,29 +65,31 @@ def until_look(known: Remembered, *, now: Timestamp) -> float:
         claim=membership.claim,
         wanted=wanted,
         refused=known.refused,
-        reserved=held_since(known.reservation, now),
+        reserved=reservation_renewed_at(known.reservation, now),
     )
-    if membership.seen and (has_news(known.last, this, now=now) or _lacks_answer(known)):
+    if membership.seen and (
+        has_own_entry_changed(known.last, this, now=now) or _lacks_answer(known)
+    ):
         return 0.0
-    pause = min(_pauses(known, now), default=None) if membership.seen else None
+    pause = min(_poll_intervals(known, now), default=None) if membership.seen else None
     if pause is None:
-        return _until_own_time(membership.looked_at, now, known.share)
+        return _seconds_until_daily_poll(membership.looked_at, now, known.share)
     age = seconds_since(membership.looked_at, now)
     # A last poll far in the future was stamped by a clock that was ahead.
     return 0.0 if age < -pause else min(pause, max(0.0, pause - age))
 
 
-def _lacks_answer(known: Remembered) -> bool:
+def _lacks_answer(known: LocalFleetState) -> bool:
     """Return whether a node that wants a reboot, or has rolled back, has not asked about that."""
     if known.trial.wants_reboot:
         return known.asked is None or known.asked.return_turn is None
     return known.asked is None and known.trial.phase is Phase.RECOVERED
 
 
-def _pauses(known: Remembered, now: Timestamp) -> Iterator[float]:
+def _poll_intervals(known: LocalFleetState, now: Timestamp) -> Iterator[float]:
     """Yield the longest pause after the last poll for each reason to poll."""
     trial, claim, last = known.trial, known.membership.claim, known.last
-    if armed(trial):
+    if candidate_if_armed(trial):
         has_failed = known.asked is not None and known.asked.permission.answer is Answer.FAILED
         yield RARELY if has_failed else SOON
     if trial.wants_reboot:
@@ -97,10 +99,10 @@ def _pauses(known: Remembered, now: Timestamp) -> Iterator[float]:
         yield RARELY
     for report in last.entry.all if last and last.entry else ():
         if last and report.soaking:
-            yield _soak_pause(report, last, trial, known.membership.looked_at)
+            yield _soak_poll_interval(report, last, trial, known.membership.looked_at)
 
 
-def _soak_pause(report: Entry, last: Looked, trial: Trial, looked_at: Timestamp) -> float:
+def _soak_poll_interval(report: Entry, last: Looked, trial: Trial, looked_at: Timestamp) -> float:
     """Return the pause in a soak: up to its end, or growing while it cannot begin or end."""
     if last.boot != trial.boot:
         return 0.0
@@ -108,7 +110,7 @@ def _soak_pause(report: Entry, last: Looked, trial: Trial, looked_at: Timestamp)
     return min(SOON, max(_SHORTEST, abs(last.soak - age) if report.boot else age))
 
 
-def _until_own_time(looked_at: Timestamp, now: Timestamp, share: float) -> float:
+def _seconds_until_daily_poll(looked_at: Timestamp, now: Timestamp, share: float) -> float:
     """Return the seconds until this node's daily poll, at least half a day after the last."""
     age = seconds_since(looked_at, now)
     if not looked_at or age < 0:  # never, or the clock was set back
@@ -122,8 +124,8 @@ def _until_own_time(looked_at: Timestamp, now: Timestamp, share: float) -> float
 # --- FleetLock ----------------------------------------------------------------------------------
 
 
-def until_slot_is_back(
-    known: Remembered, *, boot: BootId, uptime: float, now: Timestamp
+def seconds_until_slot_release(
+    known: LocalFleetState, *, boot: BootId, uptime: float, now: Timestamp
 ) -> float | None:
     """Return the seconds until this node may release its FleetLock slot; None if it already has.
 
@@ -136,7 +138,7 @@ def until_slot_is_back(
     if has_given and asked_at <= known.membership.looked_at <= now:
         return None
     trial, claim = known.trial, known.membership.claim
-    if held_since(known.reservation, now):
+    if reservation_renewed_at(known.reservation, now):
         return SOON
     if trial.boot != boot or why_keep_slot(trial, claim, now=now, uptime=uptime):
         return SOON
@@ -149,10 +151,10 @@ def why_keep_slot(trial: Trial, claim: Claim | None, *, now: Timestamp, uptime: 
     `claim` is the last candidate for which it had a slot. Without a claim it may still hold a
     slot, if the server's answer was lost.
     """
-    return next(_reasons_to_keep(trial, claim, now, uptime), "")
+    return next(_reasons_to_keep_slot(trial, claim, now, uptime), "")
 
 
-def _reasons_to_keep(
+def _reasons_to_keep_slot(
     trial: Trial, claim: Claim | None, now: Timestamp, uptime: float
 ) -> Iterator[str]:
     for failed in trial.condemned:

@@ -22,7 +22,7 @@ from trialboot.core.timestamp import Timestamp, seconds_since
 from trialboot.core.trial.probation import why_no_recall
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Answer, Outcome, Said
-from trialboot.features.fleet.rules.decision import count_nodes, recalled_part
+from trialboot.features.fleet.rules.decision import count_nodes, find_recalled_part
 
 TURN_LASTS: Final = 26 * 3600.0
 """Seconds for which the others wait for a node's return: it may be rebooted only at night."""
@@ -31,35 +31,37 @@ RETURN_COUNTS: Final = 7 * 86400.0
 _RETURN: Final = "return to "
 
 
-def recall_of(rules: Rules, trial: Trial, claim: Claim | None) -> Recall | None:
+def find_recall_of_known_good(rules: Rules, trial: Trial, claim: Claim | None) -> Recall | None:
     """Return the recall that applies to the known-good; None if none does."""
     good = trial.known_good
     if good is None:
         return None
     tried = claim.candidate.parts if claim and claim.fingerprint == good.fingerprint else ()
-    part = recalled_part(rules, (f"kernel {good.release}", *tried))
+    part = find_recalled_part(rules, (f"kernel {good.release}", *tried))
     return Recall(fingerprint=good.fingerprint, part=part) if part else None
 
 
-def why_no_way_back(trial: Trial, recall: Recall) -> str:
+def why_recall_impossible(trial: Trial, recall: Recall) -> str:
     """Return why a recall cannot take this node off the recalled part; empty if it can."""
     if trial.previous and recall.part == f"kernel {trial.previous.release}":
         return "the known-good before it has the same kernel"
     return why_no_recall(trial, recall.fingerprint)
 
 
-def is_return(report: Entry) -> bool:
+def is_return_reboot_report(report: Entry) -> bool:
     """Return whether a report is about a reboot that tries nothing."""
     return any(part.startswith(_RETURN) for part in report.candidate.parts)
 
 
-def return_report(board: Board, node: str, trial: Trial, now: Timestamp) -> Entry | None:
+def current_return_reboot_report(
+    board: Board, node: str, trial: Trial, now: Timestamp
+) -> Entry | None:
     """Return a node's report on its return, without taking a new turn; None if it has none.
 
     The turn lasts until the boot after it is sound.
     """
-    own = next((each for each in board.said_by(node) if is_return(each)), None)
-    if own is None or not _is_valid(own, now):
+    own = next((each for each in board.said_by(node) if is_return_reboot_report(each)), None)
+    if own is None or not _is_unexpired(own, now):
         return None
     is_sound = trial.judged is not None and trial.judged.outcome is Outcome.SOUND
     if own.said is Said.NEXT and is_sound and trial.running and not trial.wants_reboot:
@@ -67,7 +69,7 @@ def return_report(board: Board, node: str, trial: Trial, now: Timestamp) -> Entr
     return own
 
 
-def return_turn(
+def decide_return_reboot_turn(
     board: Board, node: str, trial: Trial, now: Timestamp
 ) -> tuple[Permission | None, Entry | None]:
     """Return whether a node may have the reboot that it wants, and a new report that says so."""
@@ -75,10 +77,17 @@ def return_turn(
         return None, None
     target = Candidate(parts=(f"{_RETURN}{trial.known_good.release}",), like="")
     go = Permission(answer=Answer.GO, why="it is this node's turn to reboot")
-    own = next((e for e in board.said_by(node) if is_return(e) and e.said is Said.NEXT), None)
-    if own and _is_valid(own, now):
+    own = next(
+        (e for e in board.said_by(node) if is_return_reboot_report(e) and e.said is Said.NEXT),
+        None,
+    )
+    if own and _is_unexpired(own, now):
         return go, None
-    others = [e for e in board.said_by_others(node) if is_return(e) and _is_valid(e, now)]
+    others = [
+        e
+        for e in board.reports_by_others(node)
+        if is_return_reboot_report(e) and _is_unexpired(e, now)
+    ]
     going = [each for each in others if each.said is Said.NEXT]
     back = count_nodes(e for e in others if e.said is Said.SOUND and e.candidate == target)
     if back >= ENOUGH or board.rules.gate is Gate.OPEN:
@@ -90,6 +99,6 @@ def return_turn(
     return go, Entry(node=node, said=Said.NEXT, at=now, candidate=target)
 
 
-def _is_valid(report: Entry, now: Timestamp) -> bool:
+def _is_unexpired(report: Entry, now: Timestamp) -> bool:
     lasts = TURN_LASTS if report.said is Said.NEXT else RETURN_COUNTS
     return seconds_since(report.at, now) < lasts

@@ -11,7 +11,7 @@ from typing import Final
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId
-from trialboot.core.gate.armed import IN_VAIN, armed, armed_since
+from trialboot.core.gate.armed import IN_VAIN, armed_since, candidate_if_armed
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_since
 from trialboot.core.trial.values import Choice, Trial
 from trialboot.core.words import Phase
@@ -38,7 +38,7 @@ class Reservation:
     """Shutdowns that did not reach the API server, although the poll before them did."""
 
 
-def current(stored: Reservation | None, trial: Trial) -> Reservation | None:
+def reservation_for_this_boot(stored: Reservation | None, trial: Trial) -> Reservation | None:
     """Return a stored reservation as it stands in the trial's boot; None if it is obsolete."""
     candidate = trial.candidate if trial.phase is Phase.ARMED else None
     if stored is None or candidate is None or stored.at < trial.forgiven_at:
@@ -50,24 +50,26 @@ def current(stored: Reservation | None, trial: Trial) -> Reservation | None:
     return replace(stored, boot=trial.boot, is_held=False, missed=stored.missed + stored.is_held)
 
 
-def is_overdue(trial: Trial, now: Timestamp, uptime: float) -> bool:
+def has_reboot_missed_candidate(trial: Trial, now: Timestamp, uptime: float) -> bool:
     """Return whether the candidate was armed before this boot, so that a reboot has missed it."""
-    return armed(trial) is not None and seconds_since(armed_since(trial), now) > uptime
+    return (
+        candidate_if_armed(trial) is not None and seconds_since(armed_since(trial), now) > uptime
+    )
 
 
-def held_since(reservation: Reservation | None, now: Timestamp) -> Timestamp:
+def reservation_renewed_at(reservation: Reservation | None, now: Timestamp) -> Timestamp:
     """Return when a current reservation was last renewed; empty if it is not valid now."""
     if reservation is None or not reservation.is_held:
         return NEVER
     return reservation.at if 0 <= seconds_since(reservation.at, now) < RESERVATION_LASTS else NEVER
 
 
-def why_in_vain(reservation: Reservation | None) -> str:
+def why_no_more_reboot_requests(reservation: Reservation | None) -> str:
     """Return why no further reboot is requested for the armed candidate; or empty."""
     return IN_VAIN if reservation and reservation.missed >= MAX_MISSED else ""
 
 
-def is_flag_useless(reservation: Reservation | None, *, control_plane: bool) -> bool:
+def is_reboot_flag_useless(reservation: Reservation | None, *, control_plane: bool) -> bool:
     """Return whether a reboot that does not ask `may-reboot` would again get no answer.
 
     On a worker, a single missing answer may be chance.
@@ -75,25 +77,25 @@ def is_flag_useless(reservation: Reservation | None, *, control_plane: bool) -> 
     return reservation is not None and reservation.unanswered >= (1 if control_plane else 2)
 
 
-def renewed(
+def renew_reservation(
     before: Reservation | None, trial: Trial, candidate: Choice, now: Timestamp
 ) -> Reservation:
     """Return a reservation that is held from now on."""
-    return replace(before or _empty(trial, candidate), at=now, is_held=True)
+    return replace(before or _new_reservation(trial, candidate), at=now, is_held=True)
 
 
-def released(before: Reservation) -> Reservation:
+def release_reservation(before: Reservation) -> Reservation:
     """Return a reservation that has expired or was refused: a reboot without it is not missed."""
     return replace(before, is_held=False)
 
 
-def without_answer(
+def count_unanswered_shutdown(
     before: Reservation | None, trial: Trial, candidate: Choice, now: Timestamp
 ) -> Reservation:
     """Return the record of a shutdown that had neither a reservation nor an answer."""
-    before = before or _empty(trial, candidate)
+    before = before or _new_reservation(trial, candidate)
     return replace(before, at=now, is_held=False, unanswered=before.unanswered + 1)
 
 
-def _empty(trial: Trial, candidate: Choice) -> Reservation:
+def _new_reservation(trial: Trial, candidate: Choice) -> Reservation:
     return Reservation(fingerprint=candidate.boot_set.fingerprint, boot=trial.boot, at=NEVER)

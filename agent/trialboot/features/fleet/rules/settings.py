@@ -27,9 +27,9 @@ def parse_rules(data: Mapping[str, str]) -> tuple[Rules, dict[str, Unknown]]:
     gate = _parse_gate(data.get("gate", Gate.ASKS))
     soak = _parse_soak(data["soak"]) if "soak" in data else _DEFAULT.soak
     failures = _parse_failures(data["failures"]) if "failures" in data else _DEFAULT.failures
-    recall = [*map(_parse_recall, recall_texts(data.get("recall", "")))]
+    recall = [*map(_parse_recall, split_recall_setting(data.get("recall", "")))]
     unread = next((each for each in recall if isinstance(each, Unknown)), None)
-    strange = {key: _strange_key(key) for key in data if key not in _SETTINGS}
+    strange = {key: _unknown_key_error(key) for key in data if key not in _SETTINGS}
     misspelled = next((key for key in strange if key.lower() in _SETTINGS), "")
     found = {"gate": gate, "soak": soak, "failures": failures, "recall": unread, **strange}
     if misspelled:
@@ -46,12 +46,12 @@ def parse_rules(data: Mapping[str, str]) -> tuple[Rules, dict[str, Unknown]]:
     return rules, {key: value for key, value in found.items() if isinstance(value, Unknown)}
 
 
-def recall_texts(setting: str) -> list[str]:
+def split_recall_setting(setting: str) -> list[str]:
     """Split the setting `recall` into the texts of its parts."""
     return [text for text in _SEPARATOR.split(setting) if text]
 
 
-def _strange_key(key: str) -> Unknown:
+def _unknown_key_error(key: str) -> Unknown:
     if key.lower() in _SETTINGS:
         return Unknown(f"the setting is «{key.lower()}», and nobody goes until it is renamed")
     return Unknown("no such setting")
@@ -61,7 +61,7 @@ def _parse_gate(text: str) -> Gate | Unknown:
     try:
         return Gate(text.strip())
     except ValueError:
-        return Unknown(f"{_quoted(text)} is none of {', '.join(Gate)}, so nobody goes")
+        return Unknown(f"{_quote_truncated(text)} is none of {', '.join(Gate)}, so nobody goes")
 
 
 def _parse_soak(text: str) -> float | Unknown:
@@ -70,13 +70,15 @@ def _parse_soak(text: str) -> float | Unknown:
         count, duration = int(found[1]), f"1{found[2]}"
     seconds = 0.0 if duration == "0" else parse_duration(duration)
     if seconds is None:
-        return Unknown(f"{_quoted(text)} is not a duration such as 1h30m, so one day is used")
+        return Unknown(
+            f"{_quote_truncated(text)} is not a duration such as 1h30m, so one day is used"
+        )
     return count * seconds
 
 
 def _parse_failures(text: str) -> int | Unknown:
     if not _FAILURES.fullmatch(text.strip()):
-        return Unknown(f"{_quoted(text)} is not a positive number, so 1 is used")
+        return Unknown(f"{_quote_truncated(text)} is not a positive number, so 1 is used")
     return int(text)
 
 
@@ -86,9 +88,11 @@ def _parse_recall(text: str) -> str | Unknown:
     if _RELEASE.fullmatch(part):
         return f"kernel {part}"
     if part and not _PART.fullmatch(part):
-        return Unknown(f"{_quoted(part)} is not a change such as «kernel 6.12.9», so nobody goes")
+        return Unknown(
+            f"{_quote_truncated(part)} is not a change such as «kernel 6.12.9», so nobody goes"
+        )
     return part
 
 
-def _quoted(text: str) -> str:
+def _quote_truncated(text: str) -> str:
     return f"«{text[:_LONGEST_QUOTE]}»"

@@ -11,11 +11,11 @@ from trialboot.core.gate.board import Entry, Rules
 from trialboot.core.sha256 import sha256
 from trialboot.core.timestamp import Timestamp, seconds_since
 from trialboot.core.trial.values import Trial, is_known_good
-from trialboot.core.words import Outcome, shown
+from trialboot.core.words import Outcome, short_fingerprint
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Observed:
+class SoakObservation:
     """What the API server shows of this node's work at one poll."""
 
     out_of_service: str = ""
@@ -24,18 +24,18 @@ class Observed:
     """What does not run here that should. It delays the confirmation while it lasts."""
 
 
-def soaked(
-    report: Entry, trial: Trial, seen: Observed | None, rules: Rules, now: Timestamp
+def advance_soak(
+    report: Entry, trial: Trial, seen: SoakObservation | None, rules: Rules, now: Timestamp
 ) -> Entry:
     """Return a success after one more poll of its soak; `seen` is None if nothing was observed."""
     if not rules.soak:
         return replace(report, soaking=False, why="")
     if seen is None:
         return report
-    if why := _why_not_running(trial) or seen.out_of_service:
+    if why := _why_change_not_running(trial) or seen.out_of_service:
         at = now if report.boot or not report.soaking else report.at
         return replace(report, soaking=True, boot="", at=at, why=why)
-    boot = shown(sha256(trial.boot.encode()))
+    boot = short_fingerprint(sha256(trial.boot.encode()))
     if report.boot != boot:
         return replace(report, soaking=True, boot=boot, at=now, why="")
     if seconds_since(report.at, now) < rules.soak:
@@ -45,7 +45,7 @@ def soaked(
     return replace(report, soaking=bool(why), why=why)
 
 
-def _why_not_running(trial: Trial) -> str:
+def _why_change_not_running(trial: Trial) -> str:
     if trial.running is None or trial.judged is None:
         return "it has rebooted, and has no verdict yet"
     return "" if is_known_good(trial, trial.running) else "it does not run the change now"

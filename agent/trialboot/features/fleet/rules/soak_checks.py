@@ -11,14 +11,14 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.timestamp import Timestamp, seconds_since
 from trialboot.core.verify.cluster_checks import (
     RUNTIME_REFUSES,
-    cause_of,
-    excuse_for,
+    describe_container_failure,
     lost_resources,
+    why_workload_excused,
 )
 from trialboot.core.verify.cluster_promises import Resource, Workload
 from trialboot.core.verify.cluster_view import ClusterView, NodePod
-from trialboot.core.verify.contract import is_named
-from trialboot.features.fleet.rules.soak import Observed
+from trialboot.core.verify.contract import promise_matches
+from trialboot.features.fleet.rules.soak import SoakObservation
 
 START_SECONDS: Final = 300.0
 """How long a pod may take to start, or half the soak if that is less."""
@@ -37,61 +37,69 @@ class SoakBaseline:
     resources: tuple[Resource, ...] = ()
 
 
-def observe(
+def check_node_under_load(
     view: ClusterView,
     baseline: SoakBaseline,
     *,
     ignored: tuple[str, ...],
     soak: float,
     now: Timestamp,
-) -> Observed:
+) -> SoakObservation:
     """Judge a view; `ignored` are the operator's patterns for lines of the contract."""
     if view.unready or not view.is_of_this_boot:
-        return Observed(out_of_service="its Node is not Ready")
+        return SoakObservation(out_of_service="its Node is not Ready")
     if view.is_cordoned:
-        return Observed(out_of_service="it is cordoned, and so gets no load")
+        return SoakObservation(out_of_service="it is cordoned, and so gets no load")
     patience = min(START_SECONDS, soak / 2)
-    resources = [one for one in baseline.resources if not is_named(one, ignored)]
-    workloads = [one for one in baseline.workloads if not is_named(one, ignored)]
+    resources = [one for one in baseline.resources if not promise_matches(one, ignored)]
+    workloads = [one for one in baseline.workloads if not promise_matches(one, ignored)]
     troubles = (
         *(words for _, words in lost_resources(resources, view)),
-        *_lost_workloads(workloads, view),
-        *_stuck_applications(view.pods, patience, now),
+        *_describe_lost_workloads(workloads, view),
+        *_describe_stuck_applications(view.pods, patience, now),
     )
-    return Observed(trouble=next(iter(troubles), ""))
+    return SoakObservation(trouble=next(iter(troubles), ""))
 
 
-def _lost_workloads(promises: Iterable[Workload], view: ClusterView) -> Iterator[str]:
+def _describe_lost_workloads(promises: Iterable[Workload], view: ClusterView) -> Iterator[str]:
     for promised in promises:
         pods = [pod for pod in view.pods if pod.workload == promised.name]
-        if not any(pod.is_ready for pod in pods) and not excuse_for(promised, pods, view):
-            yield f"{promised.name} is not ready, it was before{cause_of(pods[0])}"
+        if not any(pod.is_ready for pod in pods) and not why_workload_excused(
+            promised, pods, view
+        ):
+            yield (
+                f"{promised.name} is not ready, it was before{describe_container_failure(pods[0])}"
+            )
 
 
-def _stuck_applications(pods: Iterable[NodePod], patience: float, now: Timestamp) -> Iterator[str]:
+def _describe_stuck_applications(
+    pods: Iterable[NodePod], patience: float, now: Timestamp
+) -> Iterator[str]:
     """Yield a reason if several applications with volumes, or most of all, start no pod here."""
     own = [pod for pod in pods if not pod.workload]
     started = {pod.application for pod in own if not _is_stuck(pod)}
     old = (pod for pod in own if seconds_since(pod.bound_at, now) >= patience)
     stuck = {pod.application: pod for pod in old if pod.application not in started}
-    with_volumes = [pod for pod in stuck.values() if pod.has_volumes and _is_not_created(pod)]
+    with_volumes = [
+        pod for pod in stuck.values() if pod.has_volumes and _has_no_container_created(pod)
+    ]
     if len(with_volumes) >= MIN_APPLICATIONS:
-        yield f"pods with volumes do not start: {_names(with_volumes)}"
+        yield f"pods with volumes do not start: {_format_pod_names(with_volumes)}"
     elif len(stuck) >= MIN_APPLICATIONS and len(stuck) > len(started):
-        yield f"most pods do not start: {_names([*stuck.values()])}"
+        yield f"most pods do not start: {_format_pod_names([*stuck.values()])}"
 
 
 def _is_stuck(pod: NodePod) -> bool:
     """Return whether no program of a pod was started, though its image is not what it lacks."""
     is_refused = any({one.trouble, one.last_end} & RUNTIME_REFUSES for one in pod.containers)
-    return not pod.is_ready and (is_refused or _is_not_created(pod))
+    return not pod.is_ready and (is_refused or _has_no_container_created(pod))
 
 
-def _is_not_created(pod: NodePod) -> bool:
+def _has_no_container_created(pod: NodePod) -> bool:
     pending = [one for one in pod.containers if one.is_lasting or one.last_end != "Completed"]
     return bool(pending) and all(one.trouble in _NOT_CREATED for one in pending)
 
 
-def _names(pods: list[NodePod]) -> str:
+def _format_pod_names(pods: list[NodePod]) -> str:
     """Name two pods. A count would change the node's entry with each further one."""
     return ", ".join(sorted(pod.name for pod in pods)[:MIN_APPLICATIONS])

@@ -13,15 +13,21 @@ from typing import Any, Final
 from trialboot.core.candidate import Candidate
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.armed import armed, armed_since
+from trialboot.core.gate.armed import armed_since, candidate_if_armed
 from trialboot.core.regex import regex
 from trialboot.core.sha256 import sha256
 from trialboot.core.timestamp import NEVER, Timestamp, parse_time
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.probation import why_crashed
+from trialboot.core.trial.probation import why_crashes_block_fleet
 from trialboot.core.trial.reboot import why_held_back
-from trialboot.core.trial.values import AT_REST, Choice, Trial, is_condemned, needs_no_permission
-from trialboot.core.words import Phase, read_as, shown
+from trialboot.core.trial.values import (
+    AT_REST,
+    Choice,
+    Trial,
+    is_failed_boot_set,
+    needs_no_permission,
+)
+from trialboot.core.words import Phase, phase_display_name, short_fingerprint
 
 PHASE: Final = "trialboot.io/phase"
 KNOWN_GOOD: Final = "trialboot.io/known-good"
@@ -69,7 +75,7 @@ class NodeSummary:
         return Candidate(parts=self.parts, like=self.like)
 
 
-def summary_of(
+def build_node_summary(
     trial: Trial,
     outlook: Outlook | None,
     *,
@@ -84,9 +90,9 @@ def summary_of(
     summary = NodeSummary(
         phase=trial.phase,
         known_good=good.release if good else "",
-        failure=why_crashed(trial)[:_LONGEST_REASON],
+        failure=why_crashes_block_fleet(trial)[:_LONGEST_REASON],
         returns=trial.wants_reboot[:_LONGEST_REASON],
-        token=shown(sha256(repr(history).encode())),
+        token=short_fingerprint(sha256(repr(history).encode())),
     )
     change = _changed_boot_set(trial, outlook)
     if change is None:
@@ -98,7 +104,7 @@ def summary_of(
         and outlook.wanted.boot_set == change.boot_set
     ):
         summary = replace(summary, parts=outlook.parts, like=outlook.like)
-    if is_condemned(trial, change.boot_set):
+    if is_failed_boot_set(trial, change.boot_set):
         whys = {failed.fingerprint: failed.why for failed in trial.condemned}
         return replace(summary, failure=whys[change.boot_set.fingerprint][:_LONGEST_REASON])
     if trial.phase not in AT_REST:
@@ -110,7 +116,7 @@ def summary_of(
         waits=True,
         held=held[:_LONGEST_REASON],
         alone=has_lock or is_exempt,
-        since=armed_since(trial) if armed(trial) else NEVER,
+        since=armed_since(trial) if candidate_if_armed(trial) else NEVER,
         late=int(late),
     )
 
@@ -125,23 +131,23 @@ def _changed_boot_set(trial: Trial, outlook: Outlook | None) -> Choice | None:
     return None if wanted.boot_set.fingerprint == good.fingerprint else wanted
 
 
-def labels_of(summary: NodeSummary | None) -> dict[str, str]:
+def node_labels_for_summary(summary: NodeSummary | None) -> dict[str, str]:
     """Return the value of each of our labels; an empty one is not to be set."""
     if summary is None:
         return dict.fromkeys((PHASE, KNOWN_GOOD, WAITING), "")
     return {
-        PHASE: read_as(summary.phase),
-        KNOWN_GOOD: label_value(summary.known_good),
-        WAITING: label_value(summary.release) if summary.waits else "",
+        PHASE: phase_display_name(summary.phase),
+        KNOWN_GOOD: to_label_value(summary.known_good),
+        WAITING: to_label_value(summary.release) if summary.waits else "",
     }
 
 
-def label_value(release: str) -> str:
+def to_label_value(release: str) -> str:
     """Return a kernel release as a valid label value: `6.12.9+deb13` becomes `6.12.9_deb13`."""
     return _NOT_IN_LABEL.sub("_", release)[:_LONGEST_LABEL].strip("-_.")
 
 
-def summary_text(summary: NodeSummary) -> str:
+def format_summary_annotation(summary: NodeSummary) -> str:
     """Return the value of the annotation: JSON, without the empty fields."""
     filled = {key: value for key, value in asdict(summary).items() if value}
     return json.dumps(filled, separators=(",", ":"))
@@ -154,12 +160,12 @@ def parse_summary(text: str) -> NodeSummary | None:
         phase = Phase(found["phase"])
     except (ValueError, RecursionError, KeyError, TypeError):
         return None
-    values = _known_values(found)
+    values = _valid_summary_fields(found)
     since = parse_time(values.get("since", ""))
     return NodeSummary(**{**values, "phase": phase, "since": since})
 
 
-def _known_values(found: Mapping[str, Any]) -> dict[str, Any]:
+def _valid_summary_fields(found: Mapping[str, Any]) -> dict[str, Any]:
     """Return the values that have the name and the type of a field."""
     parts = found.get("parts")
     is_list = isinstance(parts, list) and all(isinstance(part, str) for part in parts)

@@ -105,15 +105,15 @@ History: TypeAlias = tuple[PastBoot, ...]
 """The oldest boot first."""
 
 
-def remember(history: History, trial: Trial, now: RunningBoot) -> History:
+def update_history(history: History, trial: Trial, now: RunningBoot) -> History:
     """Return the history, updated from a trial that has already seen the running boot."""
     for failed in trial.condemned:
-        history = _with_failure(history, trial, failed, now)
-    history = _with_running(history, trial, now)
-    return tuple(_with_changes(past, now.outlook) for past in history)[-MAX_BOOTS:]
+        history = _record_failure(history, trial, failed, now)
+    history = _record_running_boot(history, trial, now)
+    return tuple(_add_candidate_changes(past, now.outlook) for past in history)[-MAX_BOOTS:]
 
 
-def merged(older: History, newer: History) -> History:
+def merge_histories(older: History, newer: History) -> History:
     """Return a restored history, followed by the boots that only the newer one has."""
     boots = {past.boot for past in older} - {NO_BOOT}
     failures = {(past.fingerprint, past.condemned_at) for past in older if past.condemned_at}
@@ -125,7 +125,7 @@ def merged(older: History, newer: History) -> History:
     return (*older, *added)[-MAX_BOOTS:]
 
 
-def last_sound_start(history: History, before: Timestamp) -> Timestamp:
+def last_sound_boot_start_time(history: History, before: Timestamp) -> Timestamp:
     """Return when the last boot with a sound verdict before a time began; empty if not known."""
     starts = (
         past.at
@@ -138,35 +138,39 @@ def last_sound_start(history: History, before: Timestamp) -> Timestamp:
 # --- failed boot sets ---------------------------------------------------------------------------
 
 
-def _with_failure(history: History, trial: Trial, failed: Condemned, now: RunningBoot) -> History:
+def _record_failure(
+    history: History, trial: Trial, failed: Condemned, now: RunningBoot
+) -> History:
     """Mark the boot of a failed boot set, or add one if none is known."""
-    if any(_has_failure(past, failed) for past in history):
+    if any(_is_record_of_failure(past, failed) for past in history):
         return tuple(_with_shared_fault(past, failed) for past in history)
     if len(history) >= MAX_BOOTS and failed.at < history[1].at:
         return history  # already dropped; the first entry may be the boot that reported it
-    boot = _boot_of(trial, failed)
+    boot = _boot_id_of_failure(trial, failed)
     last = history[-1] if history else None
-    if last and _is_boot_of(last, boot, failed):
-        ended = replace(last, end=End.CONDEMNED, condemned_at=failed.at, why=_why(failed))
+    if last and _is_boot_that_failed(last, boot, failed):
+        ended = replace(
+            last, end=End.CONDEMNED, condemned_at=failed.at, why=_extra_failure_reason(failed)
+        )
         return (*history[:-1], ended)
-    return (*history, _failed_boot(trial, failed, boot, now.version))
+    return (*history, _build_failed_boot_entry(trial, failed, boot, now.version))
 
 
-def _has_failure(past: PastBoot, failed: Condemned) -> bool:
+def _is_record_of_failure(past: PastBoot, failed: Condemned) -> bool:
     return past.condemned_at == failed.at and past.fingerprint == failed.fingerprint
 
 
 def _with_shared_fault(past: PastBoot, failed: Condemned) -> PastBoot:
     """Add to the boot of a failed boot set that the known-good had the same fault, if it had."""
-    is_shared = failed.is_shared and _has_failure(past, failed)
+    is_shared = failed.is_shared and _is_record_of_failure(past, failed)
     return replace(past, why=failed.why) if is_shared else past
 
 
-def _why(failed: Condemned) -> str:
+def _extra_failure_reason(failed: Condemned) -> str:
     return failed.why if failed.is_shared or not failed.reasons else ""
 
 
-def _boot_of(trial: Trial, failed: Condemned) -> BootId:
+def _boot_id_of_failure(trial: Trial, failed: Condemned) -> BootId:
     """Return the boot in which a boot set has failed; NO_BOOT if trialboot never ran in it."""
     if trial.running and trial.running.boot_set.fingerprint == failed.fingerprint:
         return trial.boot
@@ -175,14 +179,16 @@ def _boot_of(trial: Trial, failed: Condemned) -> BootId:
     return next((moment.boot for moment in trial.story if moment.at == failed.at), NO_BOOT)
 
 
-def _is_boot_of(past: PastBoot, boot: BootId, failed: Condemned) -> bool:
+def _is_boot_that_failed(past: PastBoot, boot: BootId, failed: Condemned) -> bool:
     if boot != NO_BOOT:
         return past.boot == boot
     # It went down before it was proven.
     return past.end in {End.ON_TRIAL, End.UNSURE} and past.fingerprint == failed.fingerprint
 
 
-def _failed_boot(trial: Trial, failed: Condemned, boot: BootId, version: str) -> PastBoot:
+def _build_failed_boot_entry(
+    trial: Trial, failed: Condemned, boot: BootId, version: str
+) -> PastBoot:
     moments = [moment.at for moment in trial.story if moment.boot == boot]
     verdict = Verdict(outcome=Outcome.WORSE, reasons=failed.reasons[:MAX_REASONS])
     judged = (Judgement(boot=boot, at=failed.at, verdict=verdict),) if failed.reasons else ()
@@ -198,7 +204,7 @@ def _failed_boot(trial: Trial, failed: Condemned, boot: BootId, version: str) ->
         summary=candidate.summary if candidate else "",
         known_good=trial.known_good.release if is_last and trial.known_good else "",
         condemned_at=failed.at,
-        why=_why(failed),
+        why=_extra_failure_reason(failed),
         verdicts=judged,
         story=tuple(m for m in trial.story if m.at <= failed.at) if is_last else (),
         version=version,
@@ -208,11 +214,11 @@ def _failed_boot(trial: Trial, failed: Condemned, boot: BootId, version: str) ->
 # --- the running boot ---------------------------------------------------------------------------
 
 
-def _with_running(history: History, trial: Trial, now: RunningBoot) -> History:
+def _record_running_boot(history: History, trial: Trial, now: RunningBoot) -> History:
     """Add the running boot once it is a trial or has a verdict, and update its entry."""
     running, on_trial = trial.running, _is_on_trial(trial)
     if running:
-        history = tuple(_closed(past, trial.boot) for past in history)
+        history = tuple(_mark_cut_short_if_open(past, trial.boot) for past in history)
     place = next((i for i, past in enumerate(history) if past.boot == trial.boot), len(history))
     if place == len(history):
         if trial.judged is None and not on_trial:
@@ -227,16 +233,16 @@ def _with_running(history: History, trial: Trial, now: RunningBoot) -> History:
         away=now.away or past.away,
         trial=past.trial or on_trial,
         known_good=trial.known_good.release if on_trial and trial.known_good else past.known_good,
-        verdicts=_verdicts(past, trial.judged, now.at),
-        story=_story(past, trial, everything=on_trial),
+        verdicts=_merge_verdict(past, trial.judged, now.at),
+        story=_merge_story(past, trial, everything=on_trial),
         version=now.version,
-        drill=_drill(past, trial),
+        drill=_drill_result_text(past, trial),
     )
-    past = replace(past, end=_end(past, trial, history[:place]))
+    past = replace(past, end=_derive_boot_end(past, trial, history[:place]))
     return (*history[:place], past, *history[place + 1 :])
 
 
-def _drill(past: PastBoot, trial: Trial) -> str:
+def _drill_result_text(past: PastBoot, trial: Trial) -> str:
     last = trial.drilled
     return last.text if last and last.boot == past.boot else past.drill
 
@@ -249,13 +255,15 @@ def _is_on_trial(trial: Trial) -> bool:
     return running.boot_set.fingerprint == candidate.boot_set.fingerprint
 
 
-def _closed(past: PastBoot, running: BootId) -> PastBoot:
+def _mark_cut_short_if_open(past: PastBoot, running: BootId) -> PastBoot:
     """Mark an earlier boot that is still recorded as on trial as cut short."""
     is_open = past.end is End.ON_TRIAL and past.boot != running
     return replace(past, end=End.CUT_SHORT) if is_open else past
 
 
-def _verdicts(past: PastBoot, verdict: Verdict | None, at: Timestamp) -> tuple[Judgement, ...]:
+def _merge_verdict(
+    past: PastBoot, verdict: Verdict | None, at: Timestamp
+) -> tuple[Judgement, ...]:
     """Add a verdict if the outcome has changed; otherwise keep the verdict with more reasons."""
     if verdict is None:
         return past.verdicts
@@ -276,19 +284,19 @@ def _verdicts(past: PastBoot, verdict: Verdict | None, at: Timestamp) -> tuple[J
     return (*others, replace(last, verdict=verdict))
 
 
-def _story(past: PastBoot, trial: Trial, *, everything: bool) -> tuple[Moment, ...]:
+def _merge_story(past: PastBoot, trial: Trial, *, everything: bool) -> tuple[Moment, ...]:
     told = (moment for moment in trial.story if everything or moment.boot == past.boot)
     return (*past.story, *(moment for moment in told if moment not in past.story))[-MAX_MOMENTS:]
 
 
-def _end(past: PastBoot, trial: Trial, before: Sequence[PastBoot]) -> End:
+def _derive_boot_end(past: PastBoot, trial: Trial, before: Sequence[PastBoot]) -> End:
     if _is_on_trial(trial):
         is_unsure = trial.judged is not None and trial.judged.outcome is Outcome.UNSURE
         return End.UNSURE if is_unsure else End.ON_TRIAL
     if trial.phase is Phase.STRANDED:
         return End.STRANDED
     if past.trial or past.condemned_at:
-        return _end_of_trial(past, trial)
+        return _derive_trial_end(past, trial)
     if past.end is End.RECOVERED or trial.judged is None:
         return past.end
     after_failure = bool(before) and before[-1].end in FAILED
@@ -297,7 +305,7 @@ def _end(past: PastBoot, trial: Trial, before: Sequence[PastBoot]) -> End:
     return End(str(trial.judged.outcome))
 
 
-def _end_of_trial(past: PastBoot, trial: Trial) -> End:
+def _derive_trial_end(past: PastBoot, trial: Trial) -> End:
     good = trial.known_good
     if good and good.fingerprint == past.fingerprint:
         return End.BLESSED
@@ -310,7 +318,7 @@ def _end_of_trial(past: PastBoot, trial: Trial) -> End:
 # --- what a candidate changes -------------------------------------------------------------------
 
 
-def _with_changes(past: PastBoot, outlook: Outlook | None) -> PastBoot:
+def _add_candidate_changes(past: PastBoot, outlook: Outlook | None) -> PastBoot:
     """Add the changes of a candidate, if it is still the wanted boot set."""
     if outlook is None or past.changes or past.end not in _COMPARED_WITH_KNOWN_GOOD:
         return past

@@ -29,7 +29,7 @@ class PastTrial:
         return tuple(dict.fromkeys(moments))
 
 
-def last_trial(history: History) -> int:
+def index_of_latest_trial(history: History) -> int:
     """Return the index of the last failed trial, or else of the last trial or the last boot.
 
     The history must not be empty.
@@ -40,16 +40,16 @@ def last_trial(history: History) -> int:
     return next(failed, next(tried, len(history) - 1))
 
 
-def trial_at(history: History, place: int) -> PastTrial:
+def trial_at_index(history: History, place: int) -> PastTrial:
     """Return the trial to which the boot at this index of the history belongs."""
     if history[place].end in {End.RECOVERED, End.STRANDED}:
-        place = _failure_before(history, place)
+        place = _index_of_previous_failure(history, place)
     boot = history[place]
-    after = _aftermath(history[place + 1 :]) if boot.end in FAILED else ()
+    after = _boots_until_recovery(history[place + 1 :]) if boot.end in FAILED else ()
     return PastTrial(boot=boot, before=history[place - 1] if place else None, after=after)
 
 
-def _failure_before(history: History, place: int) -> int:
+def _index_of_previous_failure(history: History, place: int) -> int:
     """Return the index of the failed boot that caused a rollback; `place` if it is not known."""
     for earlier in range(place, -1, -1):
         if history[earlier].condemned_at:
@@ -57,7 +57,7 @@ def _failure_before(history: History, place: int) -> int:
     return place
 
 
-def _aftermath(later: History) -> History:
+def _boots_until_recovery(later: History) -> History:
     found: list[PastBoot] = []
     for past in later:
         if past.trial or past.condemned_at:
@@ -68,27 +68,27 @@ def _aftermath(later: History) -> History:
     return tuple(found)
 
 
-def bad_verdict(past: PastBoot) -> Verdict | None:
+def last_unsound_verdict(past: PastBoot) -> Verdict | None:
     """Return the last verdict of a boot that was not sound; None if there was none."""
     bad = [each.verdict for each in past.verdicts if each.verdict.outcome is not Outcome.SOUND]
     return bad[-1] if bad else None
 
 
-def reason_of(past: PastBoot) -> str:
+def boot_end_reason(past: PastBoot) -> str:
     """Return the first reason for the end of a boot, and how many more there are; or empty."""
     if past.why:
         return past.why
-    verdict = bad_verdict(past) or (past.verdicts[-1].verdict if past.verdicts else None)
+    verdict = last_unsound_verdict(past) or (past.verdicts[-1].verdict if past.verdicts else None)
     return first_reason(verdict) if verdict and verdict.reasons else ""
 
 
-def headline(trial: PastTrial, node: str) -> str:
+def format_trial_headline(trial: PastTrial, node: str) -> str:
     """Return what happened on a node, in one sentence."""
     kernel = trial.boot.release
     words = {
         End.ON_TRIAL: f"{kernel} is on trial on {node}, and has no verdict yet",
         End.BLESSED: f"{kernel} was tried on {node}, proved itself and became the known-good",
-        End.CONDEMNED: _failure(trial, node),
+        End.CONDEMNED: _format_failure_headline(trial, node),
         End.NOT_KEPT: f"{kernel} proved itself on {node}, but could not be kept as the known-good",
         End.CUT_SHORT: f"The trial of {kernel} on {node} was cut short, without a decision",
         End.RECOVERED: f"{kernel} proved the network of {node} after a rollback",
@@ -100,7 +100,7 @@ def headline(trial: PastTrial, node: str) -> str:
     return f"{words[trial.boot.end]}."
 
 
-def _failure(trial: PastTrial, node: str) -> str:
+def _format_failure_headline(trial: PastTrial, node: str) -> str:
     boot, last = trial.boot, trial.after[-1] if trial.after else None
     head = f"The trial of {boot.release} on {node} failed"
     if not boot.trial:

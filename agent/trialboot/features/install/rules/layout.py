@@ -103,7 +103,7 @@ CHECK_FOLDERS: Final = (
 _OUR_ACTIONS_SINCE: Final = (5, 2, 10)
 
 
-def knows_our_actions(version: str) -> bool:
+def is_actions_plugin_new_enough(version: str) -> bool:
     """Return whether this version of dnf5's actions plugin knows all words of our file.
 
     One word that it does not know makes every run of dnf5 fail.
@@ -126,7 +126,9 @@ class FileChanges:
     """All our files after the installation."""
 
 
-def plan(wanted: Mapping[str, str], present: Mapping[str, str], listed: Digests) -> FileChanges:
+def plan_file_changes(
+    wanted: Mapping[str, str], present: Mapping[str, str], listed: Digests
+) -> FileChanges:
     """Return the changes that an installation must make.
 
     `wanted` and `present` map paths to their SHA-256. `present` also covers the files in `listed`.
@@ -145,7 +147,7 @@ def plan(wanted: Mapping[str, str], present: Mapping[str, str], listed: Digests)
     )
 
 
-def both(one: Digests, other: Digests) -> Digests:
+def merge_digests(one: Digests, other: Digests) -> Digests:
     """Merge two lists of files, keeping all digests of each path."""
     paths = sorted({*one, *other})
     return {path: one.get(path, frozenset()) | other.get(path, frozenset()) for path in paths}
@@ -154,7 +156,7 @@ def both(one: Digests, other: Digests) -> Digests:
 _FOLDER: Final = "folder"
 
 
-def format_list(files: Digests, folders: Iterable[str]) -> str:
+def format_installed_files_list(files: Digests, folders: Iterable[str]) -> str:
     """Return the text of a list, which packaging/local/remove-local-files reads as well.
 
     `folders` are the folders that we created. They come last, the deepest first, for `rmdir`.
@@ -164,7 +166,7 @@ def format_list(files: Digests, folders: Iterable[str]) -> str:
     return "".join(f"{mark} {path}\n" for mark, path in rows)
 
 
-def parse_list(text: str) -> tuple[Digests, frozenset[str]] | Unknown:
+def parse_installed_files_list(text: str) -> tuple[Digests, frozenset[str]] | Unknown:
     """Return the files and folders of a list."""
     files: dict[str, frozenset[str]] = {}
     folders = set()

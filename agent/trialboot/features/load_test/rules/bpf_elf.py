@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from trialboot.core.dataclass import dataclass
-from trialboot.core.formats.elf import NO_BITS, read_table
+from trialboot.core.formats.elf import NO_BITS, read_section_table
 
 SYMBOLS, RELOCATIONS = 2, 9  # SHT_SYMTAB, SHT_REL
 DATA, FUNCTION = 1, 2  # STT_OBJECT, STT_FUNC
@@ -54,7 +54,7 @@ class Relocation:
 
 def read_sections(content: bytes | bytearray) -> list[Section]:
     """Return the sections of an object. Raises `ValueError` for a damaged one."""
-    form, rows, names = read_table(
+    form, rows, names = read_section_table(
         lambda length, at: bytes(content[at : at + length]), len(content)
     )
     if form != (_RELOCATABLE, _BPF):
@@ -64,12 +64,12 @@ def read_sections(content: bytes | bytearray) -> list[Section]:
             raise ValueError("it is cut short: a section is incomplete")
     strings = rows[names][4]
     return [
-        Section(text(content, strings + r[0]), r[1], bool(r[2] & _EXECUTABLE), *r[4:8])
+        Section(read_c_string(content, strings + r[0]), r[1], bool(r[2] & _EXECUTABLE), *r[4:8])
         for r in rows
     ]
 
 
-def text(content: bytes | bytearray, at: int) -> str:
+def read_c_string(content: bytes | bytearray, at: int) -> str:
     """Return the NUL-terminated string at offset `at`."""
     end = content.find(b"\0", at, at + _MAX_NAME_BYTES)
     return content[at : max(end, at)].decode(errors="replace")
@@ -97,7 +97,7 @@ def program_names(raw: bytes) -> frozenset[str]:
         sections = read_sections(raw)
         tables = [one for one in sections if one.kind == SYMBOLS]
         return frozenset(
-            text(raw, sections[table.link].offset + one.name_at)
+            read_c_string(raw, sections[table.link].offset + one.name_at)
             for table in tables
             for one in read_symbols(raw, table)
             if one.kind == FUNCTION and sections[one.section].name != ".text"

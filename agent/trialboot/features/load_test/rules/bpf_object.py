@@ -13,7 +13,13 @@ from typing import Final
 
 from trialboot.core.formats.elf import HEADER, SECTION
 from trialboot.features.load_test.rules import bpf_elf
-from trialboot.features.load_test.rules.btf import STRUCT, Type, members_of, number_of, read_types
+from trialboot.features.load_test.rules.btf import (
+    STRUCT,
+    BtfType,
+    decode_map_attribute,
+    read_types,
+    struct_members,
+)
 
 _PROGRAM_SECTIONS: Final = ("tc/", "xdp/")
 """Prefixes of the sections whose static functions are programs."""
@@ -24,7 +30,7 @@ _PIN_BY_NAME: Final = 1
 _KNOWN_PINNING: Final = (0, _PIN_BY_NAME)
 
 
-def patched(raw: bytes) -> bytes:
+def patch_for_libbpf(raw: bytes) -> bytes:
     """Return the object, of the same length, in a form that libbpf accepts.
 
     Raises `ValueError` for anything but a complete little-endian ELF64 eBPF object.
@@ -32,18 +38,18 @@ def patched(raw: bytes) -> bytes:
     content = bytearray(raw)
     try:
         sections = bpf_elf.read_sections(content)
-        _drop_initial_values(content, sections)
+        _drop_initial_map_values(content, sections)
         for section in sections:
             if section.name == ".BTF":
-                _pin_by_name(content, section)
+                _replace_unsupported_pinning(content, section)
             if section.kind == bpf_elf.SYMBOLS:
-                _make_global(content, sections, bpf_elf.read_symbols(content, section))
+                _make_programs_global(content, sections, bpf_elf.read_symbols(content, section))
     except (struct.error, IndexError, OverflowError) as error:
         raise ValueError(f"it is cut short or damaged: {error}") from error
     return bytes(content)
 
 
-def _make_global(
+def _make_programs_global(
     content: bytearray, sections: list[bpf_elf.Section], symbols: list[bpf_elf.Symbol]
 ) -> None:
     """Make static functions in program sections global: libbpf accepts only those as programs."""
@@ -53,7 +59,7 @@ def _make_global(
             content[symbol.at + 4] = _GLOBAL_FUNCTION
 
 
-def _drop_initial_values(content: bytearray, sections: list[bpf_elf.Section]) -> None:
+def _drop_initial_map_values(content: bytearray, sections: list[bpf_elf.Section]) -> None:
     """Drop the initial contents of maps: tail calls to programs that may not be loaded.
 
     The verifier ignores them, and libbpf cannot load an object unless all of them are loaded.
@@ -64,17 +70,21 @@ def _drop_initial_values(content: bytearray, sections: list[bpf_elf.Section]) ->
             struct.pack_into("<Q", content, table + number * SECTION.size + _SIZE_AT, 0)
 
 
-def _pin_by_name(content: bytearray, section: bpf_elf.Section) -> None:
+def _replace_unsupported_pinning(content: bytearray, section: bpf_elf.Section) -> None:
     """Replace each pinning mode that libbpf does not support with pinning by name."""
     types, strings = read_types(content, section.offset)
     members = dict(_pinning_members(content, types, strings))
-    kinds = {at: number_of(content, types, pointer) for at, pointer in members.items()}
+    kinds = {at: decode_map_attribute(content, types, pointer) for at, pointer in members.items()}
     unknown = [at for at, kind in kinds.items() if kind not in (None, *_KNOWN_PINNING)]
     if not unknown:
         return
     known = chain(
         (pointer for at, pointer in members.items() if kinds[at] == _PIN_BY_NAME),
-        (p for p in range(len(types)) if number_of(content, types, p) in _KNOWN_PINNING),
+        (
+            p
+            for p in range(len(types))
+            if decode_map_attribute(content, types, p) in _KNOWN_PINNING
+        ),
     )
     replacement = next(known, None)
     if replacement is None:
@@ -84,12 +94,12 @@ def _pin_by_name(content: bytearray, section: bpf_elf.Section) -> None:
 
 
 def _pinning_members(
-    content: bytearray, types: list[Type], strings: int
+    content: bytearray, types: list[BtfType], strings: int
 ) -> Iterator[tuple[int, int]]:
     """Yield the offset and type of each struct member named `pinning`."""
     word = b"pinning\0"
     for type_ in types:
         if type_.kind == STRUCT:
-            for at, name, pointer in members_of(content, type_):
+            for at, name, pointer in struct_members(content, type_):
                 if content[strings + name : strings + name + len(word)] == word:
                     yield at, pointer

@@ -25,7 +25,7 @@ _MAX_DEPTH: Final = 32
 
 
 @dataclass(frozen=True, slots=True)
-class Type:
+class BtfType:
     """One BTF type: its offset in the file, and its third number (a size or another type)."""
 
     at: int
@@ -35,7 +35,7 @@ class Type:
     name_at: int = 0
 
 
-def read_types(content: bytes | bytearray, offset: int) -> tuple[list[Type], int]:
+def read_types(content: bytes | bytearray, offset: int) -> tuple[list[BtfType], int]:
     """Return the types, of which number 0 is «void», and the offset of the strings.
 
     Raises `ValueError`, and `struct.error` for a damaged section.
@@ -47,19 +47,19 @@ def read_types(content: bytes | bytearray, offset: int) -> tuple[list[Type], int
     at, end = begin + types_at, begin + types_at + size
     if end > len(content):
         raise ValueError("its BTF is cut short")
-    types = [Type(0, 0, 0, 0)]
+    types = [BtfType(0, 0, 0, 0)]
     while at < end:
         name, info, third = TYPE.unpack_from(content, at)
         kind, members = info >> 24 & 31, info & 0xFFFF
         if not 0 < kind <= _LAST_KIND:
             raise ValueError(f"its BTF has a type of kind {kind}, which is not known")
-        types.append(Type(at, kind, members, third, name))
+        types.append(BtfType(at, kind, members, third, name))
         fixed, each = _TRAILING.get(kind, (0, 0))
         at += TYPE.size + fixed + each * members
     return types, begin + strings_at
 
 
-def members_of(content: bytes | bytearray, type_: Type) -> Iterator[tuple[int, int, int]]:
+def struct_members(content: bytes | bytearray, type_: BtfType) -> Iterator[tuple[int, int, int]]:
     """Yield the offset, name offset and type of each struct member."""
     for number in range(type_.members):
         at = type_.at + TYPE.size * (number + 1)
@@ -67,7 +67,9 @@ def members_of(content: bytes | bytearray, type_: Type) -> Iterator[tuple[int, i
         yield at, name, member
 
 
-def number_of(content: bytes | bytearray, types: list[Type], pointer: int) -> int | None:
+def decode_map_attribute(
+    content: bytes | bytearray, types: list[BtfType], pointer: int
+) -> int | None:
     """Return the number that a type encodes in a map declaration; None if it encodes none.
 
     libbpf writes a number as a pointer to an array of that length.
@@ -77,10 +79,10 @@ def number_of(content: bytes | bytearray, types: list[Type], pointer: int) -> in
     array = types[pointer].third
     if array >= len(types) or types[array].kind != ARRAY:
         return None
-    return element_of(content, types[array])[1]
+    return array_element_and_length(content, types[array])[1]
 
 
-def size_of(content: bytes | bytearray, types: list[Type], number: int) -> int:
+def type_size(content: bytes | bytearray, types: list[BtfType], number: int) -> int:
     """Return the size of a type in bytes. Raises `ValueError` for a type without a size."""
     count = 1
     for _ in range(_MAX_DEPTH):
@@ -90,7 +92,7 @@ def size_of(content: bytes | bytearray, types: list[Type], number: int) -> int:
         if type_.kind == POINTER:
             return count * _POINTER_SIZE
         if type_.kind == ARRAY:
-            number, length = element_of(content, type_)
+            number, length = array_element_and_length(content, type_)
             count *= length
         elif number:
             number = type_.third
@@ -99,7 +101,7 @@ def size_of(content: bytes | bytearray, types: list[Type], number: int) -> int:
     raise ValueError("its BTF has a value without a size")
 
 
-def element_of(content: bytes | bytearray, array: Type) -> tuple[int, int]:
+def array_element_and_length(content: bytes | bytearray, array: BtfType) -> tuple[int, int]:
     """Return the type of an array's elements, and their number."""
     element, _, length = TYPE.unpack_from(content, array.at + TYPE.size)
     return int(element), int(length)

@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterable, Sequence
 from typing import Final
 
 from trialboot.core.dataclass import dataclass
-from trialboot.core.verify.cni import PROGRAMS, owner_of
+from trialboot.core.verify.cni import PROGRAMS, program_owner
 from trialboot.features.load_test.rules.result import Accepted, KeptObject
 
 XDP: Final = 6  # BPF_PROG_TYPE_XDP
@@ -37,7 +37,7 @@ class LoadedProgram:
     """Only the first characters of the name are known."""
 
 
-def claimed_names(objects: Iterable[Collection[str]]) -> frozenset[str]:
+def programs_of_known_objects(objects: Iterable[Collection[str]]) -> frozenset[str]:
     """Return the programs of those objects that have a known entry point."""
     return frozenset(name for names in objects if _ENTRIES.intersection(names) for name in names)
 
@@ -68,56 +68,64 @@ def programs_in_use(
     }
     if not entries & found:
         found = frozenset()  # other objects have tail calls of the same names
-    if found or not any(map(_may_be_absent, declared)):
+    if found or not any(map(_may_be_loaded_on_demand, declared)):
         return found
     return None
 
 
-def _may_be_absent(program: str) -> bool:
+def _may_be_loaded_on_demand(program: str) -> bool:
     """Return whether a program may be needed that is not loaded now."""
-    return program in _POD_PROGRAMS or (owner_of(program) != "other" and program not in _ENTRIES)
+    return program in _POD_PROGRAMS or (
+        program_owner(program) != "other" and program not in _ENTRIES
+    )
 
 
 # --- the fewest objects that hold them ----------------------------------------------------------
 
 
-def fewest_objects(objects: Sequence[KeptObject]) -> tuple[KeptObject, ...]:
+def minimal_covering_objects(objects: Sequence[KeptObject]) -> tuple[KeptObject, ...]:
     """Return a small set of objects that hold all programs in use, those with the most first.
 
     Objects that were compiled on this node are always kept, and come before the others, because
     their constants differ too. The same goes for an object whose programs in use are not known.
     """
     optional = [one for one in objects if one.used and one.shipped]
-    chosen = _cover(optional)
-    for one in sorted(chosen, key=_unused, reverse=True):
+    chosen = _greedy_set_cover(optional)
+    for one in sorted(chosen, key=_count_unused_programs, reverse=True):
         others = [other for other in chosen if other is not one]
-        if _tags([one]) <= _tags(others):
+        if _used_program_tags([one]) <= _used_program_tags(others):
             chosen = others
     kept = [one for one in optional if one in chosen]
     kept.sort(key=lambda one: len(one.used), reverse=True)
     return (*(one for one in objects if one not in optional), *kept)
 
 
-def _cover(objects: Sequence[KeptObject]) -> list[KeptObject]:
+def _greedy_set_cover(objects: Sequence[KeptObject]) -> list[KeptObject]:
     """Choose the object that holds most of the missing programs, until none is missing.
 
     In a tie, the object with the fewest unused programs wins.
     """
     chosen: list[KeptObject] = []
-    missing = _tags(objects)
+    missing = _used_program_tags(objects)
     while missing:
-        best = max(objects, key=lambda one: (len(_tags([one]) & missing), -_unused(one)))
+        best = max(
+            objects,
+            key=lambda one: (
+                len(_used_program_tags([one]) & missing),
+                -_count_unused_programs(one),
+            ),
+        )
         chosen.append(best)
-        missing -= _tags([best])
+        missing -= _used_program_tags([best])
     return chosen
 
 
-def _tags(objects: Iterable[KeptObject]) -> set[str]:
+def _used_program_tags(objects: Iterable[KeptObject]) -> set[str]:
     """Return the tags of the programs in use: variants share names, not instructions."""
     return {program.tag for one in objects for program in one.used}
 
 
-def _unused(kept: KeptObject) -> int:
+def _count_unused_programs(kept: KeptObject) -> int:
     """Return how many of its programs are not in use: none, if the CNI has loaded this object."""
     programs = kept.control.programs if isinstance(kept.control, Accepted) else ()
     return len(programs) - len(kept.used)

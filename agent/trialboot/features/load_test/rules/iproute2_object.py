@@ -37,7 +37,7 @@ _LARGEST_SECTION: Final = 1 << 22  # for data sections: the kernel's own limit f
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Map:
+class BpfMapSpec:
     """One map for the kernel to create."""
 
     kind: int
@@ -47,14 +47,14 @@ class Map:
     """The size of a value, in bytes."""
     entries: int
     flags: int = 0
-    inner: "Map | None" = None
+    inner: "BpfMapSpec | None" = None
     """For a map of maps: the template of the inner maps."""
     content: bytes = b""
     """The initial content of its first value, if any."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Reference:
+class MapReference:
     """An instruction that needs the descriptor of a map."""
 
     at: int
@@ -66,31 +66,31 @@ class Reference:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Code:
+class BpfProgramCode:
     """One program with all functions that it calls."""
 
     name: str
     section: str
     instructions: bytes
-    references: tuple[Reference, ...] = ()
+    references: tuple[MapReference, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Object:
+class ParsedBpfObject:
     """The maps and programs to load."""
 
-    maps: tuple[Map, ...]
-    programs: tuple[Code, ...]
+    maps: tuple[BpfMapSpec, ...]
+    programs: tuple[BpfProgramCode, ...]
     licence: bytes
 
 
-def is_of_iproute2(raw: bytes) -> bool:
+def is_iproute2_format(raw: bytes) -> bool:
     """Return whether an object is in iproute2's format. Raises `ValueError` if it is invalid."""
     names = {section.name for section in bpf_elf.read_sections(raw)}
     return _OLD_MAPS in names or any(map(_TAIL_CALL.fullmatch, names))
 
 
-def parse_object(raw: bytes) -> Object:
+def parse_object(raw: bytes) -> ParsedBpfObject:
     """Return the maps and programs of an object. Raises `ValueError` for a damaged one."""
     try:
         return _Parser(raw).parse()
@@ -107,7 +107,7 @@ class _Parser:
             raise ValueError("it has no symbols")
         self._symbols = bpf_elf.read_symbols(content, table)
         self._strings = self._sections[table.link].offset
-        self._maps: list[Map] = []
+        self._maps: list[BpfMapSpec] = []
         self._places: dict[tuple[int, int], int] = {}
         """Section and offset of each map -> its number."""
         self._symbol_at: dict[int, dict[int, bpf_elf.Symbol]] = {
@@ -120,7 +120,7 @@ class _Parser:
         }
         """Section -> offset of an instruction -> what it refers to."""
 
-    def parse(self) -> Object:
+    def parse(self) -> ParsedBpfObject:
         for number, section in enumerate(self._sections):
             if section.name == _BTF_EXT:
                 # Instructions may have to be adapted to the kernel's structs.
@@ -128,10 +128,10 @@ class _Parser:
                 if size:
                     raise ValueError("it needs the types of the kernel")
             elif section.name == _OLD_MAPS:
-                self._read_old_maps(number, section)
+                self._read_legacy_maps(number, section)
             elif section.name == _MAPS:
-                self._read_maps(number)
-        self._in_memory = self._find_memory()
+                self._read_btf_maps(number)
+        self._in_memory = self._find_dereferenced_sections()
         functions = [
             one
             for one in self._symbols
@@ -139,92 +139,98 @@ class _Parser:
         ]
         self._functions = {(one.section, one.value): one for one in functions}
         programs = tuple(
-            self._assemble(one) for one in functions if self._sections[one.section].name != ".text"
+            self._link_program(one)
+            for one in functions
+            if self._sections[one.section].name != ".text"
         )
-        licence = next((self._bytes(one) for one in self._sections if one.name == "license"), b"")
-        return Object(
+        licence = next(
+            (self._section_bytes(one) for one in self._sections if one.name == "license"), b""
+        )
+        return ParsedBpfObject(
             maps=tuple(self._maps), programs=programs, licence=licence.partition(b"\0")[0]
         )
 
-    def _bytes(self, section: bpf_elf.Section) -> bytes:
+    def _section_bytes(self, section: bpf_elf.Section) -> bytes:
         if section.size > _LARGEST_SECTION:
             raise ValueError(f"{section.name} is too large")
         if section.kind == NO_BITS:
             return bytes(section.size)
         return self._content[section.offset : section.offset + section.size]
 
-    def _name(self, symbol: bpf_elf.Symbol) -> str:
-        return bpf_elf.text(self._content, self._strings + symbol.name_at)
+    def _symbol_name(self, symbol: bpf_elf.Symbol) -> str:
+        return bpf_elf.read_c_string(self._content, self._strings + symbol.name_at)
 
     # --- maps -----------------------------------------------------------------------------------
 
-    def _add(self, place: tuple[int, int], made: Map) -> int:
+    def _register_map(self, place: tuple[int, int], made: BpfMapSpec) -> int:
         self._places[place] = len(self._maps)
         self._maps.append(made)
         return self._places[place]
 
-    def _read_old_maps(self, number: int, section: bpf_elf.Section) -> None:
+    def _read_legacy_maps(self, number: int, section: bpf_elf.Section) -> None:
         """Read the maps of `maps`; the section's size determines how many fields each has."""
         places = [
             one.value for one in self._symbols if (one.section, one.kind) == (number, bpf_elf.DATA)
         ]
         width = min(section.size // max(len(places), 1) // 4, _MAP_FIELDS)
-        templates: dict[int, Map] = {}
+        templates: dict[int, BpfMapSpec] = {}
         found = []
         for place in places:
             row = struct.unpack_from(f"<{width}I", self._content, section.offset + place)
             whole = (*row, *[0] * (_MAP_FIELDS - width))
             kind, key, value, entries, flags, own, _, inner, _ = whole
-            templates[own] = Map(kind=kind, key=key, value=value, entries=entries, flags=flags)
+            templates[own] = BpfMapSpec(
+                kind=kind, key=key, value=value, entries=entries, flags=flags
+            )
             found.append((place, templates[own], inner))
         for place, made, inner in found:
             template = templates.get(inner) if inner else None
-            self._add((number, place), replace(made, inner=template))
+            self._register_map((number, place), replace(made, inner=template))
 
-    def _read_maps(self, number: int) -> None:
+    def _read_btf_maps(self, number: int) -> None:
         """Read the maps of `.maps`, which are described by their types alone."""
         described = next((one for one in self._sections if one.name == ".BTF"), None)
         if described is None:
             raise ValueError("its maps are not described")
         types, strings = btf.read_types(self._content, described.offset)
         variables = {
-            bpf_elf.text(self._content, strings + one.name_at): one.third
+            bpf_elf.read_c_string(self._content, strings + one.name_at): one.third
             for one in types
             if one.kind == btf.VARIABLE
         }
         for symbol in self._symbols:
             if (symbol.section, symbol.kind) == (number, bpf_elf.DATA):
-                made = self._described_map(types, strings, variables[self._name(symbol)])
-                self._add((number, symbol.value), made)
+                made = self._parse_btf_map(types, strings, variables[self._symbol_name(symbol)])
+                self._register_map((number, symbol.value), made)
 
-    def _described_map(self, types: list[btf.Type], strings: int, number: int) -> Map:
+    def _parse_btf_map(self, types: list[btf.BtfType], strings: int, number: int) -> BpfMapSpec:
         members = {
-            bpf_elf.text(self._content, strings + name): member
-            for _, name, member in btf.members_of(self._content, types[number])
+            bpf_elf.read_c_string(self._content, strings + name): member
+            for _, name, member in btf.struct_members(self._content, types[number])
         }
 
         def stated(name: str) -> int:
-            return btf.number_of(self._content, types, members.get(name, 0)) or 0
+            return btf.decode_map_attribute(self._content, types, members.get(name, 0)) or 0
 
         def size(name: str) -> int:
             if name not in members:
                 return stated(f"{name}_size")
-            return btf.size_of(self._content, types, types[members[name]].third)
+            return btf.type_size(self._content, types, types[members[name]].third)
 
         inner = None
         if "values" in members:
-            element, _ = btf.element_of(self._content, types[members["values"]])
+            element, _ = btf.array_element_and_length(self._content, types[members["values"]])
             pointer = types[element]
             if types[pointer.third].kind == btf.STRUCT:  # otherwise they are programs
-                inner = self._described_map(types, strings, pointer.third)
-        return Map(
+                inner = self._parse_btf_map(types, strings, pointer.third)
+        return BpfMapSpec(
             kind=stated("type"), key=size("key"), value=size("value") or _DESCRIPTOR,
             entries=stated("max_entries"), flags=stated("map_flags"), inner=inner,
         )  # fmt: skip
 
     # --- programs -------------------------------------------------------------------------------
 
-    def _find_memory(self) -> set[int]:
+    def _find_dereferenced_sections(self) -> set[int]:
         """Return the sections that programs read or write: the others are only constants.
 
         A constant is encoded as an address, so nothing is ever loaded from that address.
@@ -242,10 +248,10 @@ class _Parser:
                     used.add(symbol.section)
         return used
 
-    def _assemble(self, entry: bpf_elf.Symbol) -> Code:
+    def _link_program(self, entry: bpf_elf.Symbol) -> BpfProgramCode:
         """Concatenate a program and all functions that it calls."""
         code = bytearray()
-        references: list[Reference] = []
+        references: list[MapReference] = []
         placed: dict[tuple[int, int], int] = {}
         calls: list[tuple[int, tuple[int, int]]] = []
         waiting = [(entry.section, entry.value)]
@@ -262,22 +268,22 @@ class _Parser:
                 place = function.value + at - begin
                 operation, registers, _, number = _INSTRUCTION.unpack_from(code, at)
                 if operation == _CALL and registers >> 4 == _PSEUDO_CALL:
-                    called = self._called((where[0], place), number)
+                    called = self._resolve_call_target((where[0], place), number)
                     calls.append((at, called))
                     waiting.append(called)
                 elif operation == _LOAD_ADDRESS and place in symbols:
-                    references += self._resolve(code, at, symbols[place])
+                    references += self._resolve_relocation(code, at, symbols[place])
         for at, where in calls:
             distance = (placed[where] - at) // _INSTRUCTION.size - 1
             struct.pack_into("<i", code, at + 4, distance)
-        return Code(
-            name=self._name(entry),
+        return BpfProgramCode(
+            name=self._symbol_name(entry),
             section=self._sections[entry.section].name,
             instructions=bytes(code),
             references=tuple(references),
         )
 
-    def _called(self, place: tuple[int, int], number: int) -> tuple[int, int]:
+    def _resolve_call_target(self, place: tuple[int, int], number: int) -> tuple[int, int]:
         """Return section and offset of the function that an instruction calls.
 
         `number` counts instructions from the call's symbol or, without one, from the call itself.
@@ -288,31 +294,33 @@ class _Parser:
             section, offset = symbol.section, symbol.value
         return section, offset + (number + 1) * _INSTRUCTION.size
 
-    def _resolve(self, code: bytearray, at: int, symbol: bpf_elf.Symbol) -> list[Reference]:
+    def _resolve_relocation(
+        self, code: bytearray, at: int, symbol: bpf_elf.Symbol
+    ) -> list[MapReference]:
         """Return the reference to a map, or put a constant into the instruction."""
         section = self._sections[symbol.section]
         (number,) = struct.unpack_from("<i", code, at + 4)
         place = symbol.value + number
         if section.name in (_OLD_MAPS, _MAPS):
-            return [Reference(at=at, map=self._places[symbol.section, place])]
+            return [MapReference(at=at, map=self._places[symbol.section, place])]
         if not section.name.startswith(_VALUES):
-            raise ValueError(f"it refers to «{self._name(symbol) or section.name}»")
+            raise ValueError(f"it refers to «{self._symbol_name(symbol) or section.name}»")
         if section.name in _CONSTANTS and symbol.section not in self._in_memory:
-            value = self._constant(symbol.section, place)
+            value = self._read_constant(symbol.section, place)
             struct.pack_into("<I", code, at + 4, value & 0xFFFFFFFF)
             struct.pack_into("<I", code, at + 12, value >> 32)
             return []
         where = (symbol.section, -1)
         if where not in self._places:
             flags = READ_ONLY if section.name.startswith(".rodata") else 0
-            content = self._bytes(section)
-            made = Map(
+            content = self._section_bytes(section)
+            made = BpfMapSpec(
                 kind=ARRAY, key=4, value=len(content), entries=1, flags=flags, content=content
             )
-            self._add(where, made)
-        return [Reference(at=at, map=self._places[where], offset=place)]
+            self._register_map(where, made)
+        return [MapReference(at=at, map=self._places[where], offset=place)]
 
-    def _constant(self, section: int, place: int) -> int:
+    def _read_constant(self, section: int, place: int) -> int:
         """Return the value of the variable at this offset of a section."""
         sizes = (
             one.size
@@ -320,4 +328,6 @@ class _Parser:
             if (one.section, one.value, one.kind) == (section, place, bpf_elf.DATA)
         )
         size = min(next(sizes, _LARGEST_CONSTANT), _LARGEST_CONSTANT)
-        return int.from_bytes(self._bytes(self._sections[section])[place : place + size], "little")
+        return int.from_bytes(
+            self._section_bytes(self._sections[section])[place : place + size], "little"
+        )

@@ -41,10 +41,10 @@ def parse_failure(messages: Sequence[str], names: Mapping[str, str]) -> RefusedP
         return Unknown(f"libbpf: {texts[-1]}" if texts else "libbpf did not say why")
     program, words = failure
     error = words.lstrip("-") if words.lstrip("-") in REFUSALS else names.get(words, words)
-    return judge_failure(program, error, tuple(_verifier_log(lines)), words=words)
+    return classify_load_failure(program, error, tuple(_extract_verifier_log(lines)), words=words)
 
 
-def judge_failure(
+def classify_load_failure(
     program: str, error: str, log: tuple[str, ...], *, words: str
 ) -> RefusedProgram | Unknown:
     """Decide from the verifier's log whether a program that failed to load was refused.
@@ -57,10 +57,10 @@ def judge_failure(
         return Unknown(f"{program} was not loaded: {words}, and the verifier said nothing")
     if any(_UNRESOLVED in line for line in log):
         return Unknown(f"{program} was not loaded: a type of the kernel's was not found")
-    return RefusedProgram(program=program, error=error, log=last_lines(log))
+    return RefusedProgram(program=program, error=error, log=verifier_log_tail(log))
 
 
-def last_lines(log: Sequence[str]) -> tuple[str, ...]:
+def verifier_log_tail(log: Sequence[str]) -> tuple[str, ...]:
     """Return the end of a verifier's log, which has the reason."""
     return tuple([line for line in log if not _PER_FUNCTION.match(line)][-LINES_KEPT:])
 
@@ -78,7 +78,7 @@ def _last_failure(lines: Sequence[str]) -> tuple[str, str] | None:
     return program, error
 
 
-def _verifier_log(lines: Sequence[str]) -> list[str]:
+def _extract_verifier_log(lines: Sequence[str]) -> list[str]:
     """Return the lines between the BEGIN and END markers of the last verifier log."""
     log: list[str] = []
     inside = False

@@ -152,46 +152,48 @@ def why_no_evidence(kept: KeptObject) -> Unknown | None:
     return None
 
 
-def why_none_kept(manifest: Unknown | None) -> str:
+def why_no_objects_kept(manifest: Unknown | None) -> str:
     """Return why there are no kept objects to load."""
     if manifest is None:
         return "no compiled programs of a CNI are kept"
     return f"what is kept cannot be read: {manifest.why}"
 
 
-def load_check(
+def judge_load_test(
     manifest: Manifest | Unknown | None, test: LoadTest | Unknown | None, boot: BootId
 ) -> Check:
     """Judge this boot by its load test. What could not be tested does not count against it."""
     passed = Check(name=CheckName.LOAD, answer=CheckAnswer.PASS)
     if isinstance(manifest, Unknown):
-        return replace(passed, untried=(f"load test: {why_none_kept(manifest)}",))
+        return replace(passed, untried=(f"load test: {why_no_objects_kept(manifest)}",))
     if manifest is None or not manifest.objects:
-        passed = replace(passed, idle=f"load test: {why_none_kept(None)}")
-    elif words := untried_objects(manifest, test, boot):
+        passed = replace(passed, idle=f"load test: {why_no_objects_kept(None)}")
+    elif words := describe_untried_objects(manifest, test, boot):
         passed = replace(passed, untried=(f"load test: {words}",))
     if manifest is None or not isinstance(test, LoadTest) or test.boot != boot:
         return passed
     reasons, notes = _judge_objects(manifest, test)
-    notes += [*_headroom_notes(test), *_probe_notes(manifest, test)]
+    notes += [*_verifier_limit_notes(test), *_lost_feature_notes(manifest, test)]
     answer = CheckAnswer.FAIL if reasons else CheckAnswer.PASS
     return replace(
         passed, answer=answer, reasons=tuple(reasons), notes=tuple(notes), conclusive=bool(reasons)
     )
 
 
-def untried_objects(manifest: Manifest, test: LoadTest | Unknown | None, boot: BootId) -> str:
+def describe_untried_objects(
+    manifest: Manifest, test: LoadTest | Unknown | None, boot: BootId
+) -> str:
     """Return which objects were not tried on the running kernel, and why; empty if all were."""
     if manifest.boot == boot or (isinstance(test, LoadTest) and test.not_needed):
         # The kernel that runs is the one on which they were kept.
-        return untried_words([(kept.name, kept.control) for kept in manifest.objects])
+        return format_untried_results([(kept.name, kept.control) for kept in manifest.objects])
     if isinstance(test, LoadTest) and test.boot == boot:
-        return untried_words([(tried.name, tried.result) for tried in test.objects])
+        return format_untried_results([(tried.name, tried.result) for tried in test.objects])
     why = test.why if isinstance(test, Unknown) else "it did not run in this boot"
     return f"not tested: {why}"
 
 
-def untried_words(results: Collection[tuple[str, Result]]) -> str:
+def format_untried_results(results: Collection[tuple[str, Result]]) -> str:
     """Return `3 of 4 objects could not be tried: ...`; empty if all have a result."""
     names: dict[str, list[str]] = {}
     for path, result in results:
@@ -199,19 +201,19 @@ def untried_words(results: Collection[tuple[str, Result]]) -> str:
             names.setdefault(result.why, []).append(path.rpartition("/")[2])
     if not names:
         return ""
-    reasons = "; ".join(f"{_listed(some)} ({why})" for why, some in names.items())
+    reasons = "; ".join(f"{_format_unique_names(some)} ({why})" for why, some in names.items())
     objects = "1 object" if len(results) == 1 else f"{len(results)} objects"
     return f"{sum(map(len, names.values()))} of {objects} could not be tried: {reasons}"
 
 
-def _listed(names: Iterable[str]) -> str:
+def _format_unique_names(names: Iterable[str]) -> str:
     """Return each name once: every pod may have a `bpf_lxc.o` of its own."""
     different = list(dict.fromkeys(names))
     more = len(different) - _NAMES_SHOWN
     return ", ".join([*different[:_NAMES_SHOWN], *([f"{more} more"] if more > 0 else [])])
 
 
-def excuse_refusal(check: Check, others: Iterable[Check], *, changed: bool) -> Check:
+def downgrade_harmless_refusal(check: Check, others: Iterable[Check], *, changed: bool) -> Check:
     """Turn a refusal into a note if the CNI does not need the refused program.
 
     That is the case if the CNI was changed since its objects were kept, or if its own checks pass:
@@ -229,7 +231,7 @@ def _judge_objects(manifest: Manifest, test: LoadTest) -> tuple[list[str], list[
     """Return refusals that prove that the CNI cannot work on this kernel, and notes on others."""
     reasons: list[str] = []
     notes: list[str] = []
-    for refusal in refusals(manifest, test):
+    for refusal in find_refusals(manifest, test):
         words = (
             f"load test: {refusal.name}: program {refusal.program} is refused by "
             f"{test.release} ({refusal.error}), {manifest.release} accepted it: {refusal.log}"
@@ -241,7 +243,7 @@ def _judge_objects(manifest: Manifest, test: LoadTest) -> tuple[list[str], list[
     return reasons, notes
 
 
-def refusals(manifest: Manifest | None, test: LoadTest) -> tuple[Refusal, ...]:
+def find_refusals(manifest: Manifest | None, test: LoadTest) -> tuple[Refusal, ...]:
     """Return the programs that the tested kernel refuses, each with its doubt, if any."""
     if manifest is None:
         return ()
@@ -252,14 +254,16 @@ def refusals(manifest: Manifest | None, test: LoadTest) -> tuple[Refusal, ...]:
             program=tried.result.program,
             error=tried.result.error,
             log=" / ".join(_without_statistics(tried.result.log)[-_LOG_LINES_SHOWN:]),
-            doubt=_doubt(manifest, test, tried.digest, tried.result.program),
+            doubt=_why_refusal_inconclusive(manifest, test, tried.digest, tried.result.program),
         )
         for tried in test.objects
         if isinstance(tried.result, RefusedProgram)
     )
 
 
-def _doubt(manifest: Manifest, test: LoadTest, digest: str, program: str) -> str:
+def _why_refusal_inconclusive(
+    manifest: Manifest, test: LoadTest, digest: str, program: str
+) -> str:
     """Return why the refusal of a program proves nothing; empty if it is conclusive."""
     kept = next((one for one in manifest.objects if one.digest == digest), None)
     if kept is None or why_no_evidence(kept):
@@ -284,16 +288,16 @@ def _without_statistics(log: tuple[str, ...]) -> tuple[str, ...]:
     return tuple(line for line in log if not line.startswith(_STATISTICS)) or log
 
 
-def _headroom_notes(test: LoadTest) -> Iterator[str]:
+def _verifier_limit_notes(test: LoadTest) -> Iterator[str]:
     for tried in test.objects:
         programs = tried.result.programs if isinstance(tried.result, Accepted) else ()
         for program in sorted(programs, key=lambda p: -p.verified_instructions):
-            note = headroom_note(program.name, program.verified_instructions)
+            note = verifier_limit_note(program.name, program.verified_instructions)
             if note:
                 yield f"load test: {tried.name}: {note}"
 
 
-def headroom_note(program: str, instructions: int) -> str:
+def verifier_limit_note(program: str, instructions: int) -> str:
     """Return a note on a program that is near the verifier's limit; empty for one that is not.
 
     It is never judged, because counts were measured to differ two to five times between kernels,
@@ -305,7 +309,7 @@ def headroom_note(program: str, instructions: int) -> str:
     return f"{word}{program} took the verifier {instructions:,} of {_LIMIT:,} instructions"
 
 
-def _probe_notes(manifest: Manifest, test: LoadTest) -> Iterator[str]:
+def _lost_feature_notes(manifest: Manifest, test: LoadTest) -> Iterator[str]:
     """Yield a note for each feature that this kernel refuses and the previous one accepted."""
     had = {probe.name for probe in manifest.probes if isinstance(probe.result, Accepted)}
     for probe in test.probes:

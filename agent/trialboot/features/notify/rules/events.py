@@ -8,10 +8,10 @@ from trialboot.core.trial.values import (
     AT_REST,
     Trial,
     first_reason,
-    is_cut_off,
     is_known_good,
-    last_failure,
+    is_network_drill_active,
     last_failure_is_shared,
+    last_failure_reason,
 )
 from trialboot.core.words import Control, Outcome, Phase
 from trialboot.features.notify.rules.notification import Known, Notification, NotifiedEvent
@@ -31,20 +31,20 @@ _Told: TypeAlias = tuple[str, tuple[str, ...]] | None
 """The text and the reasons of an event; None if it has not happened."""
 
 
-def notifications(before: Known, after: Known, at: Timestamp) -> tuple[Notification, ...]:
+def derive_notifications(before: Known, after: Known, at: Timestamp) -> tuple[Notification, ...]:
     """Return the events between two states, in the order in which they happened."""
     told = {
-        NotifiedEvent.TRIAL_BEGAN: _begun(before.trial, after.trial),
-        NotifiedEvent.TRIAL_UNSURE: _unsure(before.trial, after.trial),
-        NotifiedEvent.BLESSED: _blessed(before.trial, after.trial),
-        NotifiedEvent.TRIAL_FAILED: _failed(before.trial, after.trial),
-        NotifiedEvent.KNOWN_GOOD_DAMAGED: _damaged(before, after),
-        NotifiedEvent.STRANDED: _stranded(before.trial, after.trial),
-        NotifiedEvent.RECOVERED: _recovered(before.trial, after.trial),
-        NotifiedEvent.NETWORK_WORSE: _worse(before.trial, after.trial),
+        NotifiedEvent.TRIAL_BEGAN: _detect_trial_began(before.trial, after.trial),
+        NotifiedEvent.TRIAL_UNSURE: _detect_trial_unsure(before.trial, after.trial),
+        NotifiedEvent.BLESSED: _detect_blessing(before.trial, after.trial),
+        NotifiedEvent.TRIAL_FAILED: _detect_trial_failed(before.trial, after.trial),
+        NotifiedEvent.KNOWN_GOOD_DAMAGED: _detect_known_good_damaged(before, after),
+        NotifiedEvent.STRANDED: _detect_stranded(before.trial, after.trial),
+        NotifiedEvent.RECOVERED: _detect_recovered(before.trial, after.trial),
+        NotifiedEvent.NETWORK_WORSE: _detect_network_worse(before.trial, after.trial),
     }
     if not any(told.values()):
-        told = {NotifiedEvent.RESOLVED: _resolved(before, after)}
+        told = {NotifiedEvent.RESOLVED: _detect_problem_resolved(before, after)}
     trial = after.trial
     candidate = trial.candidate or before.trial.candidate
     return tuple(
@@ -62,121 +62,134 @@ def notifications(before: Known, after: Known, at: Timestamp) -> tuple[Notificat
     )
 
 
-def is_alarmed(before: Known, after: Known, told: Iterable[Notification]) -> bool:
+def has_unresolved_problem(before: Known, after: Known, told: Iterable[Notification]) -> bool:
     """Return whether a reported problem is still unresolved after these events."""
-    return any(each.event in _BAD for each in told) or (before.alarmed and not _is_well(after))
+    return any(each.event in _BAD for each in told) or (
+        before.alarmed and not _is_node_healthy(after)
+    )
 
 
-def _begun(before: Trial, after: Trial) -> _Told:
+def _detect_trial_began(before: Trial, after: Trial) -> _Told:
     if after.phase is not Phase.TRIAL or before.phase is Phase.TRIAL:
         return None
-    return f"the trial of {_candidate(after)} has begun", ()
+    return f"the trial of {_candidate_release(after)} has begun", ()
 
 
-def _unsure(before: Trial, after: Trial) -> _Told:
+def _detect_trial_unsure(before: Trial, after: Trial) -> _Told:
     """Return the event of the first unsure verdict on a trial: the node stays cordoned."""
     verdict = after.judged
     if after.phase is not Phase.TRIAL or verdict is None or verdict.outcome is not Outcome.UNSURE:
         return None
     if before.judged and before.judged.outcome is Outcome.UNSURE:
         return None
-    words = f"it is not known whether {_candidate(after)} is good, and the node stays cordoned"
+    words = (
+        f"it is not known whether {_candidate_release(after)} is good, and the node stays cordoned"
+    )
     return f"{words}: {first_reason(verdict)}", verdict.reasons
 
 
-def _blessed(before: Trial, after: Trial) -> _Told:
+def _detect_blessing(before: Trial, after: Trial) -> _Told:
     """Return the event of a new known-good, whether a verdict or the operator blessed it."""
-    if not after.pinned or after.phase in _ENDED or not _has_other_known_good(before, after):
+    if not after.pinned or after.phase in _ENDED or not _has_known_good_changed(before, after):
         return None
-    return f"{_known_good(after)} is the known-good now", ()
+    return f"{_known_good_release(after)} is the known-good now", ()
 
 
-def _failed(before: Trial, after: Trial) -> _Told:
+def _detect_trial_failed(before: Trial, after: Trial) -> _Told:
     if before.phase in _ENDED or after.phase not in _ENDED:
         return None
     if after.known_good is None:
         end = "there is no known-good to go back to"
     elif after.running and is_known_good(after, after.running):
-        end = f"the node is back on {_known_good(after)}"
+        end = f"the node is back on {_known_good_release(after)}"
     elif after.phase is Phase.CONDEMNED:
-        end = f"the node goes back to {_known_good(after)}"
+        end = f"the node goes back to {_known_good_release(after)}"
     else:
-        end = f"the node cannot go back to {_known_good(after)}"
-    head = f"{_candidate(after)} has failed"
+        end = f"the node cannot go back to {_known_good_release(after)}"
+    head = f"{_candidate_release(after)} has failed"
     if any(failed.control is Control.DOUBTED for failed in after.condemned):
-        head = f"the trial of {_candidate(after)} found a fault that may lie elsewhere"
-    return f"{head}, and {end}: {last_failure(after)}", _failures(after)
+        head = f"the trial of {_candidate_release(after)} found a fault that may lie elsewhere"
+    return f"{head}, and {end}: {last_failure_reason(after)}", _last_failure_reasons(after)
 
 
-def _damaged(before: Known, after: Known) -> _Told:
+def _detect_known_good_damaged(before: Known, after: Known) -> _Told:
     if after.damage and not before.damage:
-        words = f"the known-good {_known_good(after.trial)} is damaged on disk: {after.damage[0]}"
+        words = (
+            f"the known-good {_known_good_release(after.trial)} is damaged on disk: "
+            f"{after.damage[0]}"
+        )
         return words, after.damage
     is_rollback = after.trial.phase is Phase.CONDEMNED and before.trial.phase in {
         Phase.TRIAL,
         Phase.CONDEMNED,
     }
-    if is_rollback and _has_other_known_good(before.trial, after.trial):
+    if is_rollback and _has_known_good_changed(before.trial, after.trial):
         words = after.trial.story[-1].text  # it was found damaged, and its predecessor is used
         return words, (words,)
     return None
 
 
-def _stranded(before: Trial, after: Trial) -> _Told:
+def _detect_stranded(before: Trial, after: Trial) -> _Told:
     if after.phase is not Phase.STRANDED or before.phase is Phase.STRANDED:
         return None
     words = after.story[-1].text
     return f"{words}. The node stays cordoned and needs a person", (words,)
 
 
-def _recovered(before: Trial, after: Trial) -> _Told:
+def _detect_recovered(before: Trial, after: Trial) -> _Told:
     if after.phase is not Phase.RECOVERED or before.phase is Phase.RECOVERED:
         return None
-    words = f"the node has recovered on {_known_good(after)}, after {_candidate(after)} failed"
+    words = (
+        f"the node has recovered on {_known_good_release(after)}, after "
+        f"{_candidate_release(after)} failed"
+    )
     if last_failure_is_shared(after):
         words = (
-            f"the node is back in service on {_known_good(after)}, and {_candidate(after)} is "
+            f"the node is back in service on {_known_good_release(after)}, and "
+            f"{_candidate_release(after)} is "
             "neither proven nor to blame"
         )
-    return f"{words}: {last_failure(after)}", _failures(after)
+    return f"{words}: {last_failure_reason(after)}", _last_failure_reasons(after)
 
 
-def _worse(before: Trial, after: Trial) -> _Told:
+def _detect_network_worse(before: Trial, after: Trial) -> _Told:
     verdict = after.judged
     if after.phase not in AT_REST or verdict is None or verdict.outcome is not Outcome.WORSE:
         return None
-    if is_cut_off(after) or (before.judged and before.judged.outcome is Outcome.WORSE):
+    if is_network_drill_active(after) or (
+        before.judged and before.judged.outcome is Outcome.WORSE
+    ):
         return None
     return f"the node is worse than it was: {first_reason(verdict)}", verdict.reasons
 
 
-def _resolved(before: Known, after: Known) -> _Told:
+def _detect_problem_resolved(before: Known, after: Known) -> _Told:
     """Return the event that closes a problem with no closing event, such as a worse network."""
-    if not before.alarmed or not _is_well(after):
+    if not before.alarmed or not _is_node_healthy(after):
         return None
-    whole = f", and {_known_good(after.trial)} is intact" if after.trial.pinned else ""
+    whole = f", and {_known_good_release(after.trial)} is intact" if after.trial.pinned else ""
     return f"all is well again: the node is sound{whole}", ()
 
 
-def _is_well(known: Known) -> bool:
+def _is_node_healthy(known: Known) -> bool:
     verdict = known.trial.judged
     is_sound = verdict is not None and verdict.outcome is Outcome.SOUND
     return is_sound and known.trial.phase in AT_REST and not known.damage
 
 
-def _candidate(trial: Trial) -> str:
+def _candidate_release(trial: Trial) -> str:
     return trial.candidate.boot_set.release if trial.candidate else "a boot set"
 
 
-def _known_good(trial: Trial) -> str:
+def _known_good_release(trial: Trial) -> str:
     return trial.known_good.release if trial.known_good else "the known-good"
 
 
-def _has_other_known_good(before: Trial, after: Trial) -> bool:
+def _has_known_good_changed(before: Trial, after: Trial) -> bool:
     good, earlier = after.known_good, before.known_good
     return good is not None and (earlier is None or good.fingerprint != earlier.fingerprint)
 
 
-def _failures(trial: Trial) -> tuple[str, ...]:
+def _last_failure_reasons(trial: Trial) -> tuple[str, ...]:
     """Return all reasons of the last failed trial."""
-    return trial.condemned[-1].reasons or (last_failure(trial),) if trial.condemned else ()
+    return trial.condemned[-1].reasons or (last_failure_reason(trial),) if trial.condemned else ()

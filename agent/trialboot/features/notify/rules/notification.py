@@ -65,12 +65,12 @@ class Known:
     """A problem was reported, and its end has not been reported yet."""
 
 
-def is_open(decision: Decision) -> bool:
+def has_pending_keep_or_pin(decision: Decision) -> bool:
     """Return whether a boot set is still to be kept or pinned, which may fail."""
     return any(isinstance(action, Keep | PinKnownGood) for action in decision.todo)
 
 
-def line_of(notification: Notification, host: str) -> str:
+def format_notification_line(notification: Notification, host: str) -> str:
     """Return what happened on which host, as one line that can be printed."""
     return " ".join(one_line(f"{host}: {notification.text}").split())
 
@@ -81,7 +81,7 @@ def document_of(notification: Notification, host: str) -> dict[str, Any]:
         "format": FORMAT,
         "event": str(notification.event),
         "host": one_line(host),
-        "line": line_of(notification, host),
+        "line": format_notification_line(notification, host),
         "kernel": one_line(notification.kernel) or None,
         "candidate": one_line(notification.candidate) or None,
         "reasons": [*map(one_line, notification.reasons)],

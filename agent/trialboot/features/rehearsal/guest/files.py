@@ -7,8 +7,8 @@ from contextlib import suppress
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.formats.elf import parse_needed, read_sections
-from trialboot.core.formats.newc import END, pack
+from trialboot.core.formats.elf import parse_needed_libraries, read_sections
+from trialboot.core.formats.newc import END, pack_member
 from trialboot.host.door import Host
 
 _FOLDER, _FILE, _LINK, _DEVICE = 0o040755, 0o100000, 0o120777, 0o020600
@@ -17,7 +17,7 @@ _ELF: Final = b"\x7fELF"
 _LINKER_CACHE: Final = "/etc/ld.so.cache"
 
 
-class Files:
+class InitramfsBuilder:
     """The members of an initramfs. Folders are added as they are needed.
 
     A file that this host lacks is left out: the guest reports what it could not try without it.
@@ -35,57 +35,61 @@ class Files:
     def put(self, path: str, content: bytes, permissions: int = 0o644) -> None:
         """Add a file that is not on this host; links in its folder's path are followed."""
         folder, _, name = path.rpartition("/")
-        self._add(f"{self._resolve(folder)}/{name}", _FILE | permissions, content)
+        self._add_member(
+            f"{self._resolve_and_add_links(folder)}/{name}", _FILE | permissions, content
+        )
 
     def copy(self, path: str, target: str) -> None:
         """Add a file of this host at another path."""
         with suppress(OSError):
             self.put(target, self._host.path(path).read_bytes())
 
-    def put_device(self, path: str, major: int, minor: int) -> None:
+    def add_device(self, path: str, major: int, minor: int) -> None:
         """Add the node of a character device."""
-        self._add(path, _DEVICE, b"", (major, minor))
+        self._add_member(path, _DEVICE, b"", (major, minor))
 
-    def put_folder(self, path: str) -> None:
+    def add_folder(self, path: str) -> None:
         """Add an empty folder."""
-        self._add(path, _FOLDER, b"")
+        self._add_member(path, _FOLDER, b"")
 
     def take(self, path: str) -> None:
         """Add a file of this host, with the links that lead to it and the libraries it needs."""
-        real = self._resolve(path)
+        real = self._resolve_and_add_links(path)
         if real.strip("/") in self._members:
             return
         place = self._host.path(real)
         try:
             mode = place.stat().st_mode
             if stat.S_ISDIR(mode):
-                self.put_folder(real)
+                self.add_folder(real)
                 return
             content = place.read_bytes()
         except OSError:
             return
-        self._add(real, _FILE | (mode & 0o777), content)
+        self._add_member(real, _FILE | (mode & 0o777), content)
         if content.startswith(_ELF):
-            self._take_needed(content)
+            self._add_elf_dependencies(content)
 
-    def take_all(self, paths: Iterable[str]) -> None:
+    def add_host_files(self, paths: Iterable[str]) -> None:
         """Add several files of this host."""
         for path in paths:
             self.take(path)
 
-    def take_library(self, name: str) -> None:
+    def add_host_library(self, name: str) -> None:
         """Add a library, found as the dynamic loader finds it."""
-        if path := self._known_libraries().get(name):
+        if path := self._library_paths().get(name):
             self.take(path)
 
-    def _add(self, path: str, mode: int, content: bytes, device: tuple[int, int] = (0, 0)) -> None:
+    def _add_member(
+        self, path: str, mode: int, content: bytes, device: tuple[int, int] = (0, 0)
+    ) -> None:
         path = path.strip("/")
         if not path or path in self._members:
             return
-        self._add(os.path.dirname(path), _FOLDER, b"")  # noqa: PTH120  a name, not a file
-        self._members[path] = pack(len(self._members) + 1, path, mode, content, device)
+        self._add_member(os.path.dirname(path), _FOLDER, b"")  # noqa: PTH120  a name, not a file
+        self._members[path] = pack_member(len(self._members) + 1, path, mode, content, device)
 
-    def _resolve(self, path: str) -> str:
+    def _resolve_and_add_links(self, path: str) -> str:
         """Resolve the links in a path, and add each of them to the archive."""
         done, rest = "", [part for part in path.split("/") if part]
         for _ in range(_MAX_LINKS * 4):
@@ -97,12 +101,12 @@ class Files:
                 done = here
                 continue
             target = str(place.readlink())
-            self._add(here, _LINK, os.fsencode(target))
+            self._add_member(here, _LINK, os.fsencode(target))
             whole = os.path.normpath(target if target.startswith("/") else f"{done}/{target}")
             done, rest = "", [*(part for part in whole.split("/") if part), *rest]
         return done
 
-    def _take_needed(self, content: bytes) -> None:
+    def _add_elf_dependencies(self, content: bytes) -> None:
         """Add the program interpreter and the libraries of an ELF file."""
         sections = read_sections(
             lambda length, at: content[at : at + length],
@@ -113,20 +117,22 @@ class Files:
             return
         if interpreter := sections.get(".interp", b"").rstrip(b"\0"):
             self.take(os.fsdecode(interpreter))
-        for name in parse_needed(sections.get(".dynamic", b""), sections.get(".dynstr", b"")):
-            self.take_library(name)
+        for name in parse_needed_libraries(
+            sections.get(".dynamic", b""), sections.get(".dynstr", b"")
+        ):
+            self.add_host_library(name)
 
-    def _known_libraries(self) -> dict[str, str]:
+    def _library_paths(self) -> dict[str, str]:
         """Map each library that the dynamic loader knows to its path."""
         if self._libraries is None:
             self.take(_LINKER_CACHE)
-            self._libraries = parse_libraries(
+            self._libraries = parse_ldconfig_output(
                 self._host.run(["ldconfig", "-p"]), self._host.architecture.linker
             )
         return self._libraries
 
 
-def parse_libraries(text: str, linker: str) -> dict[str, str]:
+def parse_ldconfig_output(text: str, linker: str) -> dict[str, str]:
     """Parse the output of `ldconfig -p`; of several libraries with one name the first counts.
 
     `linker` is the tag with which it marks the libraries of this host's architecture.

@@ -8,13 +8,13 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import StoreError
 from trialboot.core.record import plain
 from trialboot.features.load_test import libbpf
-from trialboot.features.rehearsal.guest.files import Files
-from trialboot.features.rehearsal.guest.modules import GuestModules, put_modules
-from trialboot.features.rehearsal.guest.python import put_program
+from trialboot.features.rehearsal.guest.files import InitramfsBuilder
+from trialboot.features.rehearsal.guest.modules import GuestModules, add_kernel_modules
+from trialboot.features.rehearsal.guest.python import add_python_program
 from trialboot.features.rehearsal.rules.guest import PLAN, Plan
 from trialboot.features.rehearsal.rules.pod_path import POD
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as
+from trialboot.host.files import reraise_oserror_as
 
 _PROGRAM: Final = "trialboot.features.rehearsal.guest.init"
 _POD_PROGRAM: Final = "trialboot.features.rehearsal.guest.pod"
@@ -24,7 +24,7 @@ _EMPTY: Final = ("dev", "proc", "sys", "run", "tmp", "root", "var")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Contents:
+class GuestContents:
     """What the guest gets in addition to our program."""
 
     plan: Plan
@@ -36,25 +36,25 @@ class Contents:
     """Where the modules are that the plan names; None for a kernel without modules."""
 
 
-def write_image(host: Host, path: str, contents: Contents) -> None:
+def write_initramfs(host: Host, path: str, contents: GuestContents) -> None:
     """Write the initramfs. Raises `TrialbootError`."""
-    files = Files(host)
+    files = InitramfsBuilder(host)
     for folder in _EMPTY:
-        files.put_folder(folder)
-    files.put_device("dev/console", 5, 1)
-    files.put_device("dev/urandom", 1, 9)  # Python asks for random numbers before it runs anything
-    put_program(files, host, _PROGRAM)
+        files.add_folder(folder)
+    files.add_device("dev/console", 5, 1)
+    files.add_device("dev/urandom", 1, 9)  # Python asks for random numbers before it runs anything
+    add_python_program(files, host, _PROGRAM)
     if any(step.command[0] == POD for step in contents.plan.steps):
-        put_program(files, host, _POD_PROGRAM, POD)
+        add_python_program(files, host, _POD_PROGRAM, POD)
     for name in _LIBRARIES:
-        files.take_library(name)
+        files.add_host_library(name)
     files.put(PLAN, json.dumps(plain(contents.plan)).encode())
     for place, content in contents.files.items():
         files.put(place, content, 0o755)  # some are programs
-    files.take_all(contents.taken)
+    files.add_host_files(contents.taken)
     if contents.modules is not None:
-        put_modules(files, host, contents.modules, contents.plan.modules)
+        add_kernel_modules(files, host, contents.modules, contents.plan.modules)
     target = host.path(path)
-    with errors_as(StoreError, f"{path} cannot be written"):
+    with reraise_oserror_as(StoreError, f"{path} cannot be written"):
         target.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         target.write_bytes(files.pack())

@@ -10,12 +10,12 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.errors import HostError
-from trialboot.core.record import parse, plain
+from trialboot.core.record import parse_record, plain
 from trialboot.features.load_test import load_test
 from trialboot.features.rehearsal.rules.guest import PLAN, Done, Plan, Report, Step
 from trialboot.host import pid1
 from trialboot.host.door import Host
-from trialboot.host.output import complain
+from trialboot.host.output import print_error
 
 _EACH_SECONDS: Final = 120.0
 """An emulated processor takes up to 16 s for a program with a million steps."""
@@ -32,58 +32,63 @@ def main() -> None:
     try:
         pid1.mount_all()
         host = Host()
-        report = _work(host, parse(Plan, json.loads(Path(PLAN).read_text(encoding="utf-8"))))
+        report = _execute_plan(
+            host, parse_record(Plan, json.loads(Path(PLAN).read_text(encoding="utf-8")))
+        )
         line = json.dumps(plain(report))
         Path(host.architecture.guest.result).write_text(f"{line}\n", encoding="utf-8")
     except BaseException as error:  # noqa: BLE001  the guest must power off; the console shows why
-        complain(f"the rehearsal has failed: {error!r}")
+        print_error(f"the rehearsal has failed: {error!r}")
     finally:
-        pid1.end_machine()
+        pid1.power_off()
 
 
-def _work(host: Host, plan: Plan) -> Report:
+def _execute_plan(host: Host, plan: Plan) -> Report:
     modules = _load_modules(host, plan.modules)
-    load = partial(load_test.load_confined, seconds=_EACH_SECONDS)
-    test = load_test.run(host, seconds=plan.seconds, ask=load_test.Kernels(load))
-    steps = tuple(_steps(host, plan.steps))
+    load = partial(load_test.load_in_child_process, seconds=_EACH_SECONDS)
+    test = load_test.run_load_test(host, seconds=plan.seconds, ask=load_test.KernelCalls(load))
+    steps = tuple(_run_steps(host, plan.steps))
     return Report(nonce=plan.nonce, test=test, modules=modules, steps=steps)
 
 
 def _load_modules(host: Host, names: tuple[str, ...]) -> tuple[Done, ...]:
     """Load all modules at once, then retry each one that was not loaded."""
     if names:
-        _run(host, "modules", ("modprobe", "--all", *names))
+        _run_command(host, "modules", ("modprobe", "--all", *names))
     loaded = host.read_text(_LOADED) if names else ""
     present = {line.partition(" ")[0] for line in loaded.splitlines()}
     return tuple(
-        Done(name=f"module {name}") if name in present else _load(host, name) for name in names
+        Done(name=f"module {name}") if name in present else _load_module(host, name)
+        for name in names
     )
 
 
-def _load(host: Host, name: str) -> Done:
+def _load_module(host: Host, name: str) -> Done:
     """Load a module. Missing hardware counts as success, because the guest has no hardware."""
-    done = _run(host, f"module {name}", ("modprobe", name))
+    done = _run_command(host, f"module {name}", ("modprobe", name))
     return Done(name=done.name) if done.why.endswith(_NO_HARDWARE) else done
 
 
-def _steps(host: Host, steps: tuple[Step, ...]) -> Iterator[Done]:
+def _run_steps(host: Host, steps: tuple[Step, ...]) -> Iterator[Done]:
     """Run the steps while there is time: a guest that is killed reports nothing at all."""
     end = host.monotonic() + _STEPS_SECONDS
     for step in steps:
         if host.monotonic() > end:
             return
-        yield _step(host, step)
+        yield _run_step(host, step)
 
 
-def _step(host: Host, step: Step) -> Done:
+def _run_step(host: Host, step: Step) -> Done:
     if not step.text:
-        return _run(host, step.name, step.command)
+        return _run_command(host, step.name, step.command)
     text = Path("/tmp/text")  # noqa: S108  the guest's own /tmp
     text.write_text(step.text, encoding="utf-8", errors="surrogateescape")
-    return _run(host, step.name, ("sh", "-c", 'exec "$@" < /tmp/text', "sh", *step.command))
+    return _run_command(
+        host, step.name, ("sh", "-c", 'exec "$@" < /tmp/text', "sh", *step.command)
+    )
 
 
-def _run(host: Host, name: str, command: tuple[str, ...]) -> Done:
+def _run_command(host: Host, name: str, command: tuple[str, ...]) -> Done:
     """Run a command; if it fails, the result contains its output."""
     try:
         ran = host.run_check(

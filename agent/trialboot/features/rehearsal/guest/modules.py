@@ -4,8 +4,8 @@ from collections.abc import Iterable
 from typing import Final
 
 from trialboot.core.dataclass import dataclass
-from trialboot.core.nextboot.used_modules import name_of_module
-from trialboot.features.rehearsal.guest.files import Files
+from trialboot.core.nextboot.used_modules import module_name_from_path
+from trialboot.features.rehearsal.guest.files import InitramfsBuilder
 from trialboot.host.door import Host
 
 _INDEXES: Final = (
@@ -34,14 +34,16 @@ class GuestModules:
     """`/lib/modules/RELEASE`, or the module tree of a kept boot set."""
 
 
-def put_modules(files: Files, host: Host, tree: GuestModules, names: Iterable[str]) -> None:
+def add_kernel_modules(
+    files: InitramfsBuilder, host: Host, tree: GuestModules, names: Iterable[str]
+) -> None:
     """Add modules, their dependencies, and the modules that the kernel requests by itself.
 
     Raises `HostError` if depmod has not run for this kernel.
     """
-    needs = _parse(host.read_text(f"{tree.folder}/modules.dep"))
+    needs = _parse_modules_dep(host.read_text(f"{tree.folder}/modules.dep"))
     wanted = {path for path in needs if _is_autoloaded(path)}
-    by_name = {name_of_module(path): path for path in needs}
+    by_name = {module_name_from_path(path): path for path in needs}
     wanted |= {by_name[name] for name in names if name in by_name}
     wanted |= {path for each in tuple(wanted) for path in needs[each]}
     files.take(_MODPROBE)
@@ -55,7 +57,7 @@ def _is_autoloaded(path: str) -> bool:
     )
 
 
-def _parse(text: str) -> dict[str, list[str]]:
+def _parse_modules_dep(text: str) -> dict[str, list[str]]:
     """Parse modules.dep: each module's path with all that it depends on."""
     rows = (line.partition(":") for line in text.splitlines())
     return {path: needs.split() for path, _, needs in rows}

@@ -14,10 +14,10 @@ from trialboot.features.rehearsal.rules.pod_path import (
     SERVER_PORT,
     SERVICE,
     SERVICE_PORT,
-    PodWay,
-    commands_of_node,
-    commands_of_pod,
-    commands_of_service,
+    PodPathConfig,
+    node_ip_commands,
+    pod_ip_commands,
+    service_nat_commands,
 )
 from trialboot.host.door import Host
 from trialboot.host.netns import NewNamespace
@@ -31,14 +31,14 @@ _DATA: Final = b"packet " * 4000
 def main() -> None:
     """Set up the network path that the arguments describe, and send data both ways."""
     try:
-        way = PodWay(*sys.argv[1:])
+        way = PodPathConfig(*sys.argv[1:])
         pod, other = _set_up_network(Host(), way)
-        _send(way, pod, other)
+        _test_service_connection(way, pod, other)
     except (OSError, HostError) as error:
         sys.exit(str(error))
 
 
-def _set_up_network(host: Host, way: PodWay) -> tuple[NewNamespace, NewNamespace]:
+def _set_up_network(host: Host, way: PodPathConfig) -> tuple[NewNamespace, NewNamespace]:
     """Create the namespaces and their links; return the pod and the other node."""
     pod, node, other = NewNamespace(), NewNamespace(), NewNamespace()
     with node.inside():
@@ -46,35 +46,35 @@ def _set_up_network(host: Host, way: PodWay) -> tuple[NewNamespace, NewNamespace
             f"link add wire type veth peer name wire netns {other.path}",
             f"link add pod type veth peer name eth0 netns {pod.path}",
         ]
-        _ip(host, [*wires, *commands_of_node(way, 0)])
+        _run_ip_batch(host, [*wires, *node_ip_commands(way, 0)])
         host.path("/proc/sys/net/ipv4/ip_forward").write_text("1", encoding="ascii")
-        for command in commands_of_service(way):
-            _run(host, command)
+        for command in service_nat_commands(way):
+            _run_or_raise(host, command)
     with other.inside():
-        _ip(host, commands_of_node(way, 1))
+        _run_ip_batch(host, node_ip_commands(way, 1))
     with pod.inside():
-        _ip(host, commands_of_pod())
+        _run_ip_batch(host, pod_ip_commands())
     return pod, other
 
 
-def _ip(host: Host, lines: list[str]) -> None:
+def _run_ip_batch(host: Host, lines: list[str]) -> None:
     """Run `ip` commands as one batch, from an anonymous file in memory."""
     text = os.memfd_create("commands")
     try:
         os.write(text, "\n".join([*lines, ""]).encode())
-        _run(host, ("ip", "-batch", f"/proc/{os.getpid()}/fd/{text}"))
+        _run_or_raise(host, ("ip", "-batch", f"/proc/{os.getpid()}/fd/{text}"))
     finally:
         os.close(text)
 
 
-def _run(host: Host, command: tuple[str, ...]) -> None:
+def _run_or_raise(host: Host, command: tuple[str, ...]) -> None:
     """Run a command. Raises `HostError` with its whole output: the reason is seldom last."""
     ran = host.run_check(command, seconds=_SECONDS, most_bytes=_MAX_OUTPUT_BYTES, environment={})
     if ran.code != 0:
         raise HostError(f"{command[0]}: {ran.output.decode(errors='replace').strip()}")
 
 
-def _send(way: PodWay, pod: NewNamespace, other: NewNamespace) -> None:
+def _test_service_connection(way: PodPathConfig, pod: NewNamespace, other: NewNamespace) -> None:
     """Connect to the Service, and compare what arrives. Raises `OSError` and `HostError`."""
     node, server = way.ends
     with other.inside():
@@ -86,11 +86,11 @@ def _send(way: PodWay, pod: NewNamespace, other: NewNamespace) -> None:
     accepted.settimeout(_SECONDS)
     if origin != node:
         raise HostError(f"the server is asked by {origin}, and not by the pod's node")
-    _transfer(client, accepted)
-    _transfer(accepted, client)
+    _send_and_verify(client, accepted)
+    _send_and_verify(accepted, client)
 
 
-def _transfer(sender: socket.socket, receiver: socket.socket) -> None:
+def _send_and_verify(sender: socket.socket, receiver: socket.socket) -> None:
     sender.sendall(_DATA)
     arrived = b""
     while len(arrived) < len(_DATA):

@@ -4,7 +4,7 @@ import sys
 from pathlib import Path
 from typing import Final
 
-from trialboot.features.rehearsal.guest.files import Files
+from trialboot.features.rehearsal.guest.files import InitramfsBuilder
 from trialboot.host.door import Host
 
 # Modules that are imported lazily: codecs, and standard modules that our functions import.
@@ -18,7 +18,9 @@ print(*{getattr(m, "__file__", None) or "" for m in [*sys.modules.values()]}, se
 """
 
 
-def put_program(files: Files, host: Host, module: str, path: str = "/init") -> None:
+def add_python_program(
+    files: InitramfsBuilder, host: Host, module: str, path: str = "/init"
+) -> None:
     """Add a program that calls `main` of a module of ours. Raises `HostError`."""
     interpreter = str(Path(sys.executable).resolve())
     places = [place for place in sys.path if place and Path(place).is_dir()]
@@ -33,13 +35,13 @@ def put_program(files: Files, host: Host, module: str, path: str = "/init") -> N
         *_LAZY_IMPORTS,
     ]
     for line in host.run(command).splitlines():
-        _take_module(files, host, line)
+        _add_python_module(files, host, line)
     files.take(interpreter)
     start = f"import sys\nsys.path[:] = {places!r}\nfrom {module} import main\nmain()\n"
     files.put(path, f"#!{interpreter} -IS\n{start}".encode(), 0o755)
 
 
-def _take_module(files: Files, host: Host, path: str) -> None:
+def _add_python_module(files: InitramfsBuilder, host: Host, path: str) -> None:
     """Add a module as bytecode without its source, if it has been compiled.
 
     Then nothing is compiled in the guest, and no timestamp has to match.

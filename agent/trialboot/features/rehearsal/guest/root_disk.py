@@ -8,7 +8,7 @@ from trialboot.core.errors import StoreError
 from trialboot.features.rehearsal.rules.initrd_check import ARRIVED, ARRIVED_CODE
 from trialboot.features.rehearsal.rules.root_disk import RootDisk
 from trialboot.host.door import Host
-from trialboot.host.files import errors_as
+from trialboot.host.files import reraise_oserror_as
 
 _FOLDERS: Final = ("dev", "etc", "proc", "run", "sys", "usr/lib")
 """Where an initrd moves its mounts to, and `usr/lib` for os-release, which systemd requires."""
@@ -23,12 +23,12 @@ def write_root_disk(host: Host, folder: str, disk: RootDisk) -> str:
     """Write the disk, and return its path. Raises `HostError` and `StoreError`."""
     content, image = f"{folder}/root", f"{folder}/root.ext4"
     place = host.path(content)
-    with errors_as(StoreError):
+    with reraise_oserror_as(StoreError):
         for name in _FOLDERS:
             (place / name).mkdir(parents=True, exist_ok=True)
         (place / "usr/lib/os-release").write_text("ID=rehearsal\n", encoding="ascii")
         program = place / ARRIVED.lstrip("/")
-        program.write_bytes(ending_program(ARRIVED_CODE, host.architecture))
+        program.write_bytes(build_exit_only_elf(ARRIVED_CODE, host.architecture))
         program.chmod(0o755)
         host.path(image).unlink(missing_ok=True)
     names = ("-U", disk.uuid, "-L", disk.label)
@@ -37,7 +37,7 @@ def write_root_disk(host: Host, folder: str, disk: RootDisk) -> str:
     return image
 
 
-def ending_program(code: int, architecture: Architecture) -> bytes:
+def build_exit_only_elf(code: int, architecture: Architecture) -> bytes:
     """Return a program that only exits with `code`, and needs no library: elf(5)."""
     work = architecture.exit(code)
     header, segment = struct.Struct("<16sHHIQQQIHHHHHH"), struct.Struct("<IIQQQQQQ")

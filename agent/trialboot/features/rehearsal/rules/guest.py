@@ -7,7 +7,7 @@ from typing import Final
 from trialboot.core.architecture import X86_64, Architecture
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
-from trialboot.core.record import parse
+from trialboot.core.record import parse_record
 from trialboot.core.regex import regex
 from trialboot.features.load_test.rules.result import LoadTest
 from trialboot.features.rehearsal.rules.root_disk import CONTROLLERS
@@ -56,7 +56,7 @@ class Step:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Needs:
+class NetworkNeeds:
     """What this node's network needs from a kernel apart from the CNI's programs."""
 
     modules: tuple[str, ...] = ()
@@ -128,7 +128,7 @@ def parse_report(text: str, nonce: str) -> Report | Unknown:
     """Parse what a guest wrote. Without its last line the guest did not finish."""
     line = text.rpartition("\n")[0].rpartition("\n")[2]
     try:
-        report = parse(Report, json.loads(line))
+        report = parse_record(Report, json.loads(line))
     except (ValueError, RecursionError):
         return Unknown("it did not finish")
     return report if report.nonce == nonce else Unknown("its result is from another machine")
@@ -140,13 +140,13 @@ _TIME: Final = regex(r"(?m)^(?:\[[^]]*\])+ ")
 """A line begins with `[ 1.234567] `; some kernels add the caller after that: `[ T1]`."""
 
 
-def last_words(console: str) -> str:
+def console_failure_line(console: str) -> str:
     """Return the console line that explains why a guest failed, or otherwise the last line."""
     lines = [line for line in _TIME.sub("", console).splitlines() if line.strip()]
     explaining = (line for line in lines if any(words in line for words in _FAILURE_MESSAGES))
     return next(explaining, "".join(lines[-1:]))[:_MAX_LINE_LENGTH]
 
 
-def failed(done: Iterable[Done]) -> dict[str, str]:
+def errors_by_name(done: Iterable[Done]) -> dict[str, str]:
     """Map the name of each failed step or module to its error message."""
     return {each.name: each.why for each in done if each.why}

@@ -25,7 +25,7 @@ _NO_ROOT: Final = regex(r"(?:ALERT!|Warning:) +(\S+ does not exist)")
 
 
 @dataclass(frozen=True, slots=True)
-class InitrdTest:
+class InitrdTestResult:
     """What a kernel's messages say about its initrd."""
 
     why_unusable: str = ""
@@ -35,7 +35,7 @@ class InitrdTest:
     finds_root: bool = False
 
 
-def words_for(disk: RootDisk) -> str:
+def kernel_args_for_root_disk(disk: RootDisk) -> str:
     """Return kernel arguments that make an initrd find the root on this disk, or give up.
 
     The wait is long: at idle priority, an emulated disk can take a minute to appear.
@@ -44,12 +44,12 @@ def words_for(disk: RootDisk) -> str:
     return f"root={disk.root} ro init={ARRIVED} noresume {give_up}"
 
 
-def read_initrd_test(console: str) -> InitrdTest:
+def parse_initrd_test_result(console: str) -> InitrdTestResult:
     """Read whether the initrd was unpacked, and whether it found the root."""
     if _ENDED in console:
-        return InitrdTest(works=True, finds_root=True)
+        return InitrdTestResult(works=True, finds_root=True)
     reasons = [reason.strip() for reason in _UNPACKING.findall(console)]
     reasons = [reason for reason in reasons if not _OUT_OF_MEMORY.fullmatch(reason)]
     missing = [f"its root was not found: {words}" for words in _NO_ROOT.findall(console)]
     why = next(iter([*reasons, *missing]), "")
-    return InitrdTest(why, works=not why and _UNPACKED in console)
+    return InitrdTestResult(why, works=not why and _UNPACKED in console)

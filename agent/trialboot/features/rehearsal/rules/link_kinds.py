@@ -15,7 +15,7 @@ _ENDS: Final = "local 192.0.2.1 remote 192.0.2.2"
 _ENDS6: Final = "local 2001:db8::1 remote 2001:db8::2"
 
 
-class _Kind(NamedTuple):
+class _LinkRecipe(NamedTuple):
     """How `ip link add` creates a kind of link."""
 
     options: tuple[str, ...] = ()
@@ -28,31 +28,31 @@ class _Kind(NamedTuple):
     """It needs a parent link."""
 
 
-_KINDS: Final[Mapping[str, _Kind]] = {
-    "bond": _Kind(options=("mode", "xmit_hash_policy")),
-    "bridge": _Kind(options=("vlan_filtering", "stp_state", "vlan_protocol")),
-    "dummy": _Kind(),
-    "geneve": _Kind(flags=("external",), words="id 1 remote 192.0.2.2"),
-    "gre": _Kind(flags=("external",), words=_ENDS),
-    "gretap": _Kind(flags=("external",), words=_ENDS),
-    "ifb": _Kind(),
-    "ip6gre": _Kind(flags=("external",), words=_ENDS6),
-    "ip6tnl": _Kind(flags=("external",), words=_ENDS6),
-    "ipip": _Kind(flags=("external",), words=_ENDS),
-    "ipvlan": _Kind(options=("mode",), above=True),
-    "macvlan": _Kind(options=("mode",), above=True),
-    "macvtap": _Kind(options=("mode",), above=True),
-    "netkit": _Kind(),
-    "sit": _Kind(flags=("external",), words=_ENDS),
-    "veth": _Kind(),
-    "vlan": _Kind(options=("protocol",), words="id 100", above=True),
-    "vrf": _Kind(words="table 1000"),
-    "vxlan": _Kind(
+_KINDS: Final[Mapping[str, _LinkRecipe]] = {
+    "bond": _LinkRecipe(options=("mode", "xmit_hash_policy")),
+    "bridge": _LinkRecipe(options=("vlan_filtering", "stp_state", "vlan_protocol")),
+    "dummy": _LinkRecipe(),
+    "geneve": _LinkRecipe(flags=("external",), words="id 1 remote 192.0.2.2"),
+    "gre": _LinkRecipe(flags=("external",), words=_ENDS),
+    "gretap": _LinkRecipe(flags=("external",), words=_ENDS),
+    "ifb": _LinkRecipe(),
+    "ip6gre": _LinkRecipe(flags=("external",), words=_ENDS6),
+    "ip6tnl": _LinkRecipe(flags=("external",), words=_ENDS6),
+    "ipip": _LinkRecipe(flags=("external",), words=_ENDS),
+    "ipvlan": _LinkRecipe(options=("mode",), above=True),
+    "macvlan": _LinkRecipe(options=("mode",), above=True),
+    "macvtap": _LinkRecipe(options=("mode",), above=True),
+    "netkit": _LinkRecipe(),
+    "sit": _LinkRecipe(flags=("external",), words=_ENDS),
+    "veth": _LinkRecipe(),
+    "vlan": _LinkRecipe(options=("protocol",), words="id 100", above=True),
+    "vrf": _LinkRecipe(words="table 1000"),
+    "vxlan": _LinkRecipe(
         flags=("external", "learning", "gbp", "gpe", "udp_zero_csum6_rx", "udp_zero_csum6_tx"),
         words="id 1",
     ),
-    "wireguard": _Kind(),
-    "xfrm": _Kind(words="if_id 1", above=True),
+    "wireguard": _LinkRecipe(),
+    "xfrm": _LinkRecipe(words="if_id 1", above=True),
 }
 _OPTION_NAMES: Final = {
     "udp_zero_csum6_rx": "udp6zerocsumrx",
@@ -63,29 +63,33 @@ _NEGATED: Final = frozenset({"learning"})
 """Options that are on unless `no` precedes them."""
 
 
-def kinds_of_links(text: str) -> frozenset[str]:
+def parse_link_kinds(text: str) -> frozenset[str]:
     """Return the kinds of links in the output of `ip -json -details link`."""
-    return frozenset(kind for kind, _ in _links(text))
+    return frozenset(kind for kind, _ in _parse_links(text))
 
 
-def link_steps(text: str) -> tuple[Step, ...]:
+def build_link_steps(text: str) -> tuple[Step, ...]:
     """Return a step for each kind of link in the output of `ip -json -details link`."""
-    steps = (_link_step(kind, _KINDS[kind], data) for kind, data in _links(text) if kind in _KINDS)
+    steps = (
+        _build_link_step(kind, _KINDS[kind], data)
+        for kind, data in _parse_links(text)
+        if kind in _KINDS
+    )
     found = {step.name: step for step in steps}
     return tuple(found[name] for name in sorted(found))
 
 
-def _links(text: str) -> Iterator[tuple[str, Mapping[str, Any]]]:
+def _parse_links(text: str) -> Iterator[tuple[str, Mapping[str, Any]]]:
     """Yield the kind of each link that has one, and its options."""
-    for link in _objects(text):
+    for link in _parse_json_objects(text):
         details = link.get("linkinfo")
         if isinstance(details, dict):
             data = details.get("info_data")
             yield str(details.get("info_kind")), data if isinstance(data, dict) else {}
 
 
-def _link_step(name: str, kind: _Kind, data: Mapping[str, Any]) -> Step:
-    options = list(_options(kind, data))
+def _build_link_step(name: str, kind: _LinkRecipe, data: Mapping[str, Any]) -> Step:
+    options = list(_link_option_arguments(kind, data))
     words = [] if "external" in options else [kind.words]
     if name == "vxlan":
         words.append("dstport 8472")  # without it, ip warns and picks its own port
@@ -95,10 +99,10 @@ def _link_step(name: str, kind: _Kind, data: Mapping[str, Any]) -> Step:
     if kind.above:
         lines = [f"link add {_PARENT} type veth", f"link set {_PARENT} up", *lines]
     shown = " ".join([name, *options])
-    return _batch(f"link of type {shown}", lines)
+    return _build_ip_batch_step(f"link of type {shown}", lines)
 
 
-def _options(kind: _Kind, data: Mapping[str, Any]) -> Iterator[str]:
+def _link_option_arguments(kind: _LinkRecipe, data: Mapping[str, Any]) -> Iterator[str]:
     for name in kind.flags:
         word = _OPTION_NAMES.get(name, name)
         if name in _NEGATED:
@@ -119,7 +123,7 @@ _DEFAULTS: Final[Mapping[str, tuple[object, ...]]] = {
 """Default values, which need no argument."""
 
 
-def _batch(name: str, lines: list[str], *family: str) -> Step:
+def _build_ip_batch_step(name: str, lines: list[str], *family: str) -> Step:
     """Return a step of several commands of `ip`, in a network namespace of its own.
 
     The namespace avoids conflicts: some modules create a link when they are loaded.
@@ -143,10 +147,10 @@ _SELECTORS: Final[Mapping[str, str]] = {
 """Each selector of a rule, with an example. Address selectors need no kernel feature."""
 
 
-def rule_steps(text: str, family: int) -> tuple[Step, ...]:
+def build_policy_rule_steps(text: str, family: int) -> tuple[Step, ...]:
     """Return a step for the policy rules of a family in the output of `ip -json rule`."""
     kinds = sorted({
-        tuple(name for name in _SELECTORS if name in rule) for rule in _objects(text)
+        tuple(name for name in _SELECTORS if name in rule) for rule in _parse_json_objects(text)
     } - {()})  # fmt: skip
     if not kinds:
         return ()
@@ -155,10 +159,10 @@ def rule_steps(text: str, family: int) -> tuple[Step, ...]:
         selected = " ".join(_SELECTORS[name] for name in kind)
         lines.append(f"rule add {selected} table 2004 priority {number}")
     by = ", ".join(sorted({name for kind in kinds for name in kind}))
-    return (_batch(f"IPv{family} rules by {by}", lines, f"-{family}"),)
+    return (_build_ip_batch_step(f"IPv{family} rules by {by}", lines, f"-{family}"),)
 
 
-def _objects(text: str) -> Iterator[Mapping[str, Any]]:
+def _parse_json_objects(text: str) -> Iterator[Mapping[str, Any]]:
     """Yield the objects of a JSON list; nothing if the text is not such a list."""
     try:
         found = json.loads(text or "[]")

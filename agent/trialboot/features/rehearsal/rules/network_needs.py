@@ -4,17 +4,21 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Final, TypeAlias
 
 from trialboot.core.facts import Unknown
-from trialboot.core.nextboot.network_modules import MERGED, is_of_networks
-from trialboot.core.nextboot.used_modules import name_of_module
+from trialboot.core.nextboot.network_modules import MERGED, is_network_module
+from trialboot.core.nextboot.used_modules import module_name_from_path
 from trialboot.features.rehearsal.rules.guest import Step
-from trialboot.features.rehearsal.rules.link_kinds import kinds_of_links, link_steps, rule_steps
-from trialboot.features.rehearsal.rules.pod_path import choose_way, step_of
+from trialboot.features.rehearsal.rules.link_kinds import (
+    build_link_steps,
+    build_policy_rule_steps,
+    parse_link_kinds,
+)
+from trialboot.features.rehearsal.rules.pod_path import build_pod_traffic_step, choose_pod_path
 from trialboot.features.rehearsal.rules.rule_kinds import (
-    names_of_sets,
-    services_by_scheduler,
-    sets_by_type,
-    tables_of_iptables,
-    tables_of_nft,
+    ipset_restore_input_by_type,
+    ipvs_input_by_scheduler,
+    parse_ipset_names,
+    shorten_iptables_tables,
+    shorten_nft_tables,
 )
 
 LINKS: Final = "links"
@@ -30,38 +34,40 @@ Saved: TypeAlias = Mapping[str, str | Unknown]
 """Each tool's output for this node's network, by tool name, `LINKS` or a key of `RULES`."""
 
 
-def steps_of(saved: Saved) -> tuple[Step, ...]:
+def build_network_steps(saved: Saved) -> tuple[Step, ...]:
     """Return a step for each kind of link, rule, set and service in the saved output."""
-    texts = _known(saved)
-    way = choose_way(kinds_of_links(texts.get(LINKS, "")), texts)
+    texts = _successful_outputs(saved)
+    way = choose_pod_path(parse_link_kinds(texts.get(LINKS, "")), texts)
     return (
-        *link_steps(texts.get(LINKS, "")),
+        *build_link_steps(texts.get(LINKS, "")),
         *(
             step
             for name, family in RULES.items()
-            for step in rule_steps(texts.get(name, ""), family)
+            for step in build_policy_rule_steps(texts.get(name, ""), family)
         ),
-        *_rule_sets(texts),
-        *([step_of(way)] if way else []),
+        *_build_rule_set_steps(texts),
+        *([build_pod_traffic_step(way)] if way else []),
     )
 
 
-def _known(saved: Saved) -> dict[str, str]:
+def _successful_outputs(saved: Saved) -> dict[str, str]:
     return {subject: text for subject, text in saved.items() if isinstance(text, str)}
 
 
-def _rule_sets(texts: Mapping[str, str]) -> Iterator[Step]:
+def _build_rule_set_steps(texts: Mapping[str, str]) -> Iterator[Step]:
     """Return the steps for rule sets. They share a namespace, because rules refer to sets."""
     sets = texts.get(IPSET, "")
-    for kind, text in sets_by_type(sets).items():
+    for kind, text in ipset_restore_input_by_type(sets).items():
         yield Step(name=f"ipset of type {kind}", command=("ipset", "restore"), text=text)
     for tool in IPTABLES:
-        for table, text in tables_of_iptables(texts.get(tool, ""), names_of_sets(sets)).items():
+        for table, text in shorten_iptables_tables(
+            texts.get(tool, ""), parse_ipset_names(sets)
+        ).items():
             name = f"rules of {tool}, table {table}"
             yield Step(name=name, command=(f"{tool}-restore",), text=text)
-    for table, text in tables_of_nft(texts.get(NFT, "")).items():
+    for table, text in shorten_nft_tables(texts.get(NFT, "")).items():
         yield Step(name=f"nftables table {table}", command=("nft", "-f", "-"), text=text)
-    for scheduler, text in services_by_scheduler(texts.get(IPVS, "")).items():
+    for scheduler, text in ipvs_input_by_scheduler(texts.get(IPVS, "")).items():
         yield Step(name=f"IPVS by {scheduler}", command=_IPVS_RESTORE, text=text)
 
 
@@ -69,9 +75,9 @@ def _rule_sets(texts: Mapping[str, str]) -> Iterator[Step]:
 _IPVS_RESTORE: Final = ("sh", "-c", "ip link set lo up ; exec ipvsadm --restore")
 
 
-def own_tables(listed: str, saved: Saved) -> tuple[tuple[str, str], ...]:
+def native_nft_tables(listed: str, saved: Saved) -> tuple[tuple[str, str], ...]:
     """Return the tables of `nft list tables`, as family and name, that iptables did not save."""
-    texts = _known(saved)
+    texts = _successful_outputs(saved)
     others = {
         (family, line[1:].strip())
         for tool, family in _FAMILIES.items()
@@ -83,7 +89,7 @@ def own_tables(listed: str, saved: Saved) -> tuple[tuple[str, str], ...]:
     return tuple(table for table in tables if table not in others)
 
 
-def modules_of(loaded: str, own: Iterable[str] = ()) -> tuple[str, ...]:
+def select_modules_to_load(loaded: str, own: Iterable[str] = ()) -> tuple[str, ...]:
     """Return the modules to load, of those in /proc/modules that the network uses.
 
     A module that another of these uses is left out, because that one loads it if it still needs
@@ -91,7 +97,7 @@ def modules_of(loaded: str, own: Iterable[str] = ()) -> tuple[str, ...]:
     """
     rows = [line.split() for line in loaded.splitlines()]
     users = {row[0]: row[3].strip(",-").split(",") for row in rows if len(row) > _USERS_COLUMN}
-    wanted = {name for name in users if is_of_networks(name)} | (set(own) & users.keys())
+    wanted = {name for name in users if is_network_module(name)} | (set(own) & users.keys())
     top = {name for name in wanted if not wanted.intersection(users[name])}
     return tuple(sorted({MERGED.get(name, name) for name in top}))
 
@@ -102,10 +108,10 @@ _USERS_COLUMN: Final = 3
 """The column of /proc/modules with a module's users."""
 
 
-def own_modules(dependencies: str) -> dict[str, str]:
+def out_of_tree_modules(dependencies: str) -> dict[str, str]:
     """Return the modules of a modules.dep that did not come with the kernel: name -> path.
 
     DKMS and others install them outside the `kernel/` folder.
     """
     paths = (line.partition(":")[0] for line in dependencies.splitlines())
-    return {name_of_module(path): path for path in paths if not path.startswith("kernel/")}
+    return {module_name_from_path(path): path for path in paths if not path.startswith("kernel/")}

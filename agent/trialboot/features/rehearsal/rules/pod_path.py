@@ -35,7 +35,7 @@ table ip trialboot {{
 }}"""
 
 
-class PodWay(NamedTuple):
+class PodPathConfig(NamedTuple):
     """The two choices that depend on the node."""
 
     overlay: str
@@ -49,16 +49,16 @@ class PodWay(NamedTuple):
         return ("10.2.0.1", "10.2.0.2") if self.overlay in _OVERLAYS else _NODES
 
 
-def choose_way(kinds: Collection[str], texts: Mapping[str, str]) -> PodWay | None:
+def choose_pod_path(kinds: Collection[str], texts: Mapping[str, str]) -> PodPathConfig | None:
     """Return the path for a node with these kinds of links; None if no saved rule does DNAT."""
     overlay = next((kind for kind in _OVERLAYS if kind in kinds), "none")
     for tool, words in _DNAT_MARKERS.items():
         if words in texts.get(tool, ""):
-            return PodWay(overlay, tool)
+            return PodPathConfig(overlay, tool)
     return None
 
 
-def step_of(way: PodWay) -> Step:
+def build_pod_traffic_step(way: PodPathConfig) -> Step:
     """Return the step that sends packets along this path."""
     over = f" over {way.overlay}" if way.overlay in _OVERLAYS else ""
     return Step(name=f"packets of a pod to a Service{over}, by {way.tool}", command=(POD, *way))
@@ -69,7 +69,7 @@ _DNAT_MARKERS: Final[Mapping[str, str]] = {
 }  # fmt: skip
 
 
-def commands_of_pod() -> list[str]:
+def pod_ip_commands() -> list[str]:
     """Return the commands of `ip` in the pod's namespace."""
     return [
         f"addr add {_POD_ADDRESS}/24 dev eth0",
@@ -78,7 +78,7 @@ def commands_of_pod() -> list[str]:
     ]
 
 
-def commands_of_node(way: PodWay, number: int) -> list[str]:
+def node_ip_commands(way: PodPathConfig, number: int) -> list[str]:
     """Return the commands of `ip` in the namespace of a node: 0 has the pod, 1 the server."""
     node, other = _NODES[number], _NODES[1 - number]
     lines = ["link set lo up", f"addr add {node}/24 dev wire", f"link set wire mtu {_WIRE_MTU} up"]
@@ -94,7 +94,7 @@ def commands_of_node(way: PodWay, number: int) -> list[str]:
     return lines
 
 
-def commands_of_service(way: PodWay) -> tuple[tuple[str, ...], ...]:
+def service_nat_commands(way: PodPathConfig) -> tuple[tuple[str, ...], ...]:
     """Return the commands that create the Service on the pod's node."""
     server = f"{way.ends[1]}:{SERVER_PORT}"
     if way.tool == "nft":

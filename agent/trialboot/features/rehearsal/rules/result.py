@@ -13,13 +13,18 @@ from typing import ClassVar, Final
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
-from trialboot.core.nextboot.change import Change, Kind, change
-from trialboot.core.nextboot.sentence import counted, listed
+from trialboot.core.nextboot.change import Change, Kind, make_change
+from trialboot.core.nextboot.sentence import format_count, format_first_names
 from trialboot.core.regex import regex
 from trialboot.core.timestamp import Timestamp, seconds_since
 from trialboot.core.words import Risk
-from trialboot.features.load_test.rules.result import Accepted, Manifest, refusals, untried_words
-from trialboot.features.rehearsal.rules.guest import Report, failed
+from trialboot.features.load_test.rules.result import (
+    Accepted,
+    Manifest,
+    find_refusals,
+    format_untried_results,
+)
+from trialboot.features.rehearsal.rules.guest import Report, errors_by_name
 
 _NOT_PROVEN: Final = "refused, but not twice, or by the running kernel, too"
 _FEATURE: Final = "network feature"
@@ -76,16 +81,16 @@ class Rehearsal:
     seconds: float = 0.0
 
 
-def is_clean(manifest: Manifest | None, report: Report) -> bool:
+def has_passed_everything(manifest: Manifest | None, report: Report) -> bool:
     """Return whether a kernel passed everything, in which case no other guest is needed."""
-    refused = [each for each in refusals(manifest, report.test) if not each.doubt]
-    return not (refused or failed(report.modules) or failed(report.steps))
+    refused = [each for each in find_refusals(manifest, report.test) if not each.doubt]
+    return not (refused or errors_by_name(report.modules) or errors_by_name(report.steps))
 
 
 _NOT_NEEDED: Final = Unknown("not needed")
 
 
-def shown_by(
+def with_guest_results(
     found: Rehearsal,
     manifest: Manifest | None,
     first: Report,
@@ -99,48 +104,52 @@ def shown_by(
     found = replace(
         found,
         taken=sum(isinstance(each.result, Accepted) for each in first.test.objects),
-        untried=_untried(manifest, first),
+        untried=_describe_undecided_objects(manifest, first),
         steps=sum(not done.why for done in first.steps),
     )
-    if is_clean(manifest, first):
+    if has_passed_everything(manifest, first):
         return found
     if isinstance(again, Unknown) or isinstance(control, Unknown):
         doubts = [report.why for report in (again, control) if isinstance(report, Unknown)]
         return replace(found, unknown=f"it refuses something, and {'; '.join(doubts)}")
-    refused = tuple(_refused_twice(manifest, first, again, control))
-    lost = tuple(_lost(first, again, control))
-    unmade = failed([*first.modules, *first.steps]).keys() - {each.name for each in lost}
+    refused = tuple(_find_lost_programs(manifest, first, again, control))
+    lost = tuple(_find_lost_features(first, again, control))
+    unmade = errors_by_name([*first.modules, *first.steps]).keys() - {each.name for each in lost}
     return replace(
         found,
         refused=refused,
         lost=lost,
-        untried=_untried(manifest, first, {each.name for each in refused}),
+        untried=_describe_undecided_objects(manifest, first, {each.name for each in refused}),
         unmade=tuple(sorted(unmade)),
     )
 
 
-def _untried(manifest: Manifest | None, report: Report, proven: Collection[str] = ()) -> str:
+def _describe_undecided_objects(
+    manifest: Manifest | None, report: Report, proven: Collection[str] = ()
+) -> str:
     """Return which objects are neither accepted nor certainly refused, and why.
 
     `proven` names those whose refusal is proven.
     """
     doubts = {
         each.digest: Unknown(each.doubt or _NOT_PROVEN)
-        for each in refusals(manifest, report.test)
+        for each in find_refusals(manifest, report.test)
         if each.name not in proven
     }
     tried = report.test.objects
-    return untried_words([(each.name, doubts.get(each.digest, each.result)) for each in tried])
+    return format_untried_results(
+        [(each.name, doubts.get(each.digest, each.result)) for each in tried]
+    )
 
 
-def _refused_twice(
+def _find_lost_programs(
     manifest: Manifest | None, first: Report, again: Report, control: Report
 ) -> Iterator[LostProgram]:
     """Yield the programs that a kernel refuses in both guests and the running one accepts."""
     accepted = {each.digest for each in control.test.objects if isinstance(each.result, Accepted)}
-    twice = {(each.digest, each.program) for each in refusals(manifest, again.test)}
+    twice = {(each.digest, each.program) for each in find_refusals(manifest, again.test)}
     shipped = {kept.digest for kept in manifest.objects if kept.shipped} if manifest else set()
-    for each in refusals(manifest, first.test):
+    for each in find_refusals(manifest, first.test):
         if not each.doubt and (each.digest, each.program) in twice and each.digest in accepted:
             yield LostProgram(
                 name=each.name,
@@ -150,44 +159,48 @@ def _refused_twice(
             )
 
 
-def _lost(first: Report, again: Report, control: Report) -> Iterator[Lost]:
+def _find_lost_features(first: Report, again: Report, control: Report) -> Iterator[Lost]:
     """Yield the modules and steps that fail in both guests but not under the running kernel."""
     parts = (
         (first.modules, again.modules, control.modules),
         (first.steps, again.steps, control.steps),
     )
     for once, twice, then in parts:
-        for name, why in failed(once).items():
-            if name in failed(twice) and name not in failed(then):
+        for name, why in errors_by_name(once).items():
+            if name in errors_by_name(twice) and name not in errors_by_name(then):
                 yield Lost(name=name, why=why)
 
 
 # --- what it means for the next boot ------------------------------------------------------------
 
 
-def rows_of(rehearsal: Rehearsal, *, proven: str = "") -> tuple[Change, ...]:
+def rehearsal_to_changes(rehearsal: Rehearsal, *, proven: str = "") -> tuple[Change, ...]:
     """Return what a rehearsal adds to the changes of the next boot.
 
     `proven` names a node like this one whose network works with the same boot set. In that case
     the programs that the CNI compiles locally must have compiled differently there.
     """
-    rows = [_row(Kind.REHEARSAL_INITRD, "initrd", rehearsal.initrd)] if rehearsal.initrd else []
+    rows = (
+        [_refusal_change(Kind.REHEARSAL_INITRD, "initrd", rehearsal.initrd)]
+        if rehearsal.initrd
+        else []
+    )
     for each in rehearsal.refused:
         kind, why = Kind.REHEARSAL_REFUSED, each.why
         if not each.shipped:
             kind = Kind.REHEARSAL_LOST if proven else Kind.REHEARSAL_REFUSED_HERE
             why += f"; but {proven} keeps its network with this boot set" if proven else ""
-        rows.append(_row(kind, f"program {each.program} of {each.name}", why))
-    rows += [_row(Kind.REHEARSAL_LOST, each.name, each.why) for each in rehearsal.lost]
+        rows.append(_refusal_change(kind, f"program {each.program} of {each.name}", why))
+    rows += [_refusal_change(Kind.REHEARSAL_LOST, each.name, each.why) for each in rehearsal.lost]
     return tuple(rows)
 
 
-def _row(kind: Kind, subject: str, why: str) -> Change:
+def _refusal_change(kind: Kind, subject: str, why: str) -> Change:
     risk = Risk.CAUTION if kind is Kind.REHEARSAL_LOST else Risk.DANGER
-    return change(kind, subject, "works", "refused", risk, why)
+    return make_change(kind, subject, "works", "refused", risk, why)
 
 
-def sentence_of(rehearsal: Rehearsal) -> str:
+def summarize_rehearsal(rehearsal: Rehearsal) -> str:
     """Return a sentence with the result of a rehearsal, or with why it has none."""
     if rehearsal.unknown:
         return f"Not rehearsed: {rehearsal.unknown}."
@@ -203,13 +216,15 @@ def sentence_of(rehearsal: Rehearsal) -> str:
     if rehearsal.untried:
         sentences.append(rehearsal.untried)
     if names := rehearsal.unmade:
-        sentences.append(f"{counted(len(names), _FEATURE)} could not be tried: {listed(names)}")
+        sentences.append(
+            f"{format_count(len(names), _FEATURE)} could not be tried: {format_first_names(names)}"
+        )
     return f"{'. '.join(sentences)}."
 
 
 def _amounts(*counts: tuple[int, str]) -> str:
     """Return the counts that are not zero, each with its noun: `2 files and 1 link`."""
-    return " and ".join(counted(number, noun) for number, noun in counts if number)
+    return " and ".join(format_count(number, noun) for number, noun in counts if number)
 
 
 # --- when it is due -----------------------------------------------------------------------------
@@ -218,7 +233,7 @@ _RETRY_SECONDS: Final = 3600.0
 """Seconds after which a kernel that gave no answer is asked again."""
 
 
-def is_due(known: Rehearsal | None, programs: str, now: Timestamp) -> bool:
+def is_rehearsal_due(known: Rehearsal | None, programs: str, now: Timestamp) -> bool:
     """Return whether a rehearsal is due; `known` is the last one of the same boot set."""
     if known is None or known.programs != programs:
         return True
@@ -237,7 +252,7 @@ _AVAILABLE: Final = regex(r"^MemAvailable: +(\d+) kB$", re.MULTILINE)
 _SOME: Final = regex(r"^some .*avg60=(\d+\.\d+)", re.MULTILINE)
 
 
-def why_wait(meminfo: str, pressure: Mapping[str, str], room: int) -> str:
+def why_rehearsal_must_wait(meminfo: str, pressure: Mapping[str, str], room: int) -> str:
     """Return why a rehearsal has to wait; empty if it can begin.
 
     `pressure` has the contents of /proc/pressure by name; it is empty if the kernel has none.
@@ -255,7 +270,7 @@ def why_wait(meminfo: str, pressure: Mapping[str, str], room: int) -> str:
     return ""
 
 
-def remembered(known: Rehearsal | None, found: Rehearsal) -> Rehearsal:
+def merge_with_previous_result(known: Rehearsal | None, found: Rehearsal) -> Rehearsal:
     """Return the result to store: a refusal is kept until a later rehearsal gives an answer."""
     if known is None or known.fingerprint != found.fingerprint or not found.unknown:
         return found
@@ -264,7 +279,7 @@ def remembered(known: Rehearsal | None, found: Rehearsal) -> Rehearsal:
     return replace(known, programs=found.programs, at=found.at, unknown=found.unknown)
 
 
-def has_taken_all(rehearsal: Rehearsal) -> bool:
+def has_accepted_all_programs(rehearsal: Rehearsal) -> bool:
     """Return whether a kernel accepted all programs of the CNI, and can use its initrd."""
     doubts = rehearsal.refused or rehearsal.initrd or rehearsal.unknown or rehearsal.untried
     return bool(rehearsal.programs and rehearsal.taken and not doubts)

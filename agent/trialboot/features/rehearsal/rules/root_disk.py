@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Final
 
-from trialboot.core.command_line import word_of
+from trialboot.core.command_line import argument_value
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 
@@ -37,7 +37,7 @@ class RootDisk:
     """A key of `CONTROLLERS`."""
 
 
-def root_disk(
+def choose_root_disk(
     command_line: str, udev: Mapping[str, str], drivers: frozenset[str]
 ) -> RootDisk | Unknown:
     """Return the disk for a boot with this command line; Unknown if it cannot be emulated.
@@ -45,7 +45,7 @@ def root_disk(
     `udev` has the properties of the mounted root, and `drivers` are the drivers of its disks. An
     initrd may contain only its own host's drivers, so any other disk would prove nothing.
     """
-    root = word_of(command_line, "root")
+    root = argument_value(command_line, "root")
     if isinstance(root, Unknown):
         return root
     kind, _, name = root.partition("=")

@@ -22,7 +22,7 @@ _MAX_KIND_LENGTH: Final = 4096
 """The characters of a rule that determine its kind: a set in it may have thousands of members."""
 
 
-def one_of_each(chains: Chains, fixed: Iterable[str]) -> dict[str, list[str]]:
+def deduplicate_chains_by_kind(chains: Chains, fixed: Iterable[str]) -> dict[str, list[str]]:
     """Return the chains that differ in kind, each with one rule of each kind.
 
     All `fixed` chains are kept, because the kernel calls them. A jump to a dropped chain is
@@ -39,7 +39,7 @@ def one_of_each(chains: Chains, fixed: Iterable[str]) -> dict[str, list[str]]:
             stand_ins[name] = name
             rules: dict[str, str] = {}
             for rule in chains[name]:
-                kind, written = _read(rule, chains, stand_in)
+                kind, written = _classify_and_rewrite_rule(rule, chains, stand_in)
                 rules.setdefault(kind, written)
             own_name = name if name in staying else ""
             stand_ins[name] = by_kind.setdefault((own_name, frozenset(rules)), name)
@@ -52,7 +52,9 @@ def one_of_each(chains: Chains, fixed: Iterable[str]) -> dict[str, list[str]]:
     return kept
 
 
-def _read(rule: str, chains: Chains, stand_in: Callable[[str], str]) -> tuple[str, str]:
+def _classify_and_rewrite_rule(
+    rule: str, chains: Chains, stand_in: Callable[[str], str]
+) -> tuple[str, str]:
     """Return the kind of a rule, and the rule with its jumps redirected to kept chains.
 
     Inside braces, repeated words count once: the size of a set is not part of the kind.
@@ -89,15 +91,15 @@ _NODE_ONLY: Final = regex(r" --(?:path|object-pinned) ")
 _SET: Final = regex(r" --(?:match|add|del|map)-set (\S+)")
 
 
-def tables_of_iptables(text: str, sets: frozenset[str]) -> dict[str, str]:
+def shorten_iptables_tables(text: str, sets: frozenset[str]) -> dict[str, str]:
     """Shorten the output of `iptables-save`; return the input that restores each table.
 
     Rules that name a set are left out if it is not in `sets`.
     """
-    return {name: _shorten_table(name, lines, sets) for name, lines in _split_saved(text)}
+    return {name: _shorten_table(name, lines, sets) for name, lines in _split_iptables_save(text)}
 
 
-def _split_saved(text: str) -> Iterator[tuple[str, list[str]]]:
+def _split_iptables_save(text: str) -> Iterator[tuple[str, list[str]]]:
     name, lines = "", list[str]()
     for line in text.splitlines():
         if line.startswith("*"):
@@ -120,7 +122,9 @@ def _shorten_table(table: str, lines: list[str], sets: frozenset[str]) -> str:
         named = _SET.findall(f" {rule}")
         if name in chains and not _NODE_ONLY.search(f" {rule}") and sets.issuperset(named):
             chains[name].append(rule)
-    kept = one_of_each(chains, [name for name, policy in policies.items() if policy != "-"])
+    kept = deduplicate_chains_by_kind(
+        chains, [name for name, policy in policies.items() if policy != "-"]
+    )
     return "\n".join([
         f"*{table}",
         *(f":{name} {policies[name]} [0:0]" for name in kept),
@@ -141,13 +145,13 @@ _DEVICES: Final = (
 _BASE: Final = "type "
 
 
-def tables_of_nft(text: str) -> dict[str, str]:
+def shorten_nft_tables(text: str) -> dict[str, str]:
     """Shorten the output of `nft list table`; return the input that creates each table.
 
     Tables with iptables extensions are left out, because nft cannot recreate them.
     """
     return {
-        f"{found[1]} {found[2]}": _shorten_nft(found[0])
+        f"{found[1]} {found[2]}": _shorten_nft_table(found[0])
         for found in _TABLE.finditer(text)
         if not _XTABLES.search(found[0])
     }
@@ -156,7 +160,7 @@ def tables_of_nft(text: str) -> dict[str, str]:
 _XTABLES: Final = regex(r"\bxt (?:match|target|watcher) |unsupported xtables")
 
 
-def _shorten_nft(table: str) -> str:
+def _shorten_nft_table(table: str) -> str:
     for pattern, instead in _DEVICES:
         table = pattern.sub(instead, table)
     head, _, body = table.partition("\n")
@@ -168,20 +172,28 @@ def _shorten_nft(table: str) -> str:
         if kind != "chain":
             others.append(block[0].rstrip("\n"))
             continue
-        rules = list(_rules(block[2]))
+        rules = list(_split_nft_rules(block[2]))
         if rules and rules[0].startswith(_BASE):
             fixed[name] = rules.pop(0)
         chains[name] = rules
-    kept = one_of_each(chains, fixed)
+    kept = deduplicate_chains_by_kind(chains, fixed)
     written = "\n".join(
         "\n".join([f"\tchain {name} {{", *([fixed[name]] if name in fixed else []), *rules, "\t}"])
         for name, rules in kept.items()
     )
     loose = _BLOCK.sub("", body).removesuffix("}").strip("\n")
-    return "\n".join([head, *([loose] if loose else []), *_used(others, written), written, "}\n"])
+    return "\n".join(
+        [
+            head,
+            *([loose] if loose else []),
+            *_drop_unreferenced_sets(others, written),
+            written,
+            "}\n",
+        ]
+    )
 
 
-def _rules(block: str) -> Iterator[str]:
+def _split_nft_rules(block: str) -> Iterator[str]:
     """Split the content of a chain into rules: a set in a rule may span several lines."""
     rule, depth = "", 0
     for line in block.splitlines():
@@ -193,7 +205,7 @@ def _rules(block: str) -> Iterator[str]:
             rule, depth = "", 0
 
 
-def _used(blocks: list[str], chains: str) -> list[str]:
+def _drop_unreferenced_sets(blocks: list[str], chains: str) -> list[str]:
     """Leave out the sets and maps that no rule names any more."""
     named = set(re.findall(r"@([\w.-]+)", chains))
     return [
@@ -205,7 +217,7 @@ def _used(blocks: list[str], chains: str) -> list[str]:
 # --- ipset and IPVS ------------------------------------------------------------------------------
 
 
-def sets_by_type(text: str) -> dict[str, str]:
+def ipset_restore_input_by_type(text: str) -> dict[str, str]:
     """Return input that recreates the sets of `ipset save`, by type, with one member each."""
     members: dict[str, str] = {}
     created: dict[str, dict[str, str]] = {}
@@ -224,12 +236,12 @@ def sets_by_type(text: str) -> dict[str, str]:
     }
 
 
-def names_of_sets(text: str) -> frozenset[str]:
+def parse_ipset_names(text: str) -> frozenset[str]:
     """Return the names of the sets that `ipset save` wrote."""
     return frozenset(line.split()[1] for line in text.splitlines() if line.startswith("create "))
 
 
-def services_by_scheduler(text: str) -> dict[str, str]:
+def ipvs_input_by_scheduler(text: str) -> dict[str, str]:
     """Return input for `ipvsadm`, by scheduler: one service of each kind, with one server."""
     found: dict[str, dict[str, list[str]]] = {}
     lines: list[str] = []

@@ -6,21 +6,21 @@ from typing import Final
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.facts import EntryId, Keepers, Package, Unknown
 from trialboot.core.loaders.menu import KNOWN_GOOD, SAVED, Menu, MenuEntry
-from trialboot.core.safety import ENVIRONMENT_BLOCK, SafetyFacts, protection
+from trialboot.core.safety import ENVIRONMENT_BLOCK, SafetyFacts, assess_protection
 from trialboot.features.doctor.rules.facts import (
     AptKernels,
-    Examined,
-    GrubFiles,
-    Kept,
+    DiskSpace,
+    DoctorFacts,
+    GrubConfigFacts,
+    KnownGoodFacts,
     LastDrill,
     MetricsSocket,
-    Room,
-    Watchdogs,
+    WatchdogFacts,
 )
 
 GIB: Final = 1 << 30
 WHY: Final = Unknown("it cannot be read")
-GOOD: Final = Kept(fingerprint=Fingerprint("good"), release="6.1", pinned=True)
+GOOD: Final = KnownGoodFacts(fingerprint=Fingerprint("good"), release="6.1", pinned=True)
 OURS: Final = MenuEntry(id=KNOWN_GOOD, title="trialboot: known-good", place=(0,))
 HOSTS: Final = MenuEntry(id=EntryId("debian"), title="Debian", place=(1,))
 ODD: Final = replace(HOSTS, title="Tuned", doubt="two of them")
@@ -32,7 +32,9 @@ MENU: Final = Menu(
     host_default="0",
 )
 BARE: Final = Menu(entries=(replace(HOSTS, place=(0,)),), default_spec="0")
-GRUB: Final = GrubFiles(script=True, before_ours=(), other_default=(), waits=False, password=False)
+GRUB: Final = GrubConfigFacts(
+    script=True, before_ours=(), other_default=(), waits=False, password=False
+)
 SAFETY_FACTS: Final = SafetyFacts(
     carrier=ENVIRONMENT_BLOCK,
     against_once=(),
@@ -42,7 +44,7 @@ SAFETY_FACTS: Final = SafetyFacts(
     watchdog_seconds=60.0,
     early_watchdog=True,
 )
-DOGS: Final = Watchdogs(
+DOGS: Final = WatchdogFacts(
     identities=("iTCO_wdt",), runtime=60.0, reboot=600.0, early=True, asked_early=True
 )
 DRILLED: Final = LastDrill(
@@ -62,22 +64,22 @@ def kernels(
     return AptKernels(running=running, installed=tuple(installed), held=held)
 
 
-WELL: Final = Examined(
+WELL: Final = DoctorFacts(
     kernels=kernels("6.1.0-56-amd64", "6.1.0-56-amd64", "amd64"),
     metrics=LOOPBACK,
     keepers=Keepers(pstore="erst"),
     as_root=True,
     menu=MENU,
     uncontrolled="",
-    protection=protection(SAFETY_FACTS),
+    protection=assess_protection(SAFETY_FACTS),
     kept=GOOD,
     running="ro panic=10",
     following="ro panic=10",
     watchdogs=DOGS,
     grub=GRUB,
     lockups=(("softlockup_panic", 1),),
-    boot=Room(free=GIB, needed=100 << 20),
-    root=Room(free=GIB, needed=0),
+    boot=DiskSpace(free=GIB, needed=100 << 20),
+    root=DiskSpace(free=GIB, needed=0),
     rescue=(),
     gate=True,
     autoremove="6.1",

@@ -23,16 +23,16 @@ from tests.unit.features.doctor.rules.hosts import (
     WELL,
     WHY,
 )
-from trialboot.core.architecture import architecture_of
+from trialboot.core.architecture import lookup_architecture
 from trialboot.core.facts import Keepers, Unknown
-from trialboot.core.loaders.boot_path import BootOrder, Instead
+from trialboot.core.loaders.boot_path import BootOrder, MenuDiversion
 from trialboot.core.loaders.menu import GRUB_BLS, SYSTEMD_BOOT
-from trialboot.core.protection import Protection, against_least, is_below
-from trialboot.core.safety import SafetyFacts, against_environment_block, protection
+from trialboot.core.protection import Protection, is_below, minimum_protection_errors
+from trialboot.core.safety import SafetyFacts, assess_protection, grubenv_write_obstacles
 from trialboot.core.words import Level
-from trialboot.features.doctor.rules.diagnosis import ROWS, against_arming, diagnose
-from trialboot.features.doctor.rules.facts import Examined, Room, SeenBoard, Severity
-from trialboot.features.doctor.rules.recovery import SUBJECTS, recoveries
+from trialboot.features.doctor.rules.diagnosis import ROWS, arming_obstacles, diagnose
+from trialboot.features.doctor.rules.facts import BoardStatus, DiskSpace, DoctorFacts, Severity
+from trialboot.features.doctor.rules.recovery import SUBJECTS, assess_recoveries
 
 UNREAD: Final = {"unread_running": "no kernel", "unread_wanted": "no kernel"}
 
@@ -54,7 +54,7 @@ def order(**other: Any) -> dict[str, Any]:
 
 
 def board(**other: Any) -> dict[str, Any]:
-    return {"board": SeenBoard(**{"seen": True, **other})}
+    return {"board": BoardStatus(**{"seen": True, **other})}
 
 
 def socket(**other: Any) -> dict[str, Any]:
@@ -65,11 +65,11 @@ def kept(**other: Any) -> dict[str, Any]:
     return {"kept": replace(GOOD, **other)}
 
 
-def test_a_host_in_order_is_fine_in_every_row() -> None:
+def test_healthy_host_is_fine_in_every_row() -> None:
     found = diagnose(WELL)
     assert (found.level, found.reasons) == (Level.FULL, ())
     assert {made.severity for made in found.rows} == {Severity.FINE}
-    assert against_arming(found) == ()
+    assert arming_obstacles(found) == ()
     assert {made.subject for made in found.rows} == set(ROWS) - {
         "rpm host",
         "installed files",
@@ -77,7 +77,7 @@ def test_a_host_in_order_is_fine_in_every_row() -> None:
     }
 
 
-def test_a_host_that_is_only_observed_is_not_advised_to_prepare_for_trials() -> None:
+def test_unsupported_boot_loader_omits_advice_on_trials() -> None:
     found = diagnose(replace(WELL, uncontrolled="it is lilo", rehearses=False, kept=None))
     assert [row.found for row in found.rows if row.severity is not Severity.FINE] == ["it is lilo"]
     assert {row.subject for row in found.rows} == {
@@ -91,7 +91,7 @@ def test_a_host_that_is_only_observed_is_not_advised_to_prepare_for_trials() -> 
     }
 
 
-def test_a_host_whose_menu_is_not_understood_hears_what_else_it_lacks() -> None:
+def test_unparsable_boot_menu_does_not_hide_other_rows() -> None:
     """It was armed before, or will be once the menu is repaired."""
     found = diagnose(replace(WELL, menu=WHY, uncontrolled=WHY.why))
     assert {"known-good", "hardware watchdog"} <= {row.subject for row in found.rows}
@@ -101,15 +101,19 @@ BELOW: Final = (
     "protection panic-only is below boot.least_protection «full»: there is no hardware watchdog: "
     "a hang waits for somebody"
 )
-NO_BLOCK: Final = protection(
-    replace(SAFETY_FACTS, against_once=against_environment_block("ext4", "md"))
+NO_BLOCK: Final = assess_protection(
+    replace(SAFETY_FACTS, against_once=grubenv_write_obstacles("ext4", "md"))
 )
-BY_BOOT_NEXT: Final = protection(replace(SAFETY_FACTS, carrier="UEFI BootNext"))
+BY_BOOT_NEXT: Final = assess_protection(replace(SAFETY_FACTS, carrier="UEFI BootNext"))
 CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
     "boot loader": [
         ({"menu": WHY}, Severity.BLOCKS, "and this host stays on the known-good: it cannot"),
         ({"menu": WHY, **kept(pinned=False)}, Severity.BLOCKS, "is not understood: it cannot"),
-        ({"menu": WHY, "instead": Instead("GRUB reads /a", "b")}, Severity.BLOCKS, "reads /a → b"),
+        (
+            {"menu": WHY, "instead": MenuDiversion("GRUB reads /a", "b")},
+            Severity.BLOCKS,
+            "reads /a → b",
+        ),
         ({"menu": WHY, "as_root": False}, Severity.UNKNOWN, "cannot be read"),
         ({"uncontrolled": "it is lilo"}, Severity.BLOCKS, "it is lilo"),
         (order(before="b", put_first="1,2"), Severity.LOWERS, "another menu → efibootmgr -o 1,2"),
@@ -190,9 +194,13 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
     ],
     "room in /boot": [
         ({"boot": WHY}, Severity.UNKNOWN, "cannot be read"),
-        ({"boot": Room(free=99 << 20, needed=100 << 20)}, Severity.LOWERS, "99 MiB free"),
-        ({"boot": Room(free=0, needed=0), "rpm": True}, Severity.LOWERS, "→ remove old kernels"),
-        ({"boot": Room(free=9 << 20, needed=0)}, Severity.LOWERS, "9 MiB free"),
+        ({"boot": DiskSpace(free=99 << 20, needed=100 << 20)}, Severity.LOWERS, "99 MiB free"),
+        (
+            {"boot": DiskSpace(free=0, needed=0), "rpm": True},
+            Severity.LOWERS,
+            "→ remove old kernels",
+        ),
+        ({"boot": DiskSpace(free=9 << 20, needed=0)}, Severity.LOWERS, "9 MiB free"),
     ],
     "panic= of this boot": [
         ({"running": WHY}, Severity.UNKNOWN, "cannot be read"),
@@ -243,7 +251,7 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
     ],
     "room in /": [
         ({"root": WHY}, Severity.UNKNOWN, "cannot be read"),
-        ({"root": Room(free=9 << 20, needed=0)}, Severity.LOWERS, "9 MiB free"),
+        ({"root": DiskSpace(free=9 << 20, needed=0)}, Severity.LOWERS, "9 MiB free"),
     ],
     "boot-complete.target": [({"gate": False}, Severity.NOTE, "does not wait")],
     "autoremove": [
@@ -275,7 +283,7 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
     ],
     "rehearsal": [
         (
-            {"rehearses": False, "architecture": architecture_of("riscv64")},
+            {"rehearses": False, "architecture": lookup_architecture("riscv64")},
             Severity.NOTE,
             "not possible on riscv64 yet",
         ),
@@ -347,7 +355,7 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
 }
 
 
-def test_every_row_has_its_cases() -> None:
+def test_every_doctor_row_has_test_cases() -> None:
     assert set(CASES) == set(ROWS)
 
 
@@ -355,7 +363,7 @@ def test_every_row_has_its_cases() -> None:
     ("subject", "other", "wanted", "words"),
     [(subject, *case) for subject, cases in CASES.items() for case in cases],
 )
-def test_a_row_says_what_was_found(
+def test_row_has_expected_severity_and_text(
     subject: str, other: dict[str, Any], wanted: Severity | None, words: str
 ) -> None:
     made = ROWS[subject](replace(WELL, **other))
@@ -378,8 +386,10 @@ def test_a_row_says_what_was_found(
         ({"carrier": "an own block on /dev/sda1"}, Level.FULL),
     ],
 )
-def test_the_level_is_the_least_of_its_ground(ground: dict[str, Any], level: Level) -> None:
-    found = protection(replace(SAFETY_FACTS, **ground))
+def test_protection_level_is_set_by_weakest_safeguard(
+    ground: dict[str, Any], level: Level
+) -> None:
+    found = assess_protection(replace(SAFETY_FACTS, **ground))
     assert found.level is level
     assert bool(found.reasons) is (level is not Level.FULL)
     assert bool(found.carrier) is (level is not Level.NONE)
@@ -396,10 +406,10 @@ def test_the_level_is_the_least_of_its_ground(ground: dict[str, Any], level: Lev
         (WHY, "partition", "the file system of /boot/grub is not known"),
     ],
 )
-def test_where_grub_cannot_write_its_block_is_told(
+def test_storage_where_grub_cannot_write_grubenv_is_reported(
     file_system: str | Unknown, device: str | Unknown, words: str
 ) -> None:
-    found = against_environment_block(file_system, device)
+    found = grubenv_write_obstacles(file_system, device)
     assert bool(found) is bool(words)
     assert words in " ".join(found)
 
@@ -417,24 +427,24 @@ def test_where_grub_cannot_write_its_block_is_told(
         (dogs(runtime=WHY), "hang", "unknown", "RuntimeWatchdogSec of systemd is not known"),
     ],
 )
-def test_missing_safeguard_affects_one_failure_and_names_the_first_step(
+def test_missing_safeguard_lowers_recovery_of_one_failure_and_suggests_fix(
     other: dict[str, Any], failure: str, answer: str, next_step: str
 ) -> None:
     rows = diagnose(replace(WELL, **other)).rows
-    (found,) = (each for each in recoveries(rows) if each.recovers != "yes")
+    (found,) = (each for each in assess_recoveries(rows) if each.recovers != "yes")
     assert (found.failure, found.recovers) == (failure, answer)
     assert found.next_step.startswith(next_step)
 
 
-def test_recoveries_depend_on_existing_rows() -> None:
+def test_recovery_summary_refers_only_to_existing_rows() -> None:
     assert set(ROWS) >= SUBJECTS
 
 
-def test_nobody_arms_what_could_not_go_back() -> None:
-    assert against_arming(diagnose(replace(WELL, protection=NO_BLOCK))) == (
+def test_arming_is_refused_without_one_shot_or_known_protection() -> None:
+    assert arming_obstacles(diagnose(replace(WELL, protection=NO_BLOCK))) == (
         "one-shot: GRUB cannot write its environment block through md",
     )
-    assert against_arming(diagnose(replace(WELL, protection=WHY))) == (
+    assert arming_obstacles(diagnose(replace(WELL, protection=WHY))) == (
         "what this host can survive is not known: it cannot be read",
     )
 
@@ -442,10 +452,10 @@ def test_nobody_arms_what_could_not_go_back() -> None:
 @pytest.mark.parametrize(
     ("found", "least", "words"),
     [
-        (protection(SAFETY_FACTS), Level.FULL, ""),
-        (protection(replace(SAFETY_FACTS, watchdogs=())), Level.PANIC_ONLY, ""),
+        (assess_protection(SAFETY_FACTS), Level.FULL, ""),
+        (assess_protection(replace(SAFETY_FACTS, watchdogs=())), Level.PANIC_ONLY, ""),
         (
-            protection(replace(SAFETY_FACTS, watchdogs=())),
+            assess_protection(replace(SAFETY_FACTS, watchdogs=())),
             Level.FULL,
             BELOW,
         ),
@@ -455,29 +465,29 @@ def test_nobody_arms_what_could_not_go_back() -> None:
         (WHY, Level.USERSPACE_ONLY, "what this host can survive is not known: it cannot be read"),
     ],
 )
-def test_the_least_protection_is_held_against_the_level(
+def test_protection_below_configured_minimum_is_an_obstacle(
     found: Protection | Unknown, least: Level, words: str
 ) -> None:
-    assert against_least(found, least) == ((words,) if words else ())
+    assert minimum_protection_errors(found, least) == ((words,) if words else ())
 
 
-def test_levels_are_ordered_from_the_best() -> None:
+def test_protection_levels_are_ordered_from_full_to_none() -> None:
     levels = [Level.FULL, Level.PANIC_ONLY, Level.USERSPACE_ONLY, Level.NONE]
     for at, level in enumerate(levels):
         assert [is_below(other, level) for other in levels] == [n > at for n in range(4)]
 
 
 @st.composite
-def hosts(draw: st.DrawFn) -> Examined:
+def hosts(draw: st.DrawFn) -> DoctorFacts:
     """Give any host whose level is that of its own ground, as a real one's is."""
     # Where the loader is only read, no row depends on the level: a test of its own is above.
-    made = replace(draw(st.from_type(Examined)), uncontrolled="")
+    made = replace(draw(st.from_type(DoctorFacts)), uncontrolled="")
     ground = draw(st.from_type(SafetyFacts))
     if isinstance(made.protection, Unknown):
         return made
     return replace(
         made,
-        protection=protection(ground),
+        protection=assess_protection(ground),
         running=ground.running,
         following=ground.following,
         watchdogs=replace(
@@ -503,7 +513,7 @@ DECIDING: Final = {
     max_examples=300, suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large]
 )
 @given(hosts())
-def test_rows_and_level_never_contradict(seen: Examined) -> None:
+def test_rows_are_always_consistent_with_protection_level(seen: DoctorFacts) -> None:
     found = diagnose(seen)
     order = [list(Severity).index(made.severity) for made in found.rows]
     assert order == sorted(order), "the worst first"
@@ -514,7 +524,7 @@ def test_rows_and_level_never_contradict(seen: Examined) -> None:
     assert (found.level is Level.FULL) is (set(deciding.values()) == {Severity.FINE})
     assert (found.level is Level.NONE) is (deciding["one-shot"] is Severity.BLOCKS)
     assert bool(found.reasons) is (found.level is not Level.FULL)
-    if not against_arming(found):
+    if not arming_obstacles(found):
         assert isinstance(found.level, Level)
         assert found.level is not Level.NONE
         assert Severity.BLOCKS not in {made.severity for made in found.rows}
@@ -522,6 +532,8 @@ def test_rows_and_level_never_contradict(seen: Examined) -> None:
 
 @settings(max_examples=200)
 @given(st.from_type(Protection), st.sampled_from(Level))
-def test_what_is_below_the_least_always_has_an_obstacle(found: Protection, least: Level) -> None:
+def test_obstacle_exists_exactly_if_protection_is_none_or_below_minimum(
+    found: Protection, least: Level
+) -> None:
     below = is_below(found.level, least) or found.level is Level.NONE
-    assert bool(against_least(found, least)) is below
+    assert bool(minimum_protection_errors(found, least)) is below

@@ -7,13 +7,13 @@ import pytest
 from tests.unit.features.doctor.rules.hosts import WELL, kernels
 from trialboot.core.facts import Package
 from trialboot.features.doctor.rules.facts import AptKernels, DnfKernels, DoctorRow, Severity
-from trialboot.features.doctor.rules.updates import kernel_updates
+from trialboot.features.doctor.rules.updates import check_kernel_updates
 
 DEBIAN = "6.1.0-56-amd64"
 
 
 def judged(found: AptKernels | DnfKernels) -> DoctorRow | None:
-    return kernel_updates(replace(WELL, kernels=found))
+    return check_kernel_updates(replace(WELL, kernels=found))
 
 
 @pytest.mark.parametrize(
@@ -31,13 +31,15 @@ def judged(found: AptKernels | DnfKernels) -> DoctorRow | None:
         ("6.8.0-1015-aws", "6.8.0-1015.16~22.04.1", "apt-get install linux-image-aws"),
     ],
 )
-def test_missing_metapackage_is_named(release: str, version: str, remedy: str) -> None:
+def test_missing_kernel_metapackage_warns_with_install_command(
+    release: str, version: str, remedy: str
+) -> None:
     row = judged(kernels(release, release, f"{release}-dbg", version=version))
     assert row
     assert (row.is_warning, row.remedy) == (True, remedy)
 
 
-def test_held_metapackage_is_a_warning_unless_another_one_is_free() -> None:
+def test_held_metapackage_warns_unless_another_is_not_held() -> None:
     held = ("linux-image-amd64",)
     row = judged(kernels(DEBIAN, DEBIAN, "amd64", held=held))
     assert row
@@ -57,7 +59,7 @@ def test_held_metapackage_is_a_warning_unless_another_one_is_free() -> None:
         "proxmox-kernel-6.8",
     ],
 )
-def test_any_metapackage_is_enough(name: str) -> None:
+def test_any_installed_kernel_metapackage_avoids_the_warning(name: str) -> None:
     found = kernels(DEBIAN, DEBIAN)
     metapackage = Package(name=name, architecture="all", version="1")
     row = judged(replace(found, installed=(*found.installed, metapackage)))
@@ -86,7 +88,7 @@ def test_any_metapackage_is_enough(name: str) -> None:
         ),
     ],
 )
-def test_other_sources_of_kernels_raise_no_alarm(found: AptKernels | DnfKernels) -> None:
+def test_custom_and_third_party_kernels_cause_no_warning(found: AptKernels | DnfKernels) -> None:
     assert judged(found) is None
 
 

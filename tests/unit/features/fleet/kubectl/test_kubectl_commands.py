@@ -14,13 +14,13 @@ def test_pause_and_resume_change_only_the_gate() -> None:
     assert (laptop.type("resume"), laptop.board) == (0, {**before, "gate": "asks"})
 
 
-def test_resume_fails_while_a_mistake_stops_the_nodes() -> None:
+def test_resume_fails_while_board_settings_are_invalid() -> None:
     laptop = Laptop("mistakes")
     assert laptop.type("resume") == 1
     assert "Gate: the setting is 'gate'" in " ".join(laptop.text.split())
 
 
-def test_retry_names_the_failure_and_leaves_the_board_to_the_node() -> None:
+def test_retry_annotates_node_and_does_not_change_board() -> None:
     laptop = Laptop("failed")
     assert laptop.type("retry w1 --yes") == 0
     assert laptop.nodes[0]["metadata"]["annotations"][RETRY] == RECOVERED.token
@@ -43,9 +43,9 @@ def test_recalls_are_added_once_and_cancelled_one_by_one() -> None:
     assert "recall" not in laptop.board
 
 
-def test_recall_keeps_one_that_was_added_during_the_question() -> None:
+def test_recall_added_concurrently_during_confirmation_is_kept() -> None:
     laptop = Laptop("steady")
-    commands.recall(laptop, NEW, lambda _plan: laptop.type("recall 6.99 --yes"))
+    commands.recall_change(laptop, NEW, lambda _plan: laptop.type("recall 6.99 --yes"))
     assert laptop.board["recall"] == f"kernel 6.99, kernel {NEW}"
 
 

@@ -32,7 +32,7 @@ def run(plugin: Path, folder: Path, kubectl: str, *words: str) -> subprocess.Com
     return subprocess.run(argv, env=environment, capture_output=True, text=True, check=False)
 
 
-def test_two_builds_are_equal(plugin: Path, tmp_path: Path) -> None:
+def test_plugin_build_is_reproducible(plugin: Path, tmp_path: Path) -> None:
     assert build(tmp_path / "again").read_bytes() == plugin.read_bytes()
     assert plugin.read_bytes().startswith(b"#!/usr/bin/env python3\n")
 

@@ -33,7 +33,7 @@ def transcript(laptop: Laptop, line: str) -> str:
 
 
 @pytest.mark.parametrize("name", SAMPLES)
-def test_screens(name: str) -> None:
+def test_plugin_output_matches_recorded_text(name: str) -> None:
     laptop = Laptop(name)
     laptop.events = EVENTS if name == "failed" else None
     lines = ("status", *MORE.get(name, ()))
@@ -41,7 +41,7 @@ def test_screens(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", ["soak", "failed"])
-def test_manual_shows_the_real_screens(name: str) -> None:
+def test_manual_examples_match_plugin_output(name: str) -> None:
     recorded.compare_block(MANUAL, name, f"```text\n{transcript(Laptop(name), 'status')}```\n")
 
 
@@ -51,7 +51,7 @@ def test_all_nodes_of_a_large_cluster_can_be_listed() -> None:
     assert "x179" in laptop.text
 
 
-def test_text_of_a_node_cannot_control_the_terminal() -> None:
+def test_escape_sequences_from_nodes_are_not_printed() -> None:
     laptop = Laptop("failed")
     laptop.nodes[0] = node("w1", RECOVERED, "Stranded", "\x1b]0;title\x07", kernel="\x1b[2J")
     for line in ("status", "why w1"):

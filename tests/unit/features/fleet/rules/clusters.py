@@ -7,7 +7,12 @@ from tests.unit.features.fleet.rules.samples import at, says
 from trialboot.core.gate.board import Entry
 from trialboot.core.words import Phase, Said
 from trialboot.features.fleet.rules.messages import entry_key, entry_text
-from trialboot.features.fleet.rules.summary import RETRY, SUMMARY, NodeSummary, summary_text
+from trialboot.features.fleet.rules.summary import (
+    RETRY,
+    SUMMARY,
+    NodeSummary,
+    format_summary_annotation,
+)
 
 OLD, NEW = "6.1.0-56-amd64", "6.12.9-amd64"
 PART = f"kernel {NEW} #1 SMP"
@@ -47,7 +52,7 @@ def node(
         {"type": "Ready", "status": "True" if ready else "Unknown"},
         *[ours] * bool(reason),
     ]
-    annotations = {SUMMARY: summary_text(summary)} if summary else {}
+    annotations = {SUMMARY: format_summary_annotation(summary)} if summary else {}
     annotations |= {RETRY: summary.token} if summary and retry else {}
     labels = {f"node-role.kubernetes.io/{role}": ""} if role else {}
     return {

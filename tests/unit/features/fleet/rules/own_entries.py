@@ -5,14 +5,14 @@ from dataclasses import replace
 from tests.unit.core.trial import samples as trials
 from tests.unit.features.fleet.rules.samples import NEW, at, says
 from trialboot.core.gate.board import ENOUGH, Claim, Entry
-from trialboot.core.words import Said, shown
+from trialboot.core.words import Said, short_fingerprint
 
 CLAIM = Claim(fingerprint=trials.NEW.boot_set.fingerprint, candidate=NEW, at=at(10))
 
 
 def mine(said: Said, minute: int = 0, *parts: str) -> Entry:
     """Give what this node says of the candidate that had permission."""
-    return replace(says("me", said, minute, *parts), boot_set=shown(CLAIM.fingerprint))
+    return replace(says("me", said, minute, *parts), boot_set=short_fingerprint(CLAIM.fingerprint))
 
 
 def soaking(minute: int) -> Entry:

@@ -19,7 +19,12 @@ from trialboot.core.gate.board import Board, Candidate, Claim, Entry, Permission
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Said
 from trialboot.features.fleet.rules.decision import ask
-from trialboot.features.fleet.rules.own_entry import ThisNode, joined, own_entry, trying
+from trialboot.features.fleet.rules.own_entry import (
+    ThisNode,
+    build_entry_with_claim,
+    build_own_entry,
+    joined,
+)
 
 BEFORE, LONG_AGO, NOW = "2025-12-31T00:00:00Z", at(0), at(600)
 
@@ -165,7 +170,7 @@ class Rollout:
         match node.stage:
             case Stage.WAITS:
                 permission = _ask(self, fleet.board, number, node.has)
-                if permission.is_given:
+                if permission.is_granted:
                     there = node._replace(stage=Stage.CLAIMS) if permission.claims else leaves
                     yield f"{number} asks", _with(fleet, number, there)
             case Stage.CLAIMS:
@@ -238,7 +243,7 @@ def _ask(
 def _say(
     rollout: Rollout, words: tuple[tuple[Words, ...], ...], number: int, node: Node
 ) -> tuple[Words, ...]:
-    return _words(own_entry(rollout.board(words), rollout.this(number, node), now=NOW))
+    return _words(build_own_entry(rollout.board(words), rollout.this(number, node), now=NOW))
 
 
 @cache
@@ -247,7 +252,7 @@ def _claim(
 ) -> tuple[Words, ...]:
     new = rollout.claim(number, node._replace(claimed=NOW, claims=node.has))
     assert new is not None
-    return _words(trying(rollout.board(words), rollout.this(number, node), new))
+    return _words(build_entry_with_claim(rollout.board(words), rollout.this(number, node), new))
 
 
 def _words(entry: Entry | None) -> tuple[Words, ...]:

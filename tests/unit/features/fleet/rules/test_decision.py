@@ -8,7 +8,11 @@ from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, at, b
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import ANY, ENOUGH, Candidate, Entry, Gate, Permission, Rules
 from trialboot.core.words import Answer, Said
-from trialboot.features.fleet.rules.decision import ask, overruled, said_of
+from trialboot.features.fleet.rules.decision import (
+    ask,
+    grant_by_operator_override,
+    reports_on_parts,
+)
 
 BOTH = Candidate(parts=(FIRMWARE, KERNEL), like="ice")
 
@@ -33,26 +37,26 @@ def turn(why: str) -> Permission:
     return Permission(answer=Answer.GO, why=why, claims=True)
 
 
-def test_what_is_said_of_a_change_is_listed_one_by_one() -> None:
+def test_entries_for_a_change_include_earlier_results() -> None:
     before = says("a", Said.WORSE, 0, KERNEL)
     now = replace(says("a", Said.TRYING, 5, FIRMWARE), earlier=(before,))
-    assert said_of(board(now, says("b", Said.SOUND, 1, FIRMWARE)), (KERNEL,)) == (before,)
+    assert reports_on_parts(board(now, says("b", Said.SOUND, 1, FIRMWARE)), (KERNEL,)) == (before,)
 
 
 # --- the gate -----------------------------------------------------------------------------------
 
 
-def test_an_open_gate_lets_all_go_whatever_has_failed() -> None:
+def test_open_gate_gives_permission_despite_failures() -> None:
     permission = answer(says("a", Said.WORSE), rules=Rules(gate=Gate.OPEN))
     assert permission == Permission(answer=Answer.GO, why="the gate of the fleet is open")
 
 
-def test_a_closed_gate_lets_nobody_go() -> None:
+def test_closed_gate_denies_permission_despite_successes() -> None:
     permission = answer(*proofs(ENOUGH), rules=Rules(gate=Gate.CLOSED))
     assert permission == wait("the gate of the fleet is closed")
 
 
-def test_nobody_goes_while_the_gate_is_not_known() -> None:
+def test_unknown_gate_value_makes_nodes_wait() -> None:
     permission = answer(rules=Rules(gate=Unknown("«opened» is none")))
     assert permission == wait("the gate of the fleet is not known: «opened» is none")
 
@@ -60,35 +64,35 @@ def test_nobody_goes_while_the_gate_is_not_known() -> None:
 # --- one first, then as many as have proven it --------------------------------------------------
 
 
-def test_the_first_one_claims_its_turn() -> None:
+def test_node_claims_first_turn_on_empty_board() -> None:
     assert answer() == turn("this node tries it first")
 
 
-def test_all_wait_for_the_first_one() -> None:
+def test_node_waits_while_first_node_is_on_trial() -> None:
     assert answer(says("a", Said.TRYING)) == wait("a tries it first")
 
 
-def test_a_fresh_proof_still_counts_as_trying() -> None:
+def test_success_counts_only_after_soak_time() -> None:
     assert answer(says("a", Said.SOUND, 571)) == wait(
         "a has just proven it, and its soak time has not passed"
     )
     assert answer(says("a", Said.SOUND, 570)) == turn("proven by 1: this node is next")
 
 
-def test_as_many_go_at_once_as_have_proven_it() -> None:
+def test_concurrent_trials_are_limited_to_number_of_successes() -> None:
     trying = [says(f"trying-{n}", Said.TRYING) for n in range(3)]
-    assert answer(*proofs(4), *trying).is_given
+    assert answer(*proofs(4), *trying).is_granted
     assert answer(*proofs(3), *trying) == wait("trying-0 tries it first")
 
 
-def test_each_cohort_has_a_first_one() -> None:
+def test_each_cohort_starts_with_a_single_node() -> None:
     elsewhere = proofs(ENOUGH + 1, like="mlx5")
     assert answer(*elsewhere) == turn("proven by 17: this node is next")
     assert answer(*elsewhere, says("a", Said.TRYING)) == wait("a tries it first")
     assert answer(*elsewhere, says("a", Said.TRYING, like="mlx5")).claims
 
 
-def test_a_proof_holds_for_who_brings_nothing_else() -> None:
+def test_success_counts_only_if_it_covers_all_parts_of_candidate() -> None:
     firmware = [says(f"{n}", Said.SOUND, 0, FIRMWARE) for n in range(ENOUGH)]
     kernel = says("other", Said.TRYING, like="mlx5")
     assert answer(*firmware, candidate=BOTH) == turn("this node tries it first")
@@ -98,17 +102,17 @@ def test_a_proof_holds_for_who_brings_nothing_else() -> None:
     )
 
 
-def test_a_part_of_its_own_does_not_keep_a_cohort_from_starting() -> None:
+def test_cohort_can_start_although_its_candidate_has_an_extra_part() -> None:
     busy = [says(f"busy-{n}", Said.TRYING, like="mlx5") for n in range(3)]
     assert answer(*proofs(4, like="mlx5"), *busy, candidate=BOTH).claims
 
 
-def test_who_shares_nothing_does_not_count() -> None:
+def test_entries_for_unrelated_changes_are_ignored() -> None:
     other = (says("a", Said.TRYING, 0, "kernel 3"), says("b", Said.WORSE, 0, "kernel 3"))
     assert answer(*other) == turn("this node tries it first")
 
 
-def test_what_this_node_said_itself_does_not_hold_it_up() -> None:
+def test_node_is_not_blocked_by_its_own_trying_or_sound_entry() -> None:
     assert answer(says("me", Said.TRYING)).claims
     assert answer(says("me", Said.SOUND, 599)).claims
     assert answer(*proofs(ENOUGH - 1), says("me", Said.SOUND)).claims
@@ -117,7 +121,7 @@ def test_what_this_node_said_itself_does_not_hold_it_up() -> None:
 # --- failures -----------------------------------------------------------------------------------
 
 
-def test_a_failure_holds_back_whoever_shares_one_part() -> None:
+def test_failure_blocks_candidates_that_share_any_part() -> None:
     bad = replace(says("a", Said.WORSE, 0, KERNEL, "argument quiet"), why="no route")
     assert answer(bad) == failed("it failed on a: no route")
     more = [says(node, Said.WORSE) for node in "bc"]
@@ -125,26 +129,26 @@ def test_a_failure_holds_back_whoever_shares_one_part() -> None:
     assert answer(bad, more[0]) == failed("it failed on a: no route, and on 1 more")
 
 
-def test_a_failure_elsewhere_counts_until_a_node_alike_has_proven_it() -> None:
+def test_failure_in_other_cohort_blocks_until_own_cohort_has_a_success() -> None:
     bad = says("a", Said.WORSE, like="mlx5")
     assert answer(*proofs(9, like="e1000"), bad) == failed("it failed on a")
     assert answer(*proofs(1), bad).claims
 
 
-def test_only_so_many_failures_stop_what_enough_have_proven() -> None:
+def test_widely_proven_change_is_stopped_only_at_failure_limit() -> None:
     rules, bad = Rules(failures=3), [says(f"bad-{n}", Said.WORSE) for n in range(3)]
-    assert answer(*proofs(ENOUGH), *bad[:2], rules=rules).is_given
+    assert answer(*proofs(ENOUGH), *bad[:2], rules=rules).is_granted
     assert answer(*proofs(ENOUGH), *bad, rules=rules).answer is Answer.FAILED
     assert answer(*proofs(ENOUGH - 1), bad[0], rules=rules).answer is Answer.FAILED
 
 
-def test_a_refusal_without_a_boot_counts_until_a_node_alike_has_proven_it() -> None:
+def test_failed_rehearsal_blocks_until_own_cohort_has_a_success() -> None:
     refused = replace(says("a", Said.REFUSED), why="one program")
     assert answer(refused) == failed("a rehearsal on a refused it: one program")
     assert answer(*proofs(1), refused).claims
 
 
-def test_the_same_change_is_not_tried_twice_by_one_node() -> None:
+def test_node_does_not_retry_the_change_that_failed_on_it() -> None:
     bad = replace(says("me", Said.WORSE), why="no route")
     assert answer(bad) == failed("it failed on this node: no route; «trialboot retry» forgives it")
     assert answer(bad, candidate=BOTH).claims
@@ -153,14 +157,14 @@ def test_the_same_change_is_not_tried_twice_by_one_node() -> None:
 # --- entries that do not say all ----------------------------------------------------------------
 
 
-def test_what_may_be_anything_holds_back_everybody() -> None:
+def test_entry_with_unknown_candidate_matches_every_change() -> None:
     unread = Entry(node="a", said=Said.TRYING, at="", candidate=ANY)
     assert answer(unread) == wait("a may be trying it: its entry does not say what it tries")
     assert answer(*proofs(2), unread).claims
     assert answer(replace(unread, said=Said.WORSE), *proofs(2)).answer is Answer.FAILED
 
 
-def test_a_note_without_a_cohort_is_for_all_if_it_is_bad_and_for_none_if_it_is_good() -> None:
+def test_note_without_cohort_counts_as_failure_but_not_as_success() -> None:
     assert answer(*proofs(3), says("note.x", Said.WORSE, like="")) == failed("it failed on note.x")
     good = [says(f"note.{n}", Said.SOUND, like="") for n in range(ENOUGH)]
     assert answer(*good).claims
@@ -173,7 +177,7 @@ def late(*entries: Entry, since: str = "") -> Permission:
     return ask(board(*entries), "me", NEW, now=at(600), late=3600.0, since=since)
 
 
-def test_a_late_node_waits_until_a_proof_is_old_enough() -> None:
+def test_late_node_waits_until_a_success_is_old_enough() -> None:
     follows = wait("this node follows others (fleet.late_seconds), and no success is old enough")
     assert late() == follows
     assert late(*proofs(ENOUGH, 541)) == follows
@@ -183,7 +187,7 @@ def test_a_late_node_waits_until_a_proof_is_old_enough() -> None:
     )
 
 
-def test_a_late_node_does_not_wait_for_ever_for_what_nobody_else_has() -> None:
+def test_late_node_goes_first_after_delay_if_no_other_node_has_change() -> None:
     assert late(since=at(541)).answer is Answer.WAIT
     assert late(since=at(540)) == turn("this node tries it first")
     assert ask(board(), "me", NEW, now=at(600), since=at(601)).claims, "its clock was set back"
@@ -193,7 +197,7 @@ def test_a_late_node_does_not_wait_for_ever_for_what_nobody_else_has() -> None:
 
 
 @pytest.mark.parametrize(("hours", "waits"), [(47, True), (48, False)])
-def test_who_is_next_counts_only_for_others_that_call_for_a_reboot(
+def test_reboot_request_blocks_only_other_reboot_requests_for_48_hours(
     hours: int, *, waits: bool
 ) -> None:
     called = board(replace(says("a", Said.NEXT), at="2026-01-01T00:00:00Z"))
@@ -209,16 +213,18 @@ def test_who_is_next_counts_only_for_others_that_call_for_a_reboot(
 
 
 @pytest.mark.parametrize("answer", [Answer.WAIT, Answer.FAILED, Answer.AWAY])
-def test_a_no_becomes_a_permission_that_others_learn_of(answer: Answer) -> None:
+def test_operator_override_turns_denial_into_claimed_turn(answer: Answer) -> None:
     told = "by the operator's decision, although worker-1 tries it first"
-    assert overruled(Permission(answer=answer, why="worker-1 tries it first")) == turn(told)
+    assert grant_by_operator_override(
+        Permission(answer=answer, why="worker-1 tries it first")
+    ) == turn(told)
 
 
 @pytest.mark.parametrize("answer", [Answer.GO, Answer.OFF])
-def test_a_yes_stays_as_it_is(answer: Answer) -> None:
+def test_operator_override_leaves_given_permission_unchanged(answer: Answer) -> None:
     permission = Permission(answer=answer, why="w")
-    assert overruled(permission) is permission
+    assert grant_by_operator_override(permission) is permission
 
 
-def test_a_proof_without_a_time_never_lasts() -> None:
+def test_success_without_timestamp_never_completes_soak() -> None:
     assert answer(replace(says("a", Said.SOUND), at="")).answer is Answer.WAIT

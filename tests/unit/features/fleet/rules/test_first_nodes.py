@@ -10,7 +10,7 @@ from trialboot.core.gate.board import Entry, Rules
 from trialboot.core.words import Said
 from trialboot.features.fleet.rules.decision import ask
 from trialboot.features.fleet.rules.messages import entry_text, parse_board
-from trialboot.features.fleet.rules.poll import find, remember
+from trialboot.features.fleet.rules.poll import build_poll_record, decide_poll
 
 WORKER = waiting_node("worker", is_control_plane=False)
 MASTER = waiting_node("master", is_control_plane=True)
@@ -19,11 +19,13 @@ NAMED = Rules(first=("canary-*", "master"))
 
 
 def test_control_plane_waits_for_a_worker_that_has_the_same_change() -> None:
-    assert find(board(), MASTER, now=at(0)).permission.is_given
-    assert find(board(), MASTER, now=at(0)).entry is None
-    assert find(board(), WORKER, now=at(0)).entry == OFFER
+    assert decide_poll(board(), MASTER, now=at(0)).permission.is_granted
+    assert decide_poll(board(), MASTER, now=at(0)).entry is None
+    assert decide_poll(board(), WORKER, now=at(0)).entry == OFFER
     read = parse_board({"node.worker": entry_text(OFFER)}, "1")
-    assert find(read, MASTER, now=at(1)).permission.why.startswith("worker waits with it too")
+    assert decide_poll(read, MASTER, now=at(1)).permission.why.startswith(
+        "worker waits with it too"
+    )
 
 
 @pytest.mark.parametrize(
@@ -35,41 +37,44 @@ def test_control_plane_waits_for_a_worker_that_has_the_same_change() -> None:
         pytest.param((OFFER, says("w2", Said.SOUND)), id="proven"),
     ],
 )
-def test_control_plane_does_not_wait_in_vain(entries: tuple[Entry, ...]) -> None:
-    assert find(board(*entries), MASTER, now=at(60)).permission.is_given
+def test_control_plane_proceeds_without_a_pending_offer_from_similar_worker(
+    entries: tuple[Entry, ...],
+) -> None:
+    assert decide_poll(board(*entries), MASTER, now=at(60)).permission.is_granted
 
 
-def test_one_worker_offers_and_holds_back_no_other_worker() -> None:
-    assert find(board(OFFER), WORKER, now=at(9)).entry == OFFER
+def test_offer_to_go_first_is_made_once_and_blocks_no_other_worker() -> None:
+    assert decide_poll(board(OFFER), WORKER, now=at(9)).entry == OFFER
     other = replace(WORKER, node="w2")
-    assert find(board(OFFER), other, now=at(9)).entry is None
-    assert find(board(OFFER), replace(other, must_call=True), now=at(9)).calls
+    assert decide_poll(board(OFFER), other, now=at(9)).entry is None
+    assert decide_poll(board(OFFER), replace(other, must_call=True), now=at(9)).calls
 
 
 @pytest.mark.parametrize("said", [Said.TRYING, Said.WORSE, Said.SOUND])
-def test_offer_is_withdrawn_once_a_node_has_gone(said: Said) -> None:
-    assert find(board(OFFER, says("w2", said)), WORKER, now=at(60)).entry is None
+def test_offer_to_go_first_is_withdrawn_once_another_node_has_tried(said: Said) -> None:
+    assert decide_poll(board(OFFER, says("w2", said)), WORKER, now=at(60)).entry is None
 
 
 def test_worker_does_not_yield_to_a_reboot_request_of_the_control_plane() -> None:
-    request = find(board(), replace(MASTER, must_call=True), now=at(0)).entry
+    request = decide_poll(board(), replace(MASTER, must_call=True), now=at(0)).entry
     assert request is not None
     read = parse_board({"node.master": entry_text(request)}, "1")
-    assert find(read, replace(WORKER, must_call=True), now=at(1)).calls
+    assert decide_poll(read, replace(WORKER, must_call=True), now=at(1)).calls
 
 
 def test_named_nodes_go_first_even_in_the_control_plane() -> None:
     assert "names canary-*, master" in ask(board(rules=NAMED), "worker", NEW, now=at(0)).why
-    assert ask(board(rules=NAMED), "canary-7", NEW, now=at(0)).is_given
-    assert find(board(OFFER, rules=NAMED), MASTER, now=at(0)).permission.is_given
+    assert ask(board(rules=NAMED), "canary-7", NEW, now=at(0)).is_granted
+    assert decide_poll(board(OFFER, rules=NAMED), MASTER, now=at(0)).permission.is_granted
     proven = board(says("canary-7", Said.SOUND), rules=NAMED)
-    assert ask(proven, "worker", NEW, now=at(30)).is_given
+    assert ask(proven, "worker", NEW, now=at(30)).is_granted
 
 
 @pytest.mark.parametrize("role", [True, False, None])
-def test_role_is_remembered_for_the_shutdown(role: bool | None) -> None:
+def test_control_plane_role_is_stored_for_use_at_shutdown(role: bool | None) -> None:
     this = replace(WORKER, is_control_plane=role)
-    result = find(board(), this, now=at(0))
+    result = decide_poll(board(), this, now=at(0))
     assert (
-        remember(board(), this, result, boot=this.trial.boot, now=at(0)).is_control_plane is role
+        build_poll_record(board(), this, result, boot=this.trial.boot, now=at(0)).is_control_plane
+        is role
     )

@@ -4,15 +4,15 @@ import json
 
 import pytest
 
-from trialboot.core.addresses import LockServer, is_group, parse_lock_server
+from trialboot.core.addresses import LockServer, is_valid_group_name, parse_lock_server
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Permission
 from trialboot.core.words import Answer
 from trialboot.features.fleet.rules.fleetlock import (
-    node_id,
+    derive_zincati_node_id,
     parse_permission,
     request_body,
-    why_kept,
+    why_slot_not_released,
 )
 
 
@@ -28,7 +28,7 @@ from trialboot.features.fleet.rules.fleetlock import (
         ("http://[::1]:3333", LockServer(is_secure=False, address="::1", port=3333)),
     ],
 )
-def test_a_base_url_stands_with_or_without_port_path_and_slash(url, server):
+def test_base_url_is_parsed_with_optional_port_path_and_slash(url, server):
     assert parse_lock_server(url) == server
 
 
@@ -51,7 +51,7 @@ def test_a_base_url_stands_with_or_without_port_path_and_slash(url, server):
         ("https://locks/\r\nHost: a", "a URL must not contain spaces or non-ASCII characters"),
     ],
 )
-def test_what_is_no_base_url_is_refused_with_the_reason(url, why):
+def test_invalid_base_url_is_rejected_with_reason(url, why):
     with pytest.raises(ValueError) as error:  # noqa: PT011  the text is compared below
         parse_lock_server(url)
     assert str(error.value).startswith(why)
@@ -61,30 +61,32 @@ def test_what_is_no_base_url_is_refused_with_the_reason(url, why):
     ("name", "allowed"),
     [("default", True), ("infra.01-A", True), ("", False), ("a b", False), ("a\n", False)],
 )
-def test_a_group_has_letters_digits_points_and_hyphens(name, allowed):
-    assert is_group(name) is allowed
+def test_group_name_allows_only_letters_digits_dots_and_hyphens(name, allowed):
+    assert is_valid_group_name(name) is allowed
 
 
 # As systemd-id128 machine-id --app-specific=de35106b6ec24688b63afddaa156679b tells it.
 @pytest.mark.parametrize("text", ["0123456789abcdef" * 2, f"{'0123456789abcdef' * 2}\n"])
-def test_the_id_of_a_node_is_the_one_of_zincati(text):
-    assert node_id(text) == "583627a932274834a8ebd99f4ed41c0d"
+def test_node_id_is_derived_as_in_zincati(text):
+    assert derive_zincati_node_id(text) == "583627a932274834a8ebd99f4ed41c0d"
 
 
 @pytest.mark.parametrize("text", ["", "uninitialized\n", "0123", "x" * 32])
-def test_without_a_machine_id_there_is_no_id(text):
-    assert node_id(text) == Unknown("/etc/machine-id does not hold 32 hexadecimal digits")
+def test_invalid_machine_id_makes_node_id_unknown(text):
+    assert derive_zincati_node_id(text) == Unknown(
+        "/etc/machine-id does not hold 32 hexadecimal digits"
+    )
 
 
-def test_a_request_says_who_asks():
+def test_request_body_contains_node_id_and_group():
     asked = json.loads(request_body("workers", "a1"))
     assert asked == {"client_params": {"id": "a1", "group": "workers"}}
 
 
-def test_only_200_is_a_yes():
+def test_http_200_gives_permission_regardless_of_body():
     yes = Permission(answer=Answer.GO, why="the FleetLock server gave this node a slot")
     assert parse_permission(200, b"") == parse_permission(200, b"anything") == yes
-    assert why_kept(200, b"") == ""
+    assert why_slot_not_released(200, b"") == ""
 
 
 @pytest.mark.parametrize(
@@ -96,17 +98,17 @@ def test_only_200_is_a_yes():
         (b'{"value": "' + b"a" * 300 + b'"}', f"{'a' * 199}…"),
     ],
 )
-def test_a_no_has_the_words_of_the_server(raw, words):
+def test_denial_includes_sanitized_server_message(raw, words):
     permission = Permission(answer=Answer.WAIT, why=f"the FleetLock server gives no slot: {words}")
     assert parse_permission(500, raw) == permission
-    assert why_kept(500, raw) == words
+    assert why_slot_not_released(500, raw) == words
 
 
 @pytest.mark.parametrize(
     "raw", [b"", b"<html>", b"\xff", b"[1]", b"{}", b'{"value": 1}', b"[" * 100_000]
 )
-def test_an_answer_without_words_is_of_no_lock_server(raw):
+def test_error_without_fleetlock_body_counts_as_server_unavailable(raw):
     away = Permission(answer=Answer.AWAY, why="no FleetLock server: it answers 502")
     assert parse_permission(502, raw) == away
-    assert why_kept(502, raw) == "it answers 502"
+    assert why_slot_not_released(502, raw) == "it answers 502"
     assert parse_permission(308, raw).why.endswith("it answers 308, go elsewhere")

@@ -29,11 +29,11 @@ def board(**data: str) -> Board:
     return parse_board({key.replace("__", "."): text for key, text in data.items()}, "7")
 
 
-def test_an_empty_board_asks_with_the_defaults() -> None:
+def test_empty_board_uses_default_rules() -> None:
     assert parse_board({}, "7") == Board(rules=Rules(), entries=(), version="7")
 
 
-def test_settings_are_read() -> None:
+def test_gate_soak_and_failures_settings_are_parsed() -> None:
     read = board(gate="closed", soak="90s", failures="3")
     assert read.rules == Rules(gate=Gate.CLOSED, soak=90.0, failures=3)
     assert not read.unread
@@ -44,31 +44,31 @@ def test_settings_are_read() -> None:
     ("text", "seconds"),
     [("0", 0.0), ("30m", 1800.0), ("1h", 3600.0), ("2d", 172800.0), (" 4 h\n", 14400.0)],
 )
-def test_a_soak_has_a_unit(text: str, seconds: float) -> None:
+def test_soak_duration_is_parsed_with_its_unit(text: str, seconds: float) -> None:
     assert board(soak=text).rules.soak == seconds
 
 
-def test_a_gate_that_is_misspelt_lets_nobody_go_and_is_told() -> None:
+def test_invalid_gate_value_is_unknown_and_reported() -> None:
     read = board(gate="opened")
     assert isinstance(read.rules.gate, Unknown)
     assert read.unread == ("gate: «opened» is none of asks, open, closed, so nobody goes",)
 
 
 @pytest.mark.parametrize("text", ["", "30", "soon", "-1m", "٣m", "1h 30", "9" * 5000 + "s"])
-def test_a_soak_that_is_misspelt_is_a_long_one_and_told(text: str) -> None:
+def test_invalid_soak_falls_back_to_one_day_and_is_reported(text: str) -> None:
     read = board(soak=text)
     assert read.rules.soak == 86400.0
     assert read.unread[0].startswith("soak: ")
 
 
 @pytest.mark.parametrize("text", ["", "0", "-1", "one", "1.5", "9" * 5000])
-def test_failures_that_are_misspelt_are_one_and_told(text: str) -> None:
+def test_invalid_failure_limit_falls_back_to_one_and_is_reported(text: str) -> None:
     read = board(failures=text)
     assert read.rules.failures == 1
     assert read.unread[0].startswith("failures: ")
 
 
-def test_what_cannot_be_read_is_told_with_what_is_taken_instead() -> None:
+def test_parse_errors_state_the_problem_and_fallback_value() -> None:
     assert board(soak="30", failures="0", node__a="{", node__b="{}").unread == (
         "soak: «30» is not a duration such as 1h30m, so one day is used",
         "failures: «0» is not a positive number, so 1 is used",
@@ -77,11 +77,11 @@ def test_what_cannot_be_read_is_told_with_what_is_taken_instead() -> None:
     )
 
 
-def test_a_setting_that_does_not_exist_is_told() -> None:
+def test_unknown_setting_is_reported() -> None:
     assert board(gat="closed").unread == ("gat: no such setting",)
 
 
-def test_a_node_writes_what_all_read() -> None:
+def test_entry_is_serialized_as_expected_json_and_parsed_back() -> None:
     text = entry_text(FAILED)
     assert json.loads(text) == {
         "is": "worse",
@@ -93,7 +93,7 @@ def test_a_node_writes_what_all_read() -> None:
     assert parse_board({entry_key("worker-1"): text}, "7").entries == (FAILED,)
 
 
-def test_people_write_notes_with_less() -> None:
+def test_handwritten_note_may_omit_fields_and_is_sanitized() -> None:
     (note,) = board(note__staging='{"is": "worse", "parts": ["b", "a", "b"], "more": []}').entries
     assert note.node == "note.staging"
     assert note.candidate == Candidate(parts=("a", "b"), like="")
@@ -111,7 +111,7 @@ def test_people_write_notes_with_less() -> None:
         ("yesterday", ""),
     ],
 )
-def test_times_are_read_in_any_zone(at: str, read: str) -> None:
+def test_timestamps_are_converted_to_utc_or_dropped_if_invalid(at: str, read: str) -> None:
     (entry,) = board(node__a=json.dumps({"is": "trying", "at": at, "parts": ["a"]})).entries
     assert entry.at == read
 
@@ -139,7 +139,7 @@ def test_times_are_read_in_any_zone(at: str, read: str) -> None:
         '{"is": "worse", "earlier": [{"is": "paused"}]}',
     ],
 )
-def test_an_entry_that_cannot_be_read_may_be_trying_anything(text: str) -> None:
+def test_malformed_entry_counts_as_trying_any_change(text: str) -> None:
     read = board(node__a=text, node__b=entry_text(FAILED))
     assert read.entries[0] == Entry(node="a", said=Said.TRYING, at="", candidate=ANY)
     assert read.entries[1].said is Said.WORSE
@@ -147,7 +147,7 @@ def test_an_entry_that_cannot_be_read_may_be_trying_anything(text: str) -> None:
     assert read.unread[0].startswith("node.a: ")
 
 
-def test_a_board_full_of_damage_is_told_in_a_few_lines_and_quickly() -> None:
+def test_many_malformed_entries_parse_quickly_with_capped_error_list() -> None:
     began = time.monotonic()
     read = parse_board({f"node.{n}": "[" * 10 for n in range(20_000)}, "7")
     assert time.monotonic() - began < 20
@@ -156,7 +156,7 @@ def test_a_board_full_of_damage_is_told_in_a_few_lines_and_quickly() -> None:
     assert read.unread[-1] == "19980 more"
 
 
-def test_a_long_entry_is_cut() -> None:
+def test_oversized_entry_is_truncated_to_size_limit() -> None:
     parts = tuple(f'{n:03} «ü"\\»' * 20 for n in range(100))
     long = Entry(
         node="a",
@@ -174,7 +174,7 @@ def test_a_long_entry_is_cut() -> None:
 
 
 @given(st.dictionaries(st.text() | st.sampled_from(["gate", "soak", "node.a"]), st.text()))
-def test_every_text_has_an_answer(data: dict[str, str]) -> None:
+def test_arbitrary_board_data_parses_without_losing_entries(data: dict[str, str]) -> None:
     read = parse_board(data, "7")
     assert len(read.entries) == sum(
         key.startswith("note.") or (key.startswith("node.") and key != "node.") for key in data
@@ -197,5 +197,5 @@ ENTRIES = st.builds(
 
 
 @given(ENTRIES)
-def test_what_a_node_writes_comes_back(entry: Entry) -> None:
+def test_any_entry_survives_serialization_round_trip(entry: Entry) -> None:
     assert parse_board({entry_key(entry.node): entry_text(entry)}, "7").entries == (entry,)

@@ -27,16 +27,21 @@ from trialboot.core.gate.board import Entry
 from trialboot.core.words import Phase, Said
 from trialboot.features.fleet.rules.cluster_nodes import ClusterNode, parse_node
 from trialboot.features.fleet.rules.messages import parse_board
-from trialboot.features.fleet.rules.overview import Progress, Standing, progress, standings
+from trialboot.features.fleet.rules.overview import (
+    ChangeProgress,
+    NodeRolloutStatus,
+    derive_node_statuses,
+    summarize_changes,
+)
 
 
-def read(sample: Sample) -> tuple[list[Standing], list[Progress]]:
+def read(sample: Sample) -> tuple[list[NodeRolloutStatus], list[ChangeProgress]]:
     board = None if sample.board is None else parse_board(sample.board, "1")
-    found = standings([*map(parse_node, sample.nodes)], board, NOW)
-    return found, progress(found, board, NOW)
+    found = derive_node_statuses([*map(parse_node, sample.nodes)], board, NOW)
+    return found, summarize_changes(found, board, NOW)
 
 
-def standing(found: dict[str, Any], *entries: Entry, **settings: str) -> Standing:
+def standing(found: dict[str, Any], *entries: Entry, **settings: str) -> NodeRolloutStatus:
     every = read(Sample([found], data(*entries, **settings)))[0]
     return next(each for each in every if each.node.name == found["metadata"]["name"])
 
@@ -61,7 +66,7 @@ def standing(found: dict[str, Any], *entries: Entry, **settings: str) -> Standin
         "older_releases": "failed, blocked, soaking",
     }.items(),
 )
-def test_stages(name: str, stages: str) -> None:
+def test_each_sample_rollout_gives_expected_node_stages(name: str, stages: str) -> None:
     assert ", ".join(each.stage for each in read(SAMPLES[name])[0]) == stages
 
 
@@ -69,7 +74,7 @@ def test_stages(name: str, stages: str) -> None:
     ("name", "until"),
     [("soak", at(72)), *((name, "") for name in ("first_trial", "silent", "stalled", "paused"))],
 )
-def test_end_of_a_wait_is_named_only_if_time_alone_ends_it(name: str, until: str) -> None:
+def test_wait_has_an_end_time_only_if_it_depends_on_time_alone(name: str, until: str) -> None:
     assert read(SAMPLES[name])[0][1].until == until
 
 
@@ -79,7 +84,7 @@ def test_late_node_waits_until_a_success_is_old_enough() -> None:
     assert standing(late).until == at(150)
 
 
-def test_soak_that_has_not_begun_has_no_end() -> None:
+def test_soak_of_cordoned_node_shows_no_end_time() -> None:
     found = standing(node("w1", BLESSED), soaking("w1", 59, "it is cordoned"))
     assert (found.stage, found.why, found.until) == ("soaking", "it is cordoned", "")
 
@@ -88,7 +93,7 @@ def test_soak_that_has_not_begun_has_no_end() -> None:
     ("minute", "ready", "stage"),
     [(45, False, "silent"), (46, False, "trying"), (0, True, "trying")],
 )
-def test_node_that_is_not_back_from_its_trial_is_silent(
+def test_node_not_ready_15_minutes_into_trial_is_shown_as_silent(
     minute: int, stage: str, *, ready: bool
 ) -> None:
     gone = node("w1", ARMED, "TrialAhead", ready=ready)
@@ -104,19 +109,19 @@ def test_failure_is_shown_before_the_board_has_it() -> None:
     assert standing(node("w1", RECOVERED), report("w1", Said.TRYING, 55)).stage == "failed"
 
 
-def test_earlier_failure_is_not_taken_for_the_change_on_trial() -> None:
+def test_earlier_failure_is_not_attributed_to_running_trial() -> None:
     assert standing(node("w1", None, "TrialRunning"), FAILURE).parts == ()
     assert standing(node("w1", None, "TrialFailed"), FAILURE).parts == (PART,)
     assert standing(node("w1", ON_TRIAL, "TrialUnsure", "no pods")).why == "no pods"
 
 
-def test_node_that_the_board_cannot_answer_for() -> None:
+def test_stage_of_exempt_unidentified_or_unarmed_change_ignores_board() -> None:
     assert standing(node("w2", replace(ARMED, alone=True)), FAILURE).stage == "cleared"
     assert standing(node("w2", replace(ARMED, parts=()))).stage == "waiting"
     assert standing(node("w2", replace(ARMED, phase=Phase.STEADY))).stage == "held"
 
 
-def test_node_of_an_older_release_stands_by_its_newest_report() -> None:
+def test_stage_of_node_on_older_release_comes_from_its_newest_report() -> None:
     older = node("w1")
     assert standing(older).stage == "steady"
     assert standing(older, report("w1", Said.NEXT, 5)).stage == "cleared"
@@ -140,9 +145,9 @@ def test_only_the_last_finished_change_is_listed() -> None:
     assert (change.parts, change.proven) == ((PART,), {"w1", "w2"})
 
 
-def test_node_object_may_lack_everything() -> None:
+def test_empty_node_object_is_parsed_with_defaults() -> None:
     assert parse_node({}) == ClusterNode(name="", is_ready=False)
 
 
-def test_request_for_a_retry_is_seen() -> None:
+def test_retry_annotation_is_parsed_from_node_object() -> None:
     assert parse_node(node("w1", STEADY, retry=True)).is_retry_requested

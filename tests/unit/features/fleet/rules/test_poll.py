@@ -25,11 +25,11 @@ from trialboot.features.fleet.rules.decision import NEXT_LASTS
 from trialboot.features.fleet.rules.own_entry import ThisNode
 from trialboot.features.fleet.rules.poll import (
     Looked,
-    LookResult,
-    find,
-    has_news,
-    known_in,
-    remember,
+    PollDecision,
+    build_poll_record,
+    decide_poll,
+    has_own_entry_changed,
+    trial_as_of_boot,
 )
 
 WAITING = ThisNode(node="me", trial=trials.WAITING, claim=None, wanted=NEW, since=at(0))
@@ -42,8 +42,8 @@ LAPSED = int(NEXT_LASTS / 60)
 
 def look(
     member: ThisNode, *entries: Entry, minute: int = 60, rules: Rules | None = None
-) -> LookResult:
-    return find(board(*entries, rules=rules), member, now=at(minute))
+) -> PollDecision:
+    return decide_poll(board(*entries, rules=rules), member, now=at(minute))
 
 
 def late(minutes: int) -> str:
@@ -55,8 +55,8 @@ def late(minutes: int) -> str:
 # --- the answer ---------------------------------------------------------------------------------
 
 
-def test_who_waits_is_told_whether_a_reboot_would_try_it() -> None:
-    assert look(WAITING).permission.is_given
+def test_poll_gives_waiting_node_permission_according_to_board() -> None:
+    assert look(WAITING).permission.is_granted
     taken = look(WAITING, says("worker-1", Said.TRYING))
     assert (taken.permission.answer, taken.permission.why) == (
         Answer.WAIT,
@@ -66,29 +66,29 @@ def test_who_waits_is_told_whether_a_reboot_would_try_it() -> None:
     assert look(replace(WAITING, late=7200.0)).permission.answer is Answer.WAIT
 
 
-def test_what_the_operator_has_just_taken_back_speaks_against_nothing() -> None:
+def test_own_failure_no_longer_blocks_after_retry() -> None:
     failed = says("me", Said.WORSE, 10)
     assert look(replace(WAITING, claim=CLAIM), failed).permission.answer is Answer.FAILED
     forgiven = replace(WAITING, trial=replace(trials.WAITING, forgiven_at=at(30)), claim=CLAIM)
     found = look(forgiven, failed)
-    assert (found.entry, found.permission.is_given) == (None, True)
+    assert (found.entry, found.permission.is_granted) == (None, True)
 
 
-def test_what_is_not_known_is_not_asked_for() -> None:
+def test_unknown_change_waits_and_writes_no_entry() -> None:
     finding = look(replace(CALLING, wanted=Unknown("not read")))
-    assert finding == LookResult(
+    assert finding == PollDecision(
         entry=None, permission=Permission(answer=Answer.WAIT, why="not read")
     )
 
 
-def test_where_nothing_waits_the_entry_alone_is_settled() -> None:
+def test_poll_without_waiting_change_only_updates_own_entry() -> None:
     blessed = replace(WAITING, trial=BLESSED, claim=CLAIM, must_call=True)
     finding = look(blessed, TRYING, minute=20)
     assert (finding.entry, finding.permission.why) == (soaking(20), "no change waits here")
     assert not finding.calls
 
 
-def test_who_has_lost_its_record_takes_nothing_back() -> None:
+def test_node_with_corrupt_record_leaves_its_entry_unchanged() -> None:
     lost = replace(WAITING, trial=Trial(report_only="half a record"), claim=CLAIM)
     assert look(lost, TRYING).entry == TRYING
     assert look(lost).entry is None
@@ -97,43 +97,43 @@ def test_who_has_lost_its_record_takes_nothing_back() -> None:
 # --- calling for the reboot ---------------------------------------------------------------------
 
 
-def test_after_an_idle_reboot_a_node_says_that_it_is_next_and_calls() -> None:
+def test_node_needing_reboot_writes_next_entry_and_requests_reboot() -> None:
     finding = look(CALLING)
     assert (finding.entry, finding.calls) == (NEXT, True)
     again = look(CALLING, NEXT, minute=90)
     assert (again.entry, again.calls) == (NEXT, True)
 
 
-def test_only_as_many_call_as_may_go_at_once_but_a_reboot_is_not_held_back() -> None:
+def test_other_node_being_next_blocks_reboot_request_but_not_permission() -> None:
     finding = look(CALLING, says("worker-1", Said.NEXT, 50))
-    assert finding.permission.is_given
+    assert finding.permission.is_granted
     assert (finding.entry, finding.calls) == (None, False)
 
 
-def test_who_has_no_permission_does_not_call() -> None:
+def test_node_without_permission_does_not_request_reboot() -> None:
     finding = look(CALLING, says("worker-1", Said.TRYING), NEXT)
     assert (finding.entry, finding.calls) == (NEXT, False)
 
 
-def test_once_it_is_proven_all_call_without_an_entry() -> None:
+def test_widely_proven_change_requests_reboot_without_an_entry() -> None:
     finding = look(CALLING, *others(Said.SOUND))
     assert (finding.entry, finding.calls) == (None, True)
 
 
-def test_a_node_that_nobody_reboots_lets_others_call_first() -> None:
+def test_expired_reboot_request_is_withdrawn_before_being_renewed() -> None:
     now = late(60 + LAPSED)
-    lapsed = find(board(NEXT), CALLING, now=now)
+    lapsed = decide_poll(board(NEXT), CALLING, now=now)
     assert (lapsed.entry, lapsed.calls) == (None, False)
-    assert find(board(), CALLING, now=now).calls
+    assert decide_poll(board(), CALLING, now=now).calls
 
 
-def test_a_call_is_for_what_is_armed_by_now() -> None:
+def test_next_entry_is_updated_to_currently_armed_candidate() -> None:
     before = says("me", Said.NEXT, 50, FIRMWARE)
     finding = look(CALLING, before)
     assert finding.entry == says("me", Said.NEXT, 50, KERNEL)
 
 
-def test_bad_news_stand_before_a_call() -> None:
+def test_failure_is_listed_before_reboot_request_in_entry() -> None:
     failed = replace(trials.WAITING, candidate=trials.OTHER, condemned=trials.BACK.condemned)
     claim = replace(CLAIM, candidate=replace(NEW, parts=(FIRMWARE,)))
     finding = look(replace(CALLING, trial=failed, claim=claim))
@@ -144,7 +144,7 @@ def test_bad_news_stand_before_a_call() -> None:
     )
 
 
-def test_who_is_about_to_go_does_not_call() -> None:
+def test_node_with_claimed_turn_does_not_request_reboot() -> None:
     finding = look(replace(CALLING, claim=CLAIM), TRYING, minute=11)
     assert (finding.entry, finding.calls) == (TRYING, False)
 
@@ -170,30 +170,32 @@ BOARDS: dict[str, tuple[Entry, ...]] = {
 
 @pytest.mark.parametrize("entries", BOARDS.values(), ids=BOARDS)
 @pytest.mark.parametrize("member", STATES.values(), ids=STATES)
-def test_after_a_look_there_is_no_news(member: ThisNode, entries: tuple[Entry, ...]) -> None:
+def test_node_has_nothing_new_to_publish_after_a_poll(
+    member: ThisNode, entries: tuple[Entry, ...]
+) -> None:
     seen: Board = board(*entries, rules=Rules(soak=60.0))
-    finding = find(seen, member, now=at(12))
-    last = remember(seen, member, finding, boot=trials.HERE, now=at(12))
+    finding = decide_poll(seen, member, now=at(12))
+    last = build_poll_record(seen, member, finding, boot=trials.HERE, now=at(12))
     assert (last.boot, last.calls) == (trials.HERE, finding.calls)
     nameless = replace(member, node="")  # between two looks nobody asks for the node's name
     for minute in (12, 13, 100):
-        assert not has_news(last, nameless, now=at(minute))
+        assert not has_own_entry_changed(last, nameless, now=at(minute))
 
 
-def test_a_result_is_news_and_that_it_is_tried_is_not() -> None:
+def test_trial_result_needs_publishing_but_running_trial_does_not() -> None:
     before = Looked(boot=trials.HERE)
     for last in (None, before, replace(before, entry=TRYING)):
         for trial in (BLESSED, BROKEN, trials.BACK):
-            assert has_news(last, replace(TOLD, trial=trial), now=at(12))
-        assert not has_news(last, replace(TOLD, trial=trials.TRYING), now=at(12))
-    assert not has_news(before, replace(TOLD, claim=None), now=at(12))
+            assert has_own_entry_changed(last, replace(TOLD, trial=trial), now=at(12))
+        assert not has_own_entry_changed(last, replace(TOLD, trial=trials.TRYING), now=at(12))
+    assert not has_own_entry_changed(before, replace(TOLD, claim=None), now=at(12))
     back = replace(TOLD, trial=trials.BACK)
-    assert has_news(replace(before, entry=SOUND), back, now=at(30))
+    assert has_own_entry_changed(replace(before, entry=SOUND), back, now=at(30))
 
 
-def test_before_the_trial_knows_this_boot_it_is_not_known_what_runs() -> None:
-    assert known_in(trials.WAITING, trials.HERE) == trials.WAITING
-    assert known_in(trials.WAITING, trials.LATER).running is None
+def test_running_boot_set_is_unknown_if_record_is_from_another_boot() -> None:
+    assert trial_as_of_boot(trials.WAITING, trials.HERE) == trials.WAITING
+    assert trial_as_of_boot(trials.WAITING, trials.LATER).running is None
 
 
 # --- the law of the reboot ----------------------------------------------------------------------
@@ -216,7 +218,7 @@ NOT_YET = "the fleet has not been asked yet whether it may be tried"
         (replace(trials.WAITING, candidate=None), NO, True, ""),
     ],
 )
-def test_no_answer_is_a_no_once_a_board_was_seen(
+def test_armed_candidate_needs_explicit_permission_once_board_was_seen(
     trial: Trial, asked: Asked | None, *, seen: bool, why: str
 ) -> None:
     assert why_no_permission(trial, asked, seen=seen) == why

@@ -8,25 +8,29 @@ from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, RECALLED, this
 from tests.unit.features.fleet.rules.samples import KERNEL, NEW, at, board
 from trialboot.core.gate.armed import why_no_permission
 from trialboot.core.gate.board import ENOUGH, Asked, Entry, Gate, Membership, Recall, Rules
-from trialboot.core.trial.may_reboot import against_reboot
+from trialboot.core.trial.may_reboot import reboot_obstacles
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet.rules.decision import ask
-from trialboot.features.fleet.rules.poll import LookResult, find
-from trialboot.features.fleet.rules.poll_times import SOON, Remembered, until_look
-from trialboot.features.fleet.rules.recall import recall_of, why_no_way_back
+from trialboot.features.fleet.rules.poll import PollDecision, decide_poll
+from trialboot.features.fleet.rules.poll_times import (
+    SOON,
+    LocalFleetState,
+    seconds_until_next_poll,
+)
+from trialboot.features.fleet.rules.recall import find_recall_of_known_good, why_recall_impossible
 
 RUNNING = f"kernel {trials.NEW.boot_set.release}"
 BACK = replace(RECALLED, wants_reboot="", running=trials.GOOD)
 
 
-def poll(node: str, *entries: Entry, trial: Trial = RECALLED, now: str = at(60)) -> LookResult:
-    return find(board(*entries), this_node(trial, node=node), now=now)
+def poll(node: str, *entries: Entry, trial: Trial = RECALLED, now: str = at(60)) -> PollDecision:
+    return decide_poll(board(*entries), this_node(trial, node=node), now=now)
 
 
-def may_go(result: LookResult) -> bool:
+def may_go(result: PollDecision) -> bool:
     assert result.return_turn is not None
-    return result.return_turn.is_given
+    return result.return_turn.is_granted
 
 
 def going(node: str) -> Entry:
@@ -39,7 +43,7 @@ def returned(count: int) -> list[Entry]:
     return [replace(going(f"back-{number}"), said=Said.SOUND) for number in range(count)]
 
 
-def asked_of(result: LookResult) -> Asked:
+def asked_of(result: PollDecision) -> Asked:
     return Asked(at=at(60), permission=result.permission, return_turn=result.return_turn)
 
 
@@ -47,24 +51,26 @@ def test_recalled_change_is_not_tried_even_with_an_open_gate() -> None:
     answer = ask(board(rules=Rules(gate=Gate.OPEN, recall=(KERNEL,))), "me", NEW, now=at(0))
     assert (answer.answer, answer.why) == (Answer.FAILED, "the operator has recalled kernel 2")
     fixed = replace(NEW, parts=("kernel 21 build",))
-    assert ask(board(rules=Rules(recall=(KERNEL,))), "me", fixed, now=at(0)).is_given
+    assert ask(board(rules=Rules(recall=(KERNEL,))), "me", fixed, now=at(0)).is_granted
 
 
-def test_known_good_is_recalled_by_its_kernel_or_by_a_part_that_was_tried() -> None:
+def test_recall_matches_known_good_by_kernel_release_or_tried_part() -> None:
     by_kernel, by_part = Rules(recall=(RUNNING,)), Rules(recall=(KERNEL,))
-    assert recall_of(by_kernel, BLESSED, None) == Recall(
+    assert find_recall_of_known_good(by_kernel, BLESSED, None) == Recall(
         fingerprint=CLAIM.fingerprint, part=RUNNING
     )
-    assert recall_of(by_part, BLESSED, CLAIM) == Recall(fingerprint=CLAIM.fingerprint, part=KERNEL)
-    assert recall_of(by_part, RECALLED, CLAIM) is None
-    assert recall_of(by_kernel, Trial(), None) is None
+    assert find_recall_of_known_good(by_part, BLESSED, CLAIM) == Recall(
+        fingerprint=CLAIM.fingerprint, part=KERNEL
+    )
+    assert find_recall_of_known_good(by_part, RECALLED, CLAIM) is None
+    assert find_recall_of_known_good(by_kernel, Trial(), None) is None
 
 
-def test_node_does_not_go_back_to_the_same_kernel() -> None:
+def test_recall_rollback_is_refused_if_previous_has_same_kernel() -> None:
     recall = Recall(fingerprint=CLAIM.fingerprint, part=RUNNING)
-    assert not why_no_way_back(BLESSED, recall)
+    assert not why_recall_impossible(BLESSED, recall)
     same = replace(trials.GOOD.boot_set, release=trials.NEW.boot_set.release)
-    assert "same kernel" in why_no_way_back(replace(BLESSED, previous=same), recall)
+    assert "same kernel" in why_recall_impossible(replace(BLESSED, previous=same), recall)
 
 
 def test_second_node_waits_until_the_first_is_back_and_sound() -> None:
@@ -85,13 +91,13 @@ def test_nodes_with_different_earlier_kernels_take_turns_too() -> None:
     assert not may_go(poll("b", going("a"), *returned(2), trial=other))
 
 
-def test_as_many_go_at_once_as_are_back() -> None:
+def test_concurrent_rollbacks_are_limited_to_number_completed() -> None:
     assert may_go(poll("c", going("a"), *returned(2)))
     assert not may_go(poll("c", going("a"), going("b"), *returned(2)))
     last = poll("c", *returned(ENOUGH))
     assert (may_go(last), last.entry) == (True, None)
     hurry = board(going("a"), rules=Rules(gate=Gate.OPEN))
-    assert may_go(find(hurry, this_node(RECALLED), now=at(60)))
+    assert may_go(decide_poll(hurry, this_node(RECALLED), now=at(60)))
 
 
 def test_turn_passes_on_if_nobody_reboots_the_node() -> None:
@@ -101,9 +107,9 @@ def test_turn_passes_on_if_nobody_reboots_the_node() -> None:
     assert may_go(poll("b", going("a"), now=later))
 
 
-def test_may_reboot_says_no_until_it_is_this_nodes_turn() -> None:
+def test_may_reboot_refuses_until_recalled_node_has_its_turn() -> None:
     why = why_no_permission(RECALLED, asked_of(poll("b", going("a"))), seen=True)
-    reasons = against_reboot(
+    reasons = reboot_obstacles(
         RECALLED, OUTLOOK, package_run="", unfinished=False, stale=False, no_permission=why
     )
     assert "a is to be rebooted first" in reasons
@@ -114,9 +120,9 @@ def test_may_reboot_says_no_until_it_is_this_nodes_turn() -> None:
 
 def test_node_that_wants_a_reboot_polls_at_once_and_then_often() -> None:
     membership = Membership(seen=True, looked_at=at(60))
-    known = Remembered(
+    known = LocalFleetState(
         trial=RECALLED, wanted=None, membership=membership, asked=None, last=None, share=0.5
     )
-    assert until_look(known, now=at(60)) == 0
-    assert until_look(replace(known, asked=asked_of(poll("b"))), now=at(60)) == SOON
-    assert until_look(replace(known, trial=trials.RECOVERED), now=at(60)) == 0
+    assert seconds_until_next_poll(known, now=at(60)) == 0
+    assert seconds_until_next_poll(replace(known, asked=asked_of(poll("b"))), now=at(60)) == SOON
+    assert seconds_until_next_poll(replace(known, trial=trials.RECOVERED), now=at(60)) == 0

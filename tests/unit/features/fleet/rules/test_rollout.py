@@ -21,7 +21,11 @@ from trialboot.core.gate.board import ENOUGH, Candidate
 from trialboot.core.words import Said
 from trialboot.features.fleet.rules import decision, own_entry
 from trialboot.features.fleet.rules.own_entry import ThisNode
-from trialboot.features.fleet.rules.poll import find, has_news, remember
+from trialboot.features.fleet.rules.poll import (
+    build_poll_record,
+    decide_poll,
+    has_own_entry_changed,
+)
 
 pytestmark = pytest.mark.deep
 
@@ -49,35 +53,35 @@ def _stuck(rollout: Rollout) -> list[str]:
 
 
 @pytest.mark.parametrize("cohorts", ["aa", "ab", "aaa", "aab", "aaB", "aaaa", "aabb", "aaBB"])
-def test_what_is_bad_everywhere_is_booted_once(cohorts: str) -> None:
+def test_bad_candidate_is_booted_at_most_once_in_the_fleet(cohorts: str) -> None:
     assert not _booted_twice(Rollout(cohorts, bad="ab"))
 
 
 @pytest.mark.parametrize("cohorts", ["aa", "aB", "aaa", "aab", "aBB", "aabb", "aaBB"])
-def test_what_is_good_gets_everywhere(cohorts: str) -> None:
+def test_good_candidate_can_always_reach_all_nodes(cohorts: str) -> None:
     assert not _stuck(Rollout(cohorts))
 
 
 @pytest.mark.parametrize("cohorts", ["aa", "ab", "aab"])
-def test_false_alarms_stop_nobody_for_ever(cohorts: str) -> None:
+def test_false_alarms_never_block_rollout_permanently(cohorts: str) -> None:
     assert not _stuck(Rollout(cohorts, moody="ab"))
 
 
 @pytest.mark.parametrize(("cohorts", "newer"), [("aa", "a"), ("ab", "ab"), ("abb", "a")])
-def test_what_failed_is_booted_by_nobody_while_others_go_on_to_a_newer_kernel(
+def test_failed_kernel_stays_blocked_while_nodes_move_to_newer_kernel(
     cohorts: str, newer: str
 ) -> None:
     assert not _booted_twice(Rollout(cohorts, bad="ab", newer=newer))
 
 
 @pytest.mark.parametrize("cohorts", ["aa", "aB"])
-def test_a_newer_kernel_gets_everywhere_whatever_became_of_the_first(cohorts: str) -> None:
+def test_newer_kernel_reaches_all_nodes_regardless_of_earlier_result(cohorts: str) -> None:
     assert not _stuck(Rollout(cohorts, newer="ab"))
     assert not _stuck(Rollout(cohorts, moody="ab", newer="ab"))
 
 
 @pytest.mark.parametrize("nature", ["bad", "moody"])
-def test_a_second_look_changes_nothing_and_there_is_no_news_until_then(nature: str) -> None:
+def test_repeated_poll_is_idempotent_and_leaves_nothing_to_publish(nature: str) -> None:
     """Else a node would write to the board, or start its worker, again and again."""
     story = Rollout("aa", newer="a", **{nature: "a"})
     looks = {
@@ -90,20 +94,20 @@ def test_a_second_look_changes_nothing_and_there_is_no_news_until_then(nature: s
         seen, name = story.board(words), str(number)
         wanted, claim = story.candidate(number, node.has), story.claim(number, node)
         member = ThisNode(node=name, trial=node.trial, claim=claim, wanted=wanted, must_call=True)
-        found = find(seen, member, now=NOW)
+        found = decide_poll(seen, member, now=NOW)
         settled = seen.with_entry(name, found.entry)
-        assert find(settled, member, now=NOW).entry == found.entry
-        last = remember(settled, member, found, boot=HERE, now=NOW)
-        assert not has_news(last, member, now=NOW)
+        assert decide_poll(settled, member, now=NOW).entry == found.entry
+        last = build_poll_record(settled, member, found, boot=HERE, now=NOW)
+        assert not has_own_entry_changed(last, member, now=NOW)
 
 
 @pytest.mark.parametrize("more", [SECOND, MORE], ids=["newer", "more"])
-def test_nodes_that_failed_do_not_hold_back_what_they_try_next(more: Candidate) -> None:
+def test_earlier_failures_do_not_block_the_next_candidate(more: Candidate) -> None:
     assert not _stuck(Rollout("aa", worse="a", newer="a", next=more))
     assert not _booted_twice(Rollout("aa", worse="a", newer="a", next=more))
 
 
-def test_the_last_steps_before_all_may_go_stop_nobody() -> None:
+def test_rollout_does_not_stall_just_below_success_threshold() -> None:
     proven = tuple(says(f"note.{n}", Said.SOUND, like="a") for n in range(ENOUGH - 1))
     assert not _stuck(Rollout("aa", moody="a", witnesses=proven))
 
@@ -118,22 +122,23 @@ BAD_TWICE = {
         "node -> node"
     ),
     "nobody waits for a node that tries it": (
-        "decision._is_busy: return entry.is_under_way -> return ()"
+        "decision._holds_a_turn: return entry.is_under_way -> return ()"
     ),
     "a failure is forgotten when its node tries a newer kernel": (
-        "own_entry.standing: yield (each if (each.said, each.shared) == (report.said, "
-        "report.shared) else report) -> pass"
+        "own_entry.still_valid_reports: yield (each if (each.said, each.shared) == "
+        "(report.said, report.shared) else report) -> pass"
     ),
     "a node on trial takes its entry back": (
-        "own_entry._result: _may_run(trial, claim, now) -> False"
+        "own_entry._trial_result_report: _is_claim_in_progress(trial, claim, now) -> False"
     ),
 }
 STUCK = {
     "a permission that was not used is never given back": (
-        "own_entry._result: _may_run(trial, claim, now) -> True"
+        "own_entry._trial_result_report: _is_claim_in_progress(trial, claim, now) -> True"
     ),
     "a success counts as trying for ever": (
-        "decision._is_busy: return not is_settled(entry, board.rules, now) -> return True"
+        "decision._holds_a_turn: return not is_confirmed_success(entry, board.rules, now) "
+        "-> return True"
     ),
     "nobody is ever late enough": (
         "decision.ask: seconds_since(success.at, now) >= late -> "
@@ -143,18 +148,18 @@ STUCK = {
 
 
 @pytest.mark.parametrize("name", BAD_TWICE.values(), ids=BAD_TWICE)
-def test_a_rule_that_boots_it_twice_is_found_out(name: str) -> None:
+def test_mutant_that_boots_bad_candidate_twice_is_detected(name: str) -> None:
     with MUTANTS[name].alive():
         assert _booted_twice(Rollout("aa", bad="a", newer="a"))
 
 
 @pytest.mark.parametrize("name", STUCK.values(), ids=STUCK)
-def test_a_rule_that_stops_a_good_one_is_found_out(name: str) -> None:
+def test_mutant_that_stalls_good_candidate_is_detected(name: str) -> None:
     with MUTANTS[name].alive():
         assert _stuck(Rollout("aB"))
 
 
-def test_a_rule_that_lets_nodes_that_failed_wait_for_one_another_is_found_out() -> None:
+def test_mutant_that_deadlocks_failed_nodes_is_detected() -> None:
     rule = "entry.unless and {*entry.unless} <= {*candidate.parts}"
-    with MUTANTS[f"decision._holds_back: {rule} -> False"].alive():
+    with MUTANTS[f"decision._is_blocking_failure: {rule} -> False"].alive():
         assert _stuck(Rollout("aa", worse="a", newer="a", next=MORE))

@@ -9,7 +9,7 @@ from trialboot.features.fleet.rules.messages import parse_board
 
 
 @pytest.mark.parametrize(("text", "seconds"), [("1h30m", 5400), ("30 m", 1800), ("86400s", 86400)])
-def test_soak_is_a_duration_as_elsewhere_or_as_in_releases(text: str, seconds: int) -> None:
+def test_soak_accepts_compound_and_legacy_duration_formats(text: str, seconds: int) -> None:
     board = parse_board({"soak": text}, "1")
     assert (board.rules.soak, board.unread) == (seconds, ())
 
@@ -18,16 +18,16 @@ def test_soak_is_a_duration_as_elsewhere_or_as_in_releases(text: str, seconds: i
     ("key", "value"),
     [("Gate", "closed"), ("RECALL", "6.1"), ("recall", "kernel"), ("recall", "x y")],
 )
-def test_mistake_that_may_hide_a_stop_is_reported_and_stops_all(key: str, value: str) -> None:
+def test_typo_in_gate_or_recall_is_reported_and_blocks_trials(key: str, value: str) -> None:
     board = parse_board({key: value}, "1")
     assert [text.partition(":")[0] for text in board.unread] == [key]
     assert ask(board, "me", NEW, now=at(0)).answer is Answer.WAIT
 
 
-def test_setting_of_a_later_release_is_reported_and_stops_nobody() -> None:
+def test_unknown_setting_is_reported_but_does_not_block_trials() -> None:
     board = parse_board({"colour": "red"}, "1")
     assert board.unread == ("colour: no such setting",)
-    assert ask(board, "me", NEW, now=at(0)).is_given
+    assert ask(board, "me", NEW, now=at(0)).is_granted
 
 
 def test_lists_are_split_at_commas_and_lines() -> None:

@@ -23,8 +23,8 @@ from trialboot.core.trial.events import Retried
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet.rules.decision import ask
 from trialboot.features.fleet.rules.messages import entry_text, parse_board
-from trialboot.features.fleet.rules.own_entry import ThisNode, joined, own_entry
-from trialboot.features.fleet.rules.poll import Looked, has_news
+from trialboot.features.fleet.rules.own_entry import ThisNode, build_own_entry, joined
+from trialboot.features.fleet.rules.poll import Looked, has_own_entry_changed
 from trialboot.features.fleet.rules.poll_times import why_keep_slot
 
 CLAIM = Claim(fingerprint=faults.NEW.boot_set.fingerprint, candidate=NEW, at=at(2))
@@ -37,7 +37,7 @@ def this(story: tuple[Step, ...], claim: Claim | None = CLAIM) -> ThisNode:
 
 def written(before: Board, node: ThisNode, now: str = NOW) -> Board:
     """Return the board after a poll of n1, as another node reads it."""
-    entry = own_entry(before, node, now=now)
+    entry = build_own_entry(before, node, now=now)
     read = parse_board({"node.n1": entry_text(entry)} if entry else {}, "1")
     assert read.entry_of("n1") == entry
     return read
@@ -67,7 +67,7 @@ STORIES = {
 
 
 @pytest.mark.parametrize(("story", "expected", "why"), STORIES.values(), ids=STORIES)
-def test_the_next_node_gets_the_same_answer_however_late_the_first_one_writes(
+def test_next_node_gets_same_answer_even_if_first_node_reports_late(
     story: tuple[Step, ...], expected: Answer, why: str
 ) -> None:
     trying = after_each_step(ON_TRIAL)
@@ -79,7 +79,7 @@ def test_the_next_node_gets_the_same_answer_however_late_the_first_one_writes(
     assert why in answer(late).why
 
 
-def test_a_fault_from_elsewhere_is_never_written_as_a_failure_and_leaves_no_entry() -> None:
+def test_external_fault_is_never_written_as_failure_and_leaves_no_entry() -> None:
     story = (*CUT_OFF_ON_BOTH, SOUND)
     boards = [after_each_step(story[:end]) for end in range(len(ON_TRIAL), len(story) + 1)]
     assert {each.said for found in boards for each in found.said_by("n1")} == {Said.TRYING}
@@ -87,13 +87,15 @@ def test_a_fault_from_elsewhere_is_never_written_as_a_failure_and_leaves_no_entr
 
 
 @pytest.mark.parametrize("story", [CUT_OFF_ON_BOTH, BROKEN_ON_BOTH, (*CUT_OFF_ON_BOTH, SOUND)])
-def test_the_result_of_a_comparison_is_written_once_and_at_once(story: tuple[Step, ...]) -> None:
+def test_result_of_boot_comparison_is_published_promptly_and_only_once(
+    story: tuple[Step, ...],
+) -> None:
     for polled, is_news in ((story[:-1], True), (story, False)):
         last = Looked(boot=this(story).trial.boot, entry=after_each_step(polled).entry_of("n1"))
-        assert has_news(last, this(story), now=NOW) is is_news
+        assert has_own_entry_changed(last, this(story), now=NOW) is is_news
 
 
-def test_two_nodes_with_a_lasting_fault_from_elsewhere_hold_the_rest() -> None:
+def test_two_nodes_with_persistent_external_fault_block_the_fleet() -> None:
     first, second = (replace(says(name, Said.TRYING), shared=True) for name in ("a", "b"))
     assert answer(board(first)).answer is Answer.GO
     assert answer(board(first, second)) == Permission(
@@ -102,7 +104,7 @@ def test_two_nodes_with_a_lasting_fault_from_elsewhere_hold_the_rest() -> None:
     )
 
 
-def test_a_fault_from_elsewhere_does_not_hide_a_failure_from_the_oldest_nodes() -> None:
+def test_failure_is_listed_before_shared_fault_for_older_releases() -> None:
     failed = says("a", Said.WORSE, 0, "kernel 1")
     entry = joined(replace(says("a", Said.TRYING, 5), shared=True), failed)
     assert entry
@@ -110,7 +112,7 @@ def test_a_fault_from_elsewhere_does_not_hide_a_failure_from_the_oldest_nodes() 
 
 
 @pytest.mark.parametrize("value", ['"yes"', "1", "null"])
-def test_an_unreadable_mark_leaves_a_node_trying(value: str) -> None:
+def test_entry_with_invalid_shared_flag_still_counts_as_trying(value: str) -> None:
     found = parse_board({"node.a": f'{{"is":"trying","shared":{value}}}'}, "1")
     assert answer(found).answer is Answer.WAIT
 
@@ -121,7 +123,7 @@ def report_in(found: Board) -> tuple[Said, str]:
     return entry.said, entry.why
 
 
-def test_a_fault_from_elsewhere_in_the_soak_makes_the_fleet_wait_until_it_is_over() -> None:
+def test_external_fault_during_soak_is_reported_as_trying_until_resolved() -> None:
     story = (*ON_TRIAL, SOUND, CUT_OFF)
     broken = after_each_step(story)
     assert report_in(broken) == (Said.TRYING, "cut off")
@@ -139,7 +141,7 @@ def test_a_fault_from_elsewhere_in_the_soak_makes_the_fleet_wait_until_it_is_ove
         ((*CUT_OFF_ON_BOTH, SOUND), ""),
     ],
 )
-def test_a_fleetlock_slot_is_released_once_a_fault_from_elsewhere_is_over(
+def test_fleetlock_slot_is_released_once_external_fault_is_resolved(
     story: tuple[Step, ...], why: str
 ) -> None:
     found = why_keep_slot(play(*story).trial, CLAIM, now=NOW, uptime=3600)

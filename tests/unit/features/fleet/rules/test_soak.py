@@ -21,26 +21,31 @@ from trialboot.core.trial.values import Trial
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet.rules.decision import ask
 from trialboot.features.fleet.rules.messages import entry_text, parse_board
-from trialboot.features.fleet.rules.own_entry import is_soaking, joined, own_entry
+from trialboot.features.fleet.rules.own_entry import build_own_entry, is_soaking, joined
 from trialboot.features.fleet.rules.poll import Looked
-from trialboot.features.fleet.rules.poll_times import RARELY, SOON, Remembered, until_look
-from trialboot.features.fleet.rules.soak import Observed
+from trialboot.features.fleet.rules.poll_times import (
+    RARELY,
+    SOON,
+    LocalFleetState,
+    seconds_until_next_poll,
+)
+from trialboot.features.fleet.rules.soak import SoakObservation
 
-WELL, CORDONED = Observed(), Observed(out_of_service="it is cordoned")
-STUCK = Observed(trouble="pods do not start")
+WELL, CORDONED = SoakObservation(), SoakObservation(out_of_service="it is cordoned")
+STUCK = SoakObservation(trouble="pods do not start")
 REBOOTED = replace(BLESSED, boot=BootId("another"))
 
 
 def poll(
     before: Entry | None,
     minute: int,
-    seen: Observed | None = WELL,
+    seen: SoakObservation | None = WELL,
     trial: Trial = BLESSED,
     soak: float = 1800,
 ) -> Entry:
     """Return the first node's entry after a poll, as other nodes read it from the board."""
     found = board(*filter(None, (before,)), rules=Rules(soak=soak))
-    entry = own_entry(found, this_node(trial, observed=seen), now=at(minute))
+    entry = build_own_entry(found, this_node(trial, observed=seen), now=at(minute))
     assert entry is not None
     return parse_board({"node.me": entry_text(entry)}, "1").entries[0]
 
@@ -56,16 +61,16 @@ CONFIRMED = poll(BEGUN, 50)
 def test_next_node_follows_once_the_soak_is_confirmed() -> None:
     assert poll(BEGUN, 49) == BEGUN
     assert next_node(BEGUN, 52).why == "me has just proven it, and its soak time has not passed"
-    assert next_node(CONFIRMED, 50).is_given
+    assert next_node(CONFIRMED, 50).is_granted
 
 
-def test_silent_node_holds_the_fleet_and_is_named() -> None:
+def test_node_that_never_confirms_soak_blocks_fleet_and_is_named() -> None:
     answer = next_node(BEGUN, 1400)
     assert (answer.answer, answer.why[:13]) == (Answer.WAIT, "me is silent:")
     assert poll(BEGUN, 60, seen=None) == BEGUN
 
 
-def test_older_releases_read_a_soak_as_a_running_trial_and_its_end_as_an_old_success() -> None:
+def test_soak_is_serialized_as_trying_then_sound_for_older_releases() -> None:
     beside_failure = joined(BEGUN, says("me", Said.WORSE, 0, "kernel 1"))
     assert beside_failure is not None
     assert json.loads(entry_text(beside_failure))["is"] == "trying"
@@ -75,13 +80,13 @@ def test_older_releases_read_a_soak_as_a_running_trial_and_its_end_as_an_old_suc
 
 def test_success_of_an_older_release_counts_by_its_age() -> None:
     old = says("old", Said.SOUND, 20)
-    assert [next_node(old, minute).is_given for minute in (49, 50)] == [False, True]
+    assert [next_node(old, minute).is_granted for minute in (49, 50)] == [False, True]
 
 
 def test_reboot_starts_the_soak_again() -> None:
     again = poll(BEGUN, 45, trial=REBOOTED)
-    assert not next_node(poll(again, 74, trial=REBOOTED), 74).is_given
-    assert next_node(poll(again, 75, trial=REBOOTED), 75).is_given
+    assert not next_node(poll(again, 74, trial=REBOOTED), 74).is_granted
+    assert next_node(poll(again, 75, trial=REBOOTED), 75).is_granted
 
 
 @pytest.mark.parametrize(
@@ -92,7 +97,7 @@ def test_reboot_starts_the_soak_again() -> None:
         (WELL, replace(BLESSED, running=trials.OTHER), "it does not run the change now"),
     ],
 )
-def test_time_out_of_service_does_not_count(seen: Observed, trial: Trial, why: str) -> None:
+def test_time_out_of_service_does_not_count(seen: SoakObservation, trial: Trial, why: str) -> None:
     paused = poll(BEGUN, 40, seen, trial)
     assert poll(paused, 100, seen, trial) == paused
     assert next_node(paused, 100).why == f"me cannot confirm its soak: {why}"
@@ -100,7 +105,9 @@ def test_time_out_of_service_does_not_count(seen: Observed, trial: Trial, why: s
 
 
 @pytest.mark.parametrize(("seen", "trial"), [(STUCK, BLESSED), (WELL, NOT_SURE)])
-def test_trouble_delays_the_confirmation_while_it_lasts(seen: Observed, trial: Trial) -> None:
+def test_pod_problems_or_unsure_verdict_delay_soak_confirmation(
+    seen: SoakObservation, trial: Trial
+) -> None:
     assert poll(BEGUN, 30, seen, trial) == BEGUN
     held = poll(BEGUN, 50, seen, trial)
     assert next_node(held, 600).why.startswith("me cannot confirm its soak: ")
@@ -113,33 +120,33 @@ def test_worse_verdict_counts_for_as_long_as_the_soak_is_not_confirmed() -> None
     assert poll(CONFIRMED, 600, STUCK, broken) == CONFIRMED
 
 
-def test_longer_soak_is_observed_again() -> None:
+def test_raising_soak_time_reopens_a_confirmed_soak() -> None:
     assert poll(CONFIRMED, 60, soak=7200) == BEGUN
 
 
-def test_soak_of_zero_observes_nothing() -> None:
+def test_zero_soak_time_confirms_success_without_checks() -> None:
     assert not poll(poll(None, 20, CORDONED), 21, None, soak=0).soaking
 
 
-def test_crash_holds_the_fleet_after_the_soak_too() -> None:
+def test_crash_after_confirmed_soak_still_blocks_the_fleet() -> None:
     crashed = poll(CONFIRMED, 600, trial=CRASHED)
     assert next_node(crashed, 600).answer is Answer.FAILED
     assert "has crashed once" in crashed.why
     assert poll(crashed, 700, trial=CRASHED) == crashed
     moved_on = this_node(CRASHED, claim=None)
-    assert own_entry(board(crashed), moved_on, now=at(700)) == crashed
+    assert build_own_entry(board(crashed), moved_on, now=at(700)) == crashed
 
 
-def test_only_an_unsettled_success_is_observed() -> None:
+def test_only_unconfirmed_success_counts_as_soaking() -> None:
     found = [is_soaking(board(entry), "me", CLAIM, at(60)) for entry in (BEGUN, CONFIRMED)]
     assert found == [True, False]
 
 
-def test_retry_does_not_bring_the_old_trial_back() -> None:
+def test_permission_from_before_retry_creates_no_entry() -> None:
     retried = this_node(replace(WAITING, forgiven_at=at(14)), wanted=NEW)
-    assert own_entry(board(), retried, now=at(15)) is None
+    assert build_own_entry(board(), retried, now=at(15)) is None
     permitted_again = replace(retried, claim=replace(CLAIM, at=at(15)))
-    assert own_entry(board(), permitted_again, now=at(15)) is not None
+    assert build_own_entry(board(), permitted_again, now=at(15)) is not None
 
 
 @pytest.mark.parametrize(
@@ -152,10 +159,10 @@ def test_retry_does_not_bring_the_old_trial_back() -> None:
         (CONFIRMED, BLESSED, 50, RARELY),
     ],
 )
-def test_polls_meet_the_end_of_the_soak(
+def test_next_poll_is_scheduled_no_later_than_end_of_soak(
     entry: Entry, trial: Trial, minute: int, pause: float
 ) -> None:
-    known = Remembered(
+    known = LocalFleetState(
         trial=trial,
         wanted=None,
         membership=Membership(seen=True, looked_at=at(minute), claim=CLAIM),
@@ -163,4 +170,4 @@ def test_polls_meet_the_end_of_the_soak(
         last=Looked(boot=BLESSED.boot, entry=entry),
         share=0.5,
     )
-    assert until_look(known, now=at(minute)) == pause
+    assert seconds_until_next_poll(known, now=at(minute)) == pause

@@ -9,8 +9,8 @@ from tests.unit.features.fleet.rules.samples import at
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.verify.cluster_promises import Resource, Workload
 from trialboot.core.verify.cluster_view import ClusterView, NodePod, PodContainer
-from trialboot.features.fleet.rules.soak import Observed
-from trialboot.features.fleet.rules.soak_checks import SoakBaseline, observe
+from trialboot.features.fleet.rules.soak import SoakObservation
+from trialboot.features.fleet.rules.soak_checks import SoakBaseline, check_node_under_load
 
 AGENT = pod("agent")
 BASELINE = SoakBaseline(
@@ -20,8 +20,8 @@ BASELINE = SoakBaseline(
 )
 
 
-def seen(found: ClusterView, *ignored: str) -> Observed:
-    return observe(found, BASELINE, ignored=ignored, soak=1800, now=at(50))
+def seen(found: ClusterView, *ignored: str) -> SoakObservation:
+    return check_node_under_load(found, BASELINE, ignored=ignored, soak=1800, now=at(50))
 
 
 def app(name: str, *, volumes: bool = False, minute: int = 20) -> NodePod:
@@ -47,15 +47,15 @@ def test_cordoned_or_unready_node_is_out_of_service(change: dict[str, bool]) -> 
     assert seen(replace(view(AGENT, gpus=2), **change)).out_of_service
 
 
-def test_lost_gpu_or_daemonset_pod_is_trouble_unless_the_operator_ignores_it() -> None:
+def test_lost_gpu_or_unready_daemonset_pod_blocks_soak_unless_ignored() -> None:
     assert seen(view(AGENT, gpus=1)).trouble == "1 of nvidia.com/gpu are allocatable, 2 before"
     assert "ns/agent is not ready" in seen(view(unready(AGENT), gpus=2)).trouble
-    assert seen(view(unready(AGENT)), "resource: *", "workload: *") == Observed()
+    assert seen(view(unready(AGENT)), "resource: *", "workload: *") == SoakObservation()
 
 
 @pytest.mark.parametrize("pods", [(), (replace(unready(AGENT), revision="r2"),)])
-def test_removed_or_changed_daemonset_is_excused(pods: tuple[NodePod, ...]) -> None:
-    assert seen(view(*pods, gpus=2)) == Observed()
+def test_removed_or_updated_daemonset_does_not_block_soak(pods: tuple[NodePod, ...]) -> None:
+    assert seen(view(*pods, gpus=2)) == SoakObservation()
 
 
 @pytest.mark.parametrize(
@@ -66,7 +66,7 @@ def test_removed_or_changed_daemonset_is_excused(pods: tuple[NodePod, ...]) -> N
         ((refused(app("x")), stuck("y", volumes=False), app("a")), "most pods do not start"),
     ],
 )
-def test_several_applications_that_cannot_start_are_trouble(
+def test_several_applications_failing_to_start_block_soak(
     pods: tuple[NodePod, ...], words: str
 ) -> None:
     assert words in seen(view(AGENT, *pods, gpus=2)).trouble
@@ -88,5 +88,5 @@ def test_several_applications_that_cannot_start_are_trouble(
         ),
     ],
 )
-def test_broken_applications_are_no_trouble(pods: tuple[NodePod, ...]) -> None:
-    assert seen(view(AGENT, *pods, gpus=2)) == Observed()
+def test_application_specific_pod_failures_do_not_block_soak(pods: tuple[NodePod, ...]) -> None:
+    assert seen(view(AGENT, *pods, gpus=2)) == SoakObservation()

@@ -18,11 +18,11 @@ from trialboot.core.trial.values import Moment, Trial
 from trialboot.core.words import Phase
 from trialboot.features.fleet.rules.summary import (
     NodeSummary,
-    label_value,
-    labels_of,
+    build_node_summary,
+    format_summary_annotation,
+    node_labels_for_summary,
     parse_summary,
-    summary_of,
-    summary_text,
+    to_label_value,
 )
 
 CHANGED = replace(OUTLOOK, parts=NEW.parts, like=NEW.like)
@@ -44,43 +44,52 @@ LABEL_VALUE = re.compile(r"(([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?")
         (replace(trials.STEADY, pinned=False), CHANGED, ["steady", "", ""]),
     ],
 )
-def test_labels(trial: Trial, outlook: Outlook | None, labels: list[str]) -> None:
-    assert [*labels_of(summary_of(trial, outlook)).values()] == labels
+def test_node_labels_show_phase_known_good_and_pending_release(
+    trial: Trial, outlook: Outlook | None, labels: list[str]
+) -> None:
+    assert [*node_labels_for_summary(build_node_summary(trial, outlook)).values()] == labels
 
 
 def test_without_a_summary_all_labels_are_empty() -> None:
-    assert labels_of(None) == dict.fromkeys(labels_of(NodeSummary()), "")
+    assert node_labels_for_summary(None) == dict.fromkeys(
+        node_labels_for_summary(NodeSummary()), ""
+    )
 
 
-def test_armed_node_gives_all_that_the_board_rules_need() -> None:
+def test_summary_of_armed_node_has_all_inputs_of_board_rules() -> None:
     trial = replace(WAITING, story=(Moment(at=at(5), boot=WAITING.boot, text="armed"),))
-    summary = summary_of(trial, CHANGED, late=60.0)
+    summary = build_node_summary(trial, CHANGED, late=60.0)
     assert (summary.candidate, summary.since, summary.late) == (NEW, at(5), 60)
     assert (summary.held, summary.alone) == ("", False)
-    assert parse_summary(summary_text(summary)) == summary
+    assert parse_summary(format_summary_annotation(summary)) == summary
 
 
-def test_parts_of_a_newer_change_are_not_given_for_the_candidate() -> None:
-    assert summary_of(WAITING, replace(CHANGED, wanted=trials.OTHER)).parts == ()
+def test_summary_omits_parts_if_wanted_boot_set_is_not_the_candidate() -> None:
+    assert build_node_summary(WAITING, replace(CHANGED, wanted=trials.OTHER)).parts == ()
 
 
-def test_reasons_that_the_board_does_not_know() -> None:
-    assert summary_of(HELD, CHANGED).held == "the operator holds it (freeze)"
-    assert summary_of(WAITING, CHANGED, in_vain="in vain").held == "in vain"
-    assert summary_of(WAITING, CHANGED, has_lock=True).alone
+def test_summary_includes_local_holds_exemptions_and_failures() -> None:
+    assert build_node_summary(HELD, CHANGED).held == "the operator holds it (freeze)"
+    assert build_node_summary(WAITING, CHANGED, in_vain="in vain").held == "in vain"
+    assert build_node_summary(WAITING, CHANGED, has_lock=True).alone
     exempt = replace(WAITING, alone=trials.NEW.boot_set.fingerprint)
-    summary = summary_of(exempt, CHANGED, in_vain="in vain")
+    summary = build_node_summary(exempt, CHANGED, in_vain="in vain")
     assert (summary.held, summary.alone) == ("", True)
-    assert summary_of(RECOVERED, CHANGED).failure == "bad"
-    assert summary_of(CRASHED, CHANGED).failure
-    assert summary_of(RECALLED, CHANGED).returns
+    assert build_node_summary(RECOVERED, CHANGED).failure == "bad"
+    assert build_node_summary(CRASHED, CHANGED).failure
+    assert build_node_summary(RECALLED, CHANGED).returns
 
 
-def test_token_changes_with_each_failure_crash_and_retry_only() -> None:
+def test_retry_token_changes_only_on_failure_crash_or_retry() -> None:
     again = replace(RECOVERED, forgiven_at=at(1))
-    tokens = [summary_of(trial, None).token for trial in (BLESSED, CRASHED, RECOVERED, again)]
+    tokens = [
+        build_node_summary(trial, None).token for trial in (BLESSED, CRASHED, RECOVERED, again)
+    ]
     assert len(set(tokens)) == len(tokens)
-    assert summary_of(trials.STRANDED, CHANGED).token == summary_of(RECOVERED, None).token
+    assert (
+        build_node_summary(trials.STRANDED, CHANGED).token
+        == build_node_summary(RECOVERED, None).token
+    )
 
 
 @pytest.mark.parametrize(
@@ -92,17 +101,17 @@ def test_token_changes_with_each_failure_crash_and_retry_only() -> None:
         ("6" * 62 + "-x", "6" * 62),
     ],
 )
-def test_release_as_label_value(release: str, value: str) -> None:
-    assert label_value(release) == value
+def test_kernel_release_is_sanitized_and_truncated_for_label(release: str, value: str) -> None:
+    assert to_label_value(release) == value
 
 
 @given(st.text())
 def test_any_release_gives_a_valid_label_value(release: str) -> None:
-    assert LABEL_VALUE.fullmatch(label_value(release))
+    assert LABEL_VALUE.fullmatch(to_label_value(release))
 
 
 @pytest.mark.parametrize("text", ["", "[]", "7", "{}", '{"phase": "later"}'])
-def test_text_that_is_no_summary(text: str) -> None:
+def test_invalid_summary_text_is_parsed_as_none(text: str) -> None:
     assert parse_summary(text) is None
 
 

@@ -46,8 +46,8 @@ from trialboot.features.history.rules.boots import (
     End,
     PastBoot,
     RunningBoot,
-    merged,
-    remember,
+    merge_histories,
+    update_history,
 )
 
 
@@ -56,11 +56,13 @@ def ends(node: Node) -> str:
 
 
 @pytest.mark.parametrize(("steps", "expected"), STORIES.values(), ids=STORIES)
-def test_each_boot_has_its_end(steps: tuple[Event, ...], expected: str) -> None:
+def test_each_boot_is_recorded_with_expected_outcome(
+    steps: tuple[Event, ...], expected: str
+) -> None:
     assert ends(played(*steps)) == expected
 
 
-def test_a_boot_after_a_trial_of_which_nothing_is_known_has_its_own_end() -> None:
+def test_unidentified_boot_after_trial_gets_its_own_outcome() -> None:
     node = played(*ON_TRIAL)
     node.boot, node.started = C, at(6)
     node.tell(Booted(at=at(6), boot=C, running=Unknown("no permission"), once_pending=False))
@@ -68,7 +70,7 @@ def test_a_boot_after_a_trial_of_which_nothing_is_known_has_its_own_end() -> Non
     assert ends(node) == "a sound, b on trial, c sound"
 
 
-def test_the_incident_is_remembered_with_all_that_explains_it() -> None:
+def test_failed_trial_is_recorded_with_changes_verdict_and_events() -> None:
     before, trial, after = incident().history
     assert [past.boot for past in (before, trial, after)] == [GOOD_BOOT, BAD_BOOT, BACK_BOOT]
     assert (trial.trial, trial.seconds, trial.release[:1]) == (True, 111.7, "7")
@@ -91,7 +93,7 @@ def test_the_incident_is_remembered_with_all_that_explains_it() -> None:
     assert after.seconds == 73.0
 
 
-def test_a_history_that_begins_late_has_what_the_record_of_the_trial_knows() -> None:
+def test_empty_history_is_backfilled_from_trial_record() -> None:
     node = Node()
     node.trial, node.boot, node.outlook = TRIAL, TRIAL.boot, OUTLOOK
     node.remember("2026-12-21T05:00:00Z")
@@ -102,7 +104,7 @@ def test_a_history_that_begins_late_has_what_the_record_of_the_trial_knows() -> 
     assert trial.changes == OUTLOOK.changes
 
 
-def test_a_failure_that_the_story_has_forgotten_is_told_in_short() -> None:
+def test_failure_missing_from_trial_log_gets_minimal_entry() -> None:
     node = Node()
     node.trial = replace(TRIAL, story=())
     node.remember("2026-12-21T05:00:00Z")
@@ -111,7 +113,7 @@ def test_a_failure_that_the_story_has_forgotten_is_told_in_short() -> None:
     assert (failed.story, failed.known_good, failed.summary) == ((), "", "")
 
 
-def test_a_boot_that_the_operator_gives_up_is_condemned_without_a_trial() -> None:
+def test_manual_rollback_is_recorded_as_failed_without_trial() -> None:
     node = played(*ARMED)
     failed = Condemned(
         fingerprint=GOOD.boot_set.fingerprint, release="6.1-good", why="by hand", at=at(5)
@@ -122,7 +124,7 @@ def test_a_boot_that_the_operator_gives_up_is_condemned_without_a_trial() -> Non
     assert (past.end, past.why, past.trial) == (End.CONDEMNED, "by hand", False)
 
 
-def test_only_the_last_boots_are_kept_and_a_dropped_failure_stays_dropped() -> None:
+def test_history_is_capped_and_evicted_failure_is_not_added_again() -> None:
     node = played(*NEVER_CAME_UP)
     for number in range(MAX_BOOTS):
         node.start(BootId(f"later-{number}"), GOOD, f"2026-02-01T00:{number:02}:00Z")
@@ -131,7 +133,7 @@ def test_only_the_last_boots_are_kept_and_a_dropped_failure_stays_dropped() -> N
     assert {past.end for past in node.history} == {End.SOUND}
 
 
-def test_verdicts_are_kept_when_the_outcome_changes_and_the_fuller_one_of_equals() -> None:
+def test_repeated_verdicts_collapse_to_most_detailed_and_are_capped() -> None:
     node = played(*ARMED)
     full = Verdict(outcome=Outcome.WORSE, reasons=("a", "b"))
     for verdict in (WORSE, full, WORSE, SOUND):
@@ -147,7 +149,7 @@ def test_verdicts_are_kept_when_the_outcome_changes_and_the_fuller_one_of_equals
     assert (kept[0].at, kept[-1].at) == (at(2), at(7))
 
 
-def test_of_a_check_only_the_reasons_are_kept() -> None:
+def test_stored_check_keeps_reasons_but_drops_notes_and_state() -> None:
     node = played(*ARMED)
     check = Check(name="links", answer=CheckAnswer.FAIL, reasons=("r",), notes=("n",), state="s")
     node.judge(Verdict(outcome=Outcome.WORSE, reasons=("r",), checks=(check,)), at(5))
@@ -165,14 +167,16 @@ def test_of_a_check_only_the_reasons_are_kept() -> None:
     ],
     ids=["nobody looked", "not known", "another one", "changes not known"],
 )
-def test_changes_are_only_those_of_the_candidate(outlook: Outlook | None) -> None:
+def test_no_changes_are_recorded_unless_outlook_describes_candidate(
+    outlook: Outlook | None,
+) -> None:
     node = played(*ON_TRIAL)
     node.outlook = outlook
     node.remember(at(5))
     assert node.history[-1].changes == ()
 
 
-def test_many_changes_are_counted() -> None:
+def test_changes_beyond_limit_are_only_counted() -> None:
     node = played(*ON_TRIAL)
     assert isinstance(OUTLOOK.changes, tuple)
     node.outlook = replace(OUTLOOK, wanted=NEW, changes=OUTLOOK.changes[:1] * (MAX_CHANGES + 3))
@@ -185,31 +189,31 @@ NOW = RunningBoot(
 )
 
 
-def test_an_entry_without_a_verdict_keeps_its_end() -> None:
+def test_update_without_verdict_keeps_recorded_outcome() -> None:
     past = PastBoot(boot=A, at=at(1), release="6.1-good", end=End.SOUND)
     trial = Trial(boot=A, running=GOOD, story=(Moment(at=at(2), boot=A, text="seen"),))
-    (kept,) = remember((past,), trial, NOW)
+    (kept,) = update_history((past,), trial, NOW)
     assert (kept.end, kept.seconds, kept.story) == (End.SOUND, None, trial.story)
 
 
-def test_the_boot_after_a_drill_tells_how_it_has_ended() -> None:
+def test_drill_result_is_recorded_on_the_boot_after_the_drill() -> None:
     drilled = Drilled(failure=Failure.PANIC, at=at(2), boot=A, survived=True, text="it survives")
     trial = Trial(boot=A, running=GOOD, judged=SOUND, drilled=drilled)
-    history = remember((), trial, NOW)
-    history = remember(history, replace(trial, boot=B), NOW)
+    history = update_history((), trial, NOW)
+    history = update_history(history, replace(trial, boot=B), NOW)
     assert [past.drill for past in history] == ["it survives", ""]
     later = replace(drilled, boot=B, text="it does not")
-    history = remember(history, replace(trial, boot=B, drilled=later), NOW)
+    history = update_history(history, replace(trial, boot=B, drilled=later), NOW)
     assert [past.drill for past in history] == ["it survives", "it does not"]
 
 
-def test_restored_history_is_followed_by_the_boots_that_it_lacks() -> None:
+def test_merge_appends_only_boots_missing_from_restored_history() -> None:
     sound = PastBoot(boot=A, at=at(1), release="6.1", end=End.SOUND)
     failed = replace(sound, boot=B, end=End.CONDEMNED, fingerprint="f", condemned_at=at(2))
     never_up = replace(failed, boot=NO_BOOT, condemned_at=at(3))
     older = (replace(sound, end=End.BLESSED), failed, never_up)
     new = (replace(never_up, condemned_at=at(4)), replace(sound, boot=C))
-    assert merged(older, (sound, replace(failed, boot=NO_BOOT), *new)) == (*older, *new)
+    assert merge_histories(older, (sound, replace(failed, boot=NO_BOOT), *new)) == (*older, *new)
 
 
 def test_merged_history_keeps_its_newest_boots() -> None:
@@ -217,4 +221,4 @@ def test_merged_history_keeps_its_newest_boots() -> None:
         PastBoot(boot=BootId(f"boot-{number}"), at=at(0), release="6.1", end=End.SOUND)
         for number in range(MAX_BOOTS + 1)
     )
-    assert merged(boots[:-1], boots[-1:]) == boots[1:]
+    assert merge_histories(boots[:-1], boots[-1:]) == boots[1:]

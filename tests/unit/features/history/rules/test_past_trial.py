@@ -13,10 +13,10 @@ from trialboot.core.words import Outcome
 from trialboot.features.history.rules.boots import End, PastBoot
 from trialboot.features.history.rules.past_trial import (
     PastTrial,
-    headline,
-    last_trial,
-    reason_of,
-    trial_at,
+    boot_end_reason,
+    format_trial_headline,
+    index_of_latest_trial,
+    trial_at_index,
 )
 
 
@@ -57,10 +57,13 @@ SENTENCES = {
 
 
 @pytest.mark.parametrize(("story", "sentence"), SENTENCES.items(), ids=SENTENCES)
-def test_one_sentence_says_what_happened(story: str, sentence: str) -> None:
+def test_headline_describes_each_trial_outcome(story: str, sentence: str) -> None:
     steps, _ = STORIES[story]
     history = played(*steps).history
-    assert headline(trial_at(history, last_trial(history)), "n") == sentence
+    assert (
+        format_trial_headline(trial_at_index(history, index_of_latest_trial(history)), "n")
+        == sentence
+    )
 
 
 @pytest.mark.parametrize(
@@ -80,21 +83,21 @@ def test_one_sentence_says_what_happened(story: str, sentence: str) -> None:
     ],
     ids=lambda part: str(part.end) if isinstance(part, PastBoot) else "",
 )
-def test_a_boot_alone_has_its_sentence(boot: PastBoot, sentence: str) -> None:
-    assert headline(trial_at((boot,), 0), "n") == sentence
+def test_headline_describes_history_of_a_single_boot(boot: PastBoot, sentence: str) -> None:
+    assert format_trial_headline(trial_at_index((boot,), 0), "n") == sentence
 
 
-def test_the_last_trial_that_failed_comes_first_then_the_last_trial_then_the_last_boot() -> None:
+def test_selection_prefers_last_failure_then_last_trial_then_last_boot() -> None:
     sound, blessed = past(End.SOUND), past(End.BLESSED, trial=True)
-    assert last_trial((sound, failed(), blessed, sound)) == 1
-    assert last_trial((sound, blessed, sound)) == 1
-    assert last_trial((sound, sound)) == 1
+    assert index_of_latest_trial((sound, failed(), blessed, sound)) == 1
+    assert index_of_latest_trial((sound, blessed, sound)) == 1
+    assert index_of_latest_trial((sound, sound)) == 1
 
 
-def test_a_rollback_belongs_to_the_trial_that_failed() -> None:
+def test_rollback_boot_is_grouped_with_the_failed_trial() -> None:
     history = incident().history
-    told = trial_at(history, 1)
-    assert told == trial_at(history, 2)
+    told = trial_at_index(history, 1)
+    assert told == trial_at_index(history, 2)
     assert told.boots == history
     assert [moment.text.partition(" ")[0] for moment in told.story] == [
         "armed:",
@@ -105,24 +108,22 @@ def test_a_rollback_belongs_to_the_trial_that_failed() -> None:
     ]
 
 
-def test_the_boots_after_a_failure_end_with_the_first_that_decides_or_with_the_next_trial() -> (
-    None
-):
+def test_boots_grouped_with_failure_end_at_recovery_or_next_trial() -> None:
     unsure, lost, back = past(End.UNSURE), past(End.STRANDED), past(End.RECOVERED)
     first = failed()
-    assert trial_at((first, unsure, lost, back, back), 0).after == (unsure, lost, back)
-    assert trial_at((first, unsure, failed()), 0).after == (unsure,)
-    assert trial_at((past(End.BLESSED, trial=True), back), 0) == PastTrial(
+    assert trial_at_index((first, unsure, lost, back, back), 0).after == (unsure, lost, back)
+    assert trial_at_index((first, unsure, failed()), 0).after == (unsure,)
+    assert trial_at_index((past(End.BLESSED, trial=True), back), 0) == PastTrial(
         boot=past(End.BLESSED, trial=True)
     )
 
 
-def test_the_reason_is_what_was_wrong_else_what_was_sound() -> None:
+def test_reason_prefers_failure_over_sound_verdict() -> None:
     sound, worse = (
         Judgement(boot=BootId("a"), at="", verdict=Verdict(outcome=outcome, reasons=reasons))
         for outcome, reasons in ((Outcome.SOUND, ("all passed",)), (Outcome.WORSE, ("a", "b")))
     )
-    assert reason_of(past(End.SOUND)) == ""
-    assert reason_of(past(End.SOUND, verdicts=(sound,))) == "all passed"
-    assert reason_of(past(End.SOUND, verdicts=(worse, sound))) == "a (and 1 more)"
-    assert reason_of(past(End.CONDEMNED, why="by hand", verdicts=(sound,))) == "by hand"
+    assert boot_end_reason(past(End.SOUND)) == ""
+    assert boot_end_reason(past(End.SOUND, verdicts=(sound,))) == "all passed"
+    assert boot_end_reason(past(End.SOUND, verdicts=(worse, sound))) == "a (and 1 more)"
+    assert boot_end_reason(past(End.CONDEMNED, why="by hand", verdicts=(sound,))) == "by hand"

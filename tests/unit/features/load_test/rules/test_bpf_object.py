@@ -7,7 +7,7 @@ import pytest
 from tests.bpf.objects import build
 from tests.fakes.module_files import elf64
 from trialboot.features.load_test.rules import bpf_elf, bpf_object, btf
-from trialboot.features.load_test.rules.bpf_object import patched
+from trialboot.features.load_test.rules.bpf_object import patch_for_libbpf
 
 CILIUM = build("cilium")
 PLAIN = build("set_retval")
@@ -20,21 +20,21 @@ def with_half_word(at: int, value: int) -> bytes:
     return bytes(raw)
 
 
-def test_an_object_without_such_traits_stays_as_it_is() -> None:
-    assert patched(PLAIN) == PLAIN
+def test_object_without_cilium_extensions_is_not_patched() -> None:
+    assert patch_for_libbpf(PLAIN) == PLAIN
 
 
-def test_the_patch_keeps_the_length_and_the_instructions() -> None:
-    new = patched(CILIUM)
+def test_patch_keeps_length_and_changes_only_a_few_bytes() -> None:
+    new = patch_for_libbpf(CILIUM)
     assert len(new) == len(CILIUM)
     changed = [at for at in range(len(new)) if new[at] != CILIUM[at]]
     # A pinning's type, two symbols made global, two initial values that name a function.
     assert 3 <= len(changed) <= 20
 
 
-def test_a_patched_object_needs_no_patch() -> None:
-    once = patched(CILIUM)
-    assert patched(once) == once
+def test_patch_is_idempotent() -> None:
+    once = patch_for_libbpf(CILIUM)
+    assert patch_for_libbpf(once) == once
 
 
 @pytest.mark.parametrize(
@@ -51,9 +51,9 @@ def test_a_patched_object_needs_no_patch() -> None:
         (CILIUM[:80], "cut short"),
     ],
 )
-def test_what_is_no_whole_object_is_refused(raw: bytes, why: str) -> None:
+def test_truncated_or_non_ebpf_file_is_rejected(raw: bytes, why: str) -> None:
     with pytest.raises(ValueError, match=why):
-        patched(raw)
+        patch_for_libbpf(raw)
 
 
 # --- maps that are pinned otherwise --------------------------------------------------------------
@@ -62,7 +62,7 @@ MAGIC = b"\x9f\xeb\x01"
 BY_NAME = 1
 
 
-def btf_of(content: bytearray) -> tuple[list[btf.Type], dict[int, int]]:
+def btf_of(content: bytearray) -> tuple[list[btf.BtfType], dict[int, int]]:
     """Give the types of an object, and the places of all members called `pinning`."""
     section = next(
         s for s in bpf_elf.read_sections(content) if content[s.offset : s.offset + 3] == MAGIC
@@ -73,29 +73,31 @@ def btf_of(content: bytearray) -> tuple[list[btf.Type], dict[int, int]]:
 
 def pinnings(content: bytearray) -> list[int | None]:
     types, members = btf_of(content)
-    return [btf.number_of(content, types, pointer) for pointer in members.values()]
+    return [btf.decode_map_attribute(content, types, pointer) for pointer in members.values()]
 
 
 def all_foreign() -> bytearray:
     """Cilium's object, with every map pinned as only Cilium's loader knows."""
     content = bytearray(CILIUM)
     types, members = btf_of(content)
-    foreign = next(m for m, p in members.items() if btf.number_of(content, types, p) not in (0, 1))
+    foreign = next(
+        m for m, p in members.items() if btf.decode_map_attribute(content, types, p) not in (0, 1)
+    )
     for member in members:
         content[member + 4 : member + 8] = CILIUM[foreign + 4 : foreign + 8]
     return content
 
 
-def test_the_test_object_is_pinned_in_both_ways() -> None:
+def test_cilium_specific_pinning_is_patched_to_pin_by_name() -> None:
     assert sorted(map(str, pinnings(bytearray(CILIUM)))) == ["1", "16"]
-    assert pinnings(bytearray(patched(CILIUM))) == [BY_NAME, BY_NAME]
+    assert pinnings(bytearray(patch_for_libbpf(CILIUM))) == [BY_NAME, BY_NAME]
 
 
-def test_without_a_map_that_is_pinned_by_name_any_such_number_does() -> None:
-    assert pinnings(bytearray(patched(bytes(all_foreign()))))[0] in (0, 1)
+def test_pinning_falls_back_to_any_valid_value_if_no_map_pins_by_name() -> None:
+    assert pinnings(bytearray(patch_for_libbpf(bytes(all_foreign()))))[0] in (0, 1)
 
 
-def test_an_object_that_has_no_such_number_is_refused() -> None:
+def test_object_without_btf_type_for_valid_pinning_is_rejected() -> None:
     content = all_foreign()
     types, _ = btf_of(content)
     for kind in types:
@@ -104,10 +106,10 @@ def test_an_object_that_has_no_such_number_is_refused() -> None:
             if content[at : at + 4] in (struct.pack("<I", 0), struct.pack("<I", 1)):
                 content[at : at + 4] = struct.pack("<I", 7)
     with pytest.raises(ValueError, match="pinned in a way that libbpf does not know"):
-        patched(bytes(content))
+        patch_for_libbpf(bytes(content))
 
 
-def test_a_pinning_that_is_no_number_is_left_alone() -> None:
+def test_non_numeric_pinning_is_not_patched() -> None:
     content = bytearray(CILIUM)
     types, members = btf_of(content)
     plain = next(
@@ -119,29 +121,29 @@ def test_a_pinning_that_is_no_number_is_left_alone() -> None:
     for member in members:
         content[member + 4 : member + 8] = struct.pack("<I", plain)
     assert pinnings(content) == [None, None]
-    assert pinnings(bytearray(patched(bytes(content)))) == [None, None]
+    assert pinnings(bytearray(patch_for_libbpf(bytes(content)))) == [None, None]
 
 
-def test_a_btf_that_does_not_begin_as_one_is_refused() -> None:
+def test_btf_with_invalid_magic_is_rejected() -> None:
     broken = bytes(CILIUM).replace(MAGIC, b"\0\0\0")
     with pytest.raises(ValueError, match="has an invalid header"):
-        patched(broken)
+        patch_for_libbpf(broken)
 
 
-def test_a_btf_that_is_cut_short_is_refused() -> None:
+def test_truncated_btf_is_rejected() -> None:
     content = bytearray(CILIUM)
     # struct btf_header: type_len is its fourth number of 32 bits (include/uapi/linux/btf.h).
     struct.pack_into("<I", content, content.index(MAGIC) + 12, len(content))
     with pytest.raises(ValueError, match="cut short"):
-        patched(bytes(content))
+        patch_for_libbpf(bytes(content))
 
 
-def test_a_type_of_a_kind_that_is_not_known_is_refused() -> None:
+def test_unknown_btf_kind_is_rejected() -> None:
     content = bytearray(CILIUM)
     types, _ = btf_of(content)
     content[types[1].at + 7] = 31
     with pytest.raises(ValueError, match="kind 31, which is not known"):
-        patched(bytes(content))
+        patch_for_libbpf(bytes(content))
 
 
 # --- sections and initial values -----------------------------------------------------------------
@@ -151,17 +153,17 @@ def test_a_type_of_a_kind_that_is_not_known_is_refused() -> None:
     ("offset", "size", "why"),
     [(64, len(CILIUM), "a section is incomplete"), (len(CILIUM) - 9, 9, "cut short or damaged")],
 )
-def test_a_section_that_ends_too_early_is_refused(offset: int, size: int, why: str) -> None:
+def test_truncated_section_is_rejected(offset: int, size: int, why: str) -> None:
     content = bytearray(CILIUM)
     number = next(n for n, s in enumerate(bpf_elf.read_sections(content)) if s.kind == 2)
     # e_shoff, and sh_offset and sh_size of the table of symbols (elf(5)).
     (sections,) = struct.unpack_from("<Q", content, 0x28)
     struct.pack_into("<QQ", content, sections + 64 * number + 0x18, offset, size)
     with pytest.raises(ValueError, match=why):
-        patched(bytes(content))
+        patch_for_libbpf(bytes(content))
 
 
-def test_an_initial_value_that_is_no_functions_place_is_left_alone() -> None:
+def test_map_relocation_not_pointing_at_a_function_is_not_patched() -> None:
     content = bytearray(CILIUM)
     sections = bpf_elf.read_sections(content)
     table = next(section for section in sections if section.name == ".rel.maps")
@@ -170,7 +172,7 @@ def test_an_initial_value_that_is_no_functions_place_is_left_alone() -> None:
     for at in entries:
         place, _ = bpf_elf.RELOCATION.unpack_from(content, at)
         struct.pack_into("<Q", content, maps.offset + place, 1)
-    new = patched(bytes(content))
+    new = patch_for_libbpf(bytes(content))
     assert new[table.offset : table.offset + table.size] == bytes(
         content[table.offset : table.offset + table.size]
     )

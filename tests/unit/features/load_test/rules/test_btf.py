@@ -4,28 +4,28 @@ import struct
 
 import pytest
 
-from trialboot.features.load_test.rules.btf import Type, size_of
+from trialboot.features.load_test.rules.btf import BtfType, type_size
 
 INTEGER, POINTER, ARRAY, FORWARD, TYPEDEF, CONSTANT = 1, 2, 3, 7, 8, 10
 CONTENT = bytes(12) + struct.pack("<III", 1, 1, 6)
 """Behind the array's own 12 bytes: its elements are of type 1, and there are six."""
 TYPES = [
-    Type(0, 0, 0, 0),
-    Type(0, INTEGER, 0, 4),
-    Type(0, POINTER, 0, 1),
-    Type(0, ARRAY, 0, 0),
-    Type(0, TYPEDEF, 0, 3),
-    Type(0, CONSTANT, 0, 5),
-    Type(0, TYPEDEF, 0, 0),
+    BtfType(0, 0, 0, 0),
+    BtfType(0, INTEGER, 0, 4),
+    BtfType(0, POINTER, 0, 1),
+    BtfType(0, ARRAY, 0, 0),
+    BtfType(0, TYPEDEF, 0, 3),
+    BtfType(0, CONSTANT, 0, 5),
+    BtfType(0, TYPEDEF, 0, 0),
 ]
 
 
 @pytest.mark.parametrize(("number", "size"), [(1, 4), (2, 8), (3, 24), (4, 24)])
-def test_the_size_of_a_value(number: int, size: int) -> None:
-    assert size_of(CONTENT, TYPES, number) == size
+def test_size_is_computed_for_integer_pointer_array_and_typedef(number: int, size: int) -> None:
+    assert type_size(CONTENT, TYPES, number) == size
 
 
 @pytest.mark.parametrize("number", [0, 5, 6])
-def test_void_and_a_type_of_itself_have_no_size(number: int) -> None:
+def test_void_and_self_referencing_types_have_no_size(number: int) -> None:
     with pytest.raises(ValueError, match="a value without a size"):
-        size_of(CONTENT, TYPES, number)
+        type_size(CONTENT, TYPES, number)

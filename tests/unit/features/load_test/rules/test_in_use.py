@@ -8,9 +8,9 @@ from trialboot.core.facts import Unknown
 from trialboot.features.load_test.rules.in_use import (
     XDP,
     LoadedProgram,
-    claimed_names,
-    fewest_objects,
+    minimal_covering_objects,
     programs_in_use,
+    programs_of_known_objects,
 )
 from trialboot.features.load_test.rules.result import Accepted, AcceptedProgram, KeptObject
 
@@ -53,21 +53,21 @@ def _loaded(name: str, kind: int = TC, *, is_cut: bool = False) -> LoadedProgram
         ("bpf_host.o", HOST, [_loaded(HOST[0]), _loaded("", 2)], {HOST[0]}),
     ],
 )
-def test_the_programs_in_use(
+def test_programs_in_use_are_matched_by_name_and_type(
     name: str, declared: tuple[str, ...], loaded: list[LoadedProgram], used: set[str] | None
 ) -> None:
     assert programs_in_use(f"/var/run/cilium/state/{name}", declared, loaded) == used
 
 
-def test_a_name_that_an_object_with_an_entry_point_declares_too_proves_no_use() -> None:
-    claimed = claimed_names([(*HOST, "notify"), ("notify", "own")])
+def test_program_name_shared_with_another_object_does_not_prove_use() -> None:
+    claimed = programs_of_known_objects([(*HOST, "notify"), ("notify", "own")])
     assert claimed == {*HOST, "notify"}
     assert programs_in_use("a.o", ("notify", "own"), [_loaded("notify")], claimed) == set()
     both = [_loaded("notify"), _loaded("own")]
     assert programs_in_use("a.o", ("notify", "own"), both, claimed) == {"notify", "own"}
 
 
-def test_two_objects_with_the_same_instructions_stay_where_this_node_compiled_them() -> None:
+def test_locally_compiled_objects_with_same_tag_are_both_kept() -> None:
     """Their constants may differ, and with them what the verifier has to look at."""
     program = AcceptedProgram(name="cil_from_container", tag="aa", verified_instructions=1)
     kept = tuple(
@@ -77,7 +77,7 @@ def test_two_objects_with_the_same_instructions_stay_where_this_node_compiled_th
         )
         for number in "12"
     )  # fmt: skip
-    assert fewest_objects(kept) == kept
+    assert minimal_covering_objects(kept) == kept
 
 
 # --- the fewest objects ----------------------------------------------------------------------
@@ -110,20 +110,20 @@ def shipped(name: str, used: str, unused: str = "") -> KeptObject:
         ([("b", "12"), ("a", "34")], ["b", "a"]),
     ],
 )
-def test_all_programs_in_use_are_held_by_few_objects(
+def test_selection_drops_objects_whose_programs_others_cover(
     objects: list[tuple[str, ...]], kept: list[str]
 ) -> None:
-    found = fewest_objects([shipped(*one) for one in objects])
+    found = minimal_covering_objects([shipped(*one) for one in objects])
     assert [one.name for one in found] == kept
 
 
 @pytest.mark.parametrize("control", [Accepted(), Unknown("it took more than 20 s")])
-def test_what_is_not_known_to_be_unused_stays(control: Accepted | Unknown) -> None:
+def test_object_not_proven_unused_is_kept(control: Accepted | Unknown) -> None:
     compiled = KeptObject(name="bpf_lxc.o", digest="d", size=9, shipped=False, control=control)
     odd = KeptObject(
         name="odd", digest="o", size=9, shipped=True, control=control, used=shipped("", "9").used
     )
-    found = fewest_objects([shipped("a", "1"), odd, shipped("b", "12"), compiled])
+    found = minimal_covering_objects([shipped("a", "1"), odd, shipped("b", "12"), compiled])
     assert [one.name for one in found] == ["bpf_lxc.o", "b", "odd"]
 
 
@@ -131,7 +131,9 @@ _OBJECTS = st.lists(st.tuples(st.text("12345678"), st.text("wxyz", max_size=3)),
 
 
 @given(_OBJECTS)
-def test_no_program_is_lost_and_no_object_is_too_many(parts: list[tuple[str, str]]) -> None:
+def test_selection_covers_all_used_programs_without_redundant_objects(
+    parts: list[tuple[str, str]],
+) -> None:
     objects = [
         shipped(str(number), "".join(dict.fromkeys(used)), unused)
         for number, (used, unused) in enumerate(parts)
@@ -140,8 +142,8 @@ def test_no_program_is_lost_and_no_object_is_too_many(parts: list[tuple[str, str
     def tags(some: tuple[KeptObject, ...] | list[KeptObject]) -> set[str]:
         return {program.tag for one in some for program in one.used}
 
-    found = fewest_objects(objects)
+    found = minimal_covering_objects(objects)
     assert tags(found) == tags(objects)
     for one in (one for one in found if one.used):
         assert tags([other for other in found if other != one]) != tags(objects)
-    assert fewest_objects(found) == found
+    assert minimal_covering_objects(found) == found

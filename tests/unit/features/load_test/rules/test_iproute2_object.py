@@ -12,16 +12,16 @@ from trialboot.features.load_test.rules.bpf_elf import program_names
 from trialboot.features.load_test.rules.iproute2_object import (
     ARRAY,
     READ_ONLY,
-    Code,
-    Map,
-    Object,
-    is_of_iproute2,
+    BpfMapSpec,
+    BpfProgramCode,
+    ParsedBpfObject,
+    is_iproute2_format,
     parse_object,
 )
 
 OLD = build("iproute2")
 IN_MEMORY = build("iproute2_in_memory")
-INNER = Map(kind=ARRAY, key=4, value=16, entries=1)
+INNER = BpfMapSpec(kind=ARRAY, key=4, value=16, entries=1)
 PROGRAMS = {
     "tail_first": "2/1",
     "tail_second": "2/0x2",
@@ -29,7 +29,7 @@ PROGRAMS = {
 }
 
 
-def _program(found: Object, name: str) -> Code:
+def _program(found: ParsedBpfObject, name: str) -> BpfProgramCode:
     return next(one for one in found.programs if one.name == name)
 
 
@@ -37,38 +37,38 @@ def _program(found: Object, name: str) -> Code:
     ("name", "is_old"),
     [("iproute2", True), ("iproute2_too_large", True), ("cilium", False), ("set_retval", False)],
 )
-def test_the_form_is_told_by_its_sections(name: str, *, is_old: bool) -> None:
-    assert is_of_iproute2(build(name)) is is_old
+def test_iproute2_format_is_detected_from_sections(name: str, *, is_old: bool) -> None:
+    assert is_iproute2_format(build(name)) is is_old
 
 
 @pytest.mark.parametrize("name", ["cilium", "iproute2"])
-def test_the_programs_of_both_forms_are_named(name: str) -> None:
+def test_program_names_are_read_from_iproute2_and_libbpf_objects(name: str) -> None:
     """A function that they call is none: `rank` is in `.text`."""
     assert program_names(build(name)) == PROGRAMS.keys()
 
 
 @pytest.mark.parametrize("raw", [b"", OLD[:80], OLD[:2000], elf64({".text": b"code"})])
-def test_what_is_no_whole_object_has_neither_form_nor_names(raw: bytes) -> None:
-    for read in (is_of_iproute2, parse_object, program_names):
+def test_truncated_or_non_ebpf_file_is_rejected_by_all_parsers(raw: bytes) -> None:
+    for read in (is_iproute2_format, parse_object, program_names):
         with pytest.raises(ValueError, match=r"not a little-endian|cut short|not an eBPF"):
             read(raw)
 
 
-def test_the_maps_of_both_kinds_are_found() -> None:
+def test_legacy_and_btf_map_definitions_are_parsed() -> None:
     found = parse_object(OLD)
     assert found.licence == b"Dual BSD/GPL"
     assert {one.name: one.section for one in found.programs} == PROGRAMS
     assert set(found.maps) == {
-        Map(kind=3, key=4, value=4, entries=8),
-        Map(kind=3, key=4, value=4, entries=2),
+        BpfMapSpec(kind=3, key=4, value=4, entries=8),
+        BpfMapSpec(kind=3, key=4, value=4, entries=2),
         INNER,
-        Map(kind=12, key=4, value=4, entries=2, inner=INNER),
-        Map(kind=1, key=4, value=16, entries=1 << 20),
-        Map(kind=ARRAY, key=4, value=8, entries=1, content=bytes(8)),  # .bss
+        BpfMapSpec(kind=12, key=4, value=4, entries=2, inner=INNER),
+        BpfMapSpec(kind=1, key=4, value=16, entries=1 << 20),
+        BpfMapSpec(kind=ARRAY, key=4, value=8, entries=1, content=bytes(8)),  # .bss
     }
 
 
-def test_each_program_names_the_maps_that_it_uses() -> None:
+def test_map_references_are_resolved_for_each_program() -> None:
     found = parse_object(OLD)
     used = {
         name: [found.maps[one.map].kind for one in _program(found, name).references]
@@ -77,7 +77,7 @@ def test_each_program_names_the_maps_that_it_uses() -> None:
     assert used == {"tail_first": [1, 2, 3, 3], "tail_second": [2, 12, 12], "cil_from_test": [3]}
 
 
-def test_functions_follow_the_program_that_calls_them() -> None:
+def test_called_functions_are_appended_to_the_calling_program() -> None:
     """It calls `rank` twice, and that calls `limit`, which is in the same section."""
     second = _program(parse_object(OLD), "tail_second").instructions
     calls = [
@@ -92,7 +92,7 @@ def test_functions_follow_the_program_that_calls_them() -> None:
         assert second[begin - 8] == 0x95  # what is before it ends with its exit
 
 
-def test_a_constant_is_its_value_up_to_1_16_and_memory_from_1_17_on() -> None:
+def test_constant_is_inlined_until_cilium_1_16_and_in_a_map_from_1_17() -> None:
     load = struct.pack("<BBhiBBhi", 0x18, 3, 0, 7, 0, 0, 0, 0)
     assert load in _program(parse_object(OLD), "cil_from_test").instructions
     found = parse_object(IN_MEMORY)
@@ -100,7 +100,7 @@ def test_a_constant_is_its_value_up_to_1_16_and_memory_from_1_17_on() -> None:
     assert load not in program.instructions
     (config,) = (one for one in program.references if one.offset is not None)
     assert config.offset == 0
-    assert found.maps[config.map] == Map(
+    assert found.maps[config.map] == BpfMapSpec(
         kind=ARRAY, key=4, value=4, entries=1, flags=READ_ONLY, content=struct.pack("<I", 7)
     )
 
@@ -135,11 +135,11 @@ def _with_types_of_the_kernel() -> bytes:
         (_with_section(".symtab", 32, 24, "<Q"), "cut short or damaged"),
     ],
 )
-def test_what_cannot_be_loaded_says_why(raw: bytes, why: str) -> None:
+def test_unsupported_or_damaged_object_is_rejected_with_reason(raw: bytes, why: str) -> None:
     with pytest.raises(ValueError, match=why):
         parse_object(raw)
 
 
-def test_names_that_lie_in_no_section_are_damaged() -> None:
+def test_symbol_table_with_invalid_string_section_is_rejected() -> None:
     with pytest.raises(ValueError, match="cut short or damaged"):
         program_names(_with_section(".symtab", 40, 99))

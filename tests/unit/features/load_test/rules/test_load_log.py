@@ -55,11 +55,13 @@ def version_0(words: str, *log: str) -> list[str]:
         (version_1("Operation not permitted", *LOG), "EPERM"),
     ],
 )
-def test_a_refusal_with_the_verifiers_log_is_one(messages: list[str], error: str) -> None:
+def test_load_failure_with_verifier_log_is_parsed_as_refusal(
+    messages: list[str], error: str
+) -> None:
     assert parse_failure(messages, NAMES) == RefusedProgram(program="probe", error=error, log=LOG)
 
 
-def test_the_reason_is_kept_behind_the_statistics_of_many_functions() -> None:
+def test_subprog_statistics_do_not_displace_refusal_reason() -> None:
     each = [f"subprog {n} (f{n}) static insns_self 9 insns_total 9 stack 8" for n in range(9)]
     found = parse_failure(version_1("-EACCES", *LOG[:2], *each, LOG[2]), NAMES)
     assert found == RefusedProgram(program="probe", error="EACCES", log=LOG)
@@ -81,19 +83,19 @@ def test_the_reason_is_kept_behind_the_statistics_of_many_functions() -> None:
         ([], "did not say why"),
     ],
 )
-def test_everything_else_is_no_verdict(messages: list[str], why: str) -> None:
+def test_failure_not_caused_by_verifier_is_unknown(messages: list[str], why: str) -> None:
     found = parse_failure(messages, NAMES)
     assert isinstance(found, Unknown)
     assert why in found.why
 
 
-def test_only_the_last_lines_are_kept() -> None:
+def test_only_last_six_verifier_log_lines_are_kept() -> None:
     found = parse_failure(version_1("Invalid argument", *map(str, range(100))), NAMES)
     assert isinstance(found, RefusedProgram)
     assert found.log == ("94", "95", "96", "97", "98", "99")
 
 
-def test_the_log_of_the_last_try_counts() -> None:
+def test_log_of_last_load_attempt_is_used() -> None:
     both = [*version_1("Invalid argument", "first"), *version_1("Invalid argument", "second")]
     found = parse_failure(both, NAMES)
     assert isinstance(found, RefusedProgram)

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.record import parse, plain
+from trialboot.core.record import parse_record, plain
 from trialboot.core.verify.verdict import Check, CheckAnswer
 from trialboot.features.load_test.rules.result import (
     Accepted,
@@ -16,10 +16,10 @@ from trialboot.features.load_test.rules.result import (
     Probe,
     RefusedProgram,
     Tried,
-    excuse_refusal,
-    load_check,
-    refusals,
-    untried_words,
+    downgrade_harmless_refusal,
+    find_refusals,
+    format_untried_results,
+    judge_load_test,
 )
 
 BOOT = BootId("this boot")
@@ -52,8 +52,8 @@ def tried(result: Accepted | RefusedProgram | Unknown, kept: KeptObject = COMPIL
 
 
 @pytest.mark.parametrize("kept", [COMPILED, SHIPPED])
-def test_a_refusal_of_what_was_taken_before_is_proof(kept: KeptObject) -> None:
-    check = load_check(KEPT, tried(REFUSED, kept), BOOT)
+def test_refusal_of_previously_accepted_program_fails_conclusively(kept: KeptObject) -> None:
+    check = judge_load_test(KEPT, tried(REFUSED, kept), BOOT)
     assert (check.name, check.answer, check.conclusive) == ("load", CheckAnswer.FAIL, True)
     (reason,) = check.reasons
     assert reason == (
@@ -79,29 +79,29 @@ def test_a_refusal_of_what_was_taken_before_is_proof(kept: KeptObject) -> None:
         (COMPILED, REFUSED, "6.12.43+deb13-amd64", "it was compiled for a newer kernel"),
     ],
 )
-def test_what_proves_nothing_is_a_note(
+def test_inconclusive_refusal_passes_with_a_note(
     kept: KeptObject, result: RefusedProgram, release: str, why: str
 ) -> None:
     original = SHIPPED if kept.shipped else COMPILED
     found = replace(tried(result, original), release=release)
-    check = load_check(replace(KEPT, objects=(kept,)), found, BOOT)
+    check = judge_load_test(replace(KEPT, objects=(kept,)), found, BOOT)
     assert (check.answer, check.reasons, check.conclusive) == (CheckAnswer.PASS, (), False)
     (note,) = check.notes
     assert why in note
 
 
-def test_a_rebuild_of_the_same_version_must_take_what_the_node_compiled() -> None:
+def test_refusal_by_rebuild_of_same_kernel_version_fails_the_check() -> None:
     found = replace(tried(REFUSED), release="6.12.57+deb13.1-amd64")
-    assert load_check(KEPT, found, BOOT).answer is CheckAnswer.FAIL
+    assert judge_load_test(KEPT, found, BOOT).answer is CheckAnswer.FAIL
 
 
-def test_an_older_kernel_must_take_what_an_image_ships() -> None:
+def test_refusal_of_shipped_object_by_older_kernel_fails_the_check() -> None:
     found = replace(tried(REFUSED, SHIPPED), release="6.1.0-40-amd64")
-    assert load_check(KEPT, found, BOOT).answer is CheckAnswer.FAIL
+    assert judge_load_test(KEPT, found, BOOT).answer is CheckAnswer.FAIL
 
 
-def test_without_kept_programs_nothing_was_refused() -> None:
-    assert refusals(None, tried(REFUSED)) == ()
+def test_no_refusals_are_reported_without_a_manifest() -> None:
+    assert find_refusals(None, tried(REFUSED)) == ()
 
 
 @pytest.mark.parametrize(
@@ -113,9 +113,11 @@ def test_without_kept_programs_nothing_was_refused() -> None:
         (400_001, 1),
     ],
 )
-def test_little_headroom_is_a_note_and_never_a_failure(instructions: int, notes: int) -> None:
+def test_high_verifier_instruction_count_is_a_note_and_not_a_failure(
+    instructions: int, notes: int
+) -> None:
     result = Accepted(programs=(replace(TAIL, verified_instructions=instructions),))
-    check = load_check(KEPT, tried(result), BOOT)
+    check = judge_load_test(KEPT, tried(result), BOOT)
     assert check.answer is CheckAnswer.PASS
     assert len(check.notes) == notes
     assert [note for note in check.notes if "warning" in note] == [
@@ -123,23 +125,23 @@ def test_little_headroom_is_a_note_and_never_a_failure(instructions: int, notes:
     ]
 
 
-def test_a_probe_that_only_the_kernel_before_took_is_a_note() -> None:
+def test_probe_accepted_only_by_previous_kernel_adds_a_note() -> None:
     took = Probe(name="bpf_set_retval", result=Accepted())
     no = RefusedProgram(program="probe", error="EINVAL", log=("R1 is not a scalar",))
     found = replace(tried(TOOK), probes=(replace(took, result=no),))
-    (note,) = load_check(replace(KEPT, probes=(took,)), found, BOOT).notes
+    (note,) = judge_load_test(replace(KEPT, probes=(took,)), found, BOOT).notes
     assert note == (
         "load test: 6.18.5-cloud refuses «bpf_set_retval» (EINVAL: R1 is not a scalar),"
         " 6.12.57+deb13-amd64 accepted it"
     )
-    assert load_check(KEPT, found, BOOT).notes == ()
+    assert judge_load_test(KEPT, found, BOOT).notes == ()
 
 
 def test_the_records_are_read_back_as_they_were_written() -> None:
     whole = replace(KEPT, probes=(Probe(name="a", result=Unknown("b")),), left_out=("c",))
-    assert parse(Manifest, plain(whole)) == whole
+    assert parse_record(Manifest, plain(whole)) == whole
     found = tried(REFUSED)
-    assert parse(LoadTest, plain(found)) == found
+    assert parse_record(LoadTest, plain(found)) == found
 
 
 # --- what was not tried -------------------------------------------------------------------------
@@ -187,31 +189,31 @@ NONE_KEPT = "load test: no compiled programs of a CNI are kept"
 def test_objects_that_were_not_tried_are_counted_and_named(
     kept: Manifest | Unknown | None, test: LoadTest | None, idle: str, untried: tuple[str, ...]
 ) -> None:
-    check = load_check(kept, test, BOOT)
+    check = judge_load_test(kept, test, BOOT)
     assert (check.answer, check.idle, check.untried) == (CheckAnswer.PASS, idle, untried)
 
 
 OLD, LATE = Unknown("its maps are not known"), Unknown("the time was up")
 
 
-def test_the_reasons_are_told_once_with_the_names_of_their_objects() -> None:
+def test_untried_objects_are_grouped_by_reason() -> None:
     results = [("/s/1/bpf_lxc.o", OLD), ("/s/2/bpf_lxc.o", OLD), ("/s/h.o", LATE), ("t.o", TOOK)]
-    assert untried_words(results) == (
+    assert format_untried_results(results) == (
         "3 of 4 objects could not be tried: bpf_lxc.o (its maps are not known); "
         "h.o (the time was up)"
     )
 
 
-def test_of_many_objects_some_are_named() -> None:
-    words = untried_words([(f"{number}.o", LATE) for number in range(6)])
+def test_long_list_of_untried_objects_is_abbreviated() -> None:
+    words = format_untried_results([(f"{number}.o", LATE) for number in range(6)])
     assert words == (
         "6 of 6 objects could not be tried: 0.o, 1.o, 2.o, 3.o, 2 more (the time was up)"
     )
 
 
-def test_one_object_is_no_plural_and_none_is_no_word() -> None:
-    assert untried_words([("a.o", OLD)]).startswith("1 of 1 object could not")
-    assert untried_words([("a.o", TOOK), ("b.o", REFUSED)]) == ""
+def test_untried_text_is_singular_for_one_object_and_empty_for_none() -> None:
+    assert format_untried_results([("a.o", OLD)]).startswith("1 of 1 object could not")
+    assert format_untried_results([("a.o", TOOK), ("b.o", REFUSED)]) == ""
 
 
 # --- what the CNI itself shows -------------------------------------------------------------------
@@ -225,25 +227,25 @@ WHOLE = tuple(
 
 
 @pytest.mark.parametrize("ill", ["roles", "pods", "agents"])
-def test_a_refusal_is_proof_while_the_cni_is_not_whole(ill: str) -> None:
+def test_refusal_stays_conclusive_until_all_cni_checks_pass(ill: str) -> None:
     waits = Check(name=ill, answer=CheckAnswer.NO_VERDICT)
     others = tuple(waits if check.name == ill else check for check in WHOLE)
-    assert excuse_refusal(REFUSED_CHECK, others, changed=False) == REFUSED_CHECK
+    assert downgrade_harmless_refusal(REFUSED_CHECK, others, changed=False) == REFUSED_CHECK
 
 
-def test_a_refusal_beside_a_cni_that_is_whole_is_a_note() -> None:
-    found = excuse_refusal(REFUSED_CHECK, WHOLE, changed=False)
+def test_refusal_becomes_a_note_if_cni_is_healthy() -> None:
+    found = downgrade_harmless_refusal(REFUSED_CHECK, WHOLE, changed=False)
     assert (found.answer, found.conclusive) == (CheckAnswer.PASS, False)
     assert found.notes == ("too large (the CNI works without it)",)
 
 
-def test_a_refusal_of_what_the_cni_no_longer_is_is_a_note() -> None:
-    found = excuse_refusal(REFUSED_CHECK, (), changed=True)
+def test_refusal_becomes_a_note_if_cni_has_changed() -> None:
+    found = downgrade_harmless_refusal(REFUSED_CHECK, (), changed=True)
     assert (found.answer, found.conclusive) == (CheckAnswer.PASS, False)
     assert found.notes == ("too large (the CNI itself was changed since)",)
 
 
 @pytest.mark.parametrize("changed", [True, False])
-def test_nothing_is_to_be_excused_where_nothing_was_refused(*, changed: bool) -> None:
+def test_excuse_refusal_leaves_passed_check_unchanged(*, changed: bool) -> None:
     passed = Check(name="load", answer=CheckAnswer.PASS, notes=("head-room",))
-    assert excuse_refusal(passed, WHOLE, changed=changed) == passed
+    assert downgrade_harmless_refusal(passed, WHOLE, changed=changed) == passed

@@ -36,13 +36,13 @@ from trialboot.core.trial.events import FALLBACK, Blessed, RolledBack
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.values import Decision, Drill, Failure, Trial
 from trialboot.core.words import Phase
-from trialboot.features.notify.rules.events import is_alarmed, notifications
+from trialboot.features.notify.rules.events import derive_notifications, has_unresolved_problem
 from trialboot.features.notify.rules.notification import (
     Known,
     NotifiedEvent,
     document_of,
-    is_open,
-    line_of,
+    format_notification_line,
+    has_pending_keep_or_pin,
 )
 
 FAILED = replace(condemned(NEW), why="no eBPF", reasons=("no eBPF on eth0", "no eBPF on lxc*"))
@@ -95,10 +95,10 @@ TOLD = {
 
 
 @pytest.mark.parametrize("text", TOLD)
-def test_a_decision_is_told(text):
+def test_each_decision_produces_expected_event_and_text(text):
     before, event, name = TOLD[text]
     after = step(before, event, ARMED).trial
-    (told,) = notifications(Known(trial=before), Known(trial=after), AT)
+    (told,) = derive_notifications(Known(trial=before), Known(trial=after), AT)
     assert (told.event, told.text) == (name, text)
 
 
@@ -117,18 +117,18 @@ def test_a_decision_is_told(text):
         (RECOVERED, THIRD_BOOT, ARMED),
     ],
 )
-def test_what_is_known_or_changes_nothing_is_not_told(before, event, policy):
+def test_repeated_or_uneventful_step_produces_no_notification(before, event, policy):
     after = step(before, event, policy).trial
-    assert notifications(Known(trial=before), Known(trial=after), AT) == ()
+    assert derive_notifications(Known(trial=before), Known(trial=after), AT) == ()
 
 
-def test_a_blessed_boot_set_that_could_not_be_kept_is_not_told_as_blessed():
+def test_no_blessed_event_if_boot_set_could_not_be_kept():
     decision = step(TRYING, judged(SOUND), ARMED)
-    assert is_open(decision)
+    assert has_pending_keep_or_pin(decision)
     after = step(decision.trial, UNKEPT, ARMED)
-    assert not is_open(after)
+    assert not has_pending_keep_or_pin(after)
     assert after.trial.phase is Phase.STEADY
-    assert notifications(Known(trial=TRYING), Known(trial=after.trial), AT) == ()
+    assert derive_notifications(Known(trial=TRYING), Known(trial=after.trial), AT) == ()
 
 
 @pytest.mark.parametrize(
@@ -139,41 +139,41 @@ def test_a_blessed_boot_set_that_could_not_be_kept_is_not_told_as_blessed():
         (Reboot("worse", HERE), False),
     ],
 )
-def test_what_is_to_be_kept_or_pinned_is_open(action, is_unkept):
-    assert is_open(Decision(trial=TRYING, todo=(action,))) is is_unkept
+def test_decision_is_open_while_keep_or_pin_is_pending(action, is_unkept):
+    assert has_pending_keep_or_pin(Decision(trial=TRYING, todo=(action,))) is is_unkept
 
 
-def test_a_rollback_without_a_whole_known_good_is_told_from_its_beginning():
+def test_rollback_to_damaged_known_good_notifies_failed_then_stranded():
     """One call of the vault lies between the verdict and this end, and nobody asks before it."""
     condemned = step(TRYING, judged(WORSE), ARMED).trial
     after = step(condemned, UNKEPT, ARMED).trial
-    found = notifications(Known(trial=TRYING), Known(trial=after), AT)
+    found = derive_notifications(Known(trial=TRYING), Known(trial=after), AT)
     assert [each.event for each in found] == [NotifiedEvent.TRIAL_FAILED, NotifiedEvent.STRANDED]
     assert found[0].text.startswith(
         "6.1-new has failed, and the node cannot go back to 6.1-good: verdict"
     )
 
 
-def test_damage_is_told_once():
+def test_known_good_damage_is_notified_once():
     whole, damaged = Known(trial=STEADY), Known(trial=STEADY, damage=("vmlinuz differs", "more"))
-    (told,) = notifications(whole, damaged, AT)
+    (told,) = derive_notifications(whole, damaged, AT)
     assert told.text == "the known-good 6.1-good is damaged on disk: vmlinuz differs"
     assert (told.event, told.reasons) == ("known-good-damaged", ("vmlinuz differs", "more"))
-    assert notifications(damaged, replace(damaged, damage=("more",)), AT) == ()
-    assert notifications(damaged, whole, AT) == ()
+    assert derive_notifications(damaged, replace(damaged, damage=("more",)), AT) == ()
+    assert derive_notifications(damaged, whole, AT) == ()
 
 
 def tell_all(*states):
     """Return the events of states that follow one another."""
     known, names = states[0], []
     for state in states[1:]:
-        told = notifications(known, state := replace(state, alarmed=known.alarmed), AT)
+        told = derive_notifications(known, state := replace(state, alarmed=known.alarmed), AT)
         names += [each.event for each in told]
-        known = replace(state, alarmed=is_alarmed(known, state, told))
+        known = replace(state, alarmed=has_unresolved_problem(known, state, told))
     return names
 
 
-def test_the_end_of_what_was_bad_is_told_once_all_is_well():
+def test_resolved_event_is_sent_once_all_problems_are_gone():
     well = Known(trial=replace(STEADY, judged=SOUND))
     worse = Known(trial=replace(STEADY, judged=WORSE), damage=("vmlinuz differs",))
     rebooted = Known(trial=replace(STEADY, judged=None))
@@ -181,42 +181,42 @@ def test_the_end_of_what_was_bad_is_told_once_all_is_well():
     damaged = replace(well, damage=worse.damage)
     assert tell_all(well, worse, damaged, well, well) == [*bad, "resolved"]
     assert tell_all(well, worse, rebooted, well) == [*bad, "resolved"]
-    (told,) = notifications(replace(well, alarmed=True), well, AT)
+    (told,) = derive_notifications(replace(well, alarmed=True), well, AT)
     assert told.text == "all is well again: the node is sound, and 6.1-good is intact"
     unpinned = replace(well, trial=replace(well.trial, pinned=False))
-    (told,) = notifications(replace(well, alarmed=True), unpinned, AT)
+    (told,) = derive_notifications(replace(well, alarmed=True), unpinned, AT)
     assert told.text == "all is well again: the node is sound"
 
 
-def test_what_has_an_event_for_its_end_needs_no_other():
+def test_recovered_event_is_not_followed_by_resolved_event():
     going, back = (Known(trial=replace(trial, judged=WORSE)) for trial in (TRYING, FORGOTTEN))
     recovered = Known(trial=replace(PROVEN, judged=SOUND))
     assert tell_all(going, back, recovered, recovered) == ["trial-failed", "recovered"]
 
 
-def test_a_drill_without_a_network_is_no_worse_one():
+def test_network_drill_produces_no_network_worse_event():
     drill = Drill(failure=Failure.NETWORK, at=AT, boot=BootId("before"), cut_off=HERE)
     cut_off = Known(trial=replace(STEADY, drill=drill))
     worse = replace(cut_off, trial=replace(cut_off.trial, judged=WORSE))
-    assert notifications(cut_off, worse, AT) == ()
+    assert derive_notifications(cut_off, worse, AT) == ()
 
 
-def test_what_is_not_known_has_words_of_its_own():
+def test_unknown_boot_sets_get_generic_text_and_null_fields():
     bare = Trial(phase=Phase.CONDEMNED)
-    (failed,) = notifications(Known(trial=Trial(phase=Phase.ARMED)), Known(trial=bare), AT)
+    (failed,) = derive_notifications(Known(trial=Trial(phase=Phase.ARMED)), Known(trial=bare), AT)
     assert failed.text == (
         "a boot set has failed, and there is no known-good to go back to: the trial ended"
     )
     assert failed.reasons == ()
     after = Known(trial=replace(bare, phase=Phase.RECOVERED))
-    (recovered,) = notifications(Known(trial=bare), after, AT)
+    (recovered,) = derive_notifications(Known(trial=bare), after, AT)
     assert recovered.text.startswith("the node has recovered on the known-good, after")
     assert document_of(recovered, "node7")["kernel"] is None
     assert document_of(recovered, "node7")["candidate"] is None
 
 
-def test_a_program_reads_all_that_is_known():
-    (told,) = notifications(Known(trial=FORGOTTEN), Known(trial=PROVEN), AT)
+def test_notification_json_contains_all_fields():
+    (told,) = derive_notifications(Known(trial=FORGOTTEN), Known(trial=PROVEN), AT)
     line = "node7: the node has recovered on 6.1-good, after 6.1-new failed: no eBPF"
     assert document_of(told, "node7") == {
         "format": 1,
@@ -231,14 +231,17 @@ def test_a_program_reads_all_that_is_known():
     }
 
 
-def test_a_condemned_boot_set_without_a_verdict_has_one_reason():
+def test_failure_without_verdict_uses_its_summary_as_only_reason():
     never = replace(PROVEN, condemned=(replace(FAILED, reasons=()),))
-    (told,) = notifications(Known(trial=FORGOTTEN), Known(trial=never), AT)
+    (told,) = derive_notifications(Known(trial=FORGOTTEN), Known(trial=never), AT)
     assert told.reasons == ("no eBPF",)
 
 
-def test_a_line_is_one_line_that_can_be_printed():
-    (told,) = notifications(Known(trial=STEADY), Known(trial=STEADY, damage=("a\n\x1b[0m",)), AT)
+def test_notification_line_has_no_newlines_or_control_characters():
+    (told,) = derive_notifications(
+        Known(trial=STEADY), Known(trial=STEADY, damage=("a\n\x1b[0m",)), AT
+    )
     assert (
-        line_of(told, "node7") == "node7: the known-good 6.1-good is damaged on disk: a \\x1b[0m"
+        format_notification_line(told, "node7")
+        == "node7: the known-good 6.1-good is damaged on disk: a \\x1b[0m"
     )

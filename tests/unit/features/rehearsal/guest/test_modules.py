@@ -3,9 +3,9 @@
 from pathlib import Path
 
 from tests.fakes.folder import folder_host
-from trialboot.core.formats.newc import HEADER, Member, member_at, name_of
-from trialboot.features.rehearsal.guest.files import Files
-from trialboot.features.rehearsal.guest.modules import GuestModules, put_modules
+from trialboot.core.formats.newc import HEADER, CpioMember, decode_member_name, parse_member_header
+from trialboot.features.rehearsal.guest.files import InitramfsBuilder
+from trialboot.features.rehearsal.guest.modules import GuestModules, add_kernel_modules
 
 DEPENDENCIES = """\
 kernel/drivers/net/vxlan/vxlan.ko: kernel/net/ipv4/udp_tunnel.ko
@@ -21,9 +21,9 @@ updates/dkms/my-own.ko:
 
 def _names(archive: bytes) -> set[str]:
     names, at = set(), 0
-    while isinstance(member := member_at(archive[at : at + HEADER], at), Member):
-        names.add(name_of(archive[member.name_at : member.name_at + member.name_size]))
-        at = member.next_at
+    while isinstance(member := parse_member_header(archive[at : at + HEADER], at), CpioMember):
+        names.add(decode_member_name(archive[member.name_at : member.name_at + member.name_size]))
+        at = member.next_offset
     return names
 
 
@@ -38,8 +38,8 @@ def _files(root: Path) -> set[str]:
     (root / "usr/lib").mkdir(parents=True)
     (root / "lib").symlink_to("usr/lib")
     host = folder_host(root)
-    files = Files(host)
-    put_modules(
+    files = InitramfsBuilder(host)
+    add_kernel_modules(
         files,
         host,
         GuestModules(release="7.2", folder="/kept/modules"),
@@ -48,7 +48,7 @@ def _files(root: Path) -> set[str]:
     return _names(files.pack())
 
 
-def test_modules_lie_where_modprobe_looks_for_them(tmp_path: Path) -> None:
+def test_modules_and_dependencies_are_packed_under_lib_modules(tmp_path: Path) -> None:
     names = _files(tmp_path)
     assert "lib" in names
     assert {name.removeprefix("usr/lib/modules/7.2/") for name in names if ".ko" in name} == {

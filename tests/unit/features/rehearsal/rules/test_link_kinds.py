@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from trialboot.features.rehearsal.rules.link_kinds import link_steps, rule_steps
+from trialboot.features.rehearsal.rules.link_kinds import build_link_steps, build_policy_rule_steps
 
 
 def _link(kind: str, **data: object) -> dict[str, object]:
@@ -31,15 +31,15 @@ def _link(kind: str, **data: object) -> dict[str, object]:
 def test_options_that_a_kernel_may_refuse_are_kept(
     link: dict[str, object], name: str, made: str | None
 ) -> None:
-    (step,) = link_steps(json.dumps([link, link]))
+    (step,) = build_link_steps(json.dumps([link, link]))
     kind = f"{name.split(maxsplit=1)[0]} {made}" if made else name
     assert step.name == f"link of type {name}"
     assert step.text == f"link add name trialboot0 type {kind}\nlink set trialboot0 up\n"
     assert step.command[:2] == ("unshare", "--net")
 
 
-def test_a_link_on_another_one_gets_one() -> None:
-    (step,) = link_steps(json.dumps([_link("vlan", protocol="802.1ad", id=7)]))
+def test_vlan_link_is_created_on_a_veth_parent() -> None:
+    (step,) = build_link_steps(json.dumps([_link("vlan", protocol="802.1ad", id=7)]))
     assert step.text.splitlines() == [
         "link add trialboot1 type veth",
         "link set trialboot1 up",
@@ -48,27 +48,27 @@ def test_a_link_on_another_one_gets_one() -> None:
     ]
 
 
-def test_cards_and_kinds_that_ip_cannot_make_are_left_out() -> None:
+def test_physical_nics_and_unsupported_link_types_are_skipped() -> None:
     links = [{"ifname": "eth0"}, _link("openvswitch"), {"linkinfo": {"info_kind": "veth"}}]
-    assert [step.name for step in link_steps(json.dumps(links))] == ["link of type veth"]
+    assert [step.name for step in build_link_steps(json.dumps(links))] == ["link of type veth"]
 
 
 @pytest.mark.parametrize("text", ["", "no JSON", "7", '["eth0"]'])
-def test_what_is_no_list_of_links_has_none(text: str) -> None:
-    assert not link_steps(text)
+def test_invalid_link_json_gives_no_steps(text: str) -> None:
+    assert not build_link_steps(text)
 
 
-def test_policy_rules_are_one_step_with_one_of_each_kind() -> None:
+def test_ip_rules_are_deduplicated_by_selector_into_one_step() -> None:
     rules = [
         {"priority": 0, "src": "all", "table": "local"},
         {"priority": 9, "src": "all", "fwmark": "0x200", "fwmask": "0xf00", "table": "2004"},
         {"priority": 10, "src": "all", "fwmark": "0xa00", "fwmask": "0xf00", "table": "2005"},
         {"priority": 20, "src": "10.1.0.9", "iif": "eth0", "table": "7"},
     ]
-    (step,) = rule_steps(json.dumps(rules), 4)
+    (step,) = build_policy_rule_steps(json.dumps(rules), 4)
     assert step.name == "IPv4 rules by fwmark, iif"
     assert step.text.splitlines()[2:] == [
         "rule add fwmark 0x200/0xf00 table 2004 priority 1",
         "rule add iif lo table 2004 priority 2",
     ]
-    assert not rule_steps(json.dumps(rules[:1]), 6)
+    assert not build_policy_rule_steps(json.dumps(rules[:1]), 6)

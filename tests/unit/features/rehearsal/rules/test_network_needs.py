@@ -2,10 +2,10 @@
 
 from trialboot.core.facts import Unknown
 from trialboot.features.rehearsal.rules.network_needs import (
-    modules_of,
-    own_modules,
-    own_tables,
-    steps_of,
+    build_network_steps,
+    native_nft_tables,
+    out_of_tree_modules,
+    select_modules_to_load,
 )
 
 MARK = "*mangle\n:OUTPUT ACCEPT [0:0]\n-A OUTPUT -j MARK --set-xmark 0x4/0x4\nCOMMIT\n"
@@ -18,7 +18,7 @@ table ip own {
 """
 
 
-def test_steps_have_the_names_that_an_operator_reads() -> None:
+def test_saved_network_gives_steps_with_readable_names() -> None:
     saved = {
         "nft": NFT,
         "ip6tables-nft": MARK,
@@ -29,7 +29,7 @@ def test_steps_have_the_names_that_an_operator_reads() -> None:
         "links": '[{"linkinfo": {"info_kind": "veth"}}]',
         "rules of IPv6": '[{"fwmark": "0x1"}]',
     }
-    assert [(step.name, step.command[0]) for step in steps_of(saved)] == [
+    assert [(step.name, step.command[0]) for step in build_network_steps(saved)] == [
         ("link of type veth", "unshare"),
         ("IPv6 rules by fwmark", "unshare"),
         ("ipset of type hash:ip", "ipset"),
@@ -40,9 +40,9 @@ def test_steps_have_the_names_that_an_operator_reads() -> None:
     ]
 
 
-def test_nft_is_asked_for_the_tables_that_iptables_did_not_save() -> None:
+def test_nft_tables_already_saved_by_iptables_are_excluded() -> None:
     listed = "table ip mangle\ntable ip6 mangle\ntable inet host\n\n"
-    assert own_tables(listed, {"ip6tables-nft": MARK, "nft": ""}) == (
+    assert native_nft_tables(listed, {"ip6tables-nft": MARK, "nft": ""}) == (
         ("ip", "mangle"),
         ("inet", "host"),
     )
@@ -61,14 +61,17 @@ br_netfilter 36864 0 - Live 0x0000000000000000
 """
 
 
-def test_modules_are_those_of_the_network_that_no_other_of_them_brings() -> None:
+def test_network_modules_are_listed_without_their_dependencies() -> None:
     """A library that a later kernel has merged or renamed is not missed."""
-    assert modules_of(LOADED, ["card", "idle"]) == (
+    assert select_modules_to_load(LOADED, ["card", "idle"]) == (
         "br_netfilter", "card", "nf_tables", "xt_MASQUERADE", "xt_mark",
     )  # fmt: skip
-    assert modules_of("") == ()
+    assert select_modules_to_load("") == ()
 
 
-def test_modules_that_were_built_on_the_host_lie_beside_those_of_the_kernel() -> None:
+def test_out_of_tree_modules_are_found_in_modules_dep() -> None:
     text = "kernel/net/a.ko.xz: kernel/lib/b.ko.xz\nupdates/dkms/my-card.ko.zst:\nextra/c.ko: x\n"
-    assert own_modules(text) == {"my_card": "updates/dkms/my-card.ko.zst", "c": "extra/c.ko"}
+    assert out_of_tree_modules(text) == {
+        "my_card": "updates/dkms/my-card.ko.zst",
+        "c": "extra/c.ko",
+    }

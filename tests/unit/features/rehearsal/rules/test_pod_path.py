@@ -3,12 +3,12 @@
 import pytest
 
 from trialboot.features.rehearsal.rules.pod_path import (
-    PodWay,
-    choose_way,
-    commands_of_node,
-    commands_of_pod,
-    commands_of_service,
-    step_of,
+    PodPathConfig,
+    build_pod_traffic_step,
+    choose_pod_path,
+    node_ip_commands,
+    pod_ip_commands,
+    service_nat_commands,
 )
 
 
@@ -18,58 +18,65 @@ from trialboot.features.rehearsal.rules.pod_path import (
         (
             {"veth", "vxlan"},
             {"iptables-nft": "-A A -j DNAT --to 1"},
-            PodWay("vxlan", "iptables-nft"),
+            PodPathConfig("vxlan", "iptables-nft"),
         ),
-        ({"ipip"}, {"iptables-legacy": "-A A -j DNAT --to 1"}, PodWay("ipip", "iptables-legacy")),
-        ({"veth"}, {"nft": "meta l4proto tcp dnat to 1"}, PodWay("none", "nft")),
+        (
+            {"ipip"},
+            {"iptables-legacy": "-A A -j DNAT --to 1"},
+            PodPathConfig("ipip", "iptables-legacy"),
+        ),
+        ({"veth"}, {"nft": "meta l4proto tcp dnat to 1"}, PodPathConfig("none", "nft")),
         ({"vxlan"}, {"iptables-nft": "-A A -j ACCEPT"}, None),
     ],
 )
-def test_the_nodes_own_kind_is_chosen(
-    kinds: set[str], texts: dict[str, str], way: PodWay | None
+def test_overlay_and_nat_tool_are_chosen_to_match_the_node(
+    kinds: set[str], texts: dict[str, str], way: PodPathConfig | None
 ) -> None:
-    assert choose_way(kinds, texts) == way
+    assert choose_pod_path(kinds, texts) == way
 
 
-def test_an_operator_reads_which_way_it_is() -> None:
-    named = step_of(PodWay("geneve", "nft"))
+def test_step_name_states_overlay_and_nat_tool() -> None:
+    named = build_pod_traffic_step(PodPathConfig("geneve", "nft"))
     assert named.name == "packets of a pod to a Service over geneve, by nft"
     assert named.command == ("/pod", "geneve", "nft")
-    assert step_of(PodWay("none", "nft")).name == "packets of a pod to a Service, by nft"
+    assert (
+        build_pod_traffic_step(PodPathConfig("none", "nft")).name
+        == "packets of a pod to a Service, by nft"
+    )
 
 
-def test_both_nodes_have_an_end_of_the_overlay() -> None:
-    way = PodWay("geneve", "iptables-nft")
-    assert commands_of_node(way, 0)[-3:] == [
+def test_overlay_endpoint_is_created_on_both_nodes() -> None:
+    way = PodPathConfig("geneve", "iptables-nft")
+    assert node_ip_commands(way, 0)[-3:] == [
         "link add overlay type geneve id 7 remote 192.0.2.2",
         "addr add 10.2.0.1/24 dev overlay",
         "link set overlay up",
     ]
-    assert "link add overlay type geneve id 7 remote 192.0.2.1" in commands_of_node(way, 1)
-    assert commands_of_pod()[-1] == "route add default via 10.1.0.1"
+    assert "link add overlay type geneve id 7 remote 192.0.2.1" in node_ip_commands(way, 1)
+    assert pod_ip_commands()[-1] == "route add default via 10.1.0.1"
 
 
-def test_without_an_overlay_the_server_is_the_node_itself() -> None:
-    way = PodWay("none", "iptables-legacy")
-    assert not any("overlay" in line for line in commands_of_node(way, 1))
-    assert commands_of_service(way)[0][-1] == "192.0.2.2:8080"
+def test_service_targets_node_address_if_there_is_no_overlay() -> None:
+    way = PodPathConfig("none", "iptables-legacy")
+    assert not any("overlay" in line for line in node_ip_commands(way, 1))
+    assert service_nat_commands(way)[0][-1] == "192.0.2.2:8080"
 
 
-def test_rules_are_made_by_the_nodes_own_tool() -> None:
-    to, source = commands_of_service(PodWay("vxlan", "iptables-nft"))
+def test_service_rules_use_same_nat_tool_as_the_node() -> None:
+    to, source = service_nat_commands(PodPathConfig("vxlan", "iptables-nft"))
     assert to[0] == source[0] == "iptables-nft"
-    ((nft, rules),) = commands_of_service(PodWay("vxlan", "nft"))
+    ((nft, rules),) = service_nat_commands(PodPathConfig("vxlan", "nft"))
     assert nft == "nft"
     assert "ip daddr 10.3.0.1 tcp dport 80 dnat to 10.2.0.2:8080;" in rules
 
 
 def test_only_packets_of_the_pod_are_masqueraded() -> None:
-    _, source = commands_of_service(PodWay("vxlan", "iptables-nft"))
+    _, source = service_nat_commands(PodPathConfig("vxlan", "iptables-nft"))
     assert "POSTROUTING -s 10.1.0.2 -j MASQUERADE" in " ".join(source)
-    ((_, rules),) = commands_of_service(PodWay("vxlan", "nft"))
+    ((_, rules),) = service_nat_commands(PodPathConfig("vxlan", "nft"))
     assert "ip saddr 10.1.0.2 masquerade" in rules
 
 
 @pytest.mark.parametrize("node", [0, 1])
 def test_link_between_the_nodes_has_room_for_overlay_headers(node: int) -> None:
-    assert "link set wire mtu 1600 up" in commands_of_node(PodWay("vxlan", "nft"), node)
+    assert "link set wire mtu 1600 up" in node_ip_commands(PodPathConfig("vxlan", "nft"), node)

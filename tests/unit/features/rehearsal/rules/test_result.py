@@ -8,8 +8,8 @@ import pytest
 
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.nextboot.compare import objections
-from trialboot.core.nextboot.sentence import sentence
+from trialboot.core.nextboot.compare import list_objections
+from trialboot.core.nextboot.sentence import summarize_changes
 from trialboot.core.record import plain
 from trialboot.core.words import Risk
 from trialboot.features.load_test.rules.result import (
@@ -25,25 +25,29 @@ from trialboot.features.rehearsal.rules.guest import (
     Done,
     Guest,
     Report,
-    last_words,
+    console_failure_line,
     parse_report,
     qemu_command,
 )
-from trialboot.features.rehearsal.rules.initrd_check import InitrdTest, read_initrd_test, words_for
+from trialboot.features.rehearsal.rules.initrd_check import (
+    InitrdTestResult,
+    kernel_args_for_root_disk,
+    parse_initrd_test_result,
+)
 from trialboot.features.rehearsal.rules.result import (
     Lost,
     LostProgram,
     Rehearsal,
-    has_taken_all,
-    is_clean,
-    is_due,
-    remembered,
-    rows_of,
-    sentence_of,
-    shown_by,
-    why_wait,
+    has_accepted_all_programs,
+    has_passed_everything,
+    is_rehearsal_due,
+    merge_with_previous_result,
+    rehearsal_to_changes,
+    summarize_rehearsal,
+    why_rehearsal_must_wait,
+    with_guest_results,
 )
-from trialboot.features.rehearsal.rules.root_disk import RootDisk, root_disk
+from trialboot.features.rehearsal.rules.root_disk import RootDisk, choose_root_disk
 
 BOOT = BootId("b" * 32)
 LOG = ("R1 is not a scalar",)
@@ -77,13 +81,13 @@ FOUND = Rehearsal(
 UNTRIED = "1 of 2 objects could not be tried: sock.o (its maps are not known)"
 
 
-def test_a_kernel_that_takes_all_is_asked_once() -> None:
+def test_clean_first_report_counts_everything_as_accepted() -> None:
     report = _report(YES, steps=[Done(name="rules of iptables")])
-    assert is_clean(_manifest(_kept()), report)
-    found = shown_by(FOUND, _manifest(_kept()), report)
+    assert has_passed_everything(_manifest(_kept()), report)
+    found = with_guest_results(FOUND, _manifest(_kept()), report)
     assert (found.taken, found.steps, found.refused, found.unknown) == (1, 1, (), "")
-    assert has_taken_all(found)
-    assert sentence_of(replace(found, finds_root=True)) == (
+    assert has_accepted_all_programs(found)
+    assert summarize_rehearsal(replace(found, finds_root=True)) == (
         "Rehearsed: 7.2 accepted 1 eBPF object and 1 network feature. Its initrd found the root "
         "file system."
     )
@@ -97,59 +101,59 @@ def test_a_kernel_that_takes_all_is_asked_once() -> None:
         (_report(NO), _report(NO), False),  # no evidence: the running kernel refuses it, too
     ],
 )
-def test_only_what_is_refused_twice_and_taken_by_the_running_kernel_is_lost(
+def test_refusal_counts_only_if_repeated_and_running_kernel_accepts(
     again: Report, control: Report, *, refused: bool
 ) -> None:
-    found = shown_by(FOUND, _manifest(_kept()), _report(NO), again, control)
+    found = with_guest_results(FOUND, _manifest(_kept()), _report(NO), again, control)
     assert bool(found.refused) is refused
     if refused:
         (each,) = found.refused
         assert (each.program, each.why) == ("cil_sock", "EINVAL: R1 is not a scalar")
     assert bool(found.untried) is not refused
-    assert not has_taken_all(replace(found, taken=1))
+    assert not has_accepted_all_programs(replace(found, taken=1))
 
 
-def test_what_is_refused_without_proof_was_not_tried() -> None:
+def test_refused_object_compiled_for_newer_kernel_counts_as_untried() -> None:
     """The CNI compiles its programs again for the older kernel that is to boot."""
     newer = replace(_manifest(_kept()), release="7.3")
-    found = shown_by(FOUND, newer, _report(NO))
+    found = with_guest_results(FOUND, newer, _report(NO))
     assert found.untried == (
         "1 of 1 object could not be tried: sock.o (it was compiled for a newer kernel, and the "
         "CNI compiles it again)"
     )
 
 
-def test_what_could_not_be_tried_is_remembered_and_is_not_taken() -> None:
+def test_untried_object_is_recorded_and_not_counted_as_accepted() -> None:
     report = _report(YES, Unknown("its maps are not known"))
-    found = shown_by(FOUND, _manifest(_kept()), report)
+    found = with_guest_results(FOUND, _manifest(_kept()), report)
     assert found.taken == 1
     assert found.untried == UNTRIED
-    assert not has_taken_all(found)
+    assert not has_accepted_all_programs(found)
 
 
-def test_the_same_holds_for_all_else_that_the_network_needs() -> None:
+def test_failed_network_step_is_a_caution_only_if_running_kernel_passes() -> None:
     lost, both = Done(name="netkit", why="Unknown device type"), Done(name="wg", why="no")
     refuses, control = _report(steps=[lost, both]), _report(steps=[Done(name="netkit"), both])
-    found = shown_by(FOUND, None, refuses, refuses, control)
+    found = with_guest_results(FOUND, None, refuses, refuses, control)
     assert found.lost == (Lost(name="netkit", why="Unknown device type"),)
-    assert sentence_of(found) == (
+    assert summarize_rehearsal(found) == (
         "Rehearsed: 7.2 refused 1 network feature. 1 network feature could not be tried: wg."
     )
-    (row,) = rows_of(found)
+    (row,) = rehearsal_to_changes(found)
     assert (row.risk, row.why) == (Risk.CAUTION, "Unknown device type")
-    assert objections([row]) == ()
+    assert list_objections([row]) == ()
 
 
-def test_a_refusal_without_a_control_is_no_answer() -> None:
+def test_refusal_without_control_run_gives_unknown_result() -> None:
     refuses = _report(NO)
-    found = shown_by(FOUND, _manifest(_kept()), refuses, refuses, Unknown("no entry"))
+    found = with_guest_results(FOUND, _manifest(_kept()), refuses, refuses, Unknown("no entry"))
     assert (found.refused, found.unknown) == ((), "it refuses something, and no entry")
-    assert sentence_of(found) == "Not rehearsed: it refuses something, and no entry."
+    assert summarize_rehearsal(found) == "Not rehearsed: it refuses something, and no entry."
 
 
-def test_a_program_that_is_not_in_use_is_no_refusal() -> None:
+def test_refusal_of_unused_program_is_ignored() -> None:
     unused = replace(_kept(shipped=True), used=())
-    assert is_clean(_manifest(unused), _report(NO))
+    assert has_passed_everything(_manifest(unused), _report(NO))
 
 
 # --- what it means for the next boot ------------------------------------------------------------
@@ -160,46 +164,49 @@ def _refused(*, shipped: bool) -> Rehearsal:
     return replace(FOUND, refused=(refused,))
 
 
-def test_what_the_cni_brings_itself_is_refused_for_good() -> None:
-    rows = rows_of(_refused(shipped=True), proven="node-b")
-    assert objections(rows) == (
+def test_refused_shipped_program_is_objection_despite_success_elsewhere() -> None:
+    rows = rehearsal_to_changes(_refused(shipped=True), proven="node-b")
+    assert list_objections(rows) == (
         "in a rehearsal its kernel refused the CNI's program cil_sock of sock.o (EINVAL: no)",
     )
-    assert sentence(rows).endswith("its kernel refuses 1 program of the CNI.")
+    assert summarize_changes(rows).endswith("its kernel refuses 1 program of the CNI.")
 
 
-def test_what_the_cni_compiles_here_may_come_out_otherwise() -> None:
+def test_refused_locally_compiled_program_is_caution_once_proven_elsewhere() -> None:
     found = _refused(shipped=False)
-    (objection,) = objections(rows_of(found))
+    (objection,) = list_objections(rehearsal_to_changes(found))
     assert "compiles it on this node" in objection
-    (row,) = rows_of(found, proven="node-b")
-    assert (row.risk, objections([row])) == (Risk.CAUTION, ())
+    (row,) = rehearsal_to_changes(found, proven="node-b")
+    assert (row.risk, list_objections([row])) == (Risk.CAUTION, ())
     assert "node-b keeps its network with this boot set" in row.why
 
 
 def test_an_initrd_that_cannot_be_unpacked_is_refused() -> None:
     found = replace(FOUND, initrd="ZSTD-compressed data is truncated", taken=1)
-    rows = rows_of(found)
-    assert objections(rows) == (
+    rows = rehearsal_to_changes(found)
+    assert list_objections(rows) == (
         "in a rehearsal its kernel could not use its initrd: ZSTD-compressed data is truncated",
     )
-    assert sentence(rows).endswith("its kernel cannot use its initrd.")
-    assert sentence_of(found) == "Rehearsed: 7.2 accepted 1 eBPF object. It cannot use its initrd."
+    assert summarize_changes(rows).endswith("its kernel cannot use its initrd.")
+    assert (
+        summarize_rehearsal(found)
+        == "Rehearsed: 7.2 accepted 1 eBPF object. It cannot use its initrd."
+    )
 
 
 def test_sentence_contrasts_accepted_objects_with_refused_programs() -> None:
     program = LostProgram(name="bpf_sock.o", program="connect", why="EINVAL", shipped=True)
-    assert sentence_of(replace(FOUND, taken=6, refused=(program,))) == (
+    assert summarize_rehearsal(replace(FOUND, taken=6, refused=(program,))) == (
         "Rehearsed: 7.2 accepted 6 eBPF objects, but refused 1 eBPF program."
     )
 
 
 def test_sentence_says_when_nothing_was_tested() -> None:
-    assert sentence_of(FOUND) == "Rehearsed: 7.2 was not tested against the network."
+    assert summarize_rehearsal(FOUND) == "Rehearsed: 7.2 was not tested against the network."
 
 
-def test_what_could_not_be_tried_is_told() -> None:
-    assert sentence_of(replace(FOUND, taken=3, untried=UNTRIED)) == (
+def test_summary_mentions_untried_objects() -> None:
+    assert summarize_rehearsal(replace(FOUND, taken=3, untried=UNTRIED)) == (
         f"Rehearsed: 7.2 accepted 3 eBPF objects. {UNTRIED}."
     )
 
@@ -218,32 +225,32 @@ def test_what_could_not_be_tried_is_told() -> None:
         (replace(FOUND, unknown="busy"), "cni-1", "2025-01-01T12:00:00Z", True),
     ],
 )
-def test_each_pair_of_boot_set_and_cni_is_asked_once(
+def test_rehearsal_is_due_again_after_cni_change_or_an_hour_without_result(
     known: Rehearsal | None, programs: str, now: str, *, due: bool
 ) -> None:
-    assert is_due(known, programs, now) is due
+    assert is_rehearsal_due(known, programs, now) is due
 
 
-def test_without_an_answer_what_was_refused_stays_refused() -> None:
+def test_inconclusive_rehearsal_keeps_earlier_refusals() -> None:
     before = _refused(shipped=True)
     silent = replace(FOUND, programs="cni-2", unknown="it did not finish")
-    kept = remembered(before, silent)
+    kept = merge_with_previous_result(before, silent)
     assert (kept.refused, kept.programs, kept.unknown) == (
         before.refused,
         "cni-2",
         silent.unknown,
     )
     cured = replace(FOUND, programs="cni-2", taken=1)
-    assert remembered(before, cured) == cured
-    assert remembered(FOUND, silent) == silent
+    assert merge_with_previous_result(before, cured) == cured
+    assert merge_with_previous_result(FOUND, silent) == silent
     other = replace(silent, fingerprint=Fingerprint("a" * 64))
-    assert remembered(before, other) == other
+    assert merge_with_previous_result(before, other) == other
 
 
 # --- the guest ----------------------------------------------------------------------------------
 
 
-def test_a_report_is_read_from_its_last_whole_line() -> None:
+def test_guest_report_is_parsed_from_last_complete_line() -> None:
     line = json.dumps(plain(_report(YES)))
     assert parse_report(f"garbage\r\n{line}\r\n", "n") == _report(YES)
     assert parse_report(f"{line}\n", "other") == Unknown("its result is from another machine")
@@ -251,15 +258,15 @@ def test_a_report_is_read_from_its_last_whole_line() -> None:
         assert parse_report(cut, "n") == Unknown("it did not finish")
 
 
-def test_the_words_that_explain_come_first() -> None:
+def test_console_summary_prefers_panic_message_over_last_line() -> None:
     console = "[    1.2] Loading\n[    2.0] Kernel panic - not syncing: x\n[    2.1] ---[ end\n"
-    assert last_words(console) == "Kernel panic - not syncing: x"
-    assert last_words("[    2.0][    T1] no root\n") == "no root"
-    assert last_words("GRUB\nlast\n") == "last"
-    assert last_words("") == ""
+    assert console_failure_line(console) == "Kernel panic - not syncing: x"
+    assert console_failure_line("[    2.0][    T1] no root\n") == "no root"
+    assert console_failure_line("GRUB\nlast\n") == "last"
+    assert console_failure_line("") == ""
 
 
-def test_a_native_guest_has_the_processor_of_the_host() -> None:
+def test_native_guest_uses_kvm_and_host_cpu() -> None:
     guest = Guest(kernel="/boot/vmlinuz", initrd="/guest.cpio", words="rdinit=/none")
     emulated, native = (
         " ".join(qemu_command(g, "/f")) for g in (guest, replace(guest, native=True))
@@ -273,24 +280,26 @@ def test_a_native_guest_has_the_processor_of_the_host() -> None:
 @pytest.mark.parametrize(
     ("console", "test"),
     [
-        ("", InitrdTest()),
-        ("Kernel panic - not syncing: VFS: Unable to mount root fs\n", InitrdTest(works=True)),
+        ("", InitrdTestResult()),
+        ((
+"Kernel panic - not syncing: VFS: Unable to mount root fs\n"
+), InitrdTestResult(works=True)),
         ("[ 1.0] Initramfs unpacking failed: junk within compressed archive\n",
-         InitrdTest("junk within compressed archive")),
-        ("Initramfs unpacking failed: write error\n", InitrdTest()),
-        ("Initramfs unpacking failed: XZ decompressor ran out of memory\n", InitrdTest()),
+         InitrdTestResult("junk within compressed archive")),
+        ("Initramfs unpacking failed: write error\n", InitrdTestResult()),
+        ("Initramfs unpacking failed: XZ decompressor ran out of memory\n", InitrdTestResult()),
         ("ALERT!  UUID=1-2 does not exist.  Dropping to a shell!\n",
-         InitrdTest("its root was not found: UUID=1-2 does not exist")),
+         InitrdTestResult("its root was not found: UUID=1-2 does not exist")),
         ("dracut Warning: /dev/disk/by-uuid/1-2 does not exist\n",
-         InitrdTest("its root was not found: /dev/disk/by-uuid/1-2 does not exist")),
+         InitrdTestResult("its root was not found: /dev/disk/by-uuid/1-2 does not exist")),
         ("Initramfs unpacking failed: no\nAttempted to kill init! exitcode=0x00002a00\n",
-         InitrdTest(works=True, finds_root=True)),
+         InitrdTestResult(works=True, finds_root=True)),
         ("Attempted to kill init! exitcode=0x00000100\n",
-         InitrdTest()),
+         InitrdTestResult()),
     ],
 )  # fmt: skip
-def test_the_console_says_whether_an_initrd_works(console: str, test: InitrdTest) -> None:
-    assert read_initrd_test(console) == test
+def test_initrd_result_is_parsed_from_console_output(console: str, test: InitrdTestResult) -> None:
+    assert parse_initrd_test_result(console) == test
 
 
 # --- the root that an initrd is to find ---------------------------------------------------------
@@ -299,10 +308,12 @@ UDEV = {"ID_FS_TYPE": "ext4", "ID_FS_UUID": "1-2", "ID_FS_LABEL": "cloudimg"}
 
 
 @pytest.mark.parametrize("root", ["UUID=1-2", "LABEL=cloudimg"])
-def test_the_disk_of_a_rehearsal_is_like_that_of_the_host(root: str) -> None:
+def test_guest_root_disk_copies_host_uuid_label_and_driver(root: str) -> None:
     disk = RootDisk(root=root, uuid="1-2", label="cloudimg", driver="nvme")
-    assert root_disk(f"quiet root={root} ro", UDEV, frozenset({"nvme"})) == disk
-    guest = Guest(kernel="k", initrd="i", words=words_for(disk), disk="d", driver="nvme")
+    assert choose_root_disk(f"quiet root={root} ro", UDEV, frozenset({"nvme"})) == disk
+    guest = Guest(
+        kernel="k", initrd="i", words=kernel_args_for_root_disk(disk), disk="d", driver="nvme"
+    )
     command = " ".join(qemu_command(guest, "/f"))
     assert "-drive file=d,format=raw,if=none,id=root" in command
     assert "-device nvme,drive=root" in command
@@ -322,10 +333,10 @@ def test_the_disk_of_a_rehearsal_is_like_that_of_the_host(root: str) -> None:
         ("root=UUID=1-2", {}, {""}, "QEMU has no disk for its controller"),
     ],
 )  # fmt: skip
-def test_an_initrd_is_not_judged_by_a_disk_of_another_kind(
+def test_root_disk_that_cannot_be_emulated_is_unknown_with_reason(
     command_line: str, changed: dict[str, str], drivers: set[str], why: str
 ) -> None:
-    assert root_disk(command_line, UDEV | changed, frozenset(drivers)) == Unknown(why)
+    assert choose_root_disk(command_line, UDEV | changed, frozenset(drivers)) == Unknown(why)
 
 
 @pytest.mark.parametrize(
@@ -339,6 +350,10 @@ def test_an_initrd_is_not_judged_by_a_disk_of_another_kind(
          "programs wait for io (12.50 % of the last minute)"),
     ],
 )  # fmt: skip
-def test_a_busy_host_is_left_alone(meminfo: str, pressure: dict[str, str], why: str) -> None:
-    assert why_wait(meminfo, pressure, 1 << 30) == why
-    assert why_wait("MemAvailable:    4000000 kB\n", {}, (1 << 30) - 1).endswith("disk is free")
+def test_rehearsal_waits_on_low_memory_low_disk_or_io_pressure(
+    meminfo: str, pressure: dict[str, str], why: str
+) -> None:
+    assert why_rehearsal_must_wait(meminfo, pressure, 1 << 30) == why
+    assert why_rehearsal_must_wait("MemAvailable:    4000000 kB\n", {}, (1 << 30) - 1).endswith(
+        "disk is free"
+    )

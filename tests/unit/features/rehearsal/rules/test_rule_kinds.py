@@ -3,12 +3,12 @@
 import pytest
 
 from trialboot.features.rehearsal.rules.rule_kinds import (
-    names_of_sets,
-    one_of_each,
-    services_by_scheduler,
-    sets_by_type,
-    tables_of_iptables,
-    tables_of_nft,
+    deduplicate_chains_by_kind,
+    ipset_restore_input_by_type,
+    ipvs_input_by_scheduler,
+    parse_ipset_names,
+    shorten_iptables_tables,
+    shorten_nft_tables,
 )
 
 
@@ -29,8 +29,8 @@ def _services(count: int) -> str:
     return "\n".join(["# Generated", "*nat", *base, *chains, *rules, "COMMIT", ""])
 
 
-def test_many_services_are_one_of_each_kind_and_stay_reachable() -> None:
-    assert tables_of_iptables(_services(250), frozenset()) == {
+def test_many_services_reduce_to_one_reachable_chain_of_each_kind() -> None:
+    assert shorten_iptables_tables(_services(250), frozenset()) == {
         "nat": """\
 *nat
 :KUBE-SEP-A0B0 - [0:0]
@@ -56,8 +56,8 @@ COMMIT
         ("! -d 10.0.0.1/32 -j DROP", "-d 10.0.0.1/32 -j DROP"),
     ],
 )
-def test_what_a_rule_is_made_of_makes_a_kind(one: str, other: str) -> None:
-    assert one_of_each({"A": [one, other, one]}, ["A"]) == {"A": [one, other]}
+def test_rules_with_different_matches_or_targets_are_both_kept(one: str, other: str) -> None:
+    assert deduplicate_chains_by_kind({"A": [one, other, one]}, ["A"]) == {"A": [one, other]}
 
 
 @pytest.mark.parametrize(
@@ -71,22 +71,31 @@ def test_what_a_rule_is_made_of_makes_a_kind(one: str, other: str) -> None:
         ("ip6 saddr fd00::1 accept", "ip6 saddr fd00::2 accept"),
     ],
 )
-def test_addresses_names_and_how_many_there_are_make_none(one: str, other: str) -> None:
-    assert one_of_each({"A": [one, other]}, ["A"]) == {"A": [one]}
+def test_rules_differing_only_in_addresses_names_or_ports_are_merged(one: str, other: str) -> None:
+    assert deduplicate_chains_by_kind({"A": [one, other]}, ["A"]) == {"A": [one]}
 
 
-def test_chains_that_the_kernel_calls_all_stay() -> None:
+def test_identical_base_chains_are_not_merged() -> None:
     chains = {"INPUT": ["-j DROP"], "FORWARD": ["-j DROP"], "MINE": ["-j DROP"], "YOURS": []}
-    assert list(one_of_each(chains, ["INPUT", "FORWARD"])) == ["INPUT", "FORWARD", "MINE", "YOURS"]
+    assert list(deduplicate_chains_by_kind(chains, ["INPUT", "FORWARD"])) == [
+        "INPUT",
+        "FORWARD",
+        "MINE",
+        "YOURS",
+    ]
 
 
-def test_a_rule_never_leads_to_its_own_chain() -> None:
+def test_similar_chains_of_different_depth_are_not_merged_into_a_loop() -> None:
     """Chains of different depth differ, also where their rules look alike."""
     chains = {"A1": ["-j B1"], "B1": ["-j C1"], "C1": ["-j DROP"]}
-    assert one_of_each(chains, []) == {"C1": ["-j DROP"], "B1": ["-j C1"], "A1": ["-j B1"]}
+    assert deduplicate_chains_by_kind(chains, []) == {
+        "C1": ["-j DROP"],
+        "B1": ["-j C1"],
+        "A1": ["-j B1"],
+    }
 
 
-def test_rules_that_name_what_no_guest_has_are_left_out() -> None:
+def test_rules_using_missing_sets_chains_or_cgroups_are_dropped() -> None:
     text = """\
 *filter
 :INPUT ACCEPT [0:0]
@@ -96,15 +105,15 @@ def test_rules_that_name_what_no_guest_has_are_left_out() -> None:
 -A NOWHERE -j ACCEPT
 COMMIT
 """
-    table = tables_of_iptables(text, frozenset({"there"}))["filter"]
+    table = shorten_iptables_tables(text, frozenset({"there"}))["filter"]
     assert [line for line in table.splitlines() if line.startswith("-A")] == [
         "-A INPUT -m set --match-set there src -j ACCEPT"
     ]
 
 
-def test_a_table_that_is_cut_short_is_no_table() -> None:
-    assert not tables_of_iptables("*filter\n:INPUT ACCEPT [0:0]\n", frozenset())
-    assert not tables_of_iptables("COMMIT\n", frozenset())
+def test_truncated_iptables_table_is_ignored() -> None:
+    assert not shorten_iptables_tables("*filter\n:INPUT ACCEPT [0:0]\n", frozenset())
+    assert not shorten_iptables_tables("COMMIT\n", frozenset())
 
 
 NFT = """\
@@ -149,12 +158,12 @@ table inet host {
 """
 
 
-def test_tables_of_nft_keep_what_their_rules_need() -> None:
+def test_reduced_nft_table_keeps_used_sets_and_maps_interfaces_to_lo() -> None:
     """Rules that look for a link by its index find `lo`.
 
     A table with extensions of iptables is left out.
     """
-    assert tables_of_nft(NFT) == {
+    assert shorten_nft_tables(NFT) == {
         "inet host": """\
 table inet host {
 \tcomment "of the host"
@@ -180,7 +189,7 @@ tcp dport { 80, 443, 8080 } accept
     }
 
 
-def test_sets_are_made_by_type_with_a_member_each_and_sets_of_sets_last() -> None:
+def test_ipsets_are_grouped_by_type_with_one_member_and_list_sets_last() -> None:
     text = """\
 create all list:set size 8
 create ports bitmap:port range 0-1024
@@ -191,7 +200,7 @@ add pods 10.1.0.2
 # a remark
 add all pods
 """
-    assert sets_by_type(text) == {
+    assert ipset_restore_input_by_type(text) == {
         "bitmap:port": "create ports bitmap:port range 0-1024\n",
         "hash:ip": """\
 create pods hash:ip family inet hashsize 1024 maxelem 65536
@@ -200,11 +209,11 @@ add pods 10.1.0.1
 """,
         "list:set": "create all list:set size 8\nadd all pods\n",
     }
-    assert list(sets_by_type(text)) == ["bitmap:port", "hash:ip", "list:set"]
-    assert names_of_sets(text) == {"all", "ports", "pods", "hosts"}
+    assert list(ipset_restore_input_by_type(text)) == ["bitmap:port", "hash:ip", "list:set"]
+    assert parse_ipset_names(text) == {"all", "ports", "pods", "hosts"}
 
 
-def test_services_of_ipvs_are_made_by_scheduler() -> None:
+def test_ipvs_services_are_deduplicated_and_grouped_by_scheduler() -> None:
     text = """\
 -A -t 10.96.0.1:443 -s rr
 -a -t 10.96.0.1:443 -r 10.0.0.1:6443 -m -w 1
@@ -214,7 +223,7 @@ def test_services_of_ipvs_are_made_by_scheduler() -> None:
 -A -t 10.96.0.3:80 -s rr -p 10800
 -A -u 10.96.0.4:53 -s sh
 """
-    assert services_by_scheduler(text) == {
+    assert ipvs_input_by_scheduler(text) == {
         "rr": """\
 -A -t 10.96.0.1:443 -s rr
 -a -t 10.96.0.1:443 -r 10.0.0.1:6443 -m -w 1
