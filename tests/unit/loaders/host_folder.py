@@ -241,6 +241,15 @@ def power_for(effects, root):
         _Power.root = ""
 
 
+def refuse_links(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Refuse each hard link, as vfat does: every file has to be copied."""
+
+    def refused(source: str, target: str, **_: object) -> None:
+        raise PermissionError(1, "Operation not permitted", source, None, target)
+
+    monkeypatch.setattr(os, "link", refused)
+
+
 @dataclass
 class Cut:
     """A power cut before one change of the file system below `root`, if there are so many."""

@@ -20,6 +20,7 @@ from tests.unit.loaders.host_folder import (
     make_node,
     never_listed,
     power_for,
+    refuse_links,
 )
 from trialboot.core.boot_set import BootSet, Fingerprint, initrd_identity
 from trialboot.core.command_line import normalize_command_line
@@ -268,23 +269,16 @@ def test_missing_source_file_raises_vault_error(node: Node) -> None:
     assert leftovers(node) == []
 
 
-@pytest.mark.skipif(not Path("/dev/shm").is_dir(), reason="no second file system at hand")
-def test_file_on_other_filesystem_is_copied_if_space_allows(node: Node) -> None:
-    other = Path(f"/dev/shm/trialboot-test-{os.getpid()}")
-    other.write_text("kernel 6.1.0-56-amd64", encoding="utf-8")
-    try:
-        (node.root / "boot/far").symlink_to(other)
-        sources = replace(node.sources(), kernel="/boot/far")
-        boot_sets.keep_boot_set(node.host, node.boot_set(), sources)
-        boot_sets.verify(node.host, node.boot_set().fingerprint)
-        os.truncate(other, 1 << 50)
-        unlike = replace(node.boot_set(), modules="other")
-        with pytest.raises(VaultError, match=r"the vault needs \d+ MiB, /boot has \d+ MiB free"):
-            boot_sets.keep_boot_set(node.host, unlike, sources)
-    except OSError as error:
-        pytest.skip(f"a file so large cannot be made here: {error}")
-    finally:
-        other.unlink()
+def test_file_on_other_filesystem_is_copied_if_space_allows(
+    node: Node, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    refuse_links(monkeypatch)
+    boot_sets.verify(node.host, kept(node))
+    os.truncate(node.host.path(node.sources().kernel), 20 << 20)
+    ten_mebibytes = os.statvfs_result((4096, 1 << 20, 99, 10, 10, 0, 0, 0, 0, 255))
+    monkeypatch.setattr(os, "statvfs", lambda _: ten_mebibytes)
+    with pytest.raises(VaultError, match="the vault needs 22 MiB, /boot has 10 MiB free"):
+        kept(node)
     assert leftovers(node) == []
 
 

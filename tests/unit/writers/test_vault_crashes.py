@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.loaders.host_folder import Node, every_cut, make_node
+from tests.unit.loaders.host_folder import Node, every_cut, make_node, refuse_links
 from trialboot.core.boot_set import BootSet, initrd_identity
 from trialboot.core.file_tree import tree_identity
 from trialboot.core.loaders.menu import KNOWN_GOOD, ResolvedEntry, next_entry
@@ -76,15 +76,6 @@ def cut_everywhere(tmp_path: Path, act: Callable[[Made], None]) -> int:
 def keep(made: Made) -> None:
     node, boot_set, sources = made
     boot_sets.keep_boot_set(node.host, boot_set, sources)
-
-
-def refuse_links(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Be a vfat below /boot, and another file system for the trees: every file is copied."""
-
-    def refused(source: str, target: str, **_: object) -> None:
-        raise PermissionError(1, "Operation not permitted", source, None, target)
-
-    monkeypatch.setattr(os, "link", refused)
 
 
 def test_power_cut_during_keep_leaves_vault_consistent(tmp_path: Path) -> None:

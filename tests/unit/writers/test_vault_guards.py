@@ -8,49 +8,44 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.answers import known, why_not
+from tests.unit.answers import why_not
 from tests.unit.loaders.disk import make_unreadable
-from tests.unit.loaders.host_folder import failing_once, kept, never_listed
-from trialboot.core.errors import VaultError
-from trialboot.core.file_tree import tree_identity
+from tests.unit.loaders.host_folder import (
+    install,
+    kept,
+    make_node,
+    refuse_links,
+)
+from tests.unit.writers.kept_sets import (
+    RELEASE,
+    TREE,
+    change_manifest,
+    folder_of,
+    keep_with_linked_module,
+    keep_with_modules,
+)
+from trialboot.core.errors import VaultError, VaultRoomError
+from trialboot.core.loaders.menu import MODULES_WORD
 from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
+from trialboot.loaders.menu_files import KEPT_FIRMWARE
 from trialboot.writers.vault import (
     boot_sets,
+    linked_modules,
     manifest,
     module_trees,
+    own_files,
     parts,
-    remains,
     room,
     second_initrd,
 )
 
-RELEASE = "6.1.0-56-amd64"
-TREE = f"/lib/modules/{RELEASE}"
 HMAC = f"/boot/.vmlinuz-{RELEASE}.hmac"
-
-
-def folder_of(node, boot_set):
-    return parts.boot_folder(node.host, boot_set.fingerprint)
-
-
-def change_manifest(node, boot_set, **changes):
-    present = known(parts.read_manifest(node.host, boot_set.fingerprint))
-    manifest.write(folder_of(node, boot_set), replace(present, **changes), node.host.now())
+FULL = os.statvfs_result((4096, 4096, 99, 0, 0, 0, 0, 0, 0, 255))
 
 
 def keep_in_fips_mode(node):
     boot_set = replace(node.boot_set(), command_line="ro fips=1")
     boot_sets.keep_boot_set(node.host, boot_set, node.sources())
-    return boot_set
-
-
-def keep_with_modules(node):
-    node.write(f"{TREE}/kernel/net/toy.ko", "toy")
-    node.write(f"{TREE}/modules.dep", "")
-    (node.host.path(TREE) / "alias").symlink_to("modules.dep")
-    tree = hash_tree(node.host.path(TREE), endings=MODULE_ENDINGS)
-    boot_set = replace(node.boot_set(), modules=tree_identity(tree))
-    boot_sets.keep_boot_set(node.host, boot_set, replace(node.sources(), modules=TREE))
     return boot_set
 
 
@@ -150,20 +145,163 @@ def test_links_are_restored_and_marked_trees_stay_marked(node):
     assert (parts.tree_folder(node.host, boot_set.fingerprint) / "modules-restored").exists()
 
 
-def test_unreadable_parts_count_as_lost(node):
-    boot_set = keep_with_modules(node)
-    sources = remains.kept_sources(node.host, boot_set)
+def test_lost_hmac_is_missed_although_the_host_has_none_any_more(node):
+    node.write(HMAC, 64 * "a")
+    boot_set = keep_in_fips_mode(node)
+    boot_sets.verify(node.host, boot_set.fingerprint)
+    (folder_of(node, boot_set) / ".vmlinuz.hmac").unlink()
+    node.host.path(HMAC).unlink()
+    with pytest.raises(VaultError, match="would halt in FIPS mode"):
+        keep_in_fips_mode(node)
 
-    def lost():
-        return why_not(remains.find_intact_sources(node.host, boot_set, [sources], {}))
 
-    with failing_once(node.root, set(), at="vmlinuz"):
-        assert lost() == "kernel"
-    with never_listed(node.host.path(sources.firmware)):
-        assert lost() == "firmware files"
-    with never_listed(node.host.path(sources.modules)):
-        assert lost() == "module tree"
-    make_unreadable(node.host.path(sources.initrds[0]))
-    shutil.rmtree(node.host.path(sources.firmware))
+def test_hmac_is_looked_for_next_to_the_kernel_and_not_next_to_the_root(tmp_path):
+    node = make_node(tmp_path / "root")
+    (tmp_path / ".root.hmac").write_text(64 * "a")
+    boot_sets.verify(node.host, keep_in_fips_mode(node).fingerprint)
+    node.write("/boot/token/linux", f"kernel {RELEASE}")
+    node.write("/boot/token/.linux.hmac", 64 * "b")
+    boot_set = replace(node.boot_set(), command_line="fips=1")
+    sources = replace(node.sources(), kernel="/boot/token/linux")
+    boot_sets.keep_boot_set(node.host, boot_set, sources)
+    assert (folder_of(node, boot_set) / ".vmlinuz.hmac").read_text() == 64 * "b" + "\n"
+
+
+def test_trees_without_boot_files_are_listed_as_partial(node):
+    node.write(f"{KEPT_FIRMWARE}/abcd/firmware/fw.bin", "left")
+    node.write(f"{KEPT_FIRMWARE}/notes", "no folder")
+    assert boot_sets.list_including_partial(node.host) == ("abcd",)
+
+
+def test_other_boot_set_is_deleted_although_the_menu_is_unreadable(node):
+    install(node)
+    other = node.boot_set("6.12.117-amd64")
+    boot_sets.keep_boot_set(node.host, other, node.sources(other.release))
+    make_unreadable(node.host.path("/boot/grub/grub.cfg"))
+    boot_sets.delete_boot_set(node.host, other.fingerprint)
+    assert boot_sets.list_kept(node.host) == (node.boot_set().fingerprint,)
+
+
+def test_manifest_must_be_an_object_of_the_known_format(node):
+    kept(node)
+    file = folder_of(node, node.boot_set()) / manifest.NAME
+    for values in ({**json.loads(file.read_text()), "format": 2}, []):
+        file.write_text(json.dumps(values))
+        assert "of format 1" in why_not(boot_sets.load(node.host, node.boot_set().fingerprint))
+
+
+def test_manifest_without_initrd_and_devicetree_suits_earlier_releases(node):
+    boot_set = replace(node.boot_set(), initrd="")
+    boot_sets.keep_boot_set(node.host, boot_set, replace(node.sources(), initrds=()))
+    file = folder_of(node, boot_set) / manifest.NAME
+    values = json.loads(file.read_text())
+    assert "devicetree" not in values["boot_set"]
+    del values["initrds"]
+    file.write_text(json.dumps(values))
+    boot_sets.verify(node.host, boot_set.fingerprint)
+
+
+def test_boot_set_is_not_kept_without_its_initrd(node):
+    with pytest.raises(VaultError, match="no initrd is not what"):
+        boot_sets.keep_boot_set(node.host, node.boot_set(), replace(node.sources(), initrds=()))
+
+
+def test_entry_names_only_the_parts_that_were_kept(node):
+    files, boot_set = kept(node), node.boot_set()
+    assert not any(word.startswith(MODULES_WORD) for word in files.words)
+    change_manifest(node, boot_set, second="")
+    assert parts.boot_files(node.host, boot_set.fingerprint).initrds == files.initrds[:1]
+
+
+def test_boot_set_without_manifest_is_left_for_its_repair(node):
+    boot_set = keep_with_linked_module(node)
+    fingerprint = boot_set.fingerprint
+    node.write("/usr/bin/dracut", "")
     (folder_of(node, boot_set) / manifest.NAME).unlink()
-    assert lost() == "initrd, firmware files"
+    linked_modules.keep_linked_modules(node.host, boot_set, {})
+    second_initrd.compress_if_misaligned(node.host, fingerprint)
+    assert not (folder_of(node, boot_set) / manifest.NAME).exists()
+    assert own_files.hard_linked_initrds(node.host, fingerprint) == ()
+    tree = hash_tree(node.host.path(TREE), endings=MODULE_ENDINGS)
+    identity = linked_modules.module_tree_identity(node.host, [fingerprint], RELEASE, tree, tree)
+    assert identity == boot_set.modules
+
+
+def test_missing_initrd_is_not_copied_and_needs_no_room(node, monkeypatch):
+    kept(node)
+    node.write("/usr/bin/dracut", "")
+    (folder_of(node, node.boot_set()) / "initrd.img").unlink()
+    monkeypatch.setattr(os, "statvfs", lambda _: FULL)
+    own_files.unshare_initrds(node.host, node.boot_set().fingerprint)
+    assert own_files.hard_linked_initrds(node.host, node.boot_set().fingerprint) == ()
+
+
+def test_kernel_is_installed_by_its_file_or_an_unknown_menu_but_not_by_our_entry(node):
+    boot_set = keep_with_modules(node)
+    kernel, menu = node.host.path(f"/boot/vmlinuz-{RELEASE}"), "/boot/grub/grub.cfg"
+
+    def is_installed():
+        return not module_trees.missing_modules(node.host, boot_set, ("dkms/own.ko",))
+
+    ours = f"/trialboot/{node.boot_set().fingerprint}/vmlinuz"
+    install(node)
+    text = node.host.read_text(menu).replace(f"/vmlinuz-{RELEASE}", "/vmlinuz-other")
+    node.write(menu, text.replace(ours, f"/{RELEASE}/linux"))
+    node.write(f"/boot/{RELEASE}/linux", "somebody has edited our entry")
+    assert is_installed()
+    kernel.unlink()
+    assert not is_installed()
+    make_unreadable(node.host.path(menu))
+    assert is_installed()
+
+
+def test_copied_modules_keep_their_links_and_modes_and_are_cached(node, monkeypatch):
+    folder, cache = node.host.path(f"{TREE}/kernel/net"), {}
+    folder.mkdir(parents=True, mode=0o710)
+    boot_set = keep_with_modules(node)
+    shutil.rmtree(folder)
+    node.host.path(f"{TREE}/alias").unlink()
+    refuse_links(monkeypatch)
+    module_trees.restore_modules(node.host, boot_set, cache)
+    assert node.host.path(f"{TREE}/alias").is_symlink()
+    assert folder.stat().st_mode & 0o777 == 0o710
+    assert cache
+
+
+@pytest.mark.parametrize(
+    ("place", "why"),
+    [(KEPT_FIRMWARE, f"8 MiB, {KEPT_FIRMWARE} has"), ("/boot/trialboot", "1 MiB, /boot has")],
+)
+def test_lack_of_room_names_the_place_and_what_it_needs(node, monkeypatch, place, why):
+    monkeypatch.setattr(os, "statvfs", lambda _: FULL)
+    with pytest.raises(VaultRoomError, match=why):
+        room.check_free_space(node.host, place, 0)
+
+
+def test_vault_over_its_size_limit_takes_links_but_no_copies(node, monkeypatch):
+    kept(node)
+    monkeypatch.setattr(room, "MAX_BYTES", 1)
+    room.check_free_space(node.host, KEPT_FIRMWARE, 0)
+    with pytest.raises(VaultRoomError, match="the vault may take"):
+        room.check_free_space(node.host, KEPT_FIRMWARE, 1)
+
+
+def test_free_space_is_that_of_the_nearest_folder_that_exists(node):
+    assert room.free_bytes(node.host, "/boot/not/there") > 0
+
+
+def test_only_the_hooks_of_dracut_are_packed_twice(node):
+    kept(node)
+    archive = gzip.decompress((folder_of(node, node.boot_set()) / parts.SECOND).read_bytes())
+    assert b"var/lib/dracut/hooks/pre-pivot/" in archive
+    assert b"var/lib/dracut/hooks/scripts" not in archive
+
+
+@pytest.mark.parametrize(("initrd", "has_second"), [("even", True), ("odd", False)])
+def test_aligned_or_absent_second_initrd_is_not_misaligned(node, initrd, has_second):
+    node.write(f"/boot/initrd.img-{RELEASE}", initrd)
+    kept(node)
+    second = folder_of(node, node.boot_set()) / parts.SECOND
+    second.write_bytes(gzip.decompress(second.read_bytes()))
+    change_manifest(node, node.boot_set(), second=file_sha256(second) if has_second else "")
+    assert not second_initrd.is_second_initrd_misaligned(node.host, node.boot_set().fingerprint)

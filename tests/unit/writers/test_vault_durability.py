@@ -1,0 +1,118 @@
+"""Tests that the vault syncs files before it renames them into place, and folders after that."""
+
+import ctypes
+import errno
+import os
+import re
+import shutil
+from pathlib import Path
+
+import pytest
+
+from tests.unit.loaders.host_folder import kept, refuse_links
+from tests.unit.writers.kept_sets import (
+    RELEASE,
+    TREE,
+    folder_of,
+    keep_with_linked_module,
+    keep_with_modules,
+)
+from trialboot.core.errors import VaultError
+from trialboot.host.c_library import LIBC
+from trialboot.loaders.menu_files import KEPT_FIRMWARE
+from trialboot.writers.vault import boot_sets, linked_modules, module_trees, own_files, parts
+
+
+@pytest.fixture
+def calls(node, monkeypatch):
+    """Record each sync and the target of each rename, with ID in place of a fingerprint."""
+    found = []
+
+    def record(call, path):
+        name = str(Path(path).resolve().relative_to(node.root.resolve()))
+        name = name.replace(KEPT_FIRMWARE[1:], "trees").replace("boot/trialboot", "boot")
+        found.append(f"{call} {re.sub('[0-9a-f]{12,}', 'ID', name)}")
+        return 0
+
+    def renaming(real):
+        def rename(source, target):
+            record("rename", target)
+            return real(source, target)
+
+        return rename
+
+    monkeypatch.setattr(os, "fsync", lambda fd: record("fsync", f"/proc/self/fd/{fd}"))
+    monkeypatch.setattr(LIBC, "syncfs", lambda fd: record("syncfs", f"/proc/self/fd/{fd}"))
+    monkeypatch.setattr(Path, "rename", renaming(Path.rename))
+    monkeypatch.setattr(Path, "replace", renaming(Path.replace))
+    return found
+
+
+def test_new_boot_set_is_synced_and_its_boot_files_come_last(node, calls):
+    kept(node)
+    assert calls[-6:] == [
+        *("syncfs trees/.ID.draft", "syncfs boot/.ID.draft"),
+        *("rename trees/ID", "fsync trees", "rename boot/ID", "fsync boot"),
+    ]
+
+
+def test_boot_set_is_not_kept_if_its_sync_fails(node, monkeypatch):
+    def fail(_):
+        ctypes.set_errno(errno.EIO)
+        return -1
+
+    monkeypatch.setattr(LIBC, "syncfs", fail)
+    with pytest.raises(VaultError, match="Input/output error"):
+        kept(node)
+    assert boot_sets.list_kept(node.host) == ()
+
+
+def test_repair_replaces_the_manifest_last(node, calls):
+    kept(node)
+    (folder_of(node, node.boot_set()) / parts.SECOND).write_text("damaged")
+    kept(node)
+    assert calls[-2:] == ["rename boot/ID/manifest.json", "fsync boot/ID"]
+
+
+def test_deletion_begins_with_the_boot_files(node, calls):
+    kept(node)
+    calls.clear()
+    boot_sets.delete_boot_set(node.host, node.boot_set().fingerprint)
+    assert calls[:3] == ["rename boot/.ID.draft", "fsync boot", "rename trees/.ID.draft"]
+
+
+def test_trees_that_are_put_back_are_synced(node, calls):
+    kept(node)
+    tree = parts.tree_folder(node.host, node.boot_set().fingerprint)
+    tree.rename(tree.with_name(f".{tree.name}.damaged.draft"))
+    boot_sets.clean_up_after_interruption(node.host)
+    assert calls[-2:] == ["rename trees/ID", "fsync trees"]
+
+
+def test_copy_of_a_linked_initrd_is_synced(node, calls):
+    kept(node)
+    node.write("/usr/bin/dracut", "")
+    own_files.unshare_initrds(node.host, node.boot_set().fingerprint)
+    draft = "boot/ID/.initrd.img.draft"
+    assert calls[-3:] == [f"fsync {draft}", "rename boot/ID/initrd.img", "fsync boot/ID"]
+
+
+def test_restored_module_tree_is_synced(node, calls):
+    boot_set = keep_with_modules(node)
+    shutil.rmtree(node.host.path(TREE))
+    module_trees.restore_modules(node.host, boot_set)
+    draft = f"lib/modules/.{RELEASE}.draft"
+    assert calls[-3:] == [f"syncfs {draft}", f"rename {TREE[1:]}", "fsync lib/modules"]
+
+
+def test_copied_module_is_synced_before_and_after_it_gets_its_name(node, calls, monkeypatch):
+    boot_set, module = keep_with_modules(node), f"{TREE}/kernel/net/toy.ko"
+    node.host.path(module).unlink()
+    refuse_links(monkeypatch)
+    module_trees.restore_modules(node.host, boot_set)
+    assert calls[-3:] == [f"syncfs {TREE[1:]}", f"rename {module[1:]}", f"syncfs {TREE[1:]}"]
+
+
+def test_modules_that_replace_links_are_synced(node, calls):
+    linked_modules.keep_linked_modules(node.host, keep_with_linked_module(node), {})
+    assert calls[-1] == f"syncfs trees/ID/modules/{RELEASE}"
