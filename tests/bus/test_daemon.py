@@ -1067,7 +1067,11 @@ def test_rollback_uses_previous_known_good_if_current_is_damaged(machine: Machin
     machine.start()
     (reboot,) = wait_for("the reboot", machine.reboots)
     assert reboot["decision"]["trial"]["known_good"]["release"] == "6.1-older"
-    assert [todo(call) for call in machine.starts(PIN)] == [["Secure", "Reboot"]] * 2
+    assert [todo(call) for call in machine.starts(PIN)] == [
+        ["Secure", "Reboot"],
+        ["PinKnownGood", "Tell", "Secure", "Reboot"],
+        ["Secure", "Reboot"],
+    ]
 
 
 def fill_disk(machine: Machine) -> list[Path]:

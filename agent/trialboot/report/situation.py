@@ -187,6 +187,12 @@ def _stranded_situation(state: Mapping[str, Any]) -> Situation:
     if is_verdict_worse(state) and is_same_boot_set(state["known_good"], state["running"]):
         text = "the known-good fails too; the node stays cordoned"
         return Situation(NEEDS_YOU, text, "repair this boot. Passing checks uncordon it", WHY)
+    good, running = state["known_good"], state["running"]
+    if good and running and not is_same_boot_set(good, running):
+        text = "the known-good has not booted; the node stays cordoned"
+        name = boot_set_display_name(state, good)
+        todo = f"reboot into {name}, unless it is damaged. Passing checks uncordon the node"
+        return Situation(NEEDS_YOU, text, todo, WHY)
     text = "no proven boot set is left; the node stays cordoned"
     return Situation(NEEDS_YOU, text, f"look at this node by hand, then «{_RETRY}»", WHY)
 

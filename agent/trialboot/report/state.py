@@ -19,7 +19,7 @@ from trialboot.core.protection import Protection
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.drill import CUT_OFF
-from trialboot.core.trial.may_reboot import half_installed_if_current
+from trialboot.core.trial.may_reboot import describe_stranded, half_installed_if_current
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.reboot import next_boot_differs, why_held_back
 from trialboot.core.trial.values import (
@@ -46,7 +46,6 @@ _PHASES: Final[Mapping[Phase, str]] = {
     Phase.TRIAL: "this boot is on trial",
     Phase.CONDEMNED: "the change did not work; the known-good has to prove itself",
     Phase.RECOVERED: "back on the known-good; what failed is not tried again",
-    Phase.STRANDED: "no proven boot set is left: this node needs a human",
 }
 _NOT_TO_BLAME: Final = "back on the known-good; the change is neither proven nor to blame"
 _COMPARED: Final[Mapping[tuple[Phase, Control | None], str]] = {
@@ -171,7 +170,8 @@ def _describe_phase(view: StateSources) -> str:
         if why_held_back(trial, view.outlook, no_permission=view.no_permission):
             return "a change waits until the fleet lets this node try it"
     control = trial.condemned[-1].control if trial.condemned else None
-    return _COMPARED.get((trial.phase, control), _PHASES[trial.phase])
+    meaning = describe_stranded(trial) if trial.phase is Phase.STRANDED else _PHASES[trial.phase]
+    return _COMPARED.get((trial.phase, control), meaning)
 
 
 def _kept_entry_to_json(view: StateSources) -> dict[str, bool] | None:

@@ -35,6 +35,7 @@ from trialboot.core.trial.events import (
     Judgement,
     KeepFailed,
     Retried,
+    RolledBack,
     Seen,
 )
 from trialboot.core.trial.loader_release import remaining_decision
@@ -273,6 +274,21 @@ def test_repeated_power_cuts_at_any_step_give_same_final_state(case: Case) -> No
         assert perform_remaining_actions(world.stored(), world) == whole.stored()
         assert ends_as(world, whole, case)
         assert world.reboots == reboots, "a reboot that names the left boot was made again"
+
+
+@pytest.mark.parametrize("power", [1, 2, 3, 4, 5])
+def test_roll_back_moves_the_default_although_a_power_cut_drops_its_reboot(power: int) -> None:
+    blessed = Trial(
+        boot=NOW, running=NEW, known_good=NEW.boot_set, previous=GOOD.boot_set, pinned=True
+    )
+    vault = {NEW.boot_set.release, GOOD.boot_set.release}
+    world = World(default=NEW.boot_set.release, vault=vault, power=power)
+    with pytest.raises(PowerCutError):
+        decide_and_perform(blessed, RolledBack(at=AT, boot=NOW, why="it is slow"), ARMED, world)
+    world.restart()
+    world.power = -1
+    perform_remaining_actions(world.stored(), world)
+    assert (world.default, world.reboots) == (GOOD.boot_set.release, [])
 
 
 def ends_as(cut: World, whole: World, case: Case) -> bool:

@@ -210,3 +210,11 @@ def test_status_flags_known_good_entry_that_has_not_been_booted_yet(
     seen = outlook(kept_boots=tuple(each.boot_set.fingerprint for each in boots))
     lines = status(state(trial(Phase.STEADY), outlook=seen))
     assert [line for line in lines if line.startswith("kept entry")] == rows
+
+
+def test_stranded_node_that_runs_the_failed_boot_set_is_told_to_reboot() -> None:
+    stranded = state(trial(Phase.STRANDED, running=NEW, candidate=NEW, condemned=condemned()))
+    assert stranded["meaning"] == "the known-good has not booted: this node needs a human"
+    screen = " ".join(status(stranded))
+    assert screen.startswith("NEEDS YOU: the known-good has not booted; the node stays cordoned")
+    assert "To do: reboot into 6.1-good, unless it is damaged" in screen

@@ -156,14 +156,19 @@ def _roll_back(trial: Trial, event: Judgement) -> Decision:
     decision = fail_trial(trial, event.at, words, reasons, programs, comparison=comparison)
     if trial.known_good is None:
         return decision  # nothing to go back to
-    return with_rollback_actions(decision, trial.known_good, words)
+    return with_rollback_actions(trial, decision, trial.known_good, words)
 
 
-def with_rollback_actions(decision: Decision, good: BootSet, why: str) -> Decision:
-    """Replace the actions by a rollback: update the Node, secure the known-good, then reboot."""
+def with_rollback_actions(before: Trial, decision: Decision, good: BootSet, why: str) -> Decision:
+    """Replace the actions by a rollback: update the Node, secure the known-good, then reboot.
+
+    If the default was another boot set `before`, it is moved first. `Secure` alone would not do:
+    it waits for other work, and is dropped with the reboot if this boot ends meanwhile.
+    """
+    pin = () if pinned_boot_set(before) == good else (PinKnownGood(good),)
     desired_states = tuple(action for action in decision.todo if isinstance(action, Tell))
     reboot = Reboot(why, decision.trial.boot)
-    return replace(decision, todo=(*desired_states, Secure(good), reboot))
+    return replace(decision, todo=(*pin, *desired_states, Secure(good), reboot))
 
 
 def fail_trial(
@@ -344,10 +349,10 @@ def _fall_back_to_previous(trial: Trial, event: KeepFailed, policy: Policy) -> D
     if before is None or is_failed_boot_set(trial, before):
         return mark_stranded(trial, event.at, f"{words}; no further reboot will be made")
     words = f"{before.release} is the known-good again, because {words}"
-    trial = with_log_entry(replace(trial, known_good=before, previous=None), event.at, words)
-    tell = make_node_update(trial, event.at, "KnownGoodDamaged", words)
+    back = with_log_entry(replace(trial, known_good=before, previous=None), event.at, words)
+    tell = make_node_update(back, event.at, "KnownGoodDamaged", words)
     return with_rollback_actions(
-        Decision(trial=trial, todo=(tell,)), before, last_failure_reason(trial)
+        trial, Decision(trial=back, todo=(tell,)), before, last_failure_reason(trial)
     )
 
 

@@ -120,6 +120,7 @@ def without_failed(decision: Decision, error: TrialbootError) -> Decision | None
     - `Unpin`: a later snapshot requests it again; until then the loader is reported as pinned.
     - `Repair`: the next snapshot requests it again, and it must not delay a verdict.
     - `GiveUp`: the next run of the pin worker deletes what is still there.
+    - `PinKnownGood` before `Secure`: that writes the same, and decides what a failure means.
     - `Tell` before a reboot: the desired state is sent again afterwards. Also during a trial, if a
       full disk cannot store the desired state.
 
@@ -135,6 +136,8 @@ def _is_left_out(decision: Decision, error: TrialbootError) -> bool:
     if isinstance(first, Tell):
         is_full = isinstance(error, StoreError) and decision.trial.phase is Phase.TRIAL
         return _has(rest, Reboot) or is_full
+    if isinstance(first, PinKnownGood):
+        return _has(rest, Secure)
     return isinstance(first, Repair | GiveUp)
 
 

@@ -18,6 +18,7 @@ from trialboot.core.trial.values import (
     AT_REST,
     Choice,
     Trial,
+    is_known_good,
     is_network_drill_active,
     obstacles_and_objections,
 )
@@ -81,6 +82,13 @@ def _transient_obstacles(package_run: str, *, unfinished: bool, stale: bool) -> 
         yield "the boot loader is not set as decided yet"
 
 
+def describe_stranded(trial: Trial) -> str:
+    """Return what the phase `stranded` means. A known-good that does not run may be intact."""
+    if trial.known_good and trial.running and not is_known_good(trial, trial.running):
+        return "the known-good has not booted: this node needs a human"
+    return "no proven boot set is left: this node needs a human"
+
+
 def _phase_obstacles(trial: Trial) -> Iterator[str]:
     if trial.drill:
         is_here = is_network_drill_active(trial)
@@ -92,7 +100,7 @@ def _phase_obstacles(trial: Trial) -> Iterator[str]:
         case Phase.CONDEMNED:
             yield "the trial failed and the known-good has not proven itself yet"
         case Phase.STRANDED:
-            yield "no proven boot set is left: this node needs a human"
+            yield describe_stranded(trial)
         case Phase.STEADY | Phase.ARMED | Phase.RECOVERED:
             return
 

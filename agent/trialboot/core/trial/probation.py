@@ -193,7 +193,7 @@ def _roll_back_failed_probation(trial: Trial, event: Booted) -> Decision | None:
     back = replace(trial, candidate=probation.blessed, known_good=earlier, previous=None)
     decision = fail_trial(back, event.at, why)
     if not is_back:
-        return with_rollback_actions(decision, earlier, why)
+        return with_rollback_actions(trial, decision, earlier, why)
     pin = () if guard_one_shot(trial) else (PinKnownGood(earlier),)
     return replace(decision, todo=(*pin, *decision.todo))
 

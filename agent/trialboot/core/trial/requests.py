@@ -162,9 +162,10 @@ def on_roll_back(trial: Trial, event: RolledBack, policy: Policy) -> Decision:
     if why_request_refused(trial, event, policy) or running is None or target is None:
         return Decision(trial=trial)
     words = f"rolled back by the operator: {event.why}"
+    back = trial
     if trial.phase is not Phase.TRIAL:
-        trial = replace(trial, candidate=running, known_good=target, previous=None)
-    return with_rollback_actions(fail_trial(trial, event.at, words), target, words)
+        back = replace(trial, candidate=running, known_good=target, previous=None)
+    return with_rollback_actions(trial, fail_trial(back, event.at, words), target, words)
 
 
 def _rollback_target(trial: Trial) -> BootSet | None:

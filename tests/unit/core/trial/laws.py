@@ -390,7 +390,7 @@ class Laws:
     def _check_repair(self, world: World, before: Trial, decision: Decision) -> None:
         repaired = [action.boot_set for action in decision.todo if isinstance(action, Repair)]
         other = world.default is None or world.family is Family.VAULT  # until the next look
-        there = set(SETS) if other else {world.default}
+        there = set(SETS) if other or world.lags else {world.default}
         good = all(b == pinned_boot_set(before) and b.kernel in there for b in repaired)
         self.demand(good, "what is repaired is not the pinned known-good")
 
@@ -448,7 +448,7 @@ class Laws:
         self.demand(kept, "unbootable: the default is not on disk")
         if world.stage is Stage.OPEN and not world.drifted:
             named = self.default(world) == world.default or world.family is Family.VAULT
-            self.demand(named, "lost: the record does not name what is pinned")
+            self.demand(named or world.lags, "lost: the record does not name what is pinned")
             # A full disk takes no desired state: then the verdict goes first.
             told = trial.cordon == world.cordoned or world.family in {Family.DISK, Family.LOST}
             self.demand(told, "lost: the record does not know the cordon")

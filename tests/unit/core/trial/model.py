@@ -96,7 +96,7 @@ from trialboot.core.trial.execution import (
 )
 from trialboot.core.trial.machine import IllegalMoveError
 from trialboot.core.trial.marks import Foretold, why_rollback_unconfirmed
-from trialboot.core.trial.mode import RebootGate, reboot_gate
+from trialboot.core.trial.mode import RebootGate, may_pin, reboot_gate
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.pinning import needed_boot_sets, pin_actions, refusal_without_partition
 from trialboot.core.trial.probation import ABRUPT_ENDS
@@ -118,6 +118,7 @@ class Model(Laws):
         super().__init__()
         self._boots = cache(self._started_as_grub_does)
         self._needed = cache(self._needed_in_vault)
+        self._skipped = cache(self._skipped_by_daemon)
         self._why_no_rollback = cache(
             lambda default, once, good: why_no_rollback(menu_of(default, once), SETS[good], ())
         )
@@ -625,6 +626,14 @@ class Model(Laws):
         todo = self.shelf.decisions[world.stored].todo
         if not todo:
             return [(words, world._replace(stage=then))]
+        if skipped := self._skipped(world.stored, armed=world.armed):
+            lags = world.lags or any(isinstance(a, PinKnownGood) for a in todo[:skipped])
+            world = world._replace(lags=lags)
+            return self._remembered(world, words, then, spare=spare, skipped=skipped)
+        return self._next_action(world, words, then, spare=spare)
+
+    def _next_action(self, world: World, words: str, then: Stage, *, spare: bool) -> list[Step]:
+        todo = self.shelf.decisions[world.stored].todo
         found: list[Step] = []
         if why := self._refusal(world, todo[0]):
             decision, refusal = self.shelf.decisions[world.stored], VaultError(why)
@@ -642,12 +651,21 @@ class Model(Laws):
             return [*found, *self._go_back(done, words, then, todo[1])]
         return [*found, *self._remembered(done, words, then, spare=spare)]
 
-    def _remembered(self, world: World, words: str, then: Stage, *, spare: bool) -> list[Step]:
-        """Store what is left after an action, and go on with it."""
-        told = f"{words}; {words_of(self.shelf.decisions[world.stored].todo[0])} done, then"
+    def _skipped_by_daemon(self, stored: int, *, armed: bool) -> int:
+        """Return how many actions are skipped: in observe mode, or since their boot has ended."""
+        batch = next_batch(self.shelf.decisions[stored].todo, NOW)
+        is_performed = may_pin(batch.pins, armed=armed) if batch.pins else batch.then
+        return 0 if is_performed else batch.size
+
+    def _remembered(
+        self, world: World, words: str, then: Stage, *, spare: bool, skipped: int = 0
+    ) -> list[Step]:
+        """Store what is left after an action, or after those skipped, and go on with it."""
+        action = words_of(self.shelf.decisions[world.stored].todo[0])
+        told = f"{words}; {action} {'skipped' if skipped else 'done'}, then"
         if world.full and not spare:
             return [(f"{told} the disk is full", world._replace(stage=Stage.FINISH))]
-        world = self._saved(world, 1)
+        world = self._saved(world, skipped or 1)
         found = self._interrupted(world, f"{told} its rest stored, then")
         return [*found, *self._rest(world, words, then, spare=spare)]
 
@@ -696,12 +714,20 @@ class Model(Laws):
                 boot_set.kernel not in world.vault - world.damaged
             ):
                 return NO_ROOM if self.loads(world, entry) == boot_set.kernel else GONE
-            case PinKnownGood(boot_set=boot_set) if boot_set.kernel != world.default:
+            case PinKnownGood(boot_set=boot_set) if (
+                boot_set.kernel != world.default and not self._is_leaving(world)
+            ):
                 return MAYBE
+            case Repair(boot_set=b) if b.kernel not in world.vault:  # its `Keep` was skipped
+                return "" if self.loads(world, self.entry(world, b.kernel)) == b.kernel else GONE
             case PinKnownGood(boot_set=b) | Repair(boot_set=b) | Secure(boot_set=b):
                 return DAMAGED if b.kernel in world.damaged else ""
             case _:
                 return ""
+
+    def _is_leaving(self, world: World) -> bool:
+        """Return whether a `Secure` follows. Then the vault refuses both actions, or neither."""
+        return any(isinstance(a, Secure) for a in self.shelf.decisions[world.stored].todo)
 
     def _unreached(self, world: World, action: Action) -> TrialbootError | None:
         """Say what fails without the boot loader's files: all but to leave by what was seen."""
@@ -753,7 +779,7 @@ class Model(Laws):
         """Drop all other boot sets from the vault, as the pin worker does last."""
         vault = world.vault & (needed | {world.default})  # the vault looks at the entry, too
         whole = world.default is None or world.default in needed or bool(world.damaged)
-        self.demand(whole, "lost: the record does not name the loader's default")
+        self.demand(whole or world.lags, "lost: the record does not name the loader's default")
         return world._replace(vault=vault, damaged=world.damaged & vault)
 
     def _saved(self, world: World, done: int) -> World:
@@ -787,7 +813,10 @@ class Model(Laws):
                 name = boot_set.kernel
                 after = world._replace(vault=world.vault | {name}, damaged=world.damaged - {name})
             case PinKnownGood(boot_set=boot_set) | Repair(boot_set=boot_set):
-                after = world._replace(default=boot_set.kernel, drifted=False)
+                after = world._replace(default=boot_set.kernel, drifted=False, lags=False)
+                # A repair keeps the host's files if the vault has none.
+                kept = {boot_set.kernel} if isinstance(action, Repair) else set()
+                after = after._replace(vault=world.vault | kept)
             case Secure(boot_set=boot_set):
                 default, once = self._secured(world, boot_set.kernel)
                 after = world._replace(default=default, drifted=False, once=once, stray=False)
@@ -807,7 +836,7 @@ class Model(Laws):
                 deletes = not spent or may_tidy(menu_of(world.default, world.once))
                 after = world._replace(once=None, stray=False) if deletes else world
             case Unpin():
-                after = world._replace(default=None)
+                after = world._replace(default=None, lags=False)
             case GiveUp(boot_set=boot_set):
                 left = world.vault - ({boot_set.kernel} - {world.default})
                 after = world._replace(vault=left, damaged=world.damaged & left)

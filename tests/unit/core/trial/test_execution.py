@@ -157,6 +157,7 @@ def test_keep_failure_needs_a_vault_error_and_a_kept_boot_set(todo, error, expec
         (STEADY, (GIVE_UP,), FAILED, ()),
         (STEADY, (FORGET, Unpin()), NotGivenBackError("update-grub fails"), ()),
         (LEAVING, (TELL, SECURE, REBOOT), FAILED, (SECURE, REBOOT)),
+        (LEAVING, (PIN, TELL, SECURE, REBOOT), FAILED, (TELL, SECURE, REBOOT)),
         (TRYING, (TELL,), FULL, ()),
         (TRYING, (TELL,), FAILED, None),
         (STEADY, (TELL,), FULL, None),

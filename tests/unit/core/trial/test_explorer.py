@@ -161,6 +161,10 @@ WRONG: Final = {
             "machine._validate_and_normalize: after.alone if needs_no_permission(after) else "
             "None -> after.alone"
         ),
+        "a power cut during a roll-back leaves the default on what was rolled back": (
+            "ending.with_rollback_actions: () if pinned_boot_set(before) == good else "
+            "(PinKnownGood(good),) -> ()"
+        ),
     },
     Family.CNI: {
         "a boot set is tried twice with the same programs": (

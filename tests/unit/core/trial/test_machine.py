@@ -359,7 +359,7 @@ TABLE = {
     "not secured, and there was one before": Case(
         replace(LEAVING, previous=OTHER.boot_set),
         UNKEPT,
-        "condemned: cordon, Secure other, Reboot boot-here-now",
+        "condemned: PinKnownGood other, cordon, Secure other, Reboot boot-here-now",
     ),
     "not secured, and there was none before": Case(
         LEAVING, UNKEPT, "stranded: ForgetOnce spent, cordon"

@@ -49,6 +49,19 @@ def test_reboot_is_refused_when_on_trial_failed_or_stranded(phase: Phase, word: 
     assert word in why
 
 
+@pytest.mark.parametrize(
+    ("trial", "meaning"),
+    [
+        (replace(PINNED, running=NEW), "the known-good has not booted"),
+        (replace(PINNED, running=GOOD), "no proven boot set is left"),
+        (PINNED, "no proven boot set is left"),
+        (Trial(running=NEW), "no proven boot set is left"),
+    ],
+)
+def test_stranded_node_says_whether_known_good_has_booted(trial: Trial, meaning: str) -> None:
+    assert f"{meaning}: this node needs a human" in reasons(replace(trial, phase=Phase.STRANDED))
+
+
 def test_failed_phase_is_only_reason_during_rollback() -> None:
     trial = replace(PINNED, phase=Phase.CONDEMNED, hold=Hold(at="", why="no"))
     (why,) = reasons(trial, replace(OUTLOOK, changes=(NOTED,)))

@@ -285,6 +285,11 @@ def test_no_rollback_without_previous_known_good_or_if_other_boot_set_runs() -> 
         assert "twice" in why_crashes_block_fleet(decision.trial)
 
 
+def test_failed_probation_without_guard_moves_the_default_first() -> None:
+    decision = ended(after(BLESSED, Ending.PANIC), Ending.PANIC)
+    assert kinds(decision) == "PinKnownGood Tell Secure Reboot"
+
+
 def test_rollback_waits_until_running_boot_set_is_known() -> None:
     trial = after(after(GUARDED, Ending.PANIC), Ending.PANIC, runs=Unknown("unread"))
     assert step(trial, seen(once=None), POLICY).todo == ()

@@ -128,7 +128,7 @@ def test_roll_back_command_fails_running_trial_and_reboots() -> None:
 def test_roll_back_after_blessing_returns_to_previous_known_good(phase: Phase) -> None:
     decision = step(replace(BLESSED, phase=phase), BACK_NOW, ARMED)
     after = decision.trial
-    assert todo_of(decision).endswith(f"Secure good, Reboot {HERE}")
+    assert todo_of(decision) == f"PinKnownGood good, cordon, Secure good, Reboot {HERE}"
     assert (after.phase, after.known_good, after.previous) == (
         Phase.CONDEMNED,
         GOOD.boot_set,

@@ -201,6 +201,11 @@ class World(NamedTuple):
     """What is kept, and is no longer what its hash says."""
     drifted: bool = False
     """Somebody else has set the default since the daemon looked."""
+    lags: bool = False
+    """Observe mode has skipped a pin: the default is still an earlier known-good, or the host's.
+
+    That is safe, and ends with the next snapshot: it gives the loader back or, armed, repairs it.
+    """
     stray: bool = False
     """Somebody else has set the one-shot."""
     seen: bool = False
