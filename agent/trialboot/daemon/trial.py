@@ -28,7 +28,7 @@ from trialboot.core.trial.events import Event
 from trialboot.core.trial.execution import is_give_back_postponed, is_keep_failure, overtaking
 from trialboot.core.trial.guard import snapshot_after_guard_end
 from trialboot.core.trial.hold_expiry import is_hold_expired, seconds_until_expiry_check
-from trialboot.core.trial.mode import may_pin
+from trialboot.core.trial.mode import may_pin, with_only_one_shot_deletion
 from trialboot.core.trial.outlook import Outlook, cured_of, to_booted_event
 from trialboot.core.trial.values import Decision, Policy
 from trialboot.core.words import Phase
@@ -372,6 +372,9 @@ class TrialRunner:
         kinds, armed = {type(action) for action in actions}, self.mode is Mode.ARMED
         if not may_pin(actions, armed=armed):
             journal.log("not pinning, because the operator chose to observe meanwhile")
+            if rest := with_only_one_shot_deletion(self.decision, len(actions)):
+                self.save(rest)
+                self.pin(rest.todo[:1])
             return  # after the next snapshot, a loader that is recorded as pinned is given back
         with self._snapshots.ignore_file_events():
             error = _run_pin_worker(self._host, self._jobs)

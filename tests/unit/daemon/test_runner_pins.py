@@ -74,6 +74,12 @@ def test_stored_one_shot_is_not_set_in_observe_mode(start, caplog) -> None:
     assert "not pinning, because the operator chose to observe meanwhile" in caplog.messages
 
 
+def test_end_of_a_guard_still_deletes_its_one_shot_in_observe_mode(start) -> None:
+    rig = start(STEADY, ForgetOnce(), PinKnownGood(GOOD.boot_set), mode="observe")
+    rig.runner.finish()
+    assert (rig.pinned, rig.stored.todo) == (["ForgetOnce"], ())
+
+
 def test_loader_is_given_back_in_observe_mode(start) -> None:
     rig = start(STEADY, *GIVE_BACK, mode="observe")
     rig.runner.finish()

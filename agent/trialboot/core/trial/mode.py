@@ -1,6 +1,7 @@
 """Decides whether the daemon is armed, and what it may still do once it is not."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from trialboot.core.facts import Unknown
 from trialboot.core.language import Word
@@ -52,6 +53,16 @@ def may_act(trial: Trial, outlook: Outlook | None, *, says_armed: bool, has_mode
 def may_pin(pins: Sequence[Action], *, armed: bool) -> bool:
     """Return whether the pin worker runs. In observe mode it only undoes our changes."""
     return armed or all(isinstance(action, ForgetOnce | Unpin) for action in pins)
+
+
+def with_only_one_shot_deletion(decision: Decision, skipped: int) -> Decision | None:
+    """Return a decision with `ForgetOnce` in place of its skipped actions; None if they have none.
+
+    The record no longer names that one-shot, so it would stay for good, as somebody else's.
+    """
+    if ForgetOnce() not in decision.todo[:skipped]:
+        return None
+    return replace(decision, todo=(ForgetOnce(), *decision.todo[skipped:]))
 
 
 def reboot_gate(*, stopping: bool, armed: bool, armed_on_disk: bool | Unknown) -> RebootGate:

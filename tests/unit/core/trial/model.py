@@ -96,7 +96,7 @@ from trialboot.core.trial.execution import (
 )
 from trialboot.core.trial.machine import IllegalMoveError
 from trialboot.core.trial.marks import Foretold, why_rollback_unconfirmed
-from trialboot.core.trial.mode import RebootGate, may_pin, reboot_gate
+from trialboot.core.trial.mode import RebootGate, may_pin, reboot_gate, with_only_one_shot_deletion
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.pinning import needed_boot_sets, pin_actions, refusal_without_partition
 from trialboot.core.trial.probation import ABRUPT_ENDS
@@ -629,7 +629,12 @@ class Model(Laws):
         if skipped := self._skipped(world.stored, armed=world.armed):
             lags = world.lags or any(isinstance(a, PinKnownGood) for a in todo[:skipped])
             world = world._replace(lags=lags)
-            return self._remembered(world, words, then, spare=spare, skipped=skipped)
+            rest = with_only_one_shot_deletion(self.shelf.decisions[world.stored], skipped)
+            if rest is None:
+                return self._remembered(world, words, then, spare=spare, skipped=skipped)
+            if world.full:
+                return [(f"{words}; the disk is full", world._replace(stage=Stage.FINISH))]
+            world = self._stored(world, self.shelf.number(rest))
         return self._next_action(world, words, then, spare=spare)
 
     def _next_action(self, world: World, words: str, then: Stage, *, spare: bool) -> list[Step]:

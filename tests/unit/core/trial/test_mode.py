@@ -16,7 +16,14 @@ from trialboot.core.trial.actions import (
     Secure,
     Unpin,
 )
-from trialboot.core.trial.mode import RebootGate, may_act, may_pin, reboot_gate, refuses_to_start
+from trialboot.core.trial.mode import (
+    RebootGate,
+    may_act,
+    may_pin,
+    reboot_gate,
+    refuses_to_start,
+    with_only_one_shot_deletion,
+)
 from trialboot.core.trial.values import Decision
 
 READ_ONLY = replace(OUTLOOK, controlled=False)
@@ -86,3 +93,10 @@ def test_observe_mode_undoes_one_shot_and_pin() -> None:
 )
 def test_reboot_gate(stopping, armed, on_disk, gate) -> None:
     assert reboot_gate(stopping=stopping, armed=armed, armed_on_disk=on_disk) is gate
+
+
+def test_of_skipped_actions_only_the_deletion_of_a_one_shot_stays() -> None:
+    pin = PinKnownGood(GOOD.boot_set)
+    decision = Decision(trial=STEADY, todo=(pin, ForgetOnce(), Unpin()))
+    assert with_only_one_shot_deletion(decision, 1) is None
+    assert with_only_one_shot_deletion(decision, 2) == replace(decision, todo=decision.todo[1:])
