@@ -1,0 +1,53 @@
+"""The code that keeps, repairs and deletes the boot sets that the boot loader starts."""
+
+_VAULT = (
+    "boot_sets", "fips", "layout", "linked_modules", "manifest", "module_trees", "own_files",
+    "parts", "remains", "room", "second_initrd",
+)  # fmt: skip
+
+MODULES = tuple(f"writers.vault.{name}" for name in _VAULT)
+TESTS = (
+    "tests/unit/loaders/test_kept_devicetree.py",
+    "tests/unit/nextboot/test_linked_modules.py",
+    "tests/unit/nextboot/test_second_initrd.py",
+    "tests/unit/writers/test_linked_modules.py",
+    "tests/unit/writers/test_vault.py",
+    "tests/unit/writers/test_vault_durability.py",
+    "tests/unit/writers/test_vault_guards.py",
+    "tests/unit/writers/test_vault_remains.py",
+)
+_SLOWER = "the same result, only slower"
+_NOT_FIPS = "it only saves hashing the kernel: needs_hmac tests the command line too"
+_FOR_MYPY = "a part that was not found counts as lost before; it only narrows a type for mypy"
+_FALSE = "None is false as well"
+_ROOT = "an empty path is the root folder, which exists, and never has the hash of a kept tree"
+_EQUIVALENT = {
+    "boot_sets.keep_boot_set: fingerprint in list_kept(host) -> True": (
+        "verify refuses a boot set that is not kept, and that error is suppressed"
+    ),
+    "fips.keep_hmac: not is_fips(boot_set.command_line) -> False": _NOT_FIPS,
+    "fips.why_fips_boot_would_halt: without not is_fips(boot_set.command_line)": _NOT_FIPS,
+    (
+        "linked_modules.resolve_links_in_draft: tree_identity(resolve_external_module_links("
+        "host, source, tree, cache)) == added -> True"
+    ): "verify_hashes compares the draft with this identity next, and refuses it either way",
+    "module_trees.missing_modules: without bool(missing)": _SLOWER,
+    "module_trees._restore_tree: remove_folder(draft) -> pass": (
+        "delete_module_drafts has deleted it before"
+    ),
+    "module_trees._link_file: above.is_relative_to(used) -> True": (
+        "the folders above the tree exist, so none of them is created"
+    ),
+    "remains.find_intact_sources: without ''": _FOR_MYPY,
+    "remains.find_intact_sources: without ()": _FOR_MYPY,
+    "remains.find_intact_sources: without '' (the 2th)": _FOR_MYPY,
+    "remains._file_has_hash: return False -> pass": _FALSE,
+    "remains._is_firmware_intact: without folder": _ROOT,
+    "remains._is_firmware_intact: folder -> True": _ROOT,
+    "remains._are_modules_intact: without bool(folder)": _ROOT,
+    "remains._are_modules_intact: return False -> pass": _FALSE,
+    "second_initrd.compress_if_misaligned: without isinstance(kept, Unknown)": (
+        "without a manifest nothing is misaligned; it only narrows a type for mypy"
+    ),
+}
+EQUIVALENT = {f"writers.vault.{name}": why for name, why in _EQUIVALENT.items()}
