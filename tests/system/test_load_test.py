@@ -56,7 +56,7 @@ def hold(_):
     subprocess.run(["systemd-notify", "--ready"], check=True)
     time.sleep(7002)
 library.bpf_object__close = hold
-libbpf.load(Path("/srv/held.o").read_bytes(), "to_hep.o", library)
+libbpf.try_load_object(Path("/srv/held.o").read_bytes(), "to_hep.o", library)
 """
 # The folder of pins that a host has.
 MOUNT_PINS = "mount -o remount,rw /sys; mkdir -p /sys/fs/bpf; mount -t bpf bpf /sys/fs/bpf"

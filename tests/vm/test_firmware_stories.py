@@ -172,15 +172,15 @@ kernel, initrd = map(file_sha256, files)
 boot_set = BootSet(
     release="6", kernel=kernel, initrd=initrd, modules="", firmware="", command_line=""
 )
-sources = boot_sets.Sources(kernel="/boot/vmlinuz", initrds=("/boot/initrd.img",))
+sources = boot_sets.BootSetSources(kernel="/boot/vmlinuz", initrds=("/boot/initrd.img",))
 for _ in range(2):
-    boot_sets.keep(host, boot_set, sources)
+    boot_sets.keep_boot_set(host, boot_set, sources)
 boot_sets.verify(host, boot_set.fingerprint)
 kept = root / "boot/trialboot" / boot_set.fingerprint
 assert sorted(p.name for p in kept.iterdir()) == ["initrd.img", "manifest.json", "vmlinuz"]
 assert not (kept / "vmlinuz").samefile(files[0])
-boot_sets.drop(host, boot_set.fingerprint)
-assert boot_sets.kept(host) == ()
+boot_sets.delete_boot_set(host, boot_set.fingerprint)
+assert boot_sets.list_kept(host) == ()
 assert not list(root.rglob(".*.draft"))
 """
 
