@@ -26,7 +26,7 @@ def figures() -> list[dict[str, Any]]:
     """Return the CPU time beside that of a Python that does nothing."""
     with tempfile.TemporaryDirectory(prefix="trialboot-bench-") as name:
         host = folder_host(Path(name))
-        view = StateSources(at=host.moment(), mode="observe", trial=Trial(), outlook=None)
+        view = StateSources(at=host.timestamp(), mode="observe", trial=Trial(), outlook=None)
         state_file.write_state(host, build_state_json(view))
         own = least(_ROUNDS, lambda: python_ms(_COMMAND, name))
     bare = least(_ROUNDS, lambda: python_ms("pass"))

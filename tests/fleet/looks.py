@@ -105,12 +105,12 @@ class Looks:
             DaemonContext(host, loop, publisher, jobs), boot, present, recall
         )
 
-    def learn(self) -> None:
+    def reschedule_if_changed(self) -> None:
         """Set the time of the next look, as the daemon does once it has handled what came."""
-        self._looks.learn()
+        self._looks.reschedule_if_changed()
         self._forget()
 
-    def end(self) -> None:
+    def on_worker_ended(self) -> None:
         """End with the daemon, at shutdown."""
         self.catch_up()
         self._timer.cancel()
@@ -127,7 +127,7 @@ class Looks:
     def _view(self) -> StateSources:
         decision, outlook, _ = self._present()
         return StateSources(
-            at=self._host.moment(), mode="armed", trial=decision.trial, outlook=outlook
+            at=self._host.timestamp(), mode="armed", trial=decision.trial, outlook=outlook
         )
 
     def _act_on_timer(self) -> None:
@@ -138,7 +138,7 @@ class Looks:
         self._result, before = "", self._timer.pause
         self._looks.start()
         if self._result:
-            self._looks.end(self._result)
+            self._looks.on_worker_ended(self._result)
         is_steady = self._result == "failed" and self._timer.pause == before
         self._fails_every = before if is_steady else 0.0
         self._forget()
@@ -177,7 +177,7 @@ class Looks:
         """Look at the board as the worker does. Only an answer may be new, and is stored."""
         decision, outlook, _ = self._present()
         known = self._known or read_local_fleet_state(self._host, decision.trial, outlook)
-        asked, membership, now = known.asked, known.membership, self._host.moment()
+        asked, membership, now = known.asked, known.membership, self._host.timestamp()
         candidate = candidate_if_armed(known.trial)
         if asked is None or not (candidate is None or has_answer_for(candidate, asked)):
             return _Quiet()

@@ -117,29 +117,29 @@ class Machine:
             self._report_boot()
         self.decision = performing.perform_remaining_actions(self.decision, self)
         self._snapshot()
-        self._looks.learn()
+        self._looks.reschedule_if_changed()
 
     def gets_packages(self) -> None:
         """Install the update; its packages ask for a reboot."""
         self._wanted = self.new
         write(self.host.root, reboot_flag.FLAG, "*** System restart required ***\n")
         self._snapshot()
-        self._looks.learn()
+        self._looks.reschedule_if_changed()
 
     def is_judged(self, outcome: Outcome) -> None:
         reasons = () if outcome is Outcome.SOUND else ("cilium-agent does not stay up",)
         verdict = Verdict(outcome=outcome, reasons=reasons)
         was_proven = self.is_proven
-        self._advance(Judgement(boot=self.boot, at=self.host.moment(), verdict=verdict))
+        self._advance(Judgement(boot=self.boot, at=self.host.timestamp(), verdict=verdict))
         if self.is_proven and not was_proven:
             with suppress(ClusterError):
                 node.work(self.host)  # it lifts the cordon, without which no soak begins
             self._snapshot()
-        self._looks.learn()
+        self._looks.reschedule_if_changed()
 
     def goes_down(self) -> Choice:
         """Reboot in order: ask, then point the boot loader; return what boots then."""
-        self._looks.end()
+        self._looks.on_worker_ended()
         self._looks.pass_time()
         self._spared, self._looks.spared = self.count_spared(), 0
         ask_worker.work(self.host)
@@ -167,16 +167,16 @@ class Machine:
 
     def hangs(self) -> None:
         """Stop for good, without a word."""
-        self._looks.end()
+        self._looks.on_worker_ended()
 
     def panics(self) -> Choice:
         """Crash, and leave a log in pstore; return what boots then."""
-        self._looks.end()
+        self._looks.on_worker_ended()
         self._spared, self._looks.spared = self.count_spared(), 0
         end = BootEnd(
             boot=self.boot,
             found_in=BootId(""),
-            at=self.host.moment(),
+            at=self.host.timestamp(),
             release=self.running.boot_set.release,
             how=Ending.PANIC,
             lines=("Kernel panic - not syncing: Fatal exception",),
@@ -250,7 +250,7 @@ class Machine:
         changes = trial.known_good is not None and trial.known_good != self._wanted.boot_set
         self.outlook = replace(
             OUTLOOK,
-            taken_at=self.host.moment(),
+            taken_at=self.host.timestamp(),
             boot=self.boot,
             running=self.running,
             wanted=self._wanted,
@@ -276,7 +276,7 @@ class Machine:
             self._advance(Seen(at=at, wanted=self._wanted, once=waits))
 
     def _recall(self, fingerprint: Fingerprint, why: str) -> None:
-        self._advance(Recalled(at=self.host.moment(), fingerprint=fingerprint, why=why))
+        self._advance(Recalled(at=self.host.timestamp(), fingerprint=fingerprint, why=why))
         self._snapshot()
 
     def _advance(self, event: Event) -> None:
@@ -315,7 +315,7 @@ class Machine:
                     self._once = None
                     store.remove(self.host, store.WAITING)
 
-    def tell(self, desired: DesiredState) -> None:
+    def set_desired_state(self, desired: DesiredState) -> None:
         """Store what the Node object should say. Only a blessing is delivered."""
         store.save_desired_state(self.host, desired)
 

@@ -30,5 +30,5 @@ if __name__ == "__main__":
     block.host.path(GRUB_ENVIRONMENT).parent.mkdir(parents=True)
     block.set(EntryId("candidate"))
     after_set = on_disk(image)
-    block.forget()
+    block.clear_one_shot()
     print(json.dumps({"set": after_set, "forgotten": on_disk(image)}))

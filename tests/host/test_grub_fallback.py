@@ -61,5 +61,5 @@ def test_grub_falls_back_to_known_good_if_candidate_cannot_be_loaded(
     if not is_there:
         (tmp_path / f"boot/vmlinuz-{FEDORA_NEW}").unlink()
     assert booted(host, menu) == [NEW if is_there else KNOWN_GOOD]
-    loader.forget_once()
+    loader.clear_one_shot()
     assert booted(host, menu) == [KNOWN_GOOD]

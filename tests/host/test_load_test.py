@@ -288,7 +288,7 @@ def test_unused_and_redundant_objects_of_cni_image_are_not_kept(
         (folder / name).write_bytes(content)
     judgement = Judgement(
         boot=BootId("boot of 6.12.1"),
-        at=host.moment(),
+        at=host.timestamp(),
         verdict=Verdict(outcome=Outcome.SOUND, reasons=()),
     )
     store.save(host, store.JUDGEMENT, judgement)

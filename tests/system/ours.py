@@ -31,5 +31,5 @@ def load(machine: Machine, path: str, kind: type[Record]) -> Record:
 def judge(machine: Machine, outcome: Outcome, *reasons: str) -> None:
     """Leave a verdict on this boot, as the verify worker does."""
     host, verdict = host_of(machine), Verdict(outcome=outcome, reasons=reasons)
-    judgement = Judgement(boot=machine.boot_id(), at=host.moment(), verdict=verdict)
+    judgement = Judgement(boot=machine.boot_id(), at=host.timestamp(), verdict=verdict)
     store.save(host, store.JUDGEMENT, judgement, mode=0o644)

@@ -35,7 +35,7 @@ def test_host_returns_to_known_good_after_drill(
             prepared = node.exec(f"trialboot drill {failure} --yes 2>&1", timeout=900)
             for line in prepared.stdout.splitlines():
                 node.say(f"  drill: {line}")
-        words = Failure(failure).words
+        words = Failure(failure).display_name
         node.wait_serial(f"this is a drill: a {words} on purpose", 900)
         node.say(f"the host boots by its own entry, and ends there in a {words}")
         if failure == "network":
@@ -55,7 +55,7 @@ def _assert_survived(node: Node, failure: str) -> None:
     )
     assert state["phase"] == "steady"
     assert state["drilled"]["survived"], state["drilled"]
-    survives = f"this host survives a {Failure(failure).words}: back after "
+    survives = f"this host survives a {Failure(failure).display_name}: back after "
     assert state["drilled"]["text"].startswith(survives)
     assert state["drill"] is None
     assert not state["condemned"]

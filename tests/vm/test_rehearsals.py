@@ -115,7 +115,9 @@ def _ask(node: RehearsingNode) -> Report:
     machines = GuestRunner(
         host, lambda guest: node._run(guest, 300.0), manifest, lambda _: NetworkNeeds()
     )
-    report = machines.ask(EntryFiles(release=node.runs, kernel=f"/boot/vmlinuz-{node.runs}"))
+    report = machines.boot_kernel(
+        EntryFiles(release=node.runs, kernel=f"/boot/vmlinuz-{node.runs}")
+    )
     assert isinstance(report, Report), report
     return report
 

@@ -48,7 +48,7 @@ GROUPS: Final = {
             flag("--exit-code", "for monitoring: exit with 1 warning, 2 critical, 3 unknown"),
         ),
         Subcommand(
-            "cli.status.following",
+            "cli.status.show_next_boot",
             "show what the next boot will change",
             "trialboot next --verbose",
             JSON,

@@ -6,7 +6,7 @@ from typing import Any, Final
 
 from trialboot.cli.daemon import call_daemon
 from trialboot.cli.may_reboot import may_reboot
-from trialboot.cli.status import following
+from trialboot.cli.status import show_next_boot
 from trialboot.cli.terminal import log
 from trialboot.cluster import kured as kureds_cordon
 from trialboot.cluster.api import Api
@@ -36,7 +36,7 @@ def _wants_reboot(host: Host) -> bool:
     """Return whether a reboot is safe, is this node's turn, and changes what runs."""
     return (
         may_reboot(host, as_json=False, wait=0) == 0
-        and following(host, as_json=False, now=False, exit_code=True) == 1
+        and show_next_boot(host, as_json=False, now=False, exit_code=True) == 1
     )
 
 

@@ -54,13 +54,13 @@ def _lacks_reservation(host: Host, state: dict[str, Any]) -> bool:
     if not (state["may_reboot"]["answer"] and fleet.get("must_reserve")):
         return False
     since = fleet["reserved_at"]
-    return not since or seconds_since(since, host.moment()) >= RENEW_AFTER
+    return not since or seconds_since(since, host.timestamp()) >= RENEW_AFTER
 
 
 def _reserve_turn(host: Host, state: dict[str, Any]) -> dict[str, Any]:
     """Reserve the node's turn, and return the state after that: a no if it fails."""
     try:
-        REBOOT_INTENT.save(host, host.moment())
+        REBOOT_INTENT.save(host, host.timestamp())
     except StoreError:
         if os.geteuid() != 0:
             return state  # such a caller cannot reboot either

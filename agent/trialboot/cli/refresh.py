@@ -48,7 +48,7 @@ def force_board_poll(host: Host) -> None:
 
     It never raises. Without root, a daemon or an answer in time, the records stay as they were.
     """
-    began = host.moment()
+    began = host.timestamp()
     with suppress(TrialbootError):
         call_daemon(host, "LookAtBoard")
         until = host.monotonic() + BOARD_PATIENCE
@@ -78,7 +78,7 @@ def _read_after_poll(
     """
     state = read()
     before = seen_at(state)
-    if not before or seconds_since(before, host.moment()) < FRESH:
+    if not before or seconds_since(before, host.timestamp()) < FRESH:
         return state
     try:
         call_daemon(host, method)

@@ -55,7 +55,7 @@ def _judge_now(host: Host) -> Judgement:
     if isinstance(newest, Unknown) and NO_PERMISSION in newest.why:  # waiting would not help
         why = "only root may read what this node promises: run «trialboot verify»"
         verdict = Verdict(outcome=Outcome.UNSURE, reasons=(why,))
-        return Judgement(boot=host.boot_id(), at=host.moment(), verdict=verdict)
+        return Judgement(boot=host.boot_id(), at=host.timestamp(), verdict=verdict)
     with progress_line() as show:
 
         def report(pending: verification.PendingVerdict) -> None:

@@ -32,7 +32,7 @@ def build_current_state(
     """Return the state with this outlook, as if no package manager ran."""
     return report.build_state_json(
         report.StateSources(
-            at=host.moment(),
+            at=host.timestamp(),
             mode=mode,
             trial=trial,
             outlook=outlook,

@@ -78,7 +78,7 @@ def _wait_for_verdict(host: Host, display: Display | None, *, verbose: bool) -> 
         host.sleep(_PAUSE)
 
 
-def following(
+def show_next_boot(
     host: Host, *, as_json: bool, now: bool, exit_code: bool, verbose: bool = False
 ) -> int:
     """Print what the next boot changes."""

@@ -93,7 +93,7 @@ class Api:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def moment(self) -> Timestamp:
+    def server_time(self) -> Timestamp:
         """Return the server's time at its last answer or, failing that, the host's time.
 
         A node compares the timestamps of other nodes with this time, because its own clock may be
@@ -102,7 +102,7 @@ class Api:
         try:
             return to_timestamp(parsedate_to_datetime(self._date))
         except (TypeError, ValueError):  # TypeError is for Python 3.10
-            return self._host.moment()
+            return self._host.timestamp()
 
     def close(self) -> None:
         """Close the connection; the next request opens a new one."""

@@ -18,7 +18,7 @@ def uncordon(api: Api, name: str) -> bool:
     """Remove kured's recent cordon, and return whether there was one. Raises `ClusterError`."""
     path = f"/api/v1/nodes/{name}"
     node = api.get(path)
-    if not has_recent_cordon(node, api.moment()):
+    if not has_recent_cordon(node, api.server_time()):
         return False
     version = dict_or_empty(node.get("metadata")).get("resourceVersion")
     patch: Body = {"metadata": {"resourceVersion": version}, "spec": {"unschedulable": None}}

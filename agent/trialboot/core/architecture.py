@@ -66,7 +66,7 @@ class Architecture:
         return f"{name}{self.efi}.efi"
 
     @property
-    def removable(self) -> str:
+    def removable_media_path(self) -> str:
         """What firmware starts from a disk if its entry names no file (UEFI 2.10, 3.5.1.1)."""
         return f"EFI/BOOT/BOOT{self.efi.upper()}.EFI"
 

@@ -186,7 +186,7 @@ class Bus:
         """Return the descriptor that is readable when a message has arrived."""
         return int(self.connection.get_unix_fd())
 
-    def pump(self) -> None:
+    def dispatch_messages(self) -> None:
         """Handle all messages that have arrived. Call it before every sleep, readable or not.
 
         A signal that arrives during a blocking call is queued in libdbus, and the descriptor does
@@ -234,7 +234,7 @@ class Bus:
             path=_object_path(service),
         )
 
-    def has_started(self) -> bool:
+    def has_startup_finished(self) -> bool:
         """Return whether `StartupFinished` was sent: all startup jobs have ended.
 
         See `manager_check_finished` in systemd's src/core/manager.c. Raises `HostError`.
@@ -252,7 +252,7 @@ class Bus:
         """Queue the start of a unit; return the path of the job. `watch_jobs` reports its end."""
         return str(call_bus(*MANAGER, "StartUnit", unit, "replace"))
 
-    def job_of(self, unit: str) -> str:
+    def unit_job_path(self, unit: str) -> str:
         """Return the path of a unit's job, or an empty string. Raises `HostError`.
 
         A oneshot service keeps its job until it exits.
@@ -260,7 +260,7 @@ class Bus:
         (status,) = call_bus(*MANAGER, "ListUnitsByNames", dbus.Array([unit], signature="s"))
         return "" if str(status[_JOB_PATH]) == "/" else str(status[_JOB_PATH])
 
-    def is_leaving(self) -> bool:
+    def is_system_going_down(self) -> bool:
         """Return whether the system shuts down, soft-reboots or enters rescue mode.
 
         True as soon as logind informs the services that delay a shutdown (the kubelet then begins

@@ -19,7 +19,7 @@ class ClockWatch:
         self._host = host
         self._run: ClockState | None = None
 
-    def is_right(self) -> bool:
+    def is_trustworthy(self) -> bool:
         """Return whether the clock is synchronised, or has run evenly for hours."""
         now = self._host.monotonic()
         run = update_clock_state(self._run, clock=self._host.now().timestamp(), monotonic=now)
@@ -46,7 +46,7 @@ class UnknownBootSetTimer:
         """Return the seconds counted so far. The first call starts the count."""
         self._since = self._since or self._host.monotonic()
         in_process = self._host.monotonic() - self._since
-        if not self._clock.is_right():
+        if not self._clock.is_trustworthy():
             return in_process
         since = store.UNKNOWN_SINCE.load(self._host)
         try:
@@ -60,7 +60,7 @@ class UnknownBootSetTimer:
                 store.UNKNOWN_SINCE.save(self._host, to_timestamp(began))
         return max(in_process, passed)
 
-    def end(self) -> None:
+    def reset(self) -> None:
         """Stop counting, because the wanted boot set is known again."""
         self._since = 0.0
         with suppress(StoreError):

@@ -63,7 +63,7 @@ class Jobs:
         """
         until = self._host.monotonic() + limit
         self.ended.pop(unit, None)
-        if job := self._bus.job_of(unit):
+        if job := self._bus.unit_job_path(unit):
             self._started[unit] = job
             self._wait_for_end(unit, until)
         self._started[unit] = self._bus.start_unit(unit)
@@ -72,7 +72,7 @@ class Jobs:
     def _wait_for_end(self, unit: str, until: float) -> str:
         """Return the result of a unit's job, or an empty string if it does not end in time."""
         while unit not in self.ended:
-            self._bus.pump()
+            self._bus.dispatch_messages()
             if self._host.monotonic() > until:
                 return ""
             if unit not in self.ended:
@@ -83,22 +83,22 @@ class Jobs:
     def is_running(self, unit: str) -> bool:
         """Return whether a unit has a job, ours or not. True if systemd does not answer."""
         return _query_systemd_or_default(
-            lambda: bool(self._bus.job_of(unit)), f"{unit} runs", otherwise=True
+            lambda: bool(self._bus.unit_job_path(unit)), f"{unit} runs", otherwise=True
         )
 
-    def is_system_leaving(self) -> bool:
+    def is_system_going_down(self) -> bool:
         """Return whether the system shuts down or enters rescue mode, which ends all jobs.
 
         False if systemd does not answer: then results count as usual, so no verdict is lost.
         """
         return _query_systemd_or_default(
-            self._bus.is_leaving, "the system goes down", otherwise=False
+            self._bus.is_system_going_down, "the system goes down", otherwise=False
         )
 
     def is_system_starting(self) -> bool:
         """Return whether the system is still starting. False if systemd does not answer."""
         return _query_systemd_or_default(
-            lambda: not self._bus.has_started(), "the system has started", otherwise=False
+            lambda: not self._bus.has_startup_finished(), "the system has started", otherwise=False
         )
 
 

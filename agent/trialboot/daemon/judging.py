@@ -10,10 +10,10 @@ from trialboot.core.trial.judging import (
     SHORTEST_PAUSE,
     began_too_early,
     counts_during_shutdown,
+    failed_worker_judgement,
     is_failure_excused,
-    may_gain_from_api_server,
-    not_judged,
-    until_next_verification,
+    needs_recheck_when_api_returns,
+    seconds_to_next_verification,
 )
 from trialboot.core.words import Outcome
 from trialboot.daemon import journal
@@ -65,7 +65,7 @@ class VerdictHandler:
         self._was_cut_off = False
         """The last attempt to reach the API server has failed."""
 
-    def end(self, result: str) -> None:
+    def on_verification_ended(self, result: str) -> None:
         """Pass on the verdict of a verification, unless it must be repeated."""
         self.is_running = False
         judgement = self._read_judgement(result)
@@ -85,13 +85,15 @@ class VerdictHandler:
         if self._runner.decision.trial.phase is not trial.phase:
             self._snapshots.mark_stale()  # the next boot is decided again
         repeat = self._settings.config.verify.repeat_seconds
-        self.verifications.end(until_next_verification(repeat, store.UNLEARNED.load(self._host)))
+        self.verifications.record_end(
+            seconds_to_next_verification(repeat, store.UNLEARNED.load(self._host))
+        )
         if judgement.verdict.outcome is Outcome.SOUND:
             self._jobs.start(KEEP_OBJECTS, may_be_masked=True)
         # A package run delays snapshots, but it may never end. While the running boot set is
         # unknown, a trial may be in progress, and needs the snapshot.
-        if not self._snapshots.runs.manager or not self._runner.knows_what_runs:
-            self._snapshots.begin()
+        if not self._snapshots.runs.manager or not self._runner.is_running_boot_set_known:
+            self._snapshots.start()
         with suppress(AttributeError):  # the C library is not glibc
             # malloc holds on to freed memory (malloc_trim(3)), most of it left from startup.
             ctypes.CDLL(None).malloc_trim(0)
@@ -100,7 +102,7 @@ class VerdictHandler:
         """Verify again if the API server is back, and this boot was not sound without it."""
         is_back, self._was_cut_off = answered and self._was_cut_off, not answered
         trial = self._runner.decision.trial
-        if is_back and not self.is_running and may_gain_from_api_server(trial):
+        if is_back and not self.is_running and needs_recheck_when_api_returns(trial):
             journal.log("the API server answers again: this boot is judged once more")
             self.verifications.request()
 
@@ -108,7 +110,7 @@ class VerdictHandler:
         """Return the judgement, or an unsure one if there is none; None to verify again."""
         record = store.JUDGEMENT.load(self._host)
         judgement = record if result == "done" and isinstance(record, Judgement) else None
-        if not counts_during_shutdown(judgement) and self._jobs.is_system_leaving():
+        if not counts_during_shutdown(judgement) and self._jobs.is_system_going_down():
             journal.log("the system goes down: what was being verified is not judged")
             return None
         if judgement:
@@ -122,7 +124,11 @@ class VerdictHandler:
             cancellations=self._cancellations if is_canceled else 0,
             seconds_left=self._settings.config.verify.deadline_seconds - self._host.uptime(),
         )
-        return None if is_excused else not_judged(self._runner.boot, self._host.moment(), why)
+        return (
+            None
+            if is_excused
+            else failed_worker_judgement(self._runner.boot, self._host.timestamp(), why)
+        )
 
     def _store_boot_duration(self) -> None:
         """Store how long this boot took, from power-on to its first verdict."""
@@ -135,12 +141,12 @@ class VerdictHandler:
     def _discard_and_verify_again(self, pause: float) -> None:
         """Delete the stored judgement, for which boot-check waits, and verify after a pause."""
         store.delete_judgement(self._host)
-        self.verifications.end(pause)
+        self.verifications.record_end(pause)
 
     def _start_verification(self) -> bool:
         # A verification started by an earlier daemon continues, and may not know what runs.
-        knows_what_runs = self._runner.knows_what_runs
-        self._began_unknown = not knows_what_runs or self._jobs.is_running(VERIFY)
+        is_running_boot_set_known = self._runner.is_running_boot_set_known
+        self._began_unknown = not is_running_boot_set_known or self._jobs.is_running(VERIFY)
         self.is_running = self._jobs.start(VERIFY)
         self._publisher.write()
         return self.is_running

@@ -66,7 +66,7 @@ class Loop:
         self._calls[descriptor] = call
         self._epoll.register(descriptor, select.EPOLLIN)
 
-    def drain(self, descriptor: int, call: Callable[[], object]) -> None:
+    def watch_and_drain(self, descriptor: int, call: Callable[[], object]) -> None:
         """Like `watch`, for a non-blocking descriptor whose content is irrelevant (inotify)."""
 
         def discard_and_call() -> None:
@@ -88,7 +88,7 @@ class Loop:
         signal.set_wakeup_fd(writing)
         for number, call in calls.items():
             signal.signal(number, lambda *_, call=call: call())
-        self.drain(reading, lambda: None)
+        self.watch_and_drain(reading, lambda: None)
 
     def close(self) -> None:
         """Close the loop's own descriptors."""

@@ -54,7 +54,7 @@ class NodeReconciler:
         """When this process last saw the Node object; empty if it has not."""
 
     @property
-    def is_behind(self) -> bool:
+    def is_delivery_pending(self) -> bool:
         """Whether the desired state has not reached the Node object yet."""
         return self._is_enabled() and not store.is_desired_state_delivered(self._host)
 
@@ -67,17 +67,17 @@ class NodeReconciler:
         desired = self._load_desired_state()
         return desired is not None and desired.cordoned
 
-    def begin(self, trial: Trial, at: Timestamp) -> None:
+    def init_desired_state(self, trial: Trial, at: Timestamp) -> None:
         """Replace the desired state of another boot, once it is known what runs in this one."""
         desired = desired_state_after_boot(trial, self._load_desired_state(), at)
         if desired is None:
             return
         try:
-            self.tell(desired)
+            self.set_desired_state(desired)
         except StoreError as error:  # a full disk must not end a trial: each snapshot tries again
             self._publisher.set_trouble("node", str(error))
 
-    def tell(self, desired: DesiredState) -> None:
+    def set_desired_state(self, desired: DesiredState) -> None:
         """Store a desired state, and deliver it as soon as possible."""
         before = self._load_desired_state()
         store.save_desired_state(self._host, next_desired_state(before, desired))
@@ -87,7 +87,7 @@ class NodeReconciler:
             return  # it would only be refused again, and the timer is already set
         self.request()
 
-    def relabel(self, trial: Trial, outlook: Outlook | None) -> None:
+    def update_labels_if_outdated(self, trial: Trial, outlook: Outlook | None) -> None:
         """Start the worker if the Node's labels may be outdated. A new verdict changes none."""
         change = outlook and (outlook.parts, outlook.like)
         present = (replace(trial, judged=None, story=()), change)
@@ -124,17 +124,19 @@ class NodeReconciler:
             self._is_running = False
             self._next.set(LONGEST_PAUSE)
 
-    def end(self, result: str) -> None:
+    def on_worker_ended(self, result: str) -> None:
         """Set the timer for the next attempt or check."""
         self._is_running = False
         if result == "done":
             self._is_refused = False
-            self.seen_at = self._host.moment()
+            self.seen_at = self._host.timestamp()
             self._publisher.clear_trouble("node")
         else:
             self._is_refused = self._publisher.was_refused("node")
             self._publisher.add_worker_trouble("node", result, None)
-        if result != "done" or self.is_behind or self._has_news:  # or it has changed meanwhile
+        if (
+            result != "done" or self.is_delivery_pending or self._has_news
+        ):  # or it has changed meanwhile
             self._next.set(self._pause)
             self._pause = min(2 * self._pause, self._max_retry_pause())
         else:
@@ -145,7 +147,7 @@ class NodeReconciler:
     def _max_retry_pause(self) -> float:
         if self._is_refused:
             # An existing cordon is still checked often, even if other requests are refused.
-            return SOON if self._wants_cordon and not self.is_behind else RARELY
+            return SOON if self._wants_cordon and not self.is_delivery_pending else RARELY
         # Until a candidate is cordoned, it gets pods as soon as the API server is back.
         is_urgent = self._wants_cordon and self._host.uptime() < AFTER_BOOT
         return FIRST_PAUSE if is_urgent else LONGEST_PAUSE
@@ -160,10 +162,10 @@ class NodeReconciler:
 
     def deliver_before_reboot(self) -> None:
         """Deliver a pending desired state before a reboot, within `LIMIT`. Never raises."""
-        if not self.is_behind:
+        if not self.is_delivery_pending:
             return
         try:
-            self.end(self._jobs.run(NODE, LIMIT))
+            self.on_worker_ended(self._jobs.run(NODE, LIMIT))
         except HostError as error:
             self._publisher.set_trouble("node", str(error))
             self._next.set(LONGEST_PAUSE)

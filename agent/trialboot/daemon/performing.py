@@ -8,10 +8,10 @@ from trialboot.core.facts import BootId
 from trialboot.core.trial.actions import Action, Reboot, Tell
 from trialboot.core.trial.events import Event
 from trialboot.core.trial.execution import (
-    may_be_forgotten,
+    may_proceed_unsaved,
     must_be_stored_again,
     next_batch,
-    without_failed,
+    skip_failed_action,
 )
 from trialboot.core.trial.loader_release import remaining_decision
 from trialboot.core.trial.machine import step
@@ -38,7 +38,7 @@ class Effects(Protocol):
     def pin(self, actions: Sequence[Action]) -> None:
         """Perform these loader and vault actions, the first ones of the stored decision."""
 
-    def tell(self, desired: DesiredState) -> None:
+    def set_desired_state(self, desired: DesiredState) -> None:
         """Store the desired state of the Node object, without waiting for its delivery."""
 
     def reboot(self, why: str) -> None:
@@ -52,7 +52,7 @@ def decide_and_perform(trial: Trial, event: Event, policy: Policy, effects: Effe
     """Decide what an event changes, store the decision, and perform it.
 
     Return the decision with the actions that are left: none. If an action fails, the error is
-    raised, and `finish` can perform the rest, which is on disk.
+    raised, and `perform_remaining_actions` can perform the rest, which is on disk.
     """
     decision = step(trial, event, policy)
     if decision.trial == trial and not decision.todo:
@@ -67,14 +67,14 @@ def perform_remaining_actions(decision: Decision, effects: Effects) -> Decision:
 
 def _perform_all(decision: Decision, effects: Effects, *, store_first: bool) -> Decision:
     """Perform the actions of a decision, and store what is left after each."""
-    needs_disk = not may_be_forgotten(decision)
+    needs_disk = not may_proceed_unsaved(decision)
     if store_first:
         _save_decision(decision, effects, needs_disk=needs_disk)
     while decision.todo:
         try:
             decision = remaining_decision(decision, _perform_next(decision, effects))
         except TrialbootError as error:
-            rest = without_failed(decision, error)
+            rest = skip_failed_action(decision, error)
             if rest is None:
                 raise
             decision = rest
@@ -97,7 +97,7 @@ def _perform_next(decision: Decision, effects: Effects) -> int:
     if batch.pins:
         effects.pin(batch.pins)
     if isinstance(batch.then, Tell):
-        effects.tell(batch.then.desired)
+        effects.set_desired_state(batch.then.desired)
     if isinstance(batch.then, Reboot):
         effects.reboot(batch.then.why)
     return batch.size

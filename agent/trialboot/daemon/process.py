@@ -47,14 +47,14 @@ AGAIN: Final = 60.0
 
 
 class _HistoryAndNoticeObserver:
-    """The features that follow the trial, as its `Observer`."""
+    """The features that follow the trial, as its `TrialObserver`."""
 
     def __init__(self, history: HistoryRecorder, notices: NotificationScheduler) -> None:
         self._history, self._notices = history, notices
 
     def record(self, decision: Decision, outlook: Outlook | None) -> None:
         self._history.record(decision.trial, outlook)
-        self._notices.learn(decision, outlook.damage if outlook else None)
+        self._notices.queue_new_events(decision, outlook.damage if outlook else None)
 
     def flush(self) -> None:
         self._notices.deliver_before_reboot()
@@ -120,15 +120,15 @@ class Daemon:
         # An earlier boot may not have reached the API server.
         self._run_task(self._runner.node.start)
         self._run_task(self._notices.start)
-        self._run_task(self._snapshots.begin)
+        self._run_task(self._snapshots.start)
         while not self._stopping:
             for task in self._loop.pop_due_timers():
                 self._run_task(task)
             self._dispatch_ended_jobs()
-            self._run_task(self._fleet.learn)
+            self._run_task(self._fleet.reschedule_if_changed)
             # This comes last, because a message that arrives during a blocking call is queued in
             # libdbus, and does not end the sleep.
-            self._bus.pump()
+            self._bus.dispatch_messages()
             if self._jobs.ended:
                 self._loop.wait(0.0)
             elif not self._stopping:
@@ -211,10 +211,10 @@ class Daemon:
     def _dispatch_ended_jobs(self) -> None:
         actions = {
             SNAPSHOT: self._on_snapshot_ended,
-            VERIFY: self._judging.end,
+            VERIFY: self._judging.on_verification_ended,
             NODE: self._on_node_worker_ended,
-            NOTIFY: self._notices.end,
-            FLEET: self._fleet.end,
+            NOTIFY: self._notices.on_worker_ended,
+            FLEET: self._fleet.on_worker_ended,
             REHEARSE: self._on_rehearsal_ended,
         }
         ended, self._jobs.ended = self._jobs.ended, {}
@@ -233,49 +233,49 @@ class Daemon:
 
     def _on_snapshot_ended(self, result: str) -> None:
         """Pass on what a snapshot has found: first what runs, then what would boot next."""
-        for_notice = self._snapshots.end()
+        for_notice = self._snapshots.record_end()
         outlook = store.OUTLOOK.load(self._host)
         if result != "done" or not isinstance(outlook, Outlook):
             self._publisher.add_worker_trouble("snapshot", result, outlook)
             self._snapshots.request_later()
-            self._verifications.begin_first()
+            self._verifications.start_first()
             return
         self._publisher.clear_trouble("snapshot")
         with suppress(HostError):  # without the uptime, the age of a loss is unknown
             self._publisher.set_trouble("records", "; ".join(read_loss_messages(self._host)))
         self._runner.outlook = outlook
         if not for_notice:
-            knew_what_runs = self._runner.knows_what_runs
+            knew_what_runs = self._runner.is_running_boot_set_known
             if not self._runner.handle_running_boot_set(outlook):
                 return
-            if self._runner.knows_what_runs and not knew_what_runs:
+            if self._runner.is_running_boot_set_known and not knew_what_runs:
                 self._verifications.request_another()
             if not self._snapshots.disturbed:
                 self._snapshots.accept()
                 self._runner.handle_wanted_boot_set(outlook)
-                self._rehearsals.learn(outlook)
-                transaction = self._snapshots.reconcile(outlook, self._host.moment())
+                self._rehearsals.schedule_if_needed(outlook)
+                transaction = self._snapshots.reconcile(outlook, self._host.timestamp())
                 if transaction:
                     journal.log_transaction(transaction, outlook.sentence)
                     self._verifications.request()
-        self._verifications.begin_first()
+        self._verifications.start_first()
         self._publisher.write()
         if for_notice:
             self._publisher.write_notice()
 
     def _on_rehearsal_ended(self, result: str) -> None:
         """Take another snapshot, which includes the result of the rehearsal."""
-        self._rehearsals.end(result)
+        self._rehearsals.on_worker_ended(result)
         self._snapshots.request()
 
     # --- the operator
 
     def _queue_request(self, request: Request) -> None:
         """Queue a request from the bus. Raises `HostError` if it cannot be carried out now."""
-        event = request_to_event(request, self._host.moment(), self._runner.boot)
+        event = request_to_event(request, self._host.timestamp(), self._runner.boot)
         if event is None:
             raise HostError(f"«{request[0]}» is not a request")
-        if why := self._runner.why_not(event):
+        if why := self._runner.why_request_refused(event):
             raise HostError(why)
         self._requested.append(event)
         self._next_request.set(0)
@@ -284,10 +284,10 @@ class Daemon:
     def _why_request_refused(self, request: Request) -> str:
         """Return why `_queue_request` would refuse a request now; empty if it would not."""
         try:
-            event = request_to_event(request, self._host.moment(), self._runner.boot)
+            event = request_to_event(request, self._host.timestamp(), self._runner.boot)
         except HostError as error:
             return str(error)
-        return self._runner.why_not(event) if event else ""
+        return self._runner.why_request_refused(event) if event else ""
 
     def _process_queued_requests(self) -> None:
         """Pass the operator's events on to the trial; retry later those that have to wait."""
@@ -323,7 +323,7 @@ class Daemon:
         # After «disarm» the loader is still ours, until the next snapshot.
         unfinished = bool(decision.todo) or (runner.mode is Mode.OBSERVE and trial.pinned)
         return StateSources(
-            at=self._host.moment(),
+            at=self._host.timestamp(),
             mode=str(runner.mode),
             trial=trial,
             boot_duration=boot_duration if isinstance(boot_duration, float) else None,
@@ -334,7 +334,7 @@ class Daemon:
             desires_cordon=isinstance(desired, DesiredState) and desired.cordoned,
             delivered=delivered if isinstance(delivered, store.Delivered) else None,
             node_seen_at=runner.node.seen_at,
-            waiting=runner.node.is_behind,
+            waiting=runner.node.is_delivery_pending,
             trouble=self._publisher.trouble,
             counters=self._publisher.counters,
             against_reboot=reboot_obstacles(
@@ -351,7 +351,7 @@ class Daemon:
             ends=store.load_boot_ends(self._host),
             probation_seconds=runner.probation_seconds,
             last_sound_start=read_last_sound_start(self._host, trial),
-            asked=self._fleet.asked,
+            asked=self._fleet.last_answer,
             is_member=self._fleet.is_member,
             no_permission=no_permission,
             unfinished=unfinished,

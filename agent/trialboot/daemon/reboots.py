@@ -49,7 +49,7 @@ class RollbackRebooter:
         """
         if self._is_cancelled_by_disarm(why):
             return
-        if not self._jobs.is_system_leaving():
+        if not self._jobs.is_system_going_down():
             self._raise_if_reboot_must_wait()
             journal.log(f"rebooting into the known-good: {why}")
             self._prepare()
@@ -68,7 +68,7 @@ class RollbackRebooter:
         self._wanted_since = self._wanted_since or now
         waited = now - self._wanted_since
         # Just after the daemon's start, a package run may be active whose notes are still unread.
-        self._snapshots.read_notes()
+        self._snapshots.process_hook_notes()
         locks = power.shutdown_locks(self._host)
         if why := why_reboot_inhibited(locks, self._snapshots.runs.manager, waited):
             raise RebootDelayedError(f"the reboot into the known-good waits: {why}")

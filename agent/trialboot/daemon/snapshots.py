@@ -68,12 +68,12 @@ class SnapshotScheduler:
 
     def __init__(self, tools: DaemonContext) -> None:
         self._host, self._loop, self._publisher, self._jobs = tools
-        self._next = self._loop.timer(self.begin)
-        self._overdue = self._loop.timer(self.begin)
+        self._next = self._loop.timer(self.start)
+        self._overdue = self._loop.timer(self.start)
         """Due if the end of the running snapshot was missed."""
-        self._notice = self._loop.timer(self.begin_for_notice)
-        self._unread_notes = self._loop.timer(self.read_notes)
-        self._open_run = self._loop.timer(self.read_notes)
+        self._notice = self._loop.timer(self.start_for_notice)
+        self._unread_notes = self._loop.timer(self.process_hook_notes)
+        self._open_run = self._loop.timer(self.process_hook_notes)
         """Checks whether a package run without an end note is still alive."""
         self.runs = PackageRuns(tools.host, tools.host.boot_id())
         self._inotify = -1
@@ -97,7 +97,7 @@ class SnapshotScheduler:
 
     # --- snapshots
 
-    def begin(self) -> None:
+    def start(self) -> None:
         """Start a snapshot. If one is being taken, it may miss the latest change: repeat it."""
         if self._is_running():
             self._another = True
@@ -109,10 +109,10 @@ class SnapshotScheduler:
         else:
             self.request_later()
 
-    def begin_for_notice(self) -> None:
+    def start_for_notice(self) -> None:
         """Start a snapshot that only shows what the next boot changes, and decides nothing."""
         was_running = self._is_running()
-        self.begin()
+        self.start()
         if not was_running:
             self._for_notice = self._is_running()
 
@@ -127,7 +127,7 @@ class SnapshotScheduler:
         """Start a snapshot after `TRY_AGAIN` seconds, because something has failed."""
         self._next.set(TRY_AGAIN)
 
-    def end(self) -> bool:
+    def record_end(self) -> bool:
         """Record that a snapshot has ended; return whether it was only for a notice."""
         self._overdue.cancel()
         for_notice, self._for_notice = self._for_notice, False
@@ -152,7 +152,7 @@ class SnapshotScheduler:
         """Watch the notes of package hooks, and the files of packages and boot loaders."""
         try:
             spool = watch_folders({self._host.path(store.SPOOL): IN_MOVED_TO})
-            self._loop.drain(spool, self.read_notes)
+            self._loop.watch_and_drain(spool, self.process_hook_notes)
         except HostError as error:
             why = f"{error}; package runs are only seen at the next start"
             self._publisher.set_trouble("spool", why)
@@ -165,7 +165,7 @@ class SnapshotScheduler:
         try:
             if folders:
                 self._inotify = watch_folders(folders)
-                self._loop.drain(self._inotify, self._request_after_burst)
+                self._loop.watch_and_drain(self._inotify, self._request_after_burst)
         except HostError as error:
             why = f"{error}; changes without a package run are seen later"
             self._publisher.set_trouble("files", why)
@@ -194,7 +194,7 @@ class SnapshotScheduler:
 
     # --- package runs
 
-    def read_notes(self) -> None:
+    def process_hook_notes(self) -> None:
         """Read the hooks' notes, and check whether a run without an end note is over.
 
         Snapshots are put off until the package run has ended.

@@ -25,11 +25,15 @@ from trialboot.core.trial.actions import Action, BootOnce, Repair
 from trialboot.core.trial.after_downgrade import is_placeholder_record
 from trialboot.core.trial.counters import counter_to_increment
 from trialboot.core.trial.events import Event
-from trialboot.core.trial.execution import is_give_back_postponed, is_keep_failure, overtaking
+from trialboot.core.trial.execution import (
+    is_give_back_postponed,
+    is_keep_failure,
+    preempting_event,
+)
 from trialboot.core.trial.guard import snapshot_after_guard_end
 from trialboot.core.trial.hold_expiry import is_hold_expired, seconds_until_expiry_check
 from trialboot.core.trial.mode import may_pin, with_only_one_shot_deletion
-from trialboot.core.trial.outlook import Outlook, cured_of, to_booted_event
+from trialboot.core.trial.outlook import Outlook, event_if_programs_accepted, to_booted_event
 from trialboot.core.trial.values import Decision, Policy
 from trialboot.core.words import Phase
 from trialboot.daemon import journal, performing
@@ -75,8 +79,8 @@ class TrialObserver(Protocol):
 class TrialRunner:
     """The trial, what its decisions depend on, and the effects of its actions.
 
-    `performing` calls `save`, `save_for_this_boot`, `pin`, `tell` and `reboot` in the right order
-    (`performing.Effects`).
+    `performing` calls `save`, `save_for_this_boot`, `pin`, `set_desired_state` and `reboot` in the
+    right order (`performing.Effects`).
     """
 
     def __init__(
@@ -93,9 +97,9 @@ class TrialRunner:
         """`reload` is the timer that reads the configuration again."""
         self._host, loop, self._publisher, self._jobs = tools
         self._retry = loop.timer(self.finish)
-        self._unknown_for_long = loop.timer(snapshots.begin)
-        self._hold_end = loop.timer(snapshots.begin)
-        self._give_back = loop.timer(snapshots.begin)
+        self._unknown_for_long = loop.timer(snapshots.start)
+        self._hold_end = loop.timer(snapshots.start)
+        self._give_back = loop.timer(snapshots.start)
         self._snapshots = snapshots
         self._settings = settings
         self._observer = observer
@@ -118,7 +122,7 @@ class TrialRunner:
         )
         self._armed_late = False
         """Finishing an older decision has armed a trial, perhaps after a snapshot began."""
-        self.tell, self.reboot = self.node.tell, self._reboots.request
+        self.set_desired_state, self.reboot = self.node.set_desired_state, self._reboots.request
 
     @property
     def mode(self) -> Mode:
@@ -131,9 +135,9 @@ class TrialRunner:
         return judging.verdict_can_wait(self.decision.trial, self.boot)
 
     @property
-    def knows_what_runs(self) -> bool:
+    def is_running_boot_set_known(self) -> bool:
         """Whether the trial has learned which boot set runs in this boot."""
-        return judging.knows_what_runs(self.decision.trial, self.boot)
+        return judging.is_running_boot_set_known(self.decision.trial, self.boot)
 
     @property
     def probation_seconds(self) -> float:
@@ -142,14 +146,14 @@ class TrialRunner:
 
     def on_node_worker_ended(self, result: str) -> None:
         """Handle the end of the node worker: the time out of service, a request for a retry."""
-        self.node.end(result)
+        self.node.on_worker_ended(result)
         self._observer.record(self.decision, self.outlook)
         if self.node.consume_retry_request():
-            self.advance(events.Retried(at=self._host.moment()))
+            self.advance(events.Retried(at=self._host.timestamp()))
             self._snapshots.mark_stale()
             self._snapshots.request()
 
-    def why_not(self, event: Event) -> str:
+    def why_request_refused(self, event: Event) -> str:
         """Return why an operator's request cannot be carried out now; empty if it can."""
         if isinstance(event, events.DrillWanted) and self._snapshots.runs.manager:
             return f"a package run is under way ({self._snapshots.runs.manager})"
@@ -158,8 +162,10 @@ class TrialRunner:
     def recall(self, fingerprint: Fingerprint, why: str) -> bool:
         """Pass on that the board recalls a boot set; return whether that changed anything."""
         before = self.decision.trial
-        if self.knows_what_runs:
-            self.advance(events.Recalled(at=self._host.moment(), fingerprint=fingerprint, why=why))
+        if self.is_running_boot_set_known:
+            self.advance(
+                events.Recalled(at=self._host.timestamp(), fingerprint=fingerprint, why=why)
+            )
         if self.decision.trial == before:
             return False
         self._snapshots.request()
@@ -186,8 +192,8 @@ class TrialRunner:
         if order:
             event = replace(event, failed_at=order.failed_at, failed=order.failed)
         self._apply_event(event)
-        if self.knows_what_runs:
-            self.node.begin(self.decision.trial, outlook.taken_at)
+        if self.is_running_boot_set_known:
+            self.node.init_desired_state(self.decision.trial, outlook.taken_at)
         return True
 
     def handle_wanted_boot_set(self, outlook: Outlook) -> None:
@@ -212,10 +218,12 @@ class TrialRunner:
                 # Not while it is damaged: the boot set deleted for room may be the last intact
                 # one.
                 self.advance(outlook.crowded)
-        if cured := cured_of(outlook, self.decision.trial):
+        if cured := event_if_programs_accepted(outlook, self.decision.trial):
             self.advance(cured)
         seen = events.Seen(at=outlook.taken_at, wanted=outlook.wanted, once=outlook.once)
-        seen = replace(seen, clock_is_right=self._clock.is_right(), crowded=bool(outlook.crowded))
+        seen = replace(
+            seen, clock_is_right=self._clock.is_trustworthy(), crowded=bool(outlook.crowded)
+        )
         before = self.decision.trial
         if self.advance(seen) and (
             again := snapshot_after_guard_end(before, self.decision.trial, seen)
@@ -227,7 +235,7 @@ class TrialRunner:
     def _time_unknown_boot_set(self, outlook: Outlook) -> None:
         """Pass on that the wanted boot set has been unknown for a day."""
         if not isinstance(outlook.wanted, Unknown):
-            self._unknown.end()
+            self._unknown.reset()
             self._unknown_for_long.cancel()
             if self.mode is Mode.ARMED:
                 self._clear_give_back_failure()  # the wanted boot set can be tried again
@@ -268,7 +276,7 @@ class TrialRunner:
     def _apply_event(self, event: Event) -> bool:
         before = self.decision
         if self.decision.todo:
-            possible = overtaking(self.decision, event, self._policy)
+            possible = preempting_event(self.decision, event, self._policy)
             if possible is None:
                 return False  # `finish` tries again, and a new snapshot follows
             event = possible
@@ -284,7 +292,7 @@ class TrialRunner:
         """Perform the rest of the last decision, after a power cut or after an action failed."""
         if not self.decision.todo:
             return
-        if self._reboots.requested and self._jobs.is_system_leaving():
+        if self._reboots.requested and self._jobs.is_system_going_down():
             self._retry.set(TRY_AGAIN)
             return
         before = self.decision
@@ -320,7 +328,7 @@ class TrialRunner:
 
     def _build_keep_failed_event(self, error: TrialbootError) -> events.KeepFailed:
         """Return the event, with the free space that a new attempt needs."""
-        event = events.KeepFailed(at=self._host.moment(), boot=self.boot, why=str(error))
+        event = events.KeepFailed(at=self._host.timestamp(), boot=self.boot, why=str(error))
         if not isinstance(error, VaultRoomError) or not error.place:
             return event
         from trialboot.writers.vault import room  # noqa: PLC0415  it loads all boot loaders
@@ -347,7 +355,7 @@ class TrialRunner:
         self._observer.record(self.decision, self.outlook)
         if before.trial.phase is not trial.phase:
             journal.log_phase(before.trial, trial)
-        self.node.relabel(trial, self.outlook)
+        self.node.update_labels_if_outdated(trial, self.outlook)
         self._publisher.count(counter_to_increment(before, self.decision))
         self._publisher.write()
 

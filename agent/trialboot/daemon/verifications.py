@@ -51,8 +51,8 @@ class VerificationScheduler:
         first one waits for system startup to finish.
         """
         self._host = host
-        self._next = loop.timer(self.begin)
-        self._after_jobs = loop.timer(self._begin_after_jobs)
+        self._next = loop.timer(self.start)
+        self._after_jobs = loop.timer(self._start_after_jobs)
         self._start = start
         self._must_wait = must_wait
         self._first_delay = first_delay
@@ -62,8 +62,8 @@ class VerificationScheduler:
         """One more verification was requested while one was running."""
         self._last_end = -SHORTEST_PAUSE
 
-    def begin_first(self) -> None:
-        """Begin the first verification of this daemon, or set its timer; afterwards do nothing.
+    def start_first(self) -> None:
+        """Start the first verification of this daemon, or set its timer; afterwards do nothing.
 
         It waits until the system has started, because systemd would count its job as part of the
         startup.
@@ -74,10 +74,10 @@ class VerificationScheduler:
         if delay > 0:
             self._next.set(delay)
         else:
-            self.begin()
+            self.start()
 
     def end_first_delay(self) -> None:
-        """Begin the first verification now, if it still waits: the system has started."""
+        """Start the first verification now, if it still waits: the system has started."""
         if self._is_first_delayed():
             self.request()
 
@@ -85,7 +85,7 @@ class VerificationScheduler:
         return not self._any_begun and self._next.is_set
 
     def request(self) -> None:
-        """Begin a verification in the next turn of the loop."""
+        """Start a verification in the next turn of the loop."""
         self._next.set(0)
 
     def request_another(self) -> None:
@@ -93,8 +93,8 @@ class VerificationScheduler:
         if self._any_begun:
             self.request()
 
-    def begin(self) -> None:
-        """Begin a verification, unless one is running or it must wait; then it follows later."""
+    def start(self) -> None:
+        """Start a verification, unless one is running or it must wait; then it follows later."""
         self._any_begun = True
         if self._is_running():
             self._another = True
@@ -110,7 +110,7 @@ class VerificationScheduler:
     def _is_running(self) -> bool:
         return self._host.monotonic() < self._running_until
 
-    def end(self, pause: float) -> None:
+    def record_end(self, pause: float) -> None:
         """Record the end of a run. The next begins after `pause` seconds, or now if requested."""
         another, self._another = self._another, False
         self._running_until, self._last_end = 0.0, self._host.monotonic()
@@ -129,8 +129,8 @@ class VerificationScheduler:
         self._after_jobs.set_after_burst(QUIET_AFTER_NETWORK)
         return services[0] if is_first else ""
 
-    def _begin_after_jobs(self) -> None:
-        """Begin what `request_after_jobs` has requested, but not too soon after the last one."""
+    def _start_after_jobs(self) -> None:
+        """Start what `request_after_jobs` has requested, but not too soon after the last one."""
         if self._is_first_delayed():
             return
         pause = self._last_end + SHORTEST_PAUSE - self._host.monotonic()
@@ -139,4 +139,4 @@ class VerificationScheduler:
         elif pause > 0:
             self._after_jobs.set(pause)
         else:
-            self.begin()
+            self.start()

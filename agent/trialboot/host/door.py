@@ -110,7 +110,7 @@ class Host:
 
         return lookup_architecture(self.machine)
 
-    def moment(self) -> Timestamp:
+    def timestamp(self) -> Timestamp:
         """Return the time in the format of records: RFC 3339, in UTC, without fractions."""
         return to_timestamp(self.now())
 

@@ -20,7 +20,7 @@ class Kubectl:
     def __init__(self, options: Sequence[str] = ()) -> None:
         self._options = options
 
-    def moment(self) -> Timestamp:
+    def timestamp(self) -> Timestamp:
         """Return the time of this machine."""
         return to_timestamp(datetime.now(timezone.utc))  # noqa: TID251  as above
 

@@ -66,7 +66,7 @@ class NewNamespace:
         self.path = f"/proc/{os.getpid()}/fd/{self._descriptor}"
         """The path by which other programs open the namespace."""
 
-    def inside(self) -> AbstractContextManager[None]:
+    def enter(self) -> AbstractContextManager[None]:
         """Enter the namespace temporarily."""
         return _enter_temporarily(self._descriptor)
 

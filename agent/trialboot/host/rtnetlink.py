@@ -95,25 +95,29 @@ class NeighbourEntry(NamedTuple):
 
 def read_links(exchange: Netlink, sleep: _Sleep) -> tuple[LinkEntry, ...]:
     """Return the links of this network namespace."""
-    request = _encode(_classes().link, [("IFLA_EXT_MASK", _SKIP_STATS)])
+    request = _encode(_import_message_classes().link, [("IFLA_EXT_MASK", _SKIP_STATS)])
     return tuple(map(parse_link, netlink.request_dump(exchange, _GET_LINK, request, sleep)))
 
 
 def read_addresses(exchange: Netlink, sleep: _Sleep) -> tuple[AddressEntry, ...]:
     """Return the IPv4 and IPv6 addresses of all links."""
-    bodies = netlink.request_dump(exchange, _GET_ADDRESS, _encode(_classes().address), sleep)
+    bodies = netlink.request_dump(
+        exchange, _GET_ADDRESS, _encode(_import_message_classes().address), sleep
+    )
     return tuple(filter(None, map(parse_address, bodies)))
 
 
 def read_neighbours(exchange: Netlink, sleep: _Sleep) -> tuple[NeighbourEntry, ...]:
     """Return the IPv4 and IPv6 neighbours, in any state."""
-    bodies = netlink.request_dump(exchange, _GET_NEIGHBOUR, _encode(_classes().neighbour), sleep)
+    bodies = netlink.request_dump(
+        exchange, _GET_NEIGHBOUR, _encode(_import_message_classes().neighbour), sleep
+    )
     return tuple(filter(None, map(parse_neighbour, bodies)))
 
 
 def read_tunnel_ends(exchange: Netlink, sleep: _Sleep) -> tuple[NeighbourEntry, ...]:
     """Return the entries of forwarding tables that name the other end of a tunnel."""
-    request = _encode(_classes().neighbour, family=socket.AF_BRIDGE)
+    request = _encode(_import_message_classes().neighbour, family=socket.AF_BRIDGE)
     bodies = netlink.request_dump(exchange, _GET_NEIGHBOUR, request, sleep)
     return tuple(filter(None, map(parse_tunnel_end, bodies)))
 
@@ -122,17 +126,19 @@ def resolve_neighbour(exchange: Netlink, link: int, address: str) -> None:
     """Make the kernel ask a neighbour for its MAC, as the first packet to it would."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     attributes = [("NDA_DST", address)]
-    request = _encode(_classes().neighbour, attributes, family=family, ifindex=link, flags=_USE)
+    request = _encode(
+        _import_message_classes().neighbour, attributes, family=family, ifindex=link, flags=_USE
+    )
     netlink.request_with_ack(exchange, _NEW_NEIGHBOUR, request, flags=_CREATE)
 
 
 def namespace_id(exchange: Netlink, pid: int) -> int | None:
     """Return the id that a process's network namespace has in ours; None if it has none."""
-    kind = _classes().namespace
+    kind = _import_message_classes().namespace
     for body in netlink.request_with_ack(
         exchange, _GET_NSID, _encode(kind, [("NETNSA_PID", pid)])
     ):
-        number = _value(_decode(kind, body), "NETNSA_NSID", -1)
+        number = _get_attribute(_decode(kind, body), "NETNSA_NSID", -1)
         if 0 <= number < 1 << 31:  # pyroute2 reads the kernel's -1 as unsigned
             return number
     return None
@@ -154,34 +160,36 @@ def parse_link(body: bytes) -> LinkEntry:
 
 @lru_cache(maxsize=8192)
 def _decode_link(body: bytes) -> LinkEntry:
-    link = _decode(_classes().link, body)
-    programs = _nested(link, "IFLA_XDP")
+    link = _decode(_import_message_classes().link, body)
+    programs = _nested_attribute(link, "IFLA_XDP")
     has_namespace = link.get_attr("IFLA_LINK_NETNSID") is not None
     return LinkEntry(
         number=link["index"],
-        raw_name=_string(link, "IFLA_IFNAME"),
-        kind=netlink.decode_c_string(_string(_nested(link, "IFLA_LINKINFO"), "IFLA_INFO_KIND")),
-        mac=_value(link, "IFLA_ADDRESS", ""),
-        permanent_mac=_value(link, "IFLA_PERM_ADDRESS", ""),
-        mtu=_value(link, "IFLA_MTU", 0),
+        raw_name=_string_attribute(link, "IFLA_IFNAME"),
+        kind=netlink.decode_c_string(
+            _string_attribute(_nested_attribute(link, "IFLA_LINKINFO"), "IFLA_INFO_KIND")
+        ),
+        mac=_get_attribute(link, "IFLA_ADDRESS", ""),
+        permanent_mac=_get_attribute(link, "IFLA_PERM_ADDRESS", ""),
+        mtu=_get_attribute(link, "IFLA_MTU", 0),
         up=bool(link["flags"] & _IFF_UP),
         carrier=link.get_attr("IFLA_OPERSTATE") in {"UNKNOWN", "UP"},
-        master=_value(link, "IFLA_MASTER", 0),
-        bus=netlink.decode_c_string(_string(link, "IFLA_PARENT_DEV_NAME")),
-        peer=_value(link, "IFLA_LINK", 0),
-        peer_namespace=_value(link, "IFLA_LINK_NETNSID", 0) if has_namespace else None,
-        xdp=tuple(filter(None, (_value(programs, name, 0) for name in _XDP_IDS.values()))),
+        master=_get_attribute(link, "IFLA_MASTER", 0),
+        bus=netlink.decode_c_string(_string_attribute(link, "IFLA_PARENT_DEV_NAME")),
+        peer=_get_attribute(link, "IFLA_LINK", 0),
+        peer_namespace=_get_attribute(link, "IFLA_LINK_NETNSID", 0) if has_namespace else None,
+        xdp=tuple(filter(None, (_get_attribute(programs, name, 0) for name in _XDP_IDS.values()))),
     )
 
 
 def parse_address(body: bytes) -> AddressEntry | None:
     """Parse one RTM_NEWADDR message; None if it is not an IP address."""
-    found = _decode(_classes().address, body)
+    found = _decode(_import_message_classes().address, body)
     if found["family"] not in netlink.FAMILIES:
         return None
     # On a point-to-point link IFA_ADDRESS is the peer's address, and IFA_LOCAL ours. On other
     # links IPv6 has no IFA_LOCAL.
-    own = _value(found, "IFA_LOCAL", "") or _required(found, "IFA_ADDRESS")
+    own = _get_attribute(found, "IFA_LOCAL", "") or _require_attribute(found, "IFA_ADDRESS")
     return AddressEntry(
         link=found["index"],
         address=f"{own}/{found['prefixlen']}",
@@ -192,21 +200,21 @@ def parse_address(body: bytes) -> AddressEntry | None:
 
 def parse_neighbour(body: bytes) -> NeighbourEntry | None:
     """Parse one RTM_NEWNEIGH message; None if it is not an IP neighbour."""
-    found = _decode(_classes().neighbour, body)
-    return _neighbour(found) if found["family"] in netlink.FAMILIES else None
+    found = _decode(_import_message_classes().neighbour, body)
+    return _decode_neighbour(found) if found["family"] in netlink.FAMILIES else None
 
 
 def parse_tunnel_end(body: bytes) -> NeighbourEntry | None:
     """Parse one RTM_NEWNEIGH message of a forwarding table; None if it has no IP address."""
-    found = _decode(_classes().neighbour, body)
-    return _neighbour(found) if _value(found, "NDA_DST", "") else None
+    found = _decode(_import_message_classes().neighbour, body)
+    return _decode_neighbour(found) if _get_attribute(found, "NDA_DST", "") else None
 
 
-def _neighbour(found: _Message) -> NeighbourEntry:
+def _decode_neighbour(found: _Message) -> NeighbourEntry:
     return NeighbourEntry(
         link=found["ifindex"],
-        address=_required(found, "NDA_DST"),
-        mac=_value(found, "NDA_LLADDR", ""),
+        address=_require_attribute(found, "NDA_DST"),
+        mac=_get_attribute(found, "NDA_LLADDR", ""),
         state=found["state"],
     )
 
@@ -228,7 +236,7 @@ def _decode(kind: _Message, body: bytes) -> _Message:
     return message
 
 
-def _value(message: _Message, name: str, default: _T) -> _T:
+def _get_attribute(message: _Message, name: str, default: _T) -> _T:
     """Return an attribute. pyroute2 returns bytes for one that it cannot decode."""
     value = default if message is None else message.get_attr(name, default)
     if not isinstance(value, type(default)):
@@ -236,19 +244,19 @@ def _value(message: _Message, name: str, default: _T) -> _T:
     return value
 
 
-def _required(message: _Message, name: str) -> str:
-    if value := _value(message, name, ""):
+def _require_attribute(message: _Message, name: str) -> str:
+    if value := _get_attribute(message, name, ""):
         return value
     raise netlink.truncated_reply_error()
 
 
-def _string(message: _Message, name: str) -> bytes:
+def _string_attribute(message: _Message, name: str) -> bytes:
     """Return a string attribute. pyroute2 returns text if it is UTF-8, and bytes otherwise."""
     value: str | bytes = b"" if message is None else message.get_attr(name, b"")
     return value.encode() if isinstance(value, str) else value
 
 
-def _nested(message: _Message, name: str) -> _Message:
+def _nested_attribute(message: _Message, name: str) -> _Message:
     """Return a nested attribute; None if it is missing."""
     value = message.get_attr(name)
     if isinstance(value, bytes):
@@ -264,7 +272,7 @@ class _Classes(NamedTuple):
 
 
 @cache
-def _classes() -> _Classes:
+def _import_message_classes() -> _Classes:
     """Import pyroute2, and return its message classes, amended so that all versions agree.
 
     Hardware addresses are read as hex: pyroute2 would cut those of tunnels and InfiniBand to six

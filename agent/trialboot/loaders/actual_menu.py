@@ -81,7 +81,9 @@ class HostGrubMenu:
     path: str
     locate: Locate
 
-    def ends(self, place: MenuLocation, disk: Path | None, led_by: str) -> Iterator[End]:
+    def reachable_menus(
+        self, place: MenuLocation, disk: Path | None, led_by: str
+    ) -> Iterator[End]:
         """Yield the menu that GRUB reaches through a file on a disk; nothing if it is missing.
 
         `disk` is the one that GRUB was started from. Raises `OSError`.
@@ -137,7 +139,7 @@ def grub_reinstall_command(host: Host, own: str, other: ForeignGrubMenu) -> str:
 
 def _menus_reached_by_uefi(own: HostGrubMenu) -> list[End]:
     started = read_booted_grub_image(own.host)
-    return [None] if isinstance(started, Unknown) else _UefiChain(started, own).ends()
+    return [None] if isinstance(started, Unknown) else _UefiChain(started, own).reachable_menus()
 
 
 @dataclass(frozen=True, slots=True)
@@ -147,7 +149,7 @@ class _UefiChain:
     started: BootedGrubImage
     own: HostGrubMenu
 
-    def ends(self) -> list[End]:
+    def reachable_menus(self) -> list[End]:
         """Return the menus that GRUB may reach."""
         image = self._esp_path(self.started.path)
         steps = initial_menu_steps(
@@ -171,7 +173,7 @@ class _UefiChain:
         if place.by == STARTED_FROM or matches_grub_search(self.own.host, esp, place, disk):
             yield from self._menus_from_script(self._esp_path(place.path), depth)
         else:
-            yield from self.own.ends(place, disk, file)
+            yield from self.own.reachable_menus(place, disk, file)
 
     def _menus_from_script(self, path: str, depth: int) -> Iterator[End]:
         """Yield the menus that a script on the ESP leads to, including its own."""
@@ -248,7 +250,7 @@ def _menus_from_disk(own: HostGrubMenu, disk: str) -> Iterator[End]:
     folder = host.path(f"{_DISKS}/{disk}").resolve()
     # Only UEFI has a file next to the image.
     places = [step.place for step in steps if step.place.by != STARTED_FROM]
-    ends = [end for place in places for end in own.ends(place, folder, device)]
+    ends = [end for place in places for end in own.reachable_menus(place, folder, device)]
     yield from ends or [None]
 
 

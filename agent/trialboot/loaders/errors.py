@@ -27,10 +27,10 @@ def unknown_on_loader_error(read: Callable[_P, _T]) -> Callable[_P, _T | Unknown
     """Wrap `read` so that it returns `Unknown(why)` instead of raising `LoaderError`."""
 
     @wraps(read)
-    def answer(*arguments: _P.args, **options: _P.kwargs) -> _T | Unknown:
+    def wrapper(*arguments: _P.args, **options: _P.kwargs) -> _T | Unknown:
         try:
             return read(*arguments, **options)
         except LoaderError as error:
             return Unknown(str(error))
 
-    return answer
+    return wrapper

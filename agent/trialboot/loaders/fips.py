@@ -22,7 +22,7 @@ _CHECKER: Final = "/usr/bin/sha512hmac"
 """The program that the module `fips` copies into the initrd. Debian's dracut comes without it."""
 
 
-def against_running_kernel(host: Host) -> tuple[str, ...]:
+def why_running_kernel_would_halt(host: Host) -> tuple[str, ...]:
     """Return why a kept copy of the running kernel would halt; empty if there is no sign of it."""
     try:
         command_line = host.read_text("/proc/cmdline")
@@ -38,10 +38,10 @@ def against_running_kernel(host: Host) -> tuple[str, ...]:
     files = hmac_files(host, [kernel], f"/lib/modules/{name.removeprefix('vmlinuz-')}")
     if not needs_hmac(host, command_line, files) or any(read_hmac(file, name) for file in files):
         return ()
-    return (f"the known-good would halt in FIPS mode: {why_no_hmac(name)}",)
+    return (f"the known-good would halt in FIPS mode: {missing_hmac_message(name)}",)
 
 
-def why_no_hmac(kernel_name: str) -> str:
+def missing_hmac_message(kernel_name: str) -> str:
     """Return the message for a kernel without a valid HMAC file, with its remedy."""
     return f"this host has no intact .{kernel_name}.hmac; install that kernel's package again"
 

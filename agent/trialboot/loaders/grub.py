@@ -76,11 +76,11 @@ class Grub(Loader):
         menu = self._update_carrier(menu)
         carrier = carrier_used_by_menu(self.host, menu)
         super()._set_once(menu, entry)
-        if menu.carrier is None and (reasons := self.block.against()):
+        if menu.carrier is None and (reasons := self.block.why_unusable()):
             raise LoaderError(f"the menu reads one-shots only from grubenv: {'; '.join(reasons)}")
         for other in installed_extra_carriers(self.host, menu):
             if other != carrier:
-                other.forget()
+                other.clear_one_shot()
         carrier.set(entry.id)
 
     def _entry_obstacles(self, menu: Menu, entry: EntryId) -> Iterable[str]:
@@ -94,13 +94,13 @@ class Grub(Loader):
             return (taken,)
         return unattended_boot_obstacles(menu, known)
 
-    def forget_once(self) -> None:
+    def clear_one_shot(self) -> None:
         """Delete a one-shot from all carriers. Raises `LoaderError` if one may still be set."""
-        self.block.forget()
+        self.block.clear_one_shot()
         menu = read_menu(self.host)
         record_if_one_shot_lost(self.host, menu)
         for carrier in installed_extra_carriers(self.host, menu):
-            carrier.forget()
+            carrier.clear_one_shot()
         menu = read_menu(self.host)
         if isinstance(menu, Menu) and may_have_one_shot(menu):
             # If `once_doubt` is empty, the carrier's disk returned an error a moment ago.
@@ -114,7 +114,7 @@ class Grub(Loader):
     def install(self, kept: KeptBoot) -> EntryId:
         """Make a kept boot set the known-good entry, which is the first of the menu."""
         carrier = choose_carrier(self.host)
-        words = {} if isinstance(carrier, Unknown) else carrier.words()
+        words = {} if isinstance(carrier, Unknown) else carrier.menu_script_variables()
         check_kept_files_exist(self.host, kept)
         script = with_carrier(format_for_grub(kept), words)
         menu = read_menu(self.host)
@@ -128,7 +128,7 @@ class Grub(Loader):
         """Restore the host's own menu and default, including its saved default."""
         for carrier in installed_extra_carriers(self.host, read_menu(self.host)):
             carrier.remove()
-        self.block.give_back()
+        self.block.restore_host_block()
         path = self.host.path(KNOWN_GOOD_FILE)
         remove_durably(path)
         with naming(GRUB_CFG):
@@ -149,7 +149,7 @@ class Grub(Loader):
     def _one_shot_support(self) -> tuple[str, tuple[str, ...]]:
         carrier, by_hand = choose_carrier(self.host), regeneration_obstacles(self.host)
         if isinstance(carrier, Unknown):
-            return "", (*by_hand, *self.block.against(), carrier.why)
+            return "", (*by_hand, *self.block.why_unusable(), carrier.why)
         return carrier.description, by_hand
 
     def _protection_notes(self, menu: Menu, carrier: str) -> tuple[str, ...]:
@@ -204,7 +204,7 @@ class Grub(Loader):
         path = self.host.path(KNOWN_GOOD_FILE)
         if isinstance(carrier, Unknown) or not menu.known_good or not path.exists():
             return menu
-        script = with_carrier(path.read_bytes(), carrier.words())
+        script = with_carrier(path.read_bytes(), carrier.menu_script_variables())
         has_changed = self._install_entry_if_changed(menu, Fingerprint(menu.known_good), script)
         return self.state() if has_changed else menu
 

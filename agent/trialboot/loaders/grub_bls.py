@@ -86,7 +86,7 @@ class GrubBls(Loader):
         super()._set_once(menu, entry)
         self._write_grubenv({**with_fallback(self._read_grubenv()), ONCE: entry.id})
 
-    def forget_once(self) -> None:
+    def clear_one_shot(self) -> None:
         """Delete a one-shot."""
         values = self._read_grubenv()
         clear_second_block_one_shot(self.host, OTHER_GRUB_CFG, values)

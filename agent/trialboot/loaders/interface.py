@@ -20,7 +20,7 @@ from trialboot.loaders.entries import (
     truncated_kernel_errors,
 )
 from trialboot.loaders.errors import require_known
-from trialboot.loaders.fips import against_running_kernel
+from trialboot.loaders.fips import why_running_kernel_would_halt
 from trialboot.loaders.menu_files import read_menu
 from trialboot.loaders.safety_facts import read_safety_facts
 
@@ -55,7 +55,7 @@ class Loader(ABC):
         self._set_once(menu, wanted)
         check_next_boot_is(self.state(), entry)
 
-    def against(self, menu: Menu, entry: EntryId) -> tuple[str, ...]:
+    def why_cannot_boot_once(self, menu: Menu, entry: EntryId) -> tuple[str, ...]:
         """Return why this entry cannot be booted once on this host; empty if it can."""
         _, against_any = self._one_shot_support()
         by_kernel = truncated_kernel_errors(self.host, menu, entry)
@@ -65,7 +65,7 @@ class Loader(ABC):
         """Return what this host can survive with this loader and its menu."""
         carrier, against = self._one_shot_support()
         if not menu.known_good:  # a kept kernel has an HMAC file of its own
-            against += against_running_kernel(self.host)
+            against += why_running_kernel_would_halt(self.host)
         facts = read_safety_facts(self.host, menu, carrier=carrier, against_once=against)
         return assess_protection(facts, self._protection_notes(menu, carrier))
 
@@ -87,11 +87,11 @@ class Loader(ABC):
     @abstractmethod
     def _set_once(self, menu: Menu, entry: MenuEntry) -> None:
         """Write the one-shot. Overrides call this base method first, to raise on an obstacle."""
-        for why in self.against(menu, entry.id):
+        for why in self.why_cannot_boot_once(menu, entry.id):
             raise LoaderError(why)
 
     @abstractmethod
-    def forget_once(self) -> None:
+    def clear_one_shot(self) -> None:
         """Delete a one-shot."""
 
     @abstractmethod

@@ -146,7 +146,7 @@ def delete_backup(host: Host) -> None:
 def _has_unsaved_edits(host: Host) -> bool:
     """Return whether the copy has manual edits that grub.cfg lacks.
 
-    If the hash file is missing, an earlier `forget` kept the copy because of such edits.
+    If the hash file is missing, an earlier `delete_backup` kept the copy because of such edits.
     """
     if host.path(_GENERATED_HASH).exists() and not was_edited_by_hand(host):
         return False

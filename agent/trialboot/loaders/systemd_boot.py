@@ -86,7 +86,7 @@ class SystemdBoot(Loader):
         pattern = pattern_for_entry(menu.entries, entry, self._read_variable("LoaderInfo"))
         set_one_shot(self.host, pattern, entry.id)
 
-    def forget_once(self) -> None:
+    def clear_one_shot(self) -> None:
         """Delete a one-shot."""
         self.state()
         clear_one_shot(self.host)

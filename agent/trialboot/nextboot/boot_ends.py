@@ -30,7 +30,7 @@ def store_boot_ends(host: Host, trial: Trial) -> None:
         by_watchdog=was_reset_by_watchdog(host),
         after_drill=trial.drill is not None and trial.drill.entry is not None,
     )
-    store.ENDS.save(host, record_boot_ends(before, found, boot, host.moment()))
+    store.ENDS.save(host, record_boot_ends(before, found, boot, host.timestamp()))
     for path in files:
         store.remove(host, f"{UPTIMES}/{path.name}")
 

@@ -36,7 +36,7 @@ from trialboot.nextboot.detail import (
     read_boot_detail,
     read_kept_boot_detail,
 )
-from trialboot.nextboot.read_errors import require_known, try_read
+from trialboot.nextboot.read_errors import try_read, unwrap_known
 from trialboot.nextboot.way_back import unmounted_boot_partition
 from trialboot.readers.kernel import parse_build
 from trialboot.writers import store
@@ -100,7 +100,7 @@ def _find_provisional(
         return None
     menu, runs = context.menu, context.kernel
     wanted = try_read(
-        lambda: require_known(read_boot_detail(context, require_known(wanted_entry(menu)).entry))
+        lambda: unwrap_known(read_boot_detail(context, unwrap_known(wanted_entry(menu)).entry))
     )
     if isinstance(wanted, Unknown) or not can_be_provisional(
         present, wanted, context.snapshot, release=runs.release, build=parse_build(runs.version)
@@ -116,8 +116,8 @@ def _find_booted_set(context: NextBootContext, trial: Trial) -> BootedSet:
     selected = context.menu.booted if isinstance(context.menu, Menu) else ""
     if isinstance(fingerprint, Unknown) or is_booted_by_own_entry(line, selected) is False:
         return _find_by_entry(context, line, trial)
-    kept = require_known(boot_sets.load(context.host, Fingerprint(fingerprint)))
-    detail, runs = require_known(read_kept_boot_detail(context, kept)), context.kernel
+    kept = unwrap_known(boot_sets.load(context.host, Fingerprint(fingerprint)))
+    detail, runs = unwrap_known(read_kept_boot_detail(context, kept)), context.kernel
     if kept.release != runs.release:
         raise HostError(f"{runs.release} runs with the command line of the kept {kept.release}")
     if detail.build and detail.build != parse_build(runs.version):
@@ -133,7 +133,7 @@ def _loader_command_line(context: NextBootContext) -> str:
     line = context.kernel.command_line
     if not context.kernel.by_kexec:
         return line
-    if not require_known(KexecCarrier(context.host).has_started(context.kernel)):
+    if not unwrap_known(KexecCarrier(context.host).has_started(context.kernel)):
         raise HostError("it was started by kexec, not by the boot loader: no trial")
     return without_argument(line, KEXEC_WORD)
 
@@ -144,20 +144,20 @@ def _find_by_entry(context: NextBootContext, line: str, trial: Trial) -> BootedS
     menu_entry = _entry_for_command_line(context, line)
     entry, detail = menu_entry.id, read_boot_detail(context, menu_entry)
     if isinstance(detail, Unknown):
-        return _find_candidate(context, entry, trial) or require_known(detail)
+        return _find_candidate(context, entry, trial) or unwrap_known(detail)
     if why := _describe_change_since_boot(context, menu_entry, detail):
         return (
             _find_candidate(context, entry, trial)
             or _find_provisional(context, trial, entry, detail, why.removesuffix(_UNTIL_REBOOT))
-            or require_known(Unknown(why))
+            or unwrap_known(Unknown(why))
         )
     return _make_booted_set(context, entry, detail)
 
 
 def _entry_for_command_line(context: NextBootContext, line: str) -> MenuEntry:
     """Return the menu entry with this command line. Raises `HostError`."""
-    menu = require_known(context.menu)
-    entry = require_known(find_booted_entry(menu, line))
+    menu = unwrap_known(context.menu)
+    entry = unwrap_known(find_booted_entry(menu, line))
     return next(each for each in menu.entries if each.id == entry)
 
 

@@ -15,7 +15,7 @@ from trialboot.host.door import Host
 from trialboot.host.hashes import cached_sha256, hash_tree, is_kernel_module_path
 from trialboot.loaders import own_entry
 from trialboot.nextboot.detail import NextBootContext, read_kept_boot_detail
-from trialboot.nextboot.read_errors import require_known, try_read
+from trialboot.nextboot.read_errors import try_read, unwrap_known
 from trialboot.nextboot.way_back import unmounted_boot_partition
 from trialboot.writers.vault import (
     fips,
@@ -118,7 +118,7 @@ def _initrd_damage(context: NextBootContext, good: BootSet) -> Iterator[str]:
 def _hmac_damage(host: Host, good: BootSet) -> str:
     why = try_read(
         lambda: fips.why_fips_boot_would_halt(
-            host, require_known(parts.read_manifest(host, good.fingerprint))
+            host, unwrap_known(parts.read_manifest(host, good.fingerprint))
         )
     )
     return "" if isinstance(why, Unknown) else why

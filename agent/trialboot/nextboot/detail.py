@@ -17,7 +17,7 @@ from trialboot.host.door import Host
 from trialboot.host.hashes import MODULE_ENDINGS, Cache, Links, cached_sha256, hash_tree
 from trialboot.host.module_links import resolve_external_module_links
 from trialboot.loaders import menu_files as bootmenu
-from trialboot.nextboot.read_errors import require_known, try_read
+from trialboot.nextboot.read_errors import try_read, unwrap_known
 from trialboot.readers import firmware_files, initrd, kernel, kernel_files, modules
 from trialboot.writers.vault import boot_sets, layout, linked_modules, parts
 
@@ -61,7 +61,7 @@ def read_boot_detail(context: NextBootContext, entry: MenuEntry) -> BootDetail |
 
 
 def _read_boot_detail(context: NextBootContext, entry: MenuEntry) -> BootDetail:
-    firmware = require_known(context.snapshot.firmware)
+    firmware = unwrap_known(context.snapshot.firmware)
     loaded = _read_entry_contents(context, entry, firmware, context.kernel.release)
     release, initrds = loaded.boot_set.release, () if entry.image else loaded.files[1:]
     damages = (initrd.read_initrd_damage(context.host, file, context.cache) for file in initrds)
@@ -107,7 +107,7 @@ def _read_kept_boot_detail(context: NextBootContext, kept: BootSet) -> BootDetai
         firmware=hash_tree(folder, cache=context.cache, links=context.links),
         modules=_read_module_tree(context, kept.release, modules_kept),
         options=kernel_files.read_kernel_config_options(context.host, kept.release),
-        microcode=try_read(lambda: _read_microcode(context, require_known(initrds))),
+        microcode=try_read(lambda: _read_microcode(context, unwrap_known(initrds))),
         build="" if isinstance(banner, Unknown) else kernel.parse_build(banner),
     )
 
@@ -118,17 +118,17 @@ def _read_kept_boot_detail(context: NextBootContext, kept: BootSet) -> BootDetai
 def _read_entry_contents(
     source: HashingContext, entry: MenuEntry, firmware: Tree, running: str = ""
 ) -> _EntryContents:
-    def hashed(path: str, part: tuple[int, int] | None = None) -> str:
+    def hash_file(path: str, part: tuple[int, int] | None = None) -> str:
         return cached_sha256(source.host.path(path), source.cache, part)
 
     files = entry_file_paths(source.host, entry)
     if entry.image:
         # The vault keeps a section as a file with the same content, and so with the same hash.
-        hashes = [hashed(files[0], part) for part in entry.image.files.values()]
+        hashes = [hash_file(files[0], part) for part in entry.image.files.values()]
     else:
-        hashes = [hashed(file) for file in files]
+        hashes = [hash_file(file) for file in files]
     offset = entry.image.linux.offset if entry.image else 0
-    banner = require_known(
+    banner = unwrap_known(
         kernel_files.read_banner(source.host.path(files[0]), offset, hashes[0], source.cache)
     )
     release = banner.split(" ", 1)[0]
@@ -137,7 +137,7 @@ def _read_entry_contents(
         modules = tree_identity(Tree(files=()))
     else:
         modules = _modules_identity(source, release, folder)
-    device_tree = entry.devicetree and require_known(
+    device_tree = entry.devicetree and unwrap_known(
         bootmenu.to_host_path(source.host, entry.devicetree)
     )
     boot_set = BootSet(
@@ -147,7 +147,7 @@ def _read_entry_contents(
         modules=modules,
         firmware=tree_identity(firmware),
         command_line=normalize_command_line(entry.arguments),
-        devicetree=hashed(device_tree) if device_tree else "",
+        devicetree=hash_file(device_tree) if device_tree else "",
     )
     return _EntryContents(files, banner, boot_set)
 
@@ -159,13 +159,13 @@ def entry_file_paths(host: Host, entry: MenuEntry) -> list[str]:
     starts the kernel anyway. An initrd is known to be missing only if its path is in the kernel's
     folder.
     """
-    files = [require_known(bootmenu.to_host_path(host, entry.kernel))]
+    files = [unwrap_known(bootmenu.to_host_path(host, entry.kernel))]
     for path in entry.initrds:
         place = bootmenu.to_host_path(host, path)
         is_beside = path.rpartition("/")[0] == entry.kernel.rpartition("/")[0]
         if isinstance(place, Unknown) and is_beside:
             return files[:1]
-        files.append(require_known(place))
+        files.append(unwrap_known(place))
     return files
 
 
@@ -210,7 +210,7 @@ def _ignore_unused_empty_firmware(context: NextBootContext, firmware: Tree) -> T
 def _read_module_tree(context: NextBootContext, release: str, folder: str) -> ModuleTree:
     if release != context.kernel.release and _lacks_modules(context.host, release, folder):
         return ModuleTree(release=release, names=(), builtin=())
-    return require_known(
+    return unwrap_known(
         modules.read_module_tree(
             context.host,
             release,
@@ -236,5 +236,5 @@ def _read_microcode(
     """Read the microcode of all initrds. Of two files with one name the kernel uses the first."""
     files: dict[str, str] = {}
     for path in initrds:
-        files = {**dict(require_known(initrd.read_microcode(context.host, path))), **files}
+        files = {**dict(unwrap_known(initrd.read_microcode(context.host, path))), **files}
     return tuple(sorted(files.items()))

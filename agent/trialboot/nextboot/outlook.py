@@ -45,7 +45,7 @@ from trialboot.nextboot.damage import (
 from trialboot.nextboot.detail import NextBootContext, read_boot_detail, read_kept_boot_detail
 from trialboot.nextboot.kept_boots import read_kept_boots
 from trialboot.nextboot.last_start import read_last_boot_facts
-from trialboot.nextboot.read_errors import require_known, try_read
+from trialboot.nextboot.read_errors import try_read, unwrap_known
 from trialboot.nextboot.started_programs import read_signed_kernels, read_started_programs
 from trialboot.nextboot.used_modules import read_used_modules
 from trialboot.nextboot.waiting import is_candidate_waiting
@@ -77,7 +77,7 @@ def read_outlook(
     started = read_started_programs(context, remember=remember)
     runs = booted if isinstance(booted, Unknown) else booted.detail
     loader = loader_for_menu(host, context.menu)
-    protection = try_read(lambda: require_known(loader).protection(require_known(context.menu)))
+    protection = try_read(lambda: unwrap_known(loader).protection(unwrap_known(context.menu)))
     wanted = try_read(lambda: _read_wanted_boot(context))
     after = wanted if isinstance(wanted, Unknown) else wanted.detail
     # The next boot is compared with the known-good, or without one, with what runs.
@@ -87,8 +87,8 @@ def read_outlook(
         lambda: _read_changes(
             context,
             trial,
-            require_known(base),
-            require_known(wanted),
+            unwrap_known(base),
+            unwrap_known(wanted),
             booted=booted,
             started=started,
         )
@@ -122,9 +122,7 @@ def read_outlook(
             objections=_objections(context, trial, wanted, rows),
             obstacles=_obstacles(context, trial, protection, wanted, rows),
         ),
-        next_entry=try_read(
-            lambda: require_known(next_entry(require_known(context.menu))).entry.id
-        ),
+        next_entry=try_read(lambda: unwrap_known(next_entry(unwrap_known(context.menu))).entry.id),
         once_pending=waiting is not None
         or (isinstance(context.menu, Menu) and may_have_one_shot(context.menu)),
         changes=rows if isinstance(rows, Unknown) else truncate_changes(rows),
@@ -189,11 +187,11 @@ class _WantedBoot:
 
 def _read_wanted_boot(context: NextBootContext) -> _WantedBoot:
     """Return what the host itself would boot next. Raises `HostError`."""
-    resolved = require_known(wanted_entry(require_known(context.menu)))
+    resolved = unwrap_known(wanted_entry(unwrap_known(context.menu)))
     lost = resolved.fell_back and resolved.spec
     return _WantedBoot(
         entry=resolved.entry,
-        detail=require_known(read_boot_detail(context, resolved.entry)),
+        detail=unwrap_known(read_boot_detail(context, resolved.entry)),
         fell_back=resolved.why if lost else "",
     )
 
@@ -207,9 +205,9 @@ def _one_shot_or_waiting_candidate(
     else has set since must not look like the end of its trial.
     """
 
-    def read_once() -> Choice | None:
-        menu = require_known(context.menu)
-        once, found = require_known(one_shot_entry(menu)), next_entry(menu)
+    def read_one_shot() -> Choice | None:
+        menu = unwrap_known(context.menu)
+        once, found = unwrap_known(one_shot_entry(menu)), next_entry(menu)
         if once is None:
             return None
         if isinstance(found, Unknown):
@@ -223,7 +221,7 @@ def _one_shot_or_waiting_candidate(
     is_known = trial.boot == context.kernel.boot and trial.running is not None
     if waiting and not is_known:
         return waiting
-    return try_read(read_once) or waiting
+    return try_read(read_one_shot) or waiting
 
 
 def _objections(
@@ -273,7 +271,7 @@ def _loader_obstacles(
         least = read_config(context.host).boot.least_protection.level
     except ConfigError as error:
         return (f"the least protection is not known: {error}",)
-    reasons = try_read(lambda: loader.against(menu, entry.id))
+    reasons = try_read(lambda: loader.why_cannot_boot_once(menu, entry.id))
     against = (reasons.why,) if isinstance(reasons, Unknown) else reasons
     # A boot loader without a one-shot reports that twice: for the host and for the entry.
     return tuple(dict.fromkeys((*minimum_protection_errors(protection, least), *against)))

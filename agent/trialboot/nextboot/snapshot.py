@@ -27,7 +27,7 @@ def take_snapshot(host: Host, cache: Cache, links: Links | None = None) -> Snaps
 
     New hashes are added to `cache`; `links` is passed to `hash_tree`.
     """
-    taken_at = host.moment()
+    taken_at = host.timestamp()
     running = kernel.read_kernel(host)
     database = packages.read_database(host)
     installed = database.packages

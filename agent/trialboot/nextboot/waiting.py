@@ -4,7 +4,7 @@ from trialboot.config import read_config
 from trialboot.core.errors import ConfigError
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.armed import is_awaiting_permission
-from trialboot.core.gate.one_shot import FleetSettings, must_ask
+from trialboot.core.gate.one_shot import FleetSettings, reboot_needs_permission
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
@@ -13,7 +13,7 @@ from trialboot.writers import store
 
 def needs_fleet_permission(host: Host) -> bool:
     """Return whether a reboot needs permission here: a board was seen, or a lock is set."""
-    return must_ask(store.load_membership(host), _read_settings(host))
+    return reboot_needs_permission(store.load_membership(host), _read_settings(host))
 
 
 def _read_settings(host: Host) -> FleetSettings | Unknown:

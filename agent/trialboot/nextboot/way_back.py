@@ -22,7 +22,7 @@ from trialboot.loaders.choice import read_loader
 from trialboot.loaders.menu_files import kept_boot_sets_dir, menu_location
 from trialboot.loaders.systemd_boot_files import why_variables_block_known_good
 from trialboot.nextboot.boot_marks import FORETOLD, marked_boots, read_boot_prediction
-from trialboot.nextboot.read_errors import require_known, try_read
+from trialboot.nextboot.read_errors import try_read, unwrap_known
 from trialboot.readers.efi import read_boot_next
 from trialboot.writers import hash_cache
 from trialboot.writers.vault import boot_sets as vault
@@ -80,7 +80,7 @@ def _default_boots_intact_set(host: Host, menu: Menu, good: BootSet) -> bool:
     except VaultError:
         return False
     files, cache = (
-        require_known(parts.boot_file_hashes(host, good.fingerprint)),
+        unwrap_known(parts.boot_file_hashes(host, good.fingerprint)),
         hash_cache.load(host),
     )
     if any(cached_sha256(host.path(path), cache) != sha256 for path, sha256 in files):

@@ -81,7 +81,10 @@ def _efi_files_started_at_boot(host: Host) -> tuple[str, ...]:
     started, esps = read_current_boot_entry(host), read_esps(host)
     entries = [started] if started else read_boot_order_entries(host)
     options = (entry.option for entry in entries if find_esp_for_option(entry.option, esps))
-    first = next((option.file for option in options), "") or f"/{host.architecture.removable}"
+    first = (
+        next((option.file for option in options), "")
+        or f"/{host.architecture.removable_media_path}"
+    )
     # vfat is case-insensitive: an entry may spell the same file differently.
     paths = {path.lower(): f"{image.esp.place}{path}" for path in (first, image.path)}
     return tuple(path for path in paths.values() if host.path(path).is_file())
@@ -103,14 +106,14 @@ def _read_program(host: Host, place: str, cache: Cache, *, is_verified: bool) ->
     has_policy = efi_variables.read(host, "SbatPolicy", _SHIM) is not None
     loads_modules = not headers.is_signed and size < _MONOLITHIC_BYTES
 
-    def build() -> str:
+    def read_build_hash() -> str:
         return grub_image.efi_image_build_hash(path.read_bytes())
 
     return BootProgram(
         place=place,
         content=content,
         version=sbat.parse_version(about),
-        build=_cached_grub_build(content, cache, build) if loads_modules else "",
+        build=_cached_grub_build(content, cache, read_build_hash) if loads_modules else "",
         generations=sbat.parse_generations(about),
         revokes="" if has_policy else sbat.parse_automatic_level(level),
     )
@@ -182,11 +185,11 @@ def _read_grub_modules(
     if not place.is_file():
         return GrubModules(folder=folder, content=content)
 
-    def build() -> str:
+    def read_build_hash() -> str:
         with place.open("rb") as file:
             return build_of(file.read(_MAX_IMAGE))
 
-    made = _cached_grub_build(cached_sha256(place, cache), cache, build)
+    made = _cached_grub_build(cached_sha256(place, cache), cache, read_build_hash)
     return GrubModules(folder=folder, content=content, build=made)
 
 

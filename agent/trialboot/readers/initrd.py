@@ -46,7 +46,7 @@ def read_microcode(host: Host, path: str) -> tuple[tuple[str, str], ...] | Unkno
     """
     try:
         with host.path(path).open("rb") as file:
-            return tuple(_EarlyCpioReader(file.fileno()).microcode().items())
+            return tuple(_EarlyCpioReader(file.fileno()).hash_microcode_files().items())
     except OSError as error:
         return Unknown(f"{path}: {error.strerror}")
     except HostError as error:
@@ -74,7 +74,7 @@ def _detect_damage(descriptor: int, size: int) -> str:
         return "empty"
     archives = _EarlyCpioReader(descriptor)
     try:
-        archives.microcode()
+        archives.hash_microcode_files()
     except HostError as error:
         return _CUT if _CUT in str(error) else ""
     if archives.end >= size and not archives.has_trailer:
@@ -125,7 +125,7 @@ class _EarlyCpioReader:
     has_trailer: bool = False
     """Whether the last archive is complete: every initrd tool ends an archive with a trailer."""
 
-    def microcode(self) -> dict[str, str]:
+    def hash_microcode_files(self) -> dict[str, str]:
         """Hash each microcode file; of duplicate names use the first, as the kernel does."""
         hashes: dict[str, str] = {}
         for member in self._members():

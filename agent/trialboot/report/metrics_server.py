@@ -75,7 +75,7 @@ def serve(listener: socket.socket, page: Callable[[], bytes]) -> None:
     with selectors.DefaultSelector() as selector:
         selector.register(listener, selectors.EVENT_READ)
 
-        def leave(client: _Client) -> None:
+        def close_client(client: _Client) -> None:
             selector.unregister(client.connection)
             client.connection.close()
             clients.remove(client)
@@ -89,9 +89,9 @@ def serve(listener: socket.socket, page: Callable[[], bytes]) -> None:
                 elif event := client.continue_io(page):
                     selector.modify(client.connection, event, client)
                 else:
-                    leave(client)
+                    close_client(client)
             while clients and (len(clients) > MAX_CLIENTS or clients[0].until < time.monotonic()):
-                leave(clients[0])
+                close_client(clients[0])
 
 
 def _accept(

@@ -24,7 +24,7 @@ class VerifyProgress(NamedTuple):
     """The answer and the first reason of each check that has something to examine."""
 
     @property
-    def left(self) -> float:
+    def seconds_left(self) -> float:
         """The seconds until the deadline."""
         return max(0.0, self.deadline - self.seconds)
 
@@ -36,7 +36,7 @@ class VerifyProgress(NamedTuple):
 
 def write_progress(host: Host, progress: VerifyProgress) -> None:
     """Write the progress. All users may read it."""
-    text = as_json({"at": host.moment(), **progress._asdict()})
+    text = as_json({"at": host.timestamp(), **progress._asdict()})
     write_durably(host.path(FILE), f"{text}\n".encode(), mode=0o644)
 
 
@@ -53,5 +53,5 @@ def read_progress(host: Host, state: Mapping[str, Any]) -> VerifyProgress | None
         found = json.loads(host.read_text(FILE))
     except (HostError, ValueError):  # an older version wrote a sentence
         return None
-    age = max(0.0, seconds_since(found["at"], host.moment()))
+    age = max(0.0, seconds_since(found["at"], host.timestamp()))
     return VerifyProgress(found["seconds"] + age, found["deadline"], found["checks"])

@@ -61,7 +61,7 @@ class Situation(NamedTuple):
         return Headline(_TONES[self.word], self.word, self.text)
 
     @property
-    def is_idle(self) -> bool:
+    def needs_no_action(self) -> bool:
         """Whether the reader has nothing to do."""
         return not self.todo or self.todo.startswith(NOTHING)
 
@@ -89,7 +89,7 @@ def most_urgent_situation(
         text = "packages are half installed" if is_at_rest else found.text
         todo = "finish the package run, and do not reboot before that"
         return Situation(NEEDS_YOU, text, todo, row["command"])
-    if state["trouble"] and found.is_idle:
+    if state["trouble"] and found.needs_no_action:
         word = ATTENTION if is_at_rest else found.word
         todo = "clear up the trouble, if it does not pass by itself"
         return Situation(word, found.text, todo, "journalctl -u trialbootd")
@@ -124,7 +124,7 @@ def _running_trial_situation(
     todo = f"{NOTHING}: a trial that fails rolls back by itself"
     if not progress:
         return Situation(ON_TRIAL, f"{new} is being checked", todo, WATCH)
-    when = f"within {format_minutes(progress.left)}" if progress.left else "soon"
+    when = f"within {format_minutes(progress.seconds_left)}" if progress.seconds_left else "soon"
     answers = {answer for answer, _ in progress.checks.values()}
     if answers == {"pass"}:
         return Situation(ON_TRIAL, f"{new} passes all checks so far", todo, WATCH)

@@ -189,7 +189,7 @@ def _drill_to_json(view: StateSources) -> dict[str, Any] | None:
     if drill is None:
         return None
     cut_off = is_network_drill_active(view.trial)
-    waits = f"the next boot ends in a {drill.failure.words} on purpose"
+    waits = f"the next boot ends in a {drill.failure.display_name} on purpose"
     return {
         "failure": str(drill.failure),
         "at": drill.at,

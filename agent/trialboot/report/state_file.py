@@ -32,12 +32,12 @@ NOTICE: Final = f"{RUN}/notice"
 def to_untagged_json(value: Any) -> Any:
     """Return a value as plain JSON values, without the names of its classes."""
 
-    def nameless(found: Any) -> Any:
+    def strip_type_tags(found: Any) -> Any:
         if isinstance(found, dict):
-            return {key: nameless(item) for key, item in found.items() if key != "is"}
-        return [nameless(item) for item in found] if isinstance(found, list) else found
+            return {key: strip_type_tags(item) for key, item in found.items() if key != "is"}
+        return [strip_type_tags(item) for item in found] if isinstance(found, list) else found
 
-    return nameless(plain(value))
+    return strip_type_tags(plain(value))
 
 
 def stale_state_warning_lines(host: Host, state: Mapping[str, Any]) -> list[str]:
@@ -66,7 +66,7 @@ def _is_of_another_boot(host: Host, state: Mapping[str, Any]) -> bool:
 
 def format_age(host: Host, at: Timestamp) -> str:
     """Return the age of a timestamp, in words."""
-    minutes = int(seconds_since(at, host.moment()) // 60)
+    minutes = int(seconds_since(at, host.timestamp()) // 60)
     if minutes < 1:  # or the clock was set back
         return "less than a minute"
     if minutes < 2 * 60:

@@ -63,19 +63,22 @@ def _boot_set_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
         running and known_good and boot_set_display_name(state, running) != running["release"]
     )
 
-    def name(boot_set: Mapping[str, Any]) -> str:
+    def format_name(boot_set: Mapping[str, Any]) -> str:
         return format_boot_set(boot_set) if verbose or are_twins else boot_set["release"]
 
-    yield "running", name(running) if running else warning("not known")
+    yield "running", format_name(running) if running else warning("not known")
     if known_good:
-        yield "known-good", name(known_good) + _known_good_pin_suffix(state, verbose=verbose)
+        yield (
+            "known-good",
+            format_name(known_good) + _known_good_pin_suffix(state, verbose=verbose),
+        )
     else:
         yield "known-good", _why_no_known_good(state)
     yield from probation_rows(state)
     before = state.get("previous")  # not in older states
     has_failed = any(is_same_boot_set(before, each) for each in state["condemned"])
     if before and not has_failed and (verbose or state.get("probation")):
-        yield "previous", f"{name(before)}, kept for a rollback"
+        yield "previous", f"{format_name(before)}, kept for a rollback"
 
 
 def _known_good_pin_suffix(state: Mapping[str, Any], *, verbose: bool) -> str:

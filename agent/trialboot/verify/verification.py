@@ -172,7 +172,7 @@ def verify(
         verdict = replace(verdict, evidence=(*verdict.evidence, *logged, *modules, *splats))
     if verdict.outcome is Outcome.WORSE:
         verdict = replace(verdict, refused_programs=_refused_programs(host, verdict))
-    return Judgement(boot=host.boot_id(), at=host.moment(), verdict=verdict), seen
+    return Judgement(boot=host.boot_id(), at=host.timestamp(), verdict=verdict), seen
 
 
 def _refused_programs(host: Host, verdict: Verdict) -> str:

@@ -47,10 +47,11 @@ def work(host: Host) -> None:
     if missing := _wait_for_required_hardware(host, failure):
         service.announce(f"the drill makes nothing fail: {missing}")
         return
-    failed = replace(order, failed_at=host.moment(), failed=host.boot_id())
+    failed = replace(order, failed_at=host.timestamp(), failed=host.boot_id())
     ORDER.save(host, failed)
     service.announce(
-        f"this is a drill: a {failure.words} on purpose; the machine has to come back by itself"
+        f"this is a drill: a {failure.display_name} on purpose; the machine has to come back "
+        "by itself"
     )
     host.sleep(_JOURNAL_SECONDS)
     _FAIL[failure](host)

@@ -86,7 +86,7 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
             has_left=summary is None,
         )
         is_look = isinstance(before, store.Delivered) and before.desired == desired
-        _record_downtime(host, desired, result, now=api.moment(), is_look=is_look)
+        _record_downtime(host, desired, result, now=api.server_time(), is_look=is_look)
     _handle_update_result(host, result)
     notices = (*sent, *sorted(result.notices))[-store.NOTICES_REMEMBERED :]
     why = "; ".join(str(error) for error in result.trouble)
@@ -143,7 +143,7 @@ def _handle_update_result(host: Host, result: NodeUpdate) -> None:
     if result.unlabelled:
         print_error(f"the Node's labels were not written: {result.unlabelled}")
     if result.retry:
-        service.save_if_possible(lambda: RETRY_REQUEST.save(host, host.moment()))
+        service.save_if_possible(lambda: RETRY_REQUEST.save(host, host.timestamp()))
     if (result.whose and not result.awaits_drain) or not result.cordoned:
         # The next cordon starts afresh.
         service.save_if_possible(lambda: PODS.remove(host))
@@ -188,7 +188,7 @@ def _poll_drain_progress(host: Host, api: Api, name: str) -> DrainProgress:
     """
     before = PODS.load(host)
     absence = store.ABSENCE.load(host)
-    since = api.moment()
+    since = api.server_time()
     if isinstance(absence, Absence) and absence.seconds is None:
         since = absence.since  # it was cordoned before the reboot
     try:

@@ -103,12 +103,12 @@ def _perform_while_unmounted(
     """Perform actions although the boot loader's files are not mounted."""
     lost = f"{partition} is not mounted in this boot"
     for action in actions:
-        if refusal := pinning.refusal_without_partition(action, lost):
+        if refusal := pinning.unmounted_partition_error(action, lost):
             raise refusal
         if isinstance(action, Secure):
             _check_no_critical_work(host)
         if why := way_back.why_blind_rollback_unsafe(host, trial.known_good):
-            raise LoaderError(f"{lost}, and {rollback_check.in_doubt(why)}")
+            raise LoaderError(f"{lost}, and {rollback_check.uncertain_restart_message(why)}")
         print_error(f"{lost}: a restart ends on the known-good, as the last shutdown saw")
 
 
@@ -126,7 +126,7 @@ def _clean_inherited_arguments(host: Host) -> None:
 
 def _unshare_kept_initrds(host: Host, trial: Trial) -> None:
     """Copy kept initrds that are hard links, if dracut is new here and would write into them."""
-    for fingerprint in pinning.known_good_first(boot_sets.list_kept(host), trial):
+    for fingerprint in pinning.sort_known_good_first(boot_sets.list_kept(host), trial):
         with suppress(VaultError):  # a damaged boot set is reported when it is needed
             own_files.unshare_initrds(host, fingerprint)
 
@@ -152,7 +152,7 @@ def _perform_with_safeguards(
             print_error(f"somebody has set «{other}» to boot once meanwhile: our one-shot waits")
             return
         if waiting := one_shot.deferred_one_shot(trial, asks=needs_fleet_permission(host)):
-            loader.forget_once()  # like a one-shot that is set at once, it replaces any other
+            loader.clear_one_shot()  # like a one-shot that is set at once, it replaces any other
             store.WAITING.save(host, waiting)
             return
     try:
@@ -197,7 +197,7 @@ def _perform_on_loader(host: Host, loader: Loader, action: Action) -> None:
             _clear_spent_one_shot(loader)
         case ForgetOnce():
             _delete_waiting_record(host)
-            loader.forget_once()
+            loader.clear_one_shot()
         case Unpin():
             _unpin(host, loader)
         case _:
@@ -206,7 +206,7 @@ def _perform_on_loader(host: Host, loader: Loader, action: Action) -> None:
 
 def _unpin(host: Host, loader: Loader) -> None:
     """Give the boot loader back to the host. Raises `NotGivenBackError`."""
-    if pinning.is_empty(read_menu(host)):  # our files on its partition would stay
+    if pinning.is_menu_empty(read_menu(host)):  # our files on its partition would stay
         raise NotGivenBackError(NO_ENTRY)
     try:
         loader.remove()
@@ -268,8 +268,8 @@ def _missing_file_of_known_good(host: Host, menu: Menu) -> str:
 def _clear_spent_one_shot(loader: Loader) -> None:
     """Delete the remains of a one-shot that has booted."""
     try:
-        if one_shot.may_tidy(loader.state()):
-            loader.forget_once()
+        if one_shot.may_clean_up_one_shot(loader.state()):
+            loader.clear_one_shot()
     except LoaderError as error:
         # This must not delay the verdict: the remains boot the default, and the next one-shot
         # replaces them.
@@ -283,11 +283,15 @@ def _ensure_boots_known_good(host: Host, loader: Loader, boot_set: BootSet) -> N
     not proven itself. After a failed write, what is on disk decides.
     """
     _check_no_critical_work(host)
-    if pinning.is_empty(loader.state()):  # not a VaultError, which would end all rollback attempts
-        raise LoaderError(rollback_check.in_doubt(NO_ENTRY))
+    if pinning.is_menu_empty(
+        loader.state()
+    ):  # not a VaultError, which would end all rollback attempts
+        raise LoaderError(rollback_check.uncertain_restart_message(NO_ENTRY))
     boot_sets.verify(host, boot_set.fingerprint)
     boot_kept: Callable[[], None] = partial(_pin_kept_boot_set, host, loader, boot_set)
-    failed = dict.fromkeys(filter(None, map(_try_loader_write, (loader.forget_once, boot_kept))))
+    failed = dict.fromkeys(
+        filter(None, map(_try_loader_write, (loader.clear_one_shot, boot_kept)))
+    )
     for why in failed:
         print_error(f"before the rollback: {why}")
     menu = loader.state()

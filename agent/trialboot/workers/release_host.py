@@ -39,7 +39,7 @@ def _restore_boot_loader(host: Host) -> None:
         raise LoaderError(loader.why)
     try:
         if not removal.is_foreign_one_shot(menu, store.read_decision(host)):
-            loader.forget_once()
+            loader.clear_one_shot()
     finally:
         loader.remove()  # even if the one-shot cannot be deleted
 

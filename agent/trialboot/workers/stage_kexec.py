@@ -58,7 +58,7 @@ def _read_kexec_facts(host: Host) -> KexecFacts:
     return KexecFacts(
         rebooting=startup.is_rebooting(host),
         armed=is_armed(host),
-        against=KexecCarrier(host).against(),
+        against=KexecCarrier(host).why_unusable(),
         taken=isinstance(running, Unknown) or running.kexec_staged,
         trial=decision.trial if isinstance(decision, Decision) else decision,
         menu=read_menu(host),

@@ -21,7 +21,7 @@ from trialboot.core.gate.board import Asked
 from trialboot.core.gate.one_shot import waiting_record
 from trialboot.core.gate.turn import OneShotAction, ShutdownFacts, decide_at_shutdown
 from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, MenuEntry, one_shot_entry
-from trialboot.core.trial.pinning import has_unpin, if_pinned
+from trialboot.core.trial.pinning import decision_if_pinned, has_unpin
 from trialboot.core.trial.values import Choice, Decision, Trial
 from trialboot.host.door import Host
 from trialboot.loaders.choice import read_loader
@@ -45,7 +45,7 @@ def work(host: Host) -> None:
     """Set the boot loader, print on the console what boots and why, and store what boots."""
     answer = store.PERMISSION.load(host)
     service.save_if_possible(lambda: store.PERMISSION.remove(host))  # valid for this reboot only
-    decision = if_pinned(store.read_decision(host))
+    decision = decision_if_pinned(store.read_decision(host))
     if decision is None:
         return
     found = read_loader(host)
@@ -85,7 +85,7 @@ def _clear_guard_if_entry_changed(host: Host, loader: Loader, menu: Menu, trial:
     entry = shutdown.guard_entry(trial, menu)
     if entry is None or shutdown.is_guard_intact(trial, _read_boot_set(host, entry)):
         return menu
-    loader.forget_once()
+    loader.clear_one_shot()
     service.announce(f"«{entry.id}» has changed and is not armed yet: the default boots")
     return loader.state()
 
@@ -131,7 +131,7 @@ def _record_expected_boot(host: Host, menu: Menu, trial: Trial) -> None:
     before = read_boot_prediction(host, boot)
     if shutdown.keeps_prediction(trial, boot, before):
         return
-    foretold = shutdown.prediction(menu, trial, boot, before)
+    foretold = shutdown.predict_next_entry(menu, trial, boot, before)
     if foretold is None:
         FORETOLD.remove(host)
         return
@@ -179,7 +179,7 @@ def _set_one_shot(host: Host, loader: Loader, candidate: Choice) -> None:
         store.WAITING.remove(host)
     except (LoaderError, StoreError, OSError):
         with suppress(LoaderError, OSError):
-            loader.forget_once()
+            loader.clear_one_shot()
         raise
 
 
@@ -187,7 +187,7 @@ def _withdraw_one_shot(host: Host, loader: Loader, candidate: Choice) -> None:
     """Store that the candidate waits, then delete its one-shot."""
     # If this cannot be stored it still waits, because it never had permission.
     service.save_if_possible(lambda: store.WAITING.save(host, waiting_record(candidate)))
-    loader.forget_once()
+    loader.clear_one_shot()
 
 
 if __name__ == "__main__":  # pragma: no cover

@@ -184,7 +184,7 @@ def _recover_set_aside_decision(host: Host, decision: Decision) -> Decision:
     older = records.load_file(host.path(named[1]), Decision, named[1])
     if not isinstance(older, Decision):
         return decision
-    again = restore_decision(older, host.moment(), host.boot_id())
+    again = restore_decision(older, host.timestamp(), host.boot_id())
     with suppress(StoreError):  # on a full disk the next start recalls it once more
         save_decision(host, again)
     return again

@@ -40,7 +40,8 @@ EQUIVALENT = {
         "loaders.one_shots.environment_block._read_backup: isinstance(text, Unknown) -> False"
     ): _FOR_MYPY,
     "loaders.one_shots.raid_member.RaidMemberCarrier.write: present -> True": (
-        "`set` needs a serial number from udev, and `forget` writes only a block that is present"
+        "`set` needs a serial number from udev, and `clear_one_shot` writes only a block that "
+        "is present"
     ),
     "loaders.one_shots.raid_member._is_readable: return False -> pass": "None is false as well",
 }

@@ -120,12 +120,12 @@ class ControlPlane(Shell):
         super().__init__(root)
         self.reaches_board = reaches_board
         go = Permission(answer=Answer.GO, why="this node tries it first")
-        self.answer = Asked(at=self.host.moment(), permission=go, must_reserve=True)
+        self.answer = Asked(at=self.host.timestamp(), permission=go, must_reserve=True)
 
     def _call(self, *words: Any, **_options: Any) -> str:
         if "LookAtBoard" in words and self.reaches_board and self.host.exists(REBOOT_INTENT):
             store.remove(self.host, REBOOT_INTENT)
-            self.answer = replace(self.answer, reserved_at=self.host.moment())
+            self.answer = replace(self.answer, reserved_at=self.host.timestamp())
         armed = trial(Phase.ARMED, candidate=NEW)
         return json.dumps(state(armed, asked=self.answer, is_member=True))
 
@@ -145,7 +145,7 @@ def test_answer_is_no_if_the_turn_cannot_be_reserved(tmp_path: Path) -> None:
 
 def test_may_reboot_exits_3_while_node_awaits_its_rollback_turn(shell: Shell) -> None:
     wait = Permission(answer=Answer.WAIT, why="worker-1 is to be rebooted first")
-    asked = Asked(at=shell.host.moment(), permission=wait, return_turn=wait)
+    asked = Asked(at=shell.host.timestamp(), permission=wait, return_turn=wait)
     waiting = state(trial(Phase.STEADY), asked=asked, is_member=True, against_reboot=(wait.why,))
     shell.daemon = waiting
     assert shell.run("may-reboot") == 3

@@ -141,9 +141,9 @@ def test_time_comes_from_date_header_with_host_clock_as_fallback(
 ) -> None:
     server.date = date
     with Api(replace(host, now=lambda: NOON)) as api:
-        assert api.moment() == "2026-01-01T12:00:00Z"
+        assert api.server_time() == "2026-01-01T12:00:00Z"
         api.get("/api/v1/nodes/node-a")
-        assert api.moment() == moment
+        assert api.server_time() == moment
 
 
 def test_connection_is_reused_across_requests(api: Api) -> None:

@@ -59,18 +59,18 @@ class FakeBus:
             self._queued.append(unit)
         return f"/{unit}"
 
-    def pump(self) -> None:
+    def dispatch_messages(self) -> None:
         queued, self._queued = self._queued, []
         for unit in queued:
             self._done(f"/{unit}", unit, self.workers[_short(unit)]())
 
-    def job_of(self, unit: str) -> str:
+    def unit_job_path(self, unit: str) -> str:
         return "/foreign" if _short(unit) in self.running else ""
 
-    def is_leaving(self) -> bool:
+    def is_system_going_down(self) -> bool:
         return self.leaving
 
-    def has_started(self) -> bool:
+    def has_startup_finished(self) -> bool:
         return not self.starting
 
     def seconds_before_kernel(self) -> float:
@@ -155,7 +155,7 @@ class Rig:
 
     def _view(self) -> StateSources:
         return StateSources(
-            at=self.host.moment(),
+            at=self.host.timestamp(),
             mode=str(self.runner.mode),
             trial=self.trial,
             outlook=None,
@@ -216,7 +216,7 @@ class Rig:
             task()
         started, self.bus.started = self.bus.started, []
         if "snapshot" in started:
-            self.snapshots.end()
+            self.snapshots.record_end()
         return [unit for unit in started if unit != "node"]
 
     def starts_after(self, seconds: float, unit: str) -> bool:

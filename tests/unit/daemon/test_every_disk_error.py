@@ -140,7 +140,7 @@ class Machine:
             self.ended.append((job, unit, "done"))
         return job
 
-    def pump(self) -> None:
+    def dispatch_messages(self) -> None:
         self.turns += 1
         self.clock.sleep(100)
         if self.turns in {_ASKED, _ASKED_AGAIN}:
@@ -167,11 +167,11 @@ class Machine:
     def fileno(self) -> int:
         return self.readable
 
-    def is_leaving(self) -> bool:
+    def is_system_going_down(self) -> bool:
         return self.reboots > 0
 
     def __getattr__(self, name: str) -> Callable[..., object]:
-        answers = {"has_started": True, "seconds_before_kernel": 1.0, "job_of": ""}
+        answers = {"has_startup_finished": True, "seconds_before_kernel": 1.0, "unit_job_path": ""}
         return lambda *_: answers.get(name)
 
 

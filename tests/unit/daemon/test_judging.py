@@ -31,14 +31,14 @@ TIMES = VerifyConfig()
 
 
 def begin(rig: Rig) -> None:
-    rig.judging.verifications.begin()
+    rig.judging.verifications.start()
     assert rig.later() == ["verify"]
 
 
 def end(rig: Rig, verdict: Verdict | None, result: str = "done") -> None:
     if verdict:
         store.JUDGEMENT.save(rig.host, judged(verdict))
-    rig.judging.end(result)
+    rig.judging.on_verification_ended(result)
 
 
 def verify(rig: Rig, verdict: Verdict | None, result: str = "done") -> None:
@@ -77,12 +77,12 @@ def test_contract_that_is_due_brings_the_next_verification_forward(start) -> Non
 
 
 @pytest.mark.parametrize(("running", "started"), [(GOOD, []), (None, ["snapshot"])])
-def test_package_run_delays_the_snapshot_only_if_it_is_known_what_runs(
+def test_package_run_delays_the_snapshot_only_if_the_running_boot_set_is_known(
     start, running, started
 ) -> None:
     rig = start(replace(STEADY, running=running))
     rig.begin_package_run()
-    rig.snapshots.read_notes()
+    rig.snapshots.process_hook_notes()
     verify(rig, UNSURE)
     assert rig.later() == started
 
@@ -91,8 +91,8 @@ def test_package_run_delays_the_snapshot_only_if_it_is_known_what_runs(
 def test_package_run_delays_a_repeated_verification_only_at_rest(start, trial, started) -> None:
     rig = start(replace(trial, judged=UNSURE))
     rig.begin_package_run()
-    rig.snapshots.read_notes()
-    rig.judging.verifications.begin()
+    rig.snapshots.process_hook_notes()
+    rig.judging.verifications.start()
     assert rig.later() == started
 
 
@@ -154,7 +154,7 @@ def test_only_the_first_cancellation_since_a_verdict_is_excused(start) -> None:
     assert outcomes == [Outcome.SOUND, Outcome.SOUND, Outcome.SOUND, Outcome.UNSURE]
 
 
-def test_failures_do_not_use_up_the_excused_cancellation(start) -> None:
+def test_first_cancellation_is_still_excused_after_worker_failures(start) -> None:
     rig = start(TRYING)
     for result in ("failed", CANCELED):
         verify(rig, None, result)
@@ -232,7 +232,7 @@ def test_first_verification_waits_for_startup_while_that_delays_no_verdict(start
     rig = start(STEADY)
     rig.bus.starting = True
     rig.set_uptime(5)
-    rig.judging.verifications.begin_first()
+    rig.judging.verifications.start_first()
     assert rig.starts_after(TIMES.minimum_settle_seconds - TIMES.settle_seconds - 5, "verify")
 
 
@@ -243,5 +243,5 @@ def test_first_verification_does_not_wait_after_startup_or_for_boot_check(
     rig = start(STEADY)
     rig.bus.starting, rig.bus.running = starting, running
     rig.set_uptime(5)
-    rig.judging.verifications.begin_first()
+    rig.judging.verifications.start_first()
     assert rig.later() == ["verify"]

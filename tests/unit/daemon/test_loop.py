@@ -137,7 +137,7 @@ def test_drained_descriptor_wakes_loop_only_once(loop: Loop) -> None:
     reading, writing = os.pipe()
     os.set_blocking(reading, False)
     heard: list[bool] = []
-    loop.drain(reading, lambda: heard.append(True))
+    loop.watch_and_drain(reading, lambda: heard.append(True))
     os.write(writing, b"many events")
     loop.wait(60)
     loop.wait(0.0)

@@ -41,7 +41,7 @@ class NodeDesk(Desk):
         self.cordoned = False
         """By somebody else."""
         self.node = NodeReconciler(super().begins(), lambda: self.enabled)
-        self.end = self.node.end
+        self.end = self.node.on_worker_ended
 
     def boots(self, uptime: float) -> None:
         self.write("/proc/uptime", f"{uptime:.2f} 0.00\n")
@@ -66,7 +66,7 @@ def desk(tmp_path: Path) -> NodeDesk:
 def test_node_is_polled_frequently_while_cordon_is_desired(desk: NodeDesk, uptime: float) -> None:
     """Somebody may drain the node, or take the cordon off."""
     desk.boots(uptime)
-    desk.node.tell(CORDON)
+    desk.node.set_desired_state(CORDON)
     assert desk.later(1) == 1
     assert desk.later(4 * SOON) == 4
 
@@ -74,12 +74,12 @@ def test_node_is_polled_frequently_while_cordon_is_desired(desk: NodeDesk, uptim
 def test_polling_resumes_after_restart_and_slows_after_uncordon(
     desk: NodeDesk,
 ) -> None:
-    desk.node.tell(CORDON)
+    desk.node.set_desired_state(CORDON)
     desk.later(1)
     desk.begins()
     desk.node.start()
     assert desk.later(2 * SOON) == 2
-    desk.node.tell(FREE)
+    desk.node.set_desired_state(FREE)
     assert desk.later(1) == 1
     assert desk.later(2 * HOUR) == 0
 
@@ -87,41 +87,41 @@ def test_polling_resumes_after_restart_and_slows_after_uncordon(
 def test_polling_continues_if_worker_exit_is_missed(desk: NodeDesk) -> None:
     """While systemd starts itself anew (daemon-reexec), it is not heard on the bus."""
     desk.end = lambda _result: None
-    desk.node.tell(CORDON)
+    desk.node.set_desired_state(CORDON)
     assert desk.later(1) == 1
-    desk.end = desk.node.end
+    desk.end = desk.node.on_worker_ended
     assert desk.later(LONGEST_RUN + 3 * SOON) == 4
 
 
 def test_uncordoned_node_is_polled_once_a_day(desk: NodeDesk) -> None:
     """A restored etcd brings an old cordon back, and a new registration loses the condition."""
     assert desk.node.seen_at == ""
-    desk.node.tell(FREE)
+    desk.node.set_desired_state(FREE)
     assert desk.later(1) == 1
-    assert desk.node.seen_at == desk.host.moment()
+    assert desk.node.seen_at == desk.host.timestamp()
     assert desk.later(DAILY - HOUR) == 0
     assert desk.later(DAILY) == 1
 
 
 def test_labels_are_updated_on_phase_change_but_not_on_verdict(desk: NodeDesk) -> None:
-    desk.node.tell(FREE)
-    desk.node.relabel(BLESSED, None)
+    desk.node.set_desired_state(FREE)
+    desk.node.update_labels_if_outdated(BLESSED, None)
     assert desk.later(HOUR) == 1
-    desk.node.relabel(NOT_SURE, None)
+    desk.node.update_labels_if_outdated(NOT_SURE, None)
     assert desk.later(HOUR) == 0
-    desk.node.relabel(WAITING, None)
+    desk.node.update_labels_if_outdated(WAITING, None)
     assert desk.later(HOUR) == 1
 
 
 def test_phase_change_during_worker_run_triggers_another_label_update(desk: NodeDesk) -> None:
     """systemd merges the second start into the job that has read the old trial."""
     desk.end = lambda _result: None
-    desk.node.tell(FREE)
+    desk.node.set_desired_state(FREE)
     desk.later(1)
-    desk.node.relabel(WAITING, None)
+    desk.node.update_labels_if_outdated(WAITING, None)
     desk.later(1)
-    desk.end = desk.node.end
-    desk.node.end("done")
+    desk.end = desk.node.on_worker_ended
+    desk.node.on_worker_ended("done")
     assert desk.later(HOUR) == 1
 
 
@@ -132,7 +132,7 @@ def test_retry_request_is_consumed_once(desk: NodeDesk) -> None:
 
 def test_cordon_set_by_someone_else_is_polled_until_removed(desk: NodeDesk) -> None:
     desk.cordoned = True
-    desk.node.tell(FREE)
+    desk.node.set_desired_state(FREE)
     assert desk.later(2 * SOON + 1) == 3
     desk.boots(AFTER_BOOT)
     assert desk.later(2 * HOUR) == 2
@@ -143,7 +143,7 @@ def test_cordon_set_by_someone_else_is_polled_until_removed(desk: NodeDesk) -> N
 def test_not_ready_node_is_polled_until_ready(desk: NodeDesk) -> None:
     """Nothing is learned from a node that the cluster calls not ready."""
     desk.ready = False
-    desk.node.tell(FREE)
+    desk.node.set_desired_state(FREE)
     assert desk.later(2 * SOON + 1) == 3
     desk.ready = True
     assert desk.later(2 * HOUR) == 1
@@ -158,23 +158,23 @@ def test_a_desired_state_of_another_boot_is_not_delivered(desk: NodeDesk) -> Non
 def test_new_boot_replaces_desired_state_of_previous_boot(desk: NodeDesk) -> None:
     store.save_desired_state(desk.host, replace(CORDON, reason="TrialAhead", boot="a"))
     steady = Trial(boot=BootId("b"))
-    desk.node.begin(steady, AT)
+    desk.node.init_desired_state(steady, AT)
     assert desk.later(1) == 1
     desired = store.load_delivered_state(desk.host).desired
     assert (desired.boot, desired.cordoned, desired.condition) == ("b", False, "Unknown")
-    desk.node.begin(steady, AT)
+    desk.node.init_desired_state(steady, AT)
     assert desk.later(HOUR) == 0, "it is told once"
 
 
 def test_new_boot_without_earlier_desired_state_starts_no_worker(desk: NodeDesk) -> None:
-    desk.node.begin(Trial(boot=BootId("b")), AT)
+    desk.node.init_desired_state(Trial(boot=BootId("b")), AT)
     assert desk.later(HOUR) == 0
 
 
 def test_cordon_is_applied_within_seconds_after_api_outage(desk: NodeDesk) -> None:
     """As soon as the API server is back, it sends pods to a node that is not cordoned."""
     desk.error = ClusterAwayError("it did not answer")
-    desk.node.tell(CORDON)
+    desk.node.set_desired_state(CORDON)
     desk.later(600)
     desk.error = None
     assert desk.later(FIRST_PAUSE) == 1
@@ -183,7 +183,7 @@ def test_cordon_is_applied_within_seconds_after_api_outage(desk: NodeDesk) -> No
 
 def test_failed_node_poll_is_retried_and_reported(desk: NodeDesk) -> None:
     desk.boots(90000)
-    desk.node.tell(CORDON)
+    desk.node.set_desired_state(CORDON)
     desk.later(1)
     desk.error = ClusterAwayError("it did not answer")
     desk.later(HOUR)
@@ -198,7 +198,7 @@ def test_persistent_403_is_logged_once_and_retried_hourly(
     desk: NodeDesk, caplog: pytest.LogCaptureFixture
 ) -> None:
     desk.error = RefusedError("403: forbidden")
-    desk.node.tell(CORDON)
+    desk.node.set_desired_state(CORDON)
     assert desk.later(2 * HOUR) <= 12
     assert desk.later(10 * HOUR) == 10
     assert caplog.messages == ["node: 403: forbidden"]
@@ -206,20 +206,20 @@ def test_persistent_403_is_logged_once_and_retried_hourly(
 
 def test_unchanged_desired_state_does_not_reset_retry_backoff(desk: NodeDesk) -> None:
     desk.error = RefusedError("403: forbidden")
-    desk.node.tell(FREE)
+    desk.node.set_desired_state(FREE)
     desk.later(3 * HOUR)
     asked = 0
     for _ in range(30):
-        desk.node.tell(FREE)
+        desk.node.set_desired_state(FREE)
         asked += desk.later(600)
     assert asked == 5
-    desk.node.tell(CORDON)
+    desk.node.set_desired_state(CORDON)
     assert desk.later(1) == 1, "a cordon is news"
 
 
 def test_cordon_is_still_polled_if_condition_update_is_forbidden(desk: NodeDesk) -> None:
     """Else nobody sees in time that the node is drained, or that the cordon is gone."""
-    desk.node.tell(CORDON)
+    desk.node.set_desired_state(CORDON)
     desk.later(1)
     desk.error = RefusedError("condition BootProven: 403: forbidden")
     desk.later(HOUR)
@@ -229,7 +229,7 @@ def test_cordon_is_still_polled_if_condition_update_is_forbidden(desk: NodeDesk)
 def test_transient_403_delays_cordon_only_by_seconds(desk: NodeDesk) -> None:
     """An API server that starts refuses what it allows a moment later."""
     desk.error = RefusedError("403: forbidden")
-    desk.node.tell(CORDON)
+    desk.node.set_desired_state(CORDON)
     desk.later(10)
     desk.error = None
     assert desk.later(10) == 1
@@ -239,10 +239,10 @@ def test_transient_403_delays_cordon_only_by_seconds(desk: NodeDesk) -> None:
 def test_desired_state_changed_during_worker_run_is_sent_without_error(
     desk: NodeDesk, caplog: pytest.LogCaptureFixture
 ) -> None:
-    desk.node.tell(CORDON)
+    desk.node.set_desired_state(CORDON)
     desk.later(1)
     store.save_desired_state(desk.host, FREE)
-    desk.node.end("done")
+    desk.node.on_worker_ended("done")
     assert caplog.messages == []
     assert desk.later(10) == 1
     assert store.is_desired_state_delivered(desk.host)
@@ -251,7 +251,7 @@ def test_desired_state_changed_during_worker_run_is_sent_without_error(
 def test_polling_continues_after_pre_reboot_sync_if_no_reboot_follows(
     desk: NodeDesk,
 ) -> None:
-    desk.node.tell(CORDON)
+    desk.node.set_desired_state(CORDON)
     desk.loop.pop_due_timers()  # the reboot comes before the next turn of the loop
     desk.node.deliver_before_reboot()
     assert len(desk.starts) == 1
@@ -261,7 +261,7 @@ def test_polling_continues_after_pre_reboot_sync_if_no_reboot_follows(
 
 
 def test_unresponsive_systemd_does_not_block_pre_reboot_sync(desk: NodeDesk) -> None:
-    desk.node.tell(CORDON)
+    desk.node.set_desired_state(CORDON)
     desk.refuses_jobs = True
     desk.node.deliver_before_reboot()
     assert desk.publisher.trouble == ("node: systemd does not answer",)
@@ -272,7 +272,7 @@ def test_unresponsive_systemd_does_not_block_pre_reboot_sync(desk: NodeDesk) -> 
 
 def test_disabling_node_integration_stops_polling_and_clears_error(desk: NodeDesk) -> None:
     desk.error = ClusterAwayError("it did not answer")
-    desk.node.tell(CORDON)
+    desk.node.set_desired_state(CORDON)
     desk.later(10)
     desk.enabled = False
     assert desk.later(HOUR) == 0

@@ -114,8 +114,8 @@ class World:
             case _:
                 raise AssertionError(f"{action} is not the pin worker's")
 
-    def tell(self, desired: DesiredState) -> None:
-        self._effect("tell")
+    def set_desired_state(self, desired: DesiredState) -> None:
+        self._effect("set_desired_state")
         self.desired = desired
 
     def reboot(self, why: str) -> None:
@@ -313,7 +313,7 @@ def test_daemon_crash_at_any_step_gives_same_final_state_and_reboot(case: Case) 
         assert set(world.reboots) == set(whole.reboots)
 
 
-HANDS: Final = {"pin": PIN_ACTIONS, "tell": (Tell,), "reboot": (Reboot,)}
+HANDS: Final = {"pin": PIN_ACTIONS, "set_desired_state": (Tell,), "reboot": (Reboot,)}
 
 
 @pytest.mark.parametrize("hand", HANDS)
@@ -327,7 +327,7 @@ def test_failed_action_stays_stored_and_is_completed_on_resume(case: Case, hand:
     if not concerned:
         assert case.told(world) == whole.stored()
         return
-    if hand == "tell" and any(isinstance(action, Reboot) for action in case.todo):
+    if hand == "set_desired_state" and any(isinstance(action, Reboot) for action in case.todo):
         # A rollback is not kept back by what cannot be said before it.
         assert case.told(world) == whole.stored()
         assert world.reboots == whole.reboots
@@ -383,7 +383,7 @@ def test_decision_that_cannot_be_stored_is_not_performed(case: Case) -> None:
 def test_full_disk_does_not_block_trial_or_rollback(case: Case) -> None:
     whole, world = case.world(), case.world()
     case.told(whole)
-    world.broken = dict.fromkeys(("save", "tell"), StoreError("the disk is full"))
+    world.broken = dict.fromkeys(("save", "set_desired_state"), StoreError("the disk is full"))
     assert case.told(world) == whole.stored() == world.stored()
     assert world.reboots == whole.reboots
     assert (world.default, world.once) == (whole.default, whole.once)

@@ -16,7 +16,7 @@ CHECK_LOCKS, SKIP_LOCKS = 1, 16
 """The flags of logind's RebootWithFlags."""
 
 
-def test_worse_verdict_secures_then_informs_then_reboots(start, caplog) -> None:
+def test_worse_verdict_checks_the_known_good_then_notifies_then_reboots(start, caplog) -> None:
     rig = start(TRYING)
     rig.observer.during_flush = lambda: rig.bus.started.append(f"{rig.bus.reboots} so far")
     rig.runner.advance(judged(WORSE))
@@ -87,14 +87,14 @@ def test_broken_configuration_does_not_stop_a_rollback(start) -> None:
     assert rig.bus.reboots == [CHECK_LOCKS]
 
 
-def test_failed_secure_is_followed_by_no_reboot(start) -> None:
+def test_failed_secure_action_prevents_the_reboot(start) -> None:
     rig = start(LEAVING, *ROLLBACK)
     rig.pin_errors = [HostError("the default is another entry")]
     rig.runner.finish()
     assert (rig.bus.reboots, rig.stored.todo) == ([], ROLLBACK)
 
 
-def test_lock_delays_the_reboot_until_patience_is_over(start) -> None:
+def test_inhibitor_lock_delays_the_reboot_until_the_timeout(start) -> None:
     rig = start(LEAVING, make_node_update(LEAVING, AT, "TrialFailed", "worse"), *ROLLBACK)
     rig.bus.locks = [BACKUP]
     rig.runner.finish()
@@ -106,7 +106,7 @@ def test_lock_delays_the_reboot_until_patience_is_over(start) -> None:
     assert rig.bus.reboots == [SKIP_LOCKS]
 
 
-def test_reboot_that_was_called_off_has_used_up_no_patience(start) -> None:
+def test_cancelled_reboot_does_not_count_towards_the_lock_timeout(start) -> None:
     rig = start(LEAVING)
     rig.bus.locks = [BACKUP]
     with pytest.raises(RebootDelayedError):

@@ -101,7 +101,7 @@ def test_only_a_one_shot_masks_the_kexec_script(start, todo, masked) -> None:
     assert rig.bus.masked == masked
 
 
-def test_drill_has_its_order_on_disk(start) -> None:
+def test_drill_order_is_stored_on_disk(start) -> None:
     rig = start(replace(STEADY, judged=SOUND))
     rig.runner.advance(DrillWanted(at=AT, boot=HERE, failure=Failure.PANIC))
     assert drill.read_drill_order(rig.host, rig.trial) is not None
@@ -129,7 +129,7 @@ def test_failed_retry_requests_no_snapshot(start) -> None:
     assert rig.later() == ["pin"]
 
 
-def test_old_reason_does_not_explain_a_killed_pin_worker(start) -> None:
+def test_stale_error_is_not_reported_for_a_killed_pin_worker(start) -> None:
     rig = start(WAITING, *ARMING)
     rig.leave_trouble("pin", VaultError("of last week"))
     rig.bus.workers["pin"] = lambda: "timeout"
@@ -138,7 +138,7 @@ def test_old_reason_does_not_explain_a_killed_pin_worker(start) -> None:
     assert rig.stored.todo == ARMING
 
 
-def test_event_follows_the_rest_of_the_last_decision(start) -> None:
+def test_unfinished_decision_is_completed_before_a_new_event(start) -> None:
     rig = start(WAITING, *ARMING)
     assert rig.runner.advance(RETRY)
     assert (rig.pinned, rig.stored.trial.forgiven_at) == ([PIN_AND_TRY], AT)
@@ -151,7 +151,7 @@ def test_event_is_dropped_while_the_last_decision_cannot_be_finished(start) -> N
     assert (rig.stored.trial, rig.stored.todo) == (WAITING, ARMING)
 
 
-def test_running_candidate_overtakes_its_unfinished_arming(start) -> None:
+def test_booted_candidate_preempts_its_unfinished_arming(start) -> None:
     rig = start(replace(WAITING, boot=LATER), *ARMING)
     rig.pin_errors = [REFUSED]
     assert rig.runner.advance(booted(NEW, HERE))

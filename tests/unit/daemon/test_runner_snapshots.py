@@ -56,9 +56,9 @@ def of_last_boot(trial: Trial) -> Trial:
 
 def test_booted_candidate_begins_its_trial(start) -> None:
     rig = start(of_last_boot(WAITING))
-    assert not rig.runner.knows_what_runs
+    assert not rig.runner.is_running_boot_set_known
     assert rig.runner.handle_running_boot_set(outlook_of(NEW, NEW))
-    assert (rig.stored.trial.phase, rig.runner.knows_what_runs) == (Phase.TRIAL, True)
+    assert (rig.stored.trial.phase, rig.runner.is_running_boot_set_known) == (Phase.TRIAL, True)
 
 
 def test_snapshot_from_before_a_late_one_shot_is_repeated(start) -> None:
@@ -71,14 +71,14 @@ def test_snapshot_from_before_a_late_one_shot_is_repeated(start) -> None:
     assert (rig.trial.phase, rig.trial.condemned) == (Phase.ARMED, ())
 
 
-def test_unfinished_decision_is_finished_before_the_boot_is_learned(start) -> None:
+def test_unfinished_decision_is_completed_before_the_booted_event(start) -> None:
     rig = start(of_last_boot(STEADY), ForgetOnce())
     assert rig.runner.handle_running_boot_set(UNCHANGED)
     assert (rig.pinned, rig.trial.boot) == (["ForgetOnce"], HERE)
 
 
 @pytest.mark.parametrize(("running", "boot"), [(GOOD, HERE), (BLIND, LATER)])
-def test_desired_state_is_renewed_once_it_is_known_what_runs(start, running, boot) -> None:
+def test_desired_state_is_renewed_once_the_running_boot_set_is_known(start, running, boot) -> None:
     rig = start(of_last_boot(STEADY))
     store.save_desired_state(
         rig.host, make_node_update(rig.trial, AT, "BootProven", "sound").desired
@@ -179,7 +179,7 @@ def test_room_is_made_only_while_the_known_good_is_intact(start, outlook, done) 
     assert rig.pinned == [done]
 
 
-def test_cured_boot_set_is_armed_by_the_same_snapshot(start) -> None:
+def test_failed_boot_set_with_accepted_programs_is_rearmed_by_the_same_snapshot(start) -> None:
     rig = start(replace(RECOVERED, condemned=(replace(condemned(NEW), programs=("cilium 1",)),)))
     rig.runner.handle_wanted_boot_set(outlook_of(GOOD, NEW, taken_with="cilium 2"))
     assert rig.pinned == [PIN_AND_TRY]
@@ -204,7 +204,7 @@ def test_loader_is_given_back_after_a_day_without_a_known_next_boot(start) -> No
     assert not rig.trial.pinned
 
 
-def test_known_next_boot_restarts_that_day(start) -> None:
+def test_known_next_boot_resets_the_give_back_timer(start) -> None:
     rig = start(STEADY)
     rig.runner.handle_wanted_boot_set(UNKNOWN)
     rig.runner.handle_wanted_boot_set(UNCHANGED)
@@ -240,12 +240,12 @@ def test_only_a_synchronised_clock_ends_a_hold(start, is_synchronised) -> None:
 def test_only_a_drill_is_refused_during_a_package_run(start) -> None:
     rig = start(replace(STEADY, judged=SOUND))
     wanted = DrillWanted(at=AT, boot=HERE, failure=Failure.PANIC)
-    assert rig.runner.why_not(wanted) == ""
+    assert rig.runner.why_request_refused(wanted) == ""
     rig.begin_package_run()
-    rig.snapshots.read_notes()
-    assert rig.runner.why_not(wanted) == "a package run is under way (apt)"
-    assert rig.runner.why_not(Held(at=AT, why="freeze")) == ""
-    assert rig.runner.why_not(Released(at=AT)) == "nothing is held"
+    rig.snapshots.process_hook_notes()
+    assert rig.runner.why_request_refused(wanted) == "a package run is under way (apt)"
+    assert rig.runner.why_request_refused(Held(at=AT, why="freeze")) == ""
+    assert rig.runner.why_request_refused(Released(at=AT)) == "nothing is held"
 
 
 @pytest.mark.parametrize(
@@ -258,7 +258,7 @@ def test_recall_applies_to_the_known_good_of_a_known_boot(start, trial, recalled
     assert rig.later() == (["pin", "snapshot"] if changes else [])
 
 
-def test_retry_request_on_the_node_forgives_and_takes_a_snapshot(start) -> None:
+def test_retry_request_on_the_node_clears_the_failure_and_takes_a_snapshot(start) -> None:
     rig = start(RECOVERED)
     store.RETRY_REQUEST.save(rig.host, AT)
     rig.runner.on_node_worker_ended("done")

@@ -18,7 +18,7 @@ from trialboot.report.state import StateSources
 
 def test_change_of_mode_is_logged_once(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     host = folder_host(tmp_path)
-    view = StateSources(at=host.moment(), mode="observe", trial=Trial(), outlook=None)
+    view = StateSources(at=host.timestamp(), mode="observe", trial=Trial(), outlook=None)
     settings = CurrentConfig(host, StatePublisher(host, Loop(host).timer(print), lambda: view))
     with caplog.at_level(logging.INFO, "trialboot"):
         for mode in ("observe", "armed", "armed", "observe"):
@@ -27,7 +27,7 @@ def test_change_of_mode_is_logged_once(tmp_path: Path, caplog: pytest.LogCapture
     assert caplog.messages == ["mode armed, was observe", "mode observe, was armed"]
 
 
-def test_mistake_ends_the_daemon_of_an_unpinned_host(start) -> None:
+def test_config_error_stops_the_daemon_of_an_unpinned_host(start) -> None:
     with pytest.raises(ConfigError, match="mode"):
         start(FRESH, mode="neither")
 
@@ -41,7 +41,7 @@ def test_mistake_ends_the_daemon_of_an_unpinned_host(start) -> None:
         (FRESH, "observe", Mode.OBSERVE),
     ],
 )
-def test_daemon_starts_despite_a_mistake(start, tmp_path, trial, mode, in_force) -> None:
+def test_daemon_starts_despite_a_config_error(start, tmp_path, trial, mode, in_force) -> None:
     write(tmp_path, f"{DROP_INS}/site.toml", "" if mode == "neither" else _with_mistake(mode))
     assert start(trial, mode=mode).runner.mode is in_force
 
@@ -55,7 +55,7 @@ def test_unreadable_file_is_retried_and_arms_nothing(start, tmp_path) -> None:
 
 @pytest.mark.parametrize("mode", Mode)
 @pytest.mark.parametrize("before", Mode)
-def test_file_with_a_mistake_can_disarm_but_not_arm(start, before, mode) -> None:
+def test_invalid_config_can_disarm_but_not_arm(start, before, mode) -> None:
     rig = start(STEADY, mode=before)
     write(rig.root, PATH, _with_mistake(mode))
     assert rig.settings.read(rig.trial)

@@ -120,6 +120,6 @@ def test_ntp_status_is_queried_again_only_after_clock_jump(tmp_path: Path) -> No
     asked = []
     for step in steps:
         step()
-        assert clock.is_right()
+        assert clock.is_trustworthy()
         asked.append(machine.asked)
     assert asked == [1, 1, 2]

@@ -40,8 +40,8 @@ class VerifyDesk(Desk):
 
     def judge(self) -> None:
         """Have a verification begin and end, and forget it."""
-        self.verifications.begin()
-        self.verifications.end(PAUSE)
+        self.verifications.start()
+        self.verifications.record_end(PAUSE)
         self.starts.clear()
 
     def hear(self, *units: str) -> str:
@@ -54,23 +54,23 @@ def desk(tmp_path: Path) -> VerifyDesk:
 
 
 def test_first_verification_starts_only_once(desk: VerifyDesk) -> None:
-    desk.verifications.begin_first()
-    desk.verifications.end(PAUSE)
-    desk.verifications.begin_first()
+    desk.verifications.start_first()
+    desk.verifications.record_end(PAUSE)
+    desk.verifications.start_first()
     assert len(desk.starts) == 1
 
 
 def test_first_verification_waits_for_system_startup_to_finish(desk: VerifyDesk) -> None:
     desk.early = 40.0
-    desk.verifications.begin_first()
+    desk.verifications.start_first()
     desk.later(5)
-    desk.verifications.begin_first()  # after a second look
+    desk.verifications.start_first()  # after a second look
     desk.later(5)
     assert desk.starts == []
     desk.verifications.end_first_delay()
     desk.later(1)
     assert desk.starts == [1011.0]
-    desk.verifications.end(PAUSE)
+    desk.verifications.record_end(PAUSE)
     desk.verifications.end_first_delay()
     desk.later(PAUSE - 1)
     assert len(desk.starts) == 1
@@ -80,7 +80,7 @@ def test_network_restart_before_first_verification_adds_no_extra_run(
     desk: VerifyDesk,
 ) -> None:
     desk.early = 40.0
-    desk.verifications.begin_first()
+    desk.verifications.start_first()
     desk.hear(NETWORKD)
     desk.later(39)
     assert desk.starts == []
@@ -89,15 +89,15 @@ def test_network_restart_before_first_verification_adds_no_extra_run(
 
 
 def test_requests_during_a_run_cause_one_follow_up_run(desk: VerifyDesk) -> None:
-    desk.verifications.begin()
+    desk.verifications.start()
     for _ in range(3):
         desk.verifications.request()
         desk.later(1)
     assert len(desk.starts) == 1
-    desk.verifications.end(PAUSE)
+    desk.verifications.record_end(PAUSE)
     desk.later(1)
     assert len(desk.starts) == 2
-    desk.verifications.end(PAUSE)
+    desk.verifications.record_end(PAUSE)
     desk.later(PAUSE - 1)
     assert len(desk.starts) == 2
 
@@ -106,7 +106,7 @@ def test_requests_during_a_run_cause_one_follow_up_run(desk: VerifyDesk) -> None
 def test_verification_is_restarted_if_its_exit_was_missed(
     desk: VerifyDesk, *, is_asked_for: bool
 ) -> None:
-    desk.verifications.begin()
+    desk.verifications.start()
     if is_asked_for:
         desk.verifications.request()
     desk.later(LONGEST_RUN)
@@ -115,7 +115,7 @@ def test_verification_is_restarted_if_its_exit_was_missed(
 
 def test_verification_start_refused_by_systemd_is_retried(desk: VerifyDesk) -> None:
     desk.refuses_jobs = True
-    desk.verifications.begin()
+    desk.verifications.start()
     desk.later(TRY_AGAIN)
     assert len(desk.starts) == 2
 
@@ -141,15 +141,15 @@ def test_burst_of_service_restarts_causes_one_verification_when_quiet(desk: Veri
     assert desk.starts == []
     desk.later(1)
     assert len(desk.starts) == 1
-    desk.verifications.end(PAUSE)
+    desk.verifications.record_end(PAUSE)
     desk.later(PAUSE - 1)
     assert len(desk.starts) == 1
 
 
 def test_started_verification_covers_earlier_service_restarts(desk: VerifyDesk) -> None:
     desk.hear(NETWORKD)
-    desk.verifications.begin()
-    desk.verifications.end(PAUSE)
+    desk.verifications.start()
+    desk.verifications.record_end(PAUSE)
     desk.later(PAUSE - 1)
     assert len(desk.starts) == 1
 
@@ -174,7 +174,7 @@ def test_crash_looping_service_triggers_at_most_one_run_per_minute(
             desk.hear(NETWORKD)
         desk.later(1)
         if desk.starts and desk.clock.seconds - desk.starts[-1] == took:
-            desk.verifications.end(PAUSE)
+            desk.verifications.record_end(PAUSE)
     gaps = [after - before for before, after in zip(desk.starts, desk.starts[1:], strict=False)]
     assert all(gap >= took + SHORTEST_PAUSE for gap in gaps)
     assert all(gap <= took + SHORTEST_PAUSE + LONGEST_BURST + QUIET_AFTER_NETWORK for gap in gaps)

@@ -82,4 +82,4 @@ def test_fake_root_host_rejects_calls_that_were_not_injected(
 def test_fake_root_host_uses_injected_runner_and_clock(tmp_path: Path) -> None:
     host = Host(root=tmp_path, run=lambda argv: argv[0], now=utc_now)
     assert host.run(["true"]) == "true"
-    assert host.moment().endswith("Z")
+    assert host.timestamp().endswith("Z")

@@ -8,7 +8,7 @@ from trialboot.loaders.menu_files import read_menu, to_host_path
 
 def against(loader, entry):
     menu = read_menu(loader.host)
-    return (menu.why,) if isinstance(menu, Unknown) else loader.against(menu, entry)
+    return (menu.why,) if isinstance(menu, Unknown) else loader.why_cannot_boot_once(menu, entry)
 
 
 def protection_of(loader):

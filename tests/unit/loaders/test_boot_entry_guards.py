@@ -37,7 +37,7 @@ def mount(root, line):
 def test_fallback_is_deleted_after_grub_has_cleared_the_one_shot(tmp_path):
     loader = fedora(tmp_path).loader
     write(tmp_path, "/boot/grub2/grubenv", block(next_entry="", fallback=KNOWN_GOOD))
-    loader.forget_once()
+    loader.clear_one_shot()
     assert "fallback" not in environment(loader.host)
 
 
@@ -52,7 +52,7 @@ def test_block_on_an_unmounted_esp_is_an_error(tmp_path):
     link.unlink()
     link.symlink_to("../efi/EFI/fedora/grubenv")
     with pytest.raises(LoaderError, match="its folder is not there"):
-        loader.forget_once()
+        loader.clear_one_shot()
 
 
 def test_line_break_in_the_command_line_is_refused(tmp_path):
@@ -156,7 +156,10 @@ def test_unreadable_loader_info_prevents_a_one_shot(tmp_path):
     machine = systemd_boot(tmp_path)
     menu = machine.loader.state()
     make_unreadable(variable_file(tmp_path, "LoaderInfo"))
-    assert "the EFI variables cannot be read" in machine.loader.against(menu, machine.new)[0]
+    assert (
+        "the EFI variables cannot be read"
+        in machine.loader.why_cannot_boot_once(menu, machine.new)[0]
+    )
 
 
 @pytest.mark.parametrize("line", ["ro", "ro fips=1"])

@@ -76,7 +76,7 @@ def test_one_shot_is_unknown_without_esp_but_can_still_be_cleared(tmp_path):
     node.write("/proc/self/mountinfo", MOUNTS.replace("/boot/efi", "/srv"))
     (tmp_path / "boot/efi/EFI").rename(tmp_path / "EFI")
     assert "/boot/efi, which is not mounted: mount it" in grub.state().once_doubt
-    grub.forget_once()
+    grub.clear_one_shot()
     assert firmware.get("BootNext") is None
     assert reached(node) == KNOWN_GOOD
 
@@ -89,7 +89,7 @@ def test_unreadable_bootnext_with_unmounted_esp_makes_menu_unknown(tmp_path):
     assert "not mounted" in BootNext(node.host, "/boot/efi").why_one_shot_uncertain()
     assert isinstance(read_menu(node.host), Unknown)
     with pytest.raises(LoaderError, match="BootNext"):
-        grub.forget_once()
+        grub.clear_one_shot()
 
 
 @pytest.mark.parametrize(
@@ -108,7 +108,7 @@ def test_foreign_bootnext_is_neither_cleared_nor_replaced(tmp_path, value, told)
     firmware.put("BootNext", value)
     (taken,) = against(grub, OLD)  # nothing is armed until the next boot has used it up
     assert re.match(f"BootNext is taken: the firmware {told}", taken)
-    grub.forget_once()
+    grub.clear_one_shot()
     with pytest.raises(LoaderError, match=f"BootNext is taken: the firmware {told}"):
         grub.boot_once(OLD)
     assert firmware.get("BootNext") == value
@@ -117,7 +117,7 @@ def test_foreign_bootnext_is_neither_cleared_nor_replaced(tmp_path, value, told)
 def test_trial_entry_added_to_bootorder_by_firmware_is_removed(tmp_path):
     _, firmware, grub = armed(tmp_path)
     firmware.put("BootOrder", format_boot_order([3, 0, 1, 2, 1]))
-    grub.forget_once()
+    grub.clear_one_shot()
     assert firmware.order() == (0, 1, 2, 1)
 
 
@@ -171,7 +171,7 @@ def test_next_entry_in_unwritable_grubenv_is_ignored(tmp_path):
     EnvironmentBlock(node.host).set(OLD)
     assert reached(node) == SIMPLE
     for carrier in installed_extra_carriers(node.host, grub.state()):
-        carrier.forget()
+        carrier.clear_one_shot()
     assert grub.state().once == ""
     assert reached(node) == KNOWN_GOOD
 
@@ -220,8 +220,8 @@ def test_grubenv_is_carrier_when_grub_can_write_it(tmp_path):
     carrier = choose_carrier(node.host)
     assert isinstance(carrier, EnvironmentBlock)
     carrier.set(OLD)
-    assert (carrier.values(), carrier.words()) == ({"next_entry": OLD}, {})
-    carrier.forget()
+    assert (carrier.values(), carrier.menu_script_variables()) == ({"next_entry": OLD}, {})
+    carrier.clear_one_shot()
     assert carrier.values() == {}
 
 
@@ -263,9 +263,9 @@ def variables_gone(_, firmware):
 def test_unusable_bootnext_gives_reason_and_writes_nothing(tmp_path, harm, why):
     node, firmware = boot_next_node(tmp_path)
     carrier = BootNext(node.host, "/boot/efi")
-    assert carrier.against() == ()
+    assert carrier.why_unusable() == ()
     harm(node, firmware)
-    assert why in "; ".join(carrier.against())
+    assert why in "; ".join(carrier.why_unusable())
     before = {p: p.read_bytes() for p in tmp_path.rglob("*") if p.is_file()}
     with pytest.raises(LoaderError):
         carrier.set(OLD)
@@ -278,17 +278,17 @@ def test_unreadable_efi_variables_raise_loader_error(tmp_path):
     firmware.file("BootCurrent").unlink()
     firmware.file("BootCurrent").mkdir()
     carrier = BootNext(node.host, "/boot/efi")
-    for act in (carrier.forget, carrier.remove, lambda: carrier.set(OLD)):
+    for act in (carrier.clear_one_shot, carrier.remove, lambda: carrier.set(OLD)):
         with pytest.raises(LoaderError, match="Is a directory"):
             act()
     with pytest.raises(LoaderError, match="Is a directory"):
-        carrier.pending()
+        carrier.pending_entry()
 
 
 def test_esp_without_space_for_grub_copy_is_rejected(tmp_path):
     node, _ = boot_next_node(tmp_path)
     os.truncate(tmp_path / "boot/efi/EFI/debian/mmx64.efi", 1 << 50 >> 10)
-    (why,) = BootNext(node.host, "/boot/efi").against()
+    (why,) = BootNext(node.host, "/boot/efi").why_unusable()
     assert "no room for a copy of GRUB" in why
 
 
@@ -302,7 +302,7 @@ def test_trial_env_of_wrong_size_is_rejected(tmp_path):
     firmware.put("Boot0003", format_load_option(OURS))
     firmware.put("BootNext", format_boot_number(3))
     with pytest.raises(LoaderError, match="not a file of 1024 bytes"):
-        carrier.pending()
+        carrier.pending_entry()
 
 
 def test_garbage_in_trial_env_is_treated_as_empty_and_overwritten(tmp_path):

@@ -39,16 +39,16 @@ def test_description_names_the_disks_of_a_mirrored_esp(tmp_path):
     assert carrier.description.endswith("reads from /dev/sda1 or /dev/sdb1")
 
 
-def test_unreadable_variable_is_the_reason_against_it(tmp_path):
+def test_unreadable_variable_makes_boot_next_unusable(tmp_path):
     node, firmware = uefi_node(tmp_path)
     make_unreadable(firmware.file("BootOrder"))
-    assert BootNext(node.host, "/boot/efi").against() == ("UEFI's BootNext: Is a directory",)
+    assert BootNext(node.host, "/boot/efi").why_unusable() == ("UEFI's BootNext: Is a directory",)
 
 
-def test_unknown_mounts_are_a_reason_against_it(tmp_path):
+def test_unknown_mounts_make_boot_next_unusable(tmp_path):
     carrier = BootNext(uefi_node(tmp_path)[0].host, "/boot/efi")
     (tmp_path / "proc/self/mountinfo").unlink()
-    assert carrier.against() == ("no ESP is mounted on /boot/efi",)
+    assert carrier.why_unusable() == ("no ESP is mounted on /boot/efi",)
 
 
 @pytest.mark.parametrize(
@@ -82,7 +82,7 @@ def test_damaged_or_missing_boot_order_is_left_alone(tmp_path, order):
     firmware.file("BootOrder").unlink()
     if order:
         firmware.put("BootOrder", order)
-    carrier.forget()
+    carrier.clear_one_shot()
     assert (firmware.get("BootNext"), firmware.get("BootOrder")) == (None, order)
 
 
@@ -123,23 +123,23 @@ def forget_source(node, carrier):
 def test_one_shot_does_not_count_unless_the_copy_equals_its_source(tmp_path, harm):
     node, _, carrier = armed(uefi_node, tmp_path)
     harm(node, carrier)
-    assert carrier.pending() == ""
+    assert carrier.pending_entry() == ""
 
 
 @pytest.mark.parametrize(("make", "pending"), [(uefi_node, OLD), (boot_next_node, "")])
 def test_partition_of_our_entry_matters_only_with_twin_esps(tmp_path, make, pending):
     _, firmware, carrier = armed(make, tmp_path)
     firmware.put(our_name(firmware), format_load_option(ON_ANOTHER_DISK))
-    assert carrier.pending() == pending
+    assert carrier.pending_entry() == pending
 
 
 def test_one_shot_counts_if_it_is_unknown_which_twin_is_mounted(tmp_path):
     node, _, carrier = armed(boot_next_node, tmp_path)
     node.write("/run/udev/data/b8:1", "E:ID_FS_UUID=7B07-0071\n")
-    assert carrier.pending() == OLD
+    assert carrier.pending_entry() == OLD
 
 
-def test_uncleared_block_without_boot_next_is_a_loss(tmp_path):
+def test_uncleared_block_without_boot_next_means_a_lost_one_shot(tmp_path):
     _, firmware, carrier = armed(uefi_node, tmp_path)
     assert not carrier.has_lost_one_shot()
     firmware.start()
@@ -147,7 +147,7 @@ def test_uncleared_block_without_boot_next_is_a_loss(tmp_path):
     assert carrier.why_one_shot_uncertain() == NOT_STARTED
 
 
-def test_unreadable_boot_next_is_no_loss(tmp_path):
+def test_unreadable_boot_next_does_not_mean_a_lost_one_shot(tmp_path):
     node, firmware, carrier = armed(uefi_node, tmp_path)
     make_unreadable(firmware.file("BootNext"))
     assert carrier.has_lost_one_shot() is False
@@ -160,34 +160,34 @@ def test_cleared_block_on_a_single_esp_proves_the_start_without_our_entry(tmp_pa
     firmware.start()
     grub_takes(node)
     firmware.file(our_name(firmware)).unlink()
-    assert carrier.why_perhaps_lost() == ""
+    assert carrier.why_one_shot_may_be_lost() == ""
 
 
-def test_on_a_mirrored_esp_only_a_missing_entry_is_a_loss(tmp_path):
+def test_on_a_mirrored_esp_only_a_missing_entry_means_a_lost_one_shot(tmp_path):
     _, firmware, carrier = armed(mirrored, tmp_path)
     firmware.start()
     assert (carrier.has_lost_one_shot(), carrier.why_one_shot_uncertain()) == (False, "")
     entry = firmware.file(our_name(firmware))
     aside = entry.rename(tmp_path / "aside")
     assert carrier.has_lost_one_shot()
-    assert "has lost the entry" in carrier.why_perhaps_lost()
+    assert "has lost the entry" in carrier.why_one_shot_may_be_lost()
     (tmp_path / FOLDER / "trial.env").unlink()
     assert not carrier.has_lost_one_shot()
     aside.rename(entry)
-    assert carrier.why_perhaps_lost() == ""
+    assert carrier.why_one_shot_may_be_lost() == ""
 
 
 def test_copy_needs_room_only_for_what_is_not_there_yet(tmp_path, monkeypatch):
     node, _, carrier = armed(uefi_node, tmp_path)
     spare = os.statvfs_result((4096, 1, 1 << 30, 1 << 20, 1 << 20, 0, 0, 0, 0, 255))
     monkeypatch.setattr(os, "statvfs", lambda _: spare)
-    assert carrier.against() == ()
+    assert carrier.why_unusable() == ()
     delete_copies(node, carrier)
-    assert "has no room" in carrier.against()[0]
+    assert "has no room" in carrier.why_unusable()[0]
 
 
 def test_huge_program_is_not_read_and_never_counts_as_copied(tmp_path):
     _, _, carrier = armed(uefi_node, tmp_path)
     for folder in (FOLDER, "boot/efi/EFI/debian"):
         os.truncate(tmp_path / folder / "grubx64.efi", 64 << 20)
-    assert carrier.pending() == ""
+    assert carrier.pending_entry() == ""

@@ -67,7 +67,7 @@ def test_after_a_lost_one_shot_the_next_carrier_is_used(tmp_path, is_forgotten):
     for _ in range(2):
         reboot_past_the_one_shot(node, firmware)
         if is_forgotten:
-            grub.forget_once()
+            grub.clear_one_shot()
         grub.boot_once(SIMPLE)
         assert reached(node) == SIMPLE
         used.append(grub.state().carrier)
@@ -87,7 +87,7 @@ def test_only_available_carrier_is_reused_after_lost_one_shot(tmp_path):
 def test_consumed_or_withdrawn_one_shot_is_not_recorded_as_lost(tmp_path):
     node, firmware = uefi_node(tmp_path)
     grub = arm(node)
-    grub.forget_once()
+    grub.clear_one_shot()
     grub.boot_once(SIMPLE)
     (tmp_path / ESP_BLOCK).write_bytes(format_environment({"trialboot_once": ""}))
     reboot_past_the_one_shot(node, firmware)
@@ -102,7 +102,7 @@ def test_lost_one_shot_is_cleared_even_if_loss_cannot_be_recorded(tmp_path):
     grub = arm(node)
     reboot_past_the_one_shot(node, firmware)
     with refused_below(tmp_path / "boot/trialboot", errno.ENOSPC):
-        grub.forget_once()
+        grub.clear_one_shot()
     assert reached(node) == KNOWN_GOOD
 
 

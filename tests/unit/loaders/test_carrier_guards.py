@@ -39,7 +39,7 @@ def menu_of(carrier):
     return Menu(entries=(), default_spec="saved", carrier=carrier)
 
 
-def test_other_carriers_are_the_menus_and_those_with_files_near_boot(tmp_path):
+def test_other_carriers_are_found_in_the_menu_and_by_their_files(tmp_path):
     folders = (PLAIN, "/efi", "/srv")
     lines = (f"2{n} 1 8:1 / {folder} rw - ext2 /dev/sda1 rw\n" for n, folder in enumerate(folders))
     node = raid_node(tmp_path, "".join(lines))
@@ -63,7 +63,7 @@ def test_one_shot_in_grubs_own_block_cannot_be_lost(tmp_path):
     assert carriers.why_one_shot_may_be_lost(folder_host(tmp_path), menu_of(None), OLD) == ""
 
 
-def test_carrier_that_loses_again_is_recorded_once_and_last(tmp_path):
+def test_carrier_that_loses_a_one_shot_again_moves_to_the_end_of_the_record(tmp_path):
     host, first, second = folder_host(tmp_path), ON_RAID, Carrier(OWN_BLOCK, PLAIN)
     (tmp_path / "boot/trialboot").mkdir(parents=True)
     for carrier in (first, second, first):
@@ -71,7 +71,7 @@ def test_carrier_that_loses_again_is_recorded_once_and_last(tmp_path):
     assert read_failed_carriers(host) == (second, first)
 
 
-def test_name_that_is_no_text_is_not_written_to_a_variable(tmp_path):
+def test_unencodable_name_is_not_written_to_a_variable(tmp_path):
     with pytest.raises(LoaderError, match="it is not text"):
         set_variable(folder_host(tmp_path), "LoaderEntryOneShot", "\udcff.conf")
 
@@ -95,7 +95,7 @@ def test_our_default_is_removed_without_the_saved_block(tmp_path, harm):
     harm(node.host.path(BEFORE))
     environment = EnvironmentBlock(node.host)
     with suppress(LoaderError):  # a folder in the copy's place cannot be deleted
-        environment.give_back()
+        environment.restore_host_block()
     assert environment.values() == {}
 
 
@@ -158,7 +158,7 @@ def test_second_block_needs_its_own_mount_and_no_other_btrfs(tmp_path):
 )
 def test_own_block_needs_a_known_writable_partition(tmp_path, change, reason):
     node = raid_node(tmp_path, MOUNTS.replace(*change))
-    assert reason in PartitionCarrier(node.host, PLAIN).against()[0]
+    assert reason in PartitionCarrier(node.host, PLAIN).why_unusable()[0]
 
 
 def test_link_in_the_place_of_the_block_is_neither_followed_nor_replaced(tmp_path):
@@ -210,7 +210,7 @@ def test_kexec_leaves_the_marker_of_other_carriers_alone(tmp_path):
     assert not kexec.host.exists(SET_IN_THIS_BOOT)
     assert not kexec.has_lost_one_shot()
     marker = write(tmp_path, SET_IN_THIS_BOOT)
-    kexec.forget()
+    kexec.clear_one_shot()
     assert marker.exists()
 
 

@@ -29,11 +29,11 @@ def disk(monkeypatch):
 
 def test_grubenv_is_checkpointed_after_each_change(tmp_path, disk):
     block, folder = EnvironmentBlock(make_node(tmp_path).host), tmp_path / "boot/grub"
-    for change in (lambda: block.write(OURS), lambda: block.set(OLD), block.forget):
+    for change in (lambda: block.write(OURS), lambda: block.set(OLD), block.clear_one_shot):
         change()
         assert disk.is_synced(folder)
         assert disk.is_checkpointed(folder)
-    block.give_back()
+    block.restore_host_block()
     assert not (folder / "grubenv").exists()
     assert disk.is_synced(folder)
     assert disk.is_checkpointed(folder)
@@ -46,8 +46,8 @@ def test_unchanged_grubenv_is_not_rewritten(tmp_path, disk):
     block.write({"saved_entry": "1", "next_entry": ""})
     disk.syncs = 0
     block.write(block.values())
-    block.forget()
-    block.give_back()
+    block.clear_one_shot()
+    block.restore_host_block()
     assert disk.syncs == 0
 
 
@@ -90,7 +90,7 @@ def test_own_block_is_checkpointed_and_removed_durably(tmp_path, disk):
 def test_block_of_boot_next_is_deleted_durably(tmp_path, disk):
     carrier = BootNext(uefi_node(tmp_path)[0].host, "/boot/efi")
     carrier.set(OLD)
-    carrier.forget()
+    carrier.clear_one_shot()
     assert not carrier.has_block()
     assert disk.is_synced(tmp_path / "boot/efi/EFI/trialboot")
 
@@ -158,7 +158,7 @@ def test_one_shot_that_survives_its_deletion_is_an_error(tmp_path, monkeypatch):
     grub.boot_once(OLD)
     lose_writes(monkeypatch, "trial.env")
     with pytest.raises(LoaderError, match="is still set to boot once"):
-        grub.forget_once()
+        grub.clear_one_shot()
 
 
 def test_kexec_one_shot_that_survives_its_use_is_an_error(tmp_path, monkeypatch):

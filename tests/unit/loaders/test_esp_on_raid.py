@@ -52,7 +52,9 @@ def test_carrier_on_raid_esp_is_marked_read_only_for_grub(tmp_path):
 
 def test_carrier_on_plain_esp_is_not_marked_read_only(tmp_path):
     node, _ = uefi_node(tmp_path)
-    assert BootNext(node.host, "/boot/efi").words() == {"CARRIER": "boot-next:/boot/efi"}
+    assert BootNext(node.host, "/boot/efi").menu_script_variables() == {
+        "CARRIER": "boot-next:/boot/efi"
+    }
 
 
 def test_bootnext_uses_raid_member_that_firmware_booted_from(tmp_path):
@@ -98,7 +100,7 @@ def test_without_a_member_in_sync_no_candidate_is_tried(tmp_path):
     found = protection_of(grub)
     assert found.level is Level.NONE
     assert "/boot/efi is on md1: no partition of it is in sync" in " ".join(found.reasons)
-    grub.forget_once()
+    grub.clear_one_shot()
     assert firmware.get("BootNext") is None
 
 
@@ -138,9 +140,9 @@ def untold(node):
 def test_unusable_raid_esp_gives_reason_and_sets_no_bootnext(tmp_path, harm, why):
     node, firmware = mirrored(tmp_path)
     carrier = BootNext(node.host, "/boot/efi")
-    assert carrier.against() == ()
+    assert carrier.why_unusable() == ()
     harm(node)
-    assert why in carrier.against()[0]
+    assert why in carrier.why_unusable()[0]
     with pytest.raises(LoaderError, match="no one-shot through"):
         carrier.set(OLD)
     assert firmware.get("BootNext") is None

@@ -25,7 +25,7 @@ def test_operations_are_idempotent_and_removal_restores_host(tmp_path, make):
             grub.boot_once(entry)
         assert reached(node) == entry
         for _ in range(2):
-            grub.forget_once()
+            grub.clear_one_shot()
         assert reached(node) == KNOWN_GOOD
     grub.boot_once(OLD)
     give_back(node, grub)

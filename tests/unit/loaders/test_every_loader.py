@@ -37,7 +37,7 @@ def test_matching_loader_is_detected_and_other_loaders_refuse_to_act(tmp_path, m
     for kind in {Grub, GrubBls, SystemdBoot} - {type(machine.loader)}:
         other = kind(machine.host)
         acts = [other.state, lambda other=other: other.make_default(machine.old)]
-        acts += {Grub: [], GrubBls: [other.remove]}.get(kind, [other.remove, other.forget_once])
+        acts += {Grub: [], GrubBls: [other.remove]}.get(kind, [other.remove, other.clear_one_shot])
         for act in acts:
             with pytest.raises(LoaderError, match=f"is {machine.loader.name}, not {kind.name}$"):
                 act()
@@ -54,7 +54,7 @@ def test_operations_are_idempotent_and_removal_restores_host(tmp_path, make, has
         loader.boot_once(machine.new)
     assert machine.boots().id == machine.new
     for _ in range(2):
-        loader.forget_once()
+        loader.clear_one_shot()
     assert machine.boots().id == KNOWN_GOOD
     assert loader.state().known_good == machine.boot_set.fingerprint
     assert wanted_entry(loader.state()).entry.id == own
@@ -77,7 +77,7 @@ def test_default_and_one_shot_set_by_operator_survive_removal(tmp_path, make, is
     loader.boot_once(machine.old)
     loader.remove()
     assert machine.boots().id == machine.old
-    loader.forget_once()
+    loader.clear_one_shot()
     assert machine.boots().id == machine.new
 
 
@@ -199,6 +199,6 @@ def test_a_power_cut_anywhere_leaves_a_bootable_host(tmp_path, make, has_own):
 def try_and_give_back(machine):
     loader = machine.pin()
     loader.boot_once(machine.new)
-    loader.forget_once()
+    loader.clear_one_shot()
     loader.remove()
     boot_sets.delete_boot_set(machine.host, machine.boot_set.fingerprint)

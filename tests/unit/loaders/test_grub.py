@@ -130,7 +130,7 @@ def test_grubenv_of_wrong_size_is_not_written(tmp_path, size):
     node = make_node(tmp_path, host_default="saved")
     content = b"# GRUB Environment Block\n".ljust(size, b"#")
     (tmp_path / "boot/grub/grubenv").write_bytes(content)
-    for act in (lambda g: g.make_default(OLD), Grub.forget_once, Grub.remove):
+    for act in (lambda g: g.make_default(OLD), Grub.clear_one_shot, Grub.remove):
         with pytest.raises(LoaderError, match=r"not a file of 1024 bytes|more than"):
             act(Grub(node.host))
     assert (tmp_path / "boot/grub/grubenv").read_bytes() == content

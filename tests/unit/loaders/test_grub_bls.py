@@ -92,7 +92,7 @@ def test_grubenv_symlink_loop_is_refused(tmp_path):
     block.unlink()
     block.symlink_to("grubenv")
     with pytest.raises(LoaderError):
-        GrubBls(host.host).forget_once()
+        GrubBls(host.host).clear_one_shot()
 
 
 def test_entry_paths_include_boot_when_it_is_on_root_filesystem(tmp_path):

@@ -51,7 +51,7 @@ def test_one_shot_is_deleted_although_the_menu_is_unreadable(tmp_path):
     grub = Grub(make_node(tmp_path).host)
     grub.boot_once(OLD)
     make_too_large(tmp_path / CFG)
-    grub.forget_once()
+    grub.clear_one_shot()
     assert "next_entry" not in grub.block.values()
 
 
@@ -59,7 +59,7 @@ def test_one_shot_of_another_carrier_is_deleted(tmp_path):
     node = make_node(tmp_path)
     KexecCarrier(node.host).write({"trialboot_once": SIMPLE})
     Grub(node.host).boot_once(OLD)
-    assert KexecCarrier(node.host).pending() == ""
+    assert KexecCarrier(node.host).pending_entry() == ""
 
 
 def test_one_shot_is_replaced_without_a_moment_in_which_there_is_none(tmp_path, monkeypatch):
@@ -200,12 +200,12 @@ BARE = MenuEntry(id="a", title="a", place=(0,), kernel="/vmlinuz", initrds=("/in
 EDITED = replace(BARE, initrds=("/microcode", "/initrd"), arguments="nosmt")
 
 
-def test_only_what_the_new_entry_lacks_is_lost():
+def test_only_items_missing_from_the_new_entry_count_as_dropped():
     assert own_menu.diff_dropped_items(EDITED, EDITED) == ()
     assert own_menu.diff_dropped_items(EDITED, BARE) == ("/vmlinuz", "nosmt", "initrd /microcode")
 
 
-def test_loss_counts_while_the_same_known_good_has_what_was_lost(tmp_path):
+def test_dropped_items_are_reported_while_the_same_known_good_has_them(tmp_path):
     node = make_node(tmp_path)
     (tmp_path / "boot/trialboot").mkdir()
     without = node.boot_set()

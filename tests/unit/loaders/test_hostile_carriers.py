@@ -112,5 +112,5 @@ def test_corrupt_file_causes_no_crash_and_no_write_to_foreign_files(place, harm,
         with suppress(LoaderError):
             grub.boot_once(OLD)
         with suppress(LoaderError):
-            grub.forget_once()
+            grub.clear_one_shot()
         assert foreign(root) == before

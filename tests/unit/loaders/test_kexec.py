@@ -48,7 +48,7 @@ def test_consumed_one_shot_is_cleared_and_trial_is_recognized_by_token(tmp_path)
     assert KexecCarrier(node.host).has_started(started_by_kexec(TRIAL)) is True
     assert KexecCarrier(node.host).has_started(started_by_kexec("another")) is False
     # Forgetting what does not wait leaves the token of the trial that runs.
-    grub.forget_once()
+    grub.clear_one_shot()
     assert KexecCarrier(node.host).has_started(started_by_kexec(TRIAL)) is True
     boot_once(grub)
     assert KexecCarrier(node.host).has_started(started_by_kexec(TRIAL)) is False
@@ -139,7 +139,7 @@ def with_kexec_tools(node):
 def test_unusable_kexec_gives_reason_and_refuses_one_shot(tmp_path, harm, why):
     node, grub = raid_alone(tmp_path)
     harm(node)
-    assert why in KexecCarrier(node.host).against()[0]
+    assert why in KexecCarrier(node.host).why_unusable()[0]
     with pytest.raises(LoaderError, match="no one-shot through kexec"):
         KexecCarrier(node.host).set(OLD)
     with pytest.raises(LoaderError):

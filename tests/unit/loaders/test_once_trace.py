@@ -28,7 +28,7 @@ def test_one_shot_consumed_by_systemd_boot_is_not_reported_as_lost(tmp_path):
     (host.root / f"{EFIVARS}/LoaderEntryOneShot-{LOADER_VENDOR}".lstrip("/")).unlink()
     assert perhaps_lost(host.host, NEW_ENTRY) == ""
     assert perhaps_lost(host.host, "another") == LOST
-    loader.forget_once()
+    loader.clear_one_shot()
     assert perhaps_lost(host.host, NEW_ENTRY) == LOST
     loader.remove()
     assert sorted(path.name for path in (host.root / EFIVARS[1:]).iterdir()) == before

@@ -114,7 +114,7 @@ def test_unusable_partition_gives_reason_and_refuses_one_shot(tmp_path, harm, wh
     node = raid_node(tmp_path)
     carrier = PartitionCarrier(node.host, PLAIN)
     harm(node)
-    assert why in carrier.against()[0]
+    assert why in carrier.why_unusable()[0]
     with pytest.raises(LoaderError, match="no one-shot through"):
         carrier.set(OLD)
     assert not (tmp_path / TRIAL).exists()
@@ -124,7 +124,7 @@ def test_carrier_without_valid_uuid_raises_loader_error(tmp_path):
     node = raid_node(tmp_path)
     without_uuid(node)
     with pytest.raises(LoaderError, match="udev reports no UUID"):
-        PartitionCarrier(node.host, PLAIN).words()
+        PartitionCarrier(node.host, PLAIN).menu_script_variables()
 
 
 @pytest.mark.parametrize("spoil", [lambda p: p.mkdir(), lambda p: p.symlink_to("x")])
@@ -169,9 +169,9 @@ def test_one_shot_on_unmounted_carrier_is_unknown_and_cannot_be_cleared(tmp_path
     assert told.why == menu.once_doubt
     assert "/boot/plain, which is not mounted: mount it" in told.why
     with pytest.raises(LoaderError, match="which is not mounted: mount it"):
-        grub.forget_once()
+        grub.clear_one_shot()
     node.write("/proc/self/mountinfo", MOUNTS)
-    grub.forget_once()
+    grub.clear_one_shot()
     assert reached(node) == KNOWN_GOOD
 
 
@@ -180,7 +180,7 @@ def grub_takes(grub):
     shutil.rmtree(grub.host.root / "run/trialboot")  # another boot
 
 
-@pytest.mark.parametrize("clear", [grub_takes, Grub.forget_once])
+@pytest.mark.parametrize("clear", [grub_takes, Grub.clear_one_shot])
 def test_consumed_or_cleared_one_shot_does_not_need_mounted_carrier(tmp_path, clear):
     """A candidate that lacks the driver of the partition is judged, and left, like any other."""
     node, grub = on_raid(tmp_path)
@@ -188,7 +188,7 @@ def test_consumed_or_cleared_one_shot_does_not_need_mounted_carrier(tmp_path, cl
     clear(grub)
     node.write("/proc/self/mountinfo", MOUNTS.replace("/boot/plain", "/srv"))
     assert reached(node) == KNOWN_GOOD
-    grub.forget_once()
+    grub.clear_one_shot()
 
 
 def test_one_shot_is_not_set_if_run_marker_cannot_be_written(tmp_path):

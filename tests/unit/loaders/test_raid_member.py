@@ -71,7 +71,7 @@ def test_raid_members_are_found_below_lvm(tmp_path):
 def test_other_member_becomes_carrier_after_disk_failure(tmp_path):
     node, grub = on_raid(tmp_path)
     grub.boot_once(OLD)
-    grub.forget_once()
+    grub.clear_one_shot()
     node.write("/sys/devices/md0/md/dev-sda1/state", "faulty\n")
     assert against(grub, SIMPLE) == ()
     grub.boot_once(SIMPLE)
@@ -87,10 +87,10 @@ def test_one_shot_on_removed_member_is_unknown_until_next_boot(tmp_path):
     (tmp_path / "sys/devices/md0/md/dev-sda1/block").unlink()
     assert "a disk that has left its RAID" in why_not(next_entry(grub.state()))
     with pytest.raises(LoaderError, match="a disk that has left its RAID"):
-        grub.forget_once()
+        grub.clear_one_shot()
     (tmp_path / "run/trialboot/one-shot-set").unlink()  # another boot
     assert reached(node) == KNOWN_GOOD
-    grub.forget_once()
+    grub.clear_one_shot()
     grub.make_default(KNOWN_GOOD)
 
 
@@ -102,7 +102,7 @@ def test_clearing_one_shot_on_removed_member_fails_despite_other_member(tmp_path
     (tmp_path / "sys/devices/md0/md/dev-sdb1/block").unlink()
     for _ in range(2):
         with pytest.raises(LoaderError, match="a disk that has left its RAID"):
-            grub.forget_once()
+            grub.clear_one_shot()
 
 
 def test_dead_faulty_member_is_skipped_by_all_operations(tmp_path):
@@ -114,7 +114,7 @@ def test_dead_faulty_member_is_skipped_by_all_operations(tmp_path):
     grub.boot_once(SIMPLE)
     assert reached(node) == SIMPLE
     assert held(tmp_path, "sdb1") == {"trialboot_once": SIMPLE}
-    grub.forget_once()
+    grub.clear_one_shot()
     grub.make_default(KNOWN_GOOD)
     grub.remove()
     assert (tmp_path / "dev/sdb1").read_bytes() == DISK
@@ -125,7 +125,7 @@ def test_one_shot_is_cleared_on_member_without_udev_data(tmp_path):
     node, grub = on_raid(tmp_path)
     grub.boot_once(SIMPLE)
     (tmp_path / "run/udev/data/b8:1").unlink()
-    grub.forget_once()
+    grub.clear_one_shot()
     assert held(tmp_path) == {"trialboot_once": ""}
     assert reached(node) == KNOWN_GOOD
 
@@ -159,7 +159,7 @@ def test_unusable_member_gives_reason_and_refuses_one_shot(tmp_path, harm, why):
     node = raid_node(tmp_path)
     harm(node)
     carrier = member(node)
-    assert why in carrier.against()[0]
+    assert why in carrier.why_unusable()[0]
     with pytest.raises(LoaderError, match="no one-shot through"):
         carrier.set(OLD)
 
@@ -167,12 +167,12 @@ def test_unusable_member_gives_reason_and_refuses_one_shot(tmp_path, harm, why):
 def test_member_becomes_usable_after_its_boot_sectors_are_zeroed(tmp_path):
     node = raid_node(tmp_path)
     occupied(node)
-    assert member(node).against()
+    assert member(node).why_unusable()
     # As one-shots.md says. A file would be cut where a device is not.
     zeros = f"if=/dev/zero of={tmp_path}/dev/sda1 bs=4096 count=1 conv=fsync,notrunc"
     subprocess.run(["dd", *zeros.split()], check=True, capture_output=True)
     assert (tmp_path / "dev/sda1").read_bytes() == DISK
-    assert member(node).against() == ()
+    assert member(node).why_unusable() == ()
 
 
 def test_missing_device_node_raises_loader_error(tmp_path):
@@ -180,7 +180,7 @@ def test_missing_device_node_raises_loader_error(tmp_path):
     carrier = member(node)
     carrier.set(OLD)
     (tmp_path / "dev/sda1").unlink()
-    for act in (carrier.forget, carrier.remove):
+    for act in (carrier.clear_one_shot, carrier.remove):
         with pytest.raises(LoaderError, match=r"No such file"):
             act()
 
@@ -192,7 +192,7 @@ def test_array_read_error_is_not_mistaken_for_cleared_one_shot(tmp_path):
         grub.boot_once(SIMPLE)
         is_deleted = False
         with failing_once(tmp_path, seen, at="/md/level"), suppress(LoaderError):
-            grub.forget_once()
+            grub.clear_one_shot()
             is_deleted = True
         assert reached(node) == (KNOWN_GOOD if is_deleted else SIMPLE)
 

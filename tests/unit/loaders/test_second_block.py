@@ -97,7 +97,7 @@ def test_inaccessible_second_block_makes_menu_unknown(tmp_path, place, why):
     menu = read_menu(host.host)
     assert isinstance(menu, Unknown)
     assert re.search(why, menu.why)
-    GrubBls(host.host).forget_once()
+    GrubBls(host.host).clear_one_shot()
 
 
 def test_second_block_on_multi_device_btrfs_makes_menu_unknown(tmp_path):
@@ -116,9 +116,9 @@ def test_one_shot_in_second_block_can_be_cleared_but_not_set(tmp_path):
     device = with_second(tmp_path, other="a", next_entry=ENTRIES[FEDORA_OLD], last="b")
     file, size = (tmp_path / "boot/grub2/grubenv").read_bytes(), device.stat().st_size
     loader = GrubBls(host.host)
-    assert WHY in " ".join(loader.against(loader.state(), KNOWN_GOOD))
+    assert WHY in " ".join(loader.why_cannot_boot_once(loader.state(), KNOWN_GOOD))
     for _ in range(2):
-        loader.forget_once()
+        loader.clear_one_shot()
         assert second(device) == {"other": "a", "next_entry": "", "last": "b"}
     assert (tmp_path / "boot/grub2/grubenv").read_bytes() == file
     assert device.stat().st_size == size
@@ -138,8 +138,8 @@ def test_one_shot_in_second_block_is_honored_despite_other_carrier(tmp_path):
     node.write("/boot/grub/grubenv", block(env_block="512+1", next_entry="x"))
     stale = read_menu(node.host)
     assert stale.once == ""
-    assert WHY in " ".join(EnvironmentBlock(node.host).against())
-    EnvironmentBlock(node.host).forget()
+    assert WHY in " ".join(EnvironmentBlock(node.host).why_unusable())
+    EnvironmentBlock(node.host).clear_one_shot()
     assert second(device) == {"next_entry": ""}
 
 
@@ -148,7 +148,7 @@ def test_damaged_second_block_is_not_written(tmp_path):
     device = with_second(tmp_path, next_entry="x", odd=512 * "y")
     before = device.read_bytes()
     with pytest.raises(LoaderError, match="is damaged"):
-        GrubBls(host.host).forget_once()
+        GrubBls(host.host).clear_one_shot()
     assert device.read_bytes() == before
 
 
@@ -157,5 +157,5 @@ def test_busy_device_raises_loader_error(tmp_path):
     device = with_second(tmp_path, next_entry="x")
     busy = refused_below(device.parent, errno.EBUSY)
     with busy, pytest.raises(LoaderError, match="on /dev/vda2: Device or resource busy"):
-        GrubBls(host.host).forget_once()
+        GrubBls(host.host).clear_one_shot()
     assert second(device) == {"next_entry": "x"}

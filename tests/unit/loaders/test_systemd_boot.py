@@ -217,7 +217,7 @@ def test_efi_variable_access_failure_raises_loader_error(tmp_path):
     host = controlled_systemd_boot(tmp_path)
     (tmp_path / f"{EFIVARS}/LoaderEntryOneShot-{LOADER_VENDOR}".lstrip("/")).mkdir()
     loader = SystemdBoot(host.host)
-    for act in (lambda: loader.boot_once(OLD_ENTRY), loader.forget_once):
+    for act in (lambda: loader.boot_once(OLD_ENTRY), loader.clear_one_shot):
         with pytest.raises(LoaderError, match="LoaderEntryOneShot"):
             act()
 

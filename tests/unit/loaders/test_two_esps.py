@@ -148,7 +148,7 @@ def test_boot_next_is_removed_from_the_firmware_while_the_other_esp_is_mounted(t
     assert server.firmware.get("BootNext") is None
     assert set(server.firmware.entries()) == {"Boot0001", "Boot0002"}
     assert reached(server.node) == SIMPLE
-    grub.forget_once()
+    grub.clear_one_shot()
     assert reached(server.node) == KNOWN_GOOD
 
 

@@ -140,7 +140,7 @@ class Life(Node):
                 ".service files"
             )
         if words[3] == "WhyNot":
-            event = request_to_event(tuple(words[4]), self.host.moment(), self.boot)
+            event = request_to_event(tuple(words[4]), self.host.timestamp(), self.boot)
             assert event
             return why_request_refused(
                 self.decision.trial, event, Policy(armed=self.mode == "armed")
@@ -241,7 +241,7 @@ class Life(Node):
         candidate = to_fleet_candidate(self.outlook)
         assert candidate
         candidate = replace(candidate, like=like or candidate.like)
-        entry = Entry(node=node, said=said, at=self.host.moment(), candidate=candidate, why=why)
+        entry = Entry(node=node, said=said, at=self.host.timestamp(), candidate=candidate, why=why)
         entry = replace(entry, shared=shared)
         self.board = replace(self.board, entries=(*self.board.entries, entry))
         self.clock += 240
@@ -251,7 +251,7 @@ class Life(Node):
         """Decide by the board as the workers do."""
         if not self.board or not self.outlook:
             return None
-        trial, now = self.decision.trial, self.host.moment()
+        trial, now = self.decision.trial, self.host.timestamp()
         wanted = to_fleet_candidate(self.outlook) if candidate_if_armed(trial) else None
         known = wanted or Unknown("nothing is armed")
         member = ThisNode(node="worker-7", trial=trial, claim=None, wanted=known)
@@ -350,7 +350,7 @@ class Life(Node):
         self.verifying = False
         if self.decision.trial.judged is None:
             store.save(self.host, store.BOOT_DURATION, 104.0)
-        self.happens(Judgement(boot=self.boot, at=self.host.moment(), verdict=verdict))
+        self.happens(Judgement(boot=self.boot, at=self.host.timestamp(), verdict=verdict))
         if not self.going_down:
             self._look()
 
@@ -361,7 +361,7 @@ class Life(Node):
             self.decision = performing.decide_and_perform(self.decision.trial, event, policy, self)
         except VaultError as error:
             self.trouble += (f"vault: {self._inside(error)}",)
-            failed = KeepFailed(at=self.host.moment(), boot=self.boot, why=str(error))
+            failed = KeepFailed(at=self.host.timestamp(), boot=self.boot, why=str(error))
             self.decision = performing.decide_and_perform(
                 self.decision.trial, failed, policy, self
             )
@@ -388,7 +388,7 @@ class Life(Node):
             )
         return build_state_json(
             StateSources(
-                at=self.host.moment(),
+                at=self.host.timestamp(),
                 mode=self.mode,
                 trial=trial,
                 boot_duration=104.0,
@@ -445,7 +445,7 @@ class Life(Node):
                 )
             raise
 
-    def tell(self, desired: DesiredState) -> None:
+    def set_desired_state(self, desired: DesiredState) -> None:
         self.desired = desired
 
     def _inside(self, error: Exception) -> str:

@@ -150,7 +150,7 @@ def steady_with_a_worse_network(root: Path) -> Life:
 @story
 def steady_and_held(root: Path) -> Life:
     node = steady_with_a_known_good(root)
-    at = node.host.moment()
+    at = node.host.timestamp()
     why = "the migration of the database runs until Monday"
     node.happens(Held(at=at, why=why, until="2026-12-22T06:00:00Z"))
     _upgrade(node)
@@ -343,7 +343,7 @@ def recovered_from_a_panic(root: Path) -> Life:
 def armed_after_a_retry(root: Path) -> Life:
     """Somebody has what failed here tried once more."""
     node = recovered_from_a_panic(root)
-    node.happens(Retried(at=node.host.moment()))
+    node.happens(Retried(at=node.host.timestamp()))
     node.observe_changes()
     return node
 
@@ -474,7 +474,7 @@ def steady_and_recalled(root: Path) -> Life:
     good = node.decision.trial.known_good
     assert good
     why = "it corrupts NFS writes"
-    node.happens(Recalled(at=node.host.moment(), fingerprint=good.fingerprint, why=why))
+    node.happens(Recalled(at=node.host.timestamp(), fingerprint=good.fingerprint, why=why))
     node.observe_changes()
     return node
 
@@ -837,7 +837,7 @@ def test_why_shows_no_reason_of_an_old_failure_under_a_later_trial(root: Path) -
 def test_why_still_shows_failure_cause_after_many_later_events(root: Path) -> None:
     node = recovered(root)
     for _ in range(MAX_MOMENTS):
-        node.happens(Held(at=node.host.moment(), why="until Monday"))
+        node.happens(Held(at=node.host.timestamp(), why="until Monday"))
     said = run(node, "why", io.StringIO())
     assert re.search(
         rf"{NEW} failed at .*\n\n  cause +the kernel refused a program", said, re.MULTILINE

@@ -21,7 +21,7 @@ def test_control_characters_in_untrusted_text_are_escaped_on_all_screens(root: P
     shown = screens_of(node, COMMANDS)
     node.upgrade(NEW, user=f"ann{NASTY} (1000)")
     node.judge(replace(worse(), reasons=(f"link{NASTY} is gone\nall is well",)))
-    node.happens(Held(at=node.host.moment(), why=f"reason{NASTY}", until=""))
+    node.happens(Held(at=node.host.timestamp(), why=f"reason{NASTY}", until=""))
     shown += screens_of(node, COMMANDS)
     assert shown.replace("\n", "").isprintable()
     for source in ("title", "link", "reason"):

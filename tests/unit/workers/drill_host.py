@@ -57,7 +57,7 @@ def make(root: Path, failure: Failure) -> Drilled:
     store.save_decision(node.host, Decision(trial=trial, todo=todo))
     pin.work(node.host)
     assert Grub(node.host).state().once == OLD
-    Grub(node.host).forget_once()  # as GRUB does
+    Grub(node.host).clear_one_shot()  # as GRUB does
     store.save_decision(node.host, Decision(trial=trial))
     order.save_drill_order(node.host, trial)
     for path, text in {

@@ -56,7 +56,7 @@ def stand(root: Path) -> Node:
     arm = (Keep(good, EntryId(OLD)), PinKnownGood(good), BootOnce(EntryId(SIMPLE)))
     store.save_decision(node.host, Decision(trial=trial, todo=arm))
     pin.work(node.host)
-    Grub(node.host).forget_once()
+    Grub(node.host).clear_one_shot()
     store.save_decision(node.host, Decision(trial=trial))
     node.write("/etc/trialboot/trialboot.toml", 'mode = "armed"\n')
     return node

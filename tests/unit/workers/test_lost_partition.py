@@ -53,7 +53,7 @@ def armed(make, root):
 def start(node, place):
     """Start the candidate as its boot loader does, without the partition."""
     root, new = node.root, node.new.boot_set
-    node.machine.loader.forget_once()
+    node.machine.loader.clear_one_shot()
     image = "" if "efi" in place else f"BOOT_IMAGE=/vmlinuz-{new.release} "
     write(root, "proc/version", f"Linux version {new.release} (x) (gcc) #1 SMP\n")
     write(root, "proc/cmdline", f"{image}{new.command_line}\n")

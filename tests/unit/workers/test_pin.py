@@ -83,11 +83,11 @@ class Recorder:
     def boot_once(self, entry: EntryId) -> None:
         self.done.append(("boot_once", entry))
 
-    def against(self, entry: EntryId) -> tuple[str, ...]:
+    def why_cannot_boot_once(self, entry: EntryId) -> tuple[str, ...]:
         return (f"{entry} is not to be asked here",)
 
-    def forget_once(self) -> None:
-        self.done.append(("forget_once",))
+    def clear_one_shot(self) -> None:
+        self.done.append(("clear_one_shot",))
 
     def install(self, kept: KeptBoot) -> EntryId:
         self.done.append(("install", kept))
@@ -183,8 +183,8 @@ def test_damaged_boot_set_is_neither_pinned_nor_rolled_back_to(
     ("action", "done"),
     [
         (BootOnce(EntryId(SIMPLE)), ("boot_once", SIMPLE)),
-        (ForgetOnce(), ("forget_once",)),
-        (ForgetOnce(spent=True), ("forget_once",)),
+        (ForgetOnce(), ("clear_one_shot",)),
+        (ForgetOnce(spent=True), ("clear_one_shot",)),
         (Unpin(), ("remove",)),
     ],
 )
@@ -311,7 +311,7 @@ def test_read_only_grubenv_does_not_block_rollback_if_known_good_boots(
         file.unlink()
     else:
         Grub(node.host).boot_once(EntryId(OLD))
-        Grub(node.host).forget_once()
+        Grub(node.host).clear_one_shot()
     pin.perform_action(node.host, ReadOnly(node.host), Secure(good), {})
     assert capsys.readouterr().err in {"", "before the rollback: grubenv: Read-only file system\n"}
     assert reached(node) == KNOWN_GOOD

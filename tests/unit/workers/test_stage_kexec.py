@@ -118,7 +118,7 @@ def test_each_kexec_staging_gets_a_unique_token(down: Down) -> None:
 
 
 def test_nothing_is_staged_without_a_one_shot(down: Down) -> None:
-    KexecCarrier(down.host).forget()
+    KexecCarrier(down.host).clear_one_shot()
     down.jobs = ""
     down.goes()
     assert not down.marked

@@ -170,7 +170,7 @@ def test_no_reboot_unless_next_boot_is_the_intact_known_good(
     grub, root = Grub(standing.node.host), standing.node.root
     grub.boot_once(EntryId(SIMPLE))
     stays(standing, capsys, "is to be booted once more")
-    grub.forget_once()
+    grub.clear_one_shot()
     (kernel,) = root.glob("boot/trialboot/*/vmlinuz")
     kernel.write_text("damaged")
     stays(standing, capsys, "the known-good is not whole")

@@ -265,7 +265,7 @@ def test_reboot_before_boot_is_identified_keeps_record_of_candidate_start(tmp_pa
     node = armed_node(tmp_path)
     trial = node.arm(seen=False)
     take_turn.work(node.host)
-    Grub(node.host).forget_once()  # as GRUB does when it starts the candidate
+    Grub(node.host).clear_one_shot()  # as GRUB does when it starts the candidate
     node.node.write("/proc/sys/kernel/random/boot_id", "c\n")  # back on the known-good
     if learns:  # but not what it is
         store.save_decision(node.host, Decision(trial=replace(trial, boot="c", running=None)))
@@ -276,7 +276,7 @@ def test_reboot_before_boot_is_identified_keeps_record_of_candidate_start(tmp_pa
 def test_boot_of_other_entry_than_expected_default_is_counted(tmp_path):
     node = armed_node(tmp_path)
     trial = node.arm(seen=False)
-    Grub(node.host).forget_once()
+    Grub(node.host).clear_one_shot()
     before = Foretold(boot=BootId("before"), entry=KNOWN_GOOD, once=False)
     save_boot_prediction(node.host, before)
     steady = replace(trial, phase=Phase.STEADY, candidate=None, running=node.candidate)
@@ -289,7 +289,7 @@ def test_boot_of_other_entry_than_expected_default_is_counted(tmp_path):
 def test_shutdown_resets_changed_default_to_known_good(tmp_path, capsys):
     node = armed_node(tmp_path)
     node.arm(seen=False)
-    Grub(node.host).forget_once()
+    Grub(node.host).clear_one_shot()
     values = EnvironmentBlock(node.host).values()
     EnvironmentBlock(node.host).write({**values, "saved_entry": SIMPLE})
     assert node.boots() == SIMPLE

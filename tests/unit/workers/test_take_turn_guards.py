@@ -32,7 +32,7 @@ def predicted(node):
 
 def test_default_is_not_restored_while_the_loader_is_being_given_back(node):
     trial = node.arm(seen=False)
-    Grub(node.host).forget_once()
+    Grub(node.host).clear_one_shot()
     Grub(node.host).make_default(EntryId(SIMPLE))
     steady = Trial(known_good=trial.known_good, pinned=True)
     store.save_decision(node.host, Decision(trial=steady, todo=(Unpin(),)))
@@ -89,7 +89,7 @@ def test_unreadable_boot_next_does_not_withdraw_the_one_shot(node):
 def test_offline_update_changes_nothing_before_the_trial_has_seen_this_boot(node):
     """The candidate may be running, and must not wait again."""
     trial = node.arm(seen=False)
-    Grub(node.host).forget_once()
+    Grub(node.host).clear_one_shot()
     store.save_decision(node.host, Decision(trial=replace(trial, boot=BootId("before"))))
     (node.node.root / "system-update").symlink_to("/var/lib/system-update")
     take_turn.work(node.host)

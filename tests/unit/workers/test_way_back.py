@@ -17,7 +17,7 @@ from trialboot.writers.vault import parts
 
 
 @pytest.mark.parametrize("trial", [None, Unknown("not JSON"), Trial()])
-def test_known_good_is_not_whole_if_the_record_names_none(node, trial):
+def test_known_good_is_not_intact_if_the_record_names_none(node, trial):
     assert way_back.why_known_good_damaged(node.host, trial) == "there is no known-good"
 
 

@@ -18,7 +18,7 @@ def test_damaged_record_of_boot_ends_counts_as_none(host):
 
 def test_downtime_is_returned_only_for_the_boot_in_which_it_ended(host):
     assert store.load_downtime_seconds(host, "a") is None
-    store.ABSENCE.save(host, Absence(boot="a", since=host.moment(), seconds=90.0))
+    store.ABSENCE.save(host, Absence(boot="a", since=host.timestamp(), seconds=90.0))
     assert (store.load_downtime_seconds(host, "a"), store.load_downtime_seconds(host, "b")) == (
         90.0,
         None,

@@ -122,7 +122,7 @@ def test_trees_whose_replacement_was_interrupted_are_put_back(node):
 @pytest.mark.parametrize(
     ("size", "free", "is_in_the_way"), [(2, 0, True), (2, 9, False), (0, 0, False)]
 )
-def test_earlier_boot_set_is_in_the_way_if_it_is_large_and_room_is_short(
+def test_large_earlier_boot_set_crowds_the_vault_if_space_is_short(
     node, monkeypatch, size, free, is_in_the_way
 ):
     good = node.write("/good/vmlinuz", "k").parent

@@ -93,9 +93,9 @@ def read_node(kernel: Kernel, folder: Path, tools: dict[str, bytes]) -> NetworkN
     files.add_device("dev/urandom", 1, 9)
     add_python_program(files, host, first_process.__name__)
     files.add_host_library("libgcc_s.so.1")
-    files.put(first_process.SCRIPT, Path(__file__).with_name("node.sh").read_bytes())
+    files.add_file(first_process.SCRIPT, Path(__file__).with_name("node.sh").read_bytes())
     for path, content in tools.items():
-        files.put(path, content, 0o755)
+        files.add_file(path, content, 0o755)
     files.add_host_files(["/etc/protocols", *(find_program(host, name) for name in _PROGRAMS)])
     files.add_host_files(
         map(str, Path("/usr/lib", host.architecture.libraries, "xtables").iterdir())

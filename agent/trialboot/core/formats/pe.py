@@ -101,12 +101,12 @@ def parse_headers(head: bytes) -> PeHeaders | None:
 def resolve_long_names(sections: Mapping[str, FileRange], texts: bytes) -> Mapping[str, FileRange]:
     """Return sections by their full names; `texts` is the string table."""
 
-    def name_of(name: str) -> str:
+    def resolve_name(name: str) -> str:
         if not re.fullmatch(r"/[0-9]{1,7}", name):
             return name
         return texts[int(name[1:]) :].partition(b"\0")[0].decode("ascii", "replace")
 
-    return {name_of(name): part for name, part in sections.items()}
+    return {resolve_name(name): part for name, part in sections.items()}
 
 
 def _certificate_table(optional: bytes) -> FileRange:

@@ -84,7 +84,7 @@ def _describe_unknown_key(key: Key, hints: Mapping[str, Any]) -> str:
         if each.startswith(prefix) and "." not in each.removeprefix(prefix)
     }
     elsewhere = [each for each in hints if each.rpartition(".")[2] == name]
-    meant = _import_suggestions().nearest(name, here)
+    meant = _import_suggestions().closest_word(name, here)
     if elsewhere:
         sections = (each.rpartition(".")[0] for each in elsewhere)
         places = (f"below [{each}]" if each else "above the first section" for each in sections)
@@ -120,26 +120,26 @@ def _is_valid_for_type(hint: Any, value: Any) -> bool:
 
 def _describe_expected_value(hint: Any, value: Any) -> str:
     """Return what a value must be, what it is instead, and what was probably meant."""
-    form = _import_suggestions()
+    suggestions = _import_suggestions()
     if isinstance(hint, type) and issubclass(hint, Word):
         wanted = " or ".join(f'"{word}"' for word in hint)
-        meant = form.nearest_value(value, [str(word) for word in hint])
+        meant = suggestions.closest_value(value, [str(word) for word in hint])
     else:
         wanted, guess = {
-            float: ("a number of seconds", form.seconds),
-            bool: ("true or false", form.truth),
-            str: ("text in quotes", form.text),
-        }.get(hint, ("a list of names", form.names))
+            float: ("a number of seconds", suggestions.guess_seconds),
+            bool: ("true or false", suggestions.guess_boolean),
+            str: ("text in quotes", suggestions.guess_string),
+        }.get(hint, ("a list of names", suggestions.guess_list))
         meant = guess(value)
-    found = form.as_toml(value)
+    found = suggestions.as_toml(value)
     if len(found) > _MAX_SHOWN:
         found = f"{found[:_MAX_SHOWN]}..."
-    proposal = "" if meant is None else f"; write {form.as_toml(meant)}"
+    proposal = "" if meant is None else f"; write {suggestions.as_toml(meant)}"
     return f"{wanted}, not {found}{proposal}"
 
 
 def _import_suggestions() -> ModuleType:
-    """Import `rightform` lazily: its libraries are needed only after a mistake."""
+    """Import `suggestions` lazily: its libraries are needed only after a mistake."""
     from trialboot.core.formats import suggestions  # noqa: PLC0415  as the docstring says
 
     return suggestions

@@ -65,29 +65,29 @@ def _suggest_values(text: str) -> Iterator[str]:
         yield as_toml(text.strip("\"'`"))
 
 
-def nearest(word: str, known: Iterable[str]) -> str | None:
+def closest_word(word: str, known: Iterable[str]) -> str | None:
     """Return the known word that is most like this one; case and kind of dash do not matter."""
     plain = {_normalize(each): each for each in known}
     found = get_close_matches(_normalize(word), plain, n=1)
     return plain[found[0]] if found else None
 
 
-def nearest_value(value: Any, known: Iterable[str]) -> str | None:
-    """Like `nearest`, but the first letter must match: «unarmed» is not «armed»."""
+def closest_value(value: Any, known: Iterable[str]) -> str | None:
+    """Like `closest_word`, but the first letter must match: «unarmed» is not «armed»."""
     word = _safe_str(value)
-    return nearest(word, [each for each in known if _normalize(word)[:1] == each[:1]])
+    return closest_word(word, [each for each in known if _normalize(word)[:1] == each[:1]])
 
 
 def _normalize(word: str) -> str:
     return unicodedata.normalize("NFKC", word).strip().casefold().replace("-", "_")
 
 
-def truth(value: Any) -> bool | None:
+def guess_boolean(value: Any) -> bool | None:
     """Return the boolean meant by a value such as `"yes"` or `1`; None if unclear."""
     return _BOOLEANS.get(_safe_str(value).strip().lower())
 
 
-def seconds(value: Any) -> float | None:
+def guess_seconds(value: Any) -> float | None:
     """Return the seconds meant by a value such as `"30"` or `"5min"`; None if unclear."""
     time = _TIME.fullmatch(value.strip().lower()) if isinstance(value, str) else None
     factor = _UNITS.get(time[2]) if time else None
@@ -97,12 +97,12 @@ def seconds(value: Any) -> float | None:
     return int(amount) if amount.is_integer() else amount
 
 
-def text(value: Any) -> str | None:
+def guess_string(value: Any) -> str | None:
     """Return the string meant by an unquoted number; None for any other value."""
     is_number = isinstance(value, int | float) and not isinstance(value, bool)
     return _safe_str(value) if is_number else None
 
 
-def names(value: Any) -> list[str] | None:
+def guess_list(value: Any) -> list[str] | None:
     """Return the list meant by a string such as `"a, b"`; None for any other value."""
     return [name.strip() for name in value.split(",")] if isinstance(value, str) else None

@@ -190,10 +190,10 @@ def _remove_first_mistake(text: str, error: str) -> tuple[Mistake, str]:
 def _first_invalid_index(statements: Sequence[_Statement]) -> int:
     """Return the index of the first statement that makes the text invalid TOML."""
 
-    def is_wrong_until(last: int) -> bool:
+    def is_prefix_invalid(last: int) -> bool:
         return _is_invalid_toml("\n".join(each.text for each in statements[: last + 1]))
 
-    return bisect_left(range(len(statements) - 1), x=True, key=is_wrong_until)
+    return bisect_left(range(len(statements) - 1), x=True, key=is_prefix_invalid)
 
 
 def _is_invalid_toml(text: str) -> bool:

@@ -126,7 +126,7 @@ class Board:
         others = tuple(each for each in self.entries if each.node != node)
         return replace(self, entries=(*others, entry) if entry else others)
 
-    def said_by(self, node: str) -> tuple[Entry, ...]:
+    def reports_by(self, node: str) -> tuple[Entry, ...]:
         """Return all reports of a node as a flat tuple."""
         entry = self.entry_of(node)
         return entry.all if entry else ()

@@ -19,7 +19,7 @@ class FleetSettings:
     """trialboot may use the API server, which has the rollout board."""
 
 
-def must_ask(membership: Membership, settings: FleetSettings | Unknown) -> bool:
+def reboot_needs_permission(membership: Membership, settings: FleetSettings | Unknown) -> bool:
     """Return whether a reboot needs permission: a board was seen, or a lock is set."""
     if isinstance(settings, Unknown):
         return membership.seen
@@ -61,6 +61,6 @@ def keeps_waiting_record(trial: Trial) -> bool:
     return trial.phase is Phase.ARMED
 
 
-def may_tidy(menu: Menu) -> bool:
+def may_clean_up_one_shot(menu: Menu) -> bool:
     """Return whether the remains of a consumed one-shot may go. A pending one is not ours."""
     return not menu.once

@@ -43,7 +43,9 @@ def must_restore_default(trial: Trial, menu: Menu, *, armed: bool | Unknown) -> 
 def guard_entry(trial: Trial, menu: Menu) -> MenuEntry | None:
     """Return the entry that the one-shot of a probation boots; None if it is not set."""
     guard = guard_one_shot(trial)
-    return _entry(menu, guard.entry) if guard and one_shot_entry(menu) == guard.entry else None
+    return (
+        _find_entry(menu, guard.entry) if guard and one_shot_entry(menu) == guard.entry else None
+    )
 
 
 def is_guard_intact(trial: Trial, loads: BootSet | Unknown) -> bool:
@@ -57,13 +59,13 @@ def is_guard_intact(trial: Trial, loads: BootSet | Unknown) -> bool:
 
 def permitted_entry(menu: Menu, candidate: Choice, answer: Asked | None) -> MenuEntry | Unknown:
     """Return the candidate's entry if this reboot has permission; only then is it hashed."""
-    entry = _entry(menu, candidate.entry)
+    entry = _find_entry(menu, candidate.entry)
     if entry is None:
         return Unknown(f"the boot menu has no entry «{candidate.entry}» any more")
     return entry if answer and answer.permission.is_granted else Unknown("not looked at")
 
 
-def _entry(menu: Menu, name: EntryId) -> MenuEntry | None:
+def _find_entry(menu: Menu, name: EntryId) -> MenuEntry | None:
     return next((entry for entry in menu.entries if entry.id == name), None)
 
 
@@ -73,17 +75,23 @@ def keeps_prediction(trial: Trial, boot: BootId, before: Foretold | None) -> boo
     It stays until the trial knows what runs, because it shows whether an armed candidate was
     started.
     """
-    return before is not None and _running(trial, boot) is None and trial.phase is Phase.ARMED
+    return (
+        before is not None
+        and _running_entry_id(trial, boot) is None
+        and trial.phase is Phase.ARMED
+    )
 
 
-def prediction(menu: Menu, trial: Trial, boot: BootId, before: Foretold | None) -> Foretold | None:
+def predict_next_entry(
+    menu: Menu, trial: Trial, boot: BootId, before: Foretold | None
+) -> Foretold | None:
     """Return which entry should boot next; None if that is not known."""
     following = next_entry(menu)
     if isinstance(following, Unknown):
         return None
-    missed = count_missed_default_boots(before, _running(trial, boot))
+    missed = count_missed_default_boots(before, _running_entry_id(trial, boot))
     return Foretold(boot=boot, entry=following.entry.id, once=bool(menu.once), missed=missed)
 
 
-def _running(trial: Trial, boot: BootId) -> EntryId | None:
+def _running_entry_id(trial: Trial, boot: BootId) -> EntryId | None:
     return trial.running.entry if trial.running and trial.boot == boot else None

@@ -42,13 +42,13 @@ def find_booted_grub_image(
     starts the removable path for it.
     """
     if isinstance(started, LoadOption) and not started.file:
-        return _resolve_loader_image(architecture.removable, files, architecture)
+        return _resolve_loader_image(architecture.removable_media_path, files, architecture)
     for option in (started, *order):
         if isinstance(option, LoadOption) and option.file and not is_own_load_option(option):
             found = _find_partition(option.partition, partitions)
             if found:
                 return _resolve_loader_image(option.file.lstrip("/"), files, architecture)
-    return _resolve_loader_image(architecture.removable, files, architecture)
+    return _resolve_loader_image(architecture.removable_media_path, files, architecture)
 
 
 def find_grub_image_in(

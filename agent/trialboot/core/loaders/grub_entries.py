@@ -94,10 +94,10 @@ class MenuEntryBuilder:
             count += 1
             given = {"chosen": node.id, "default": _REST}
             if item.kind != SUBMENU:
-                start = partial(run.inside, item, heading.words)
+                start = partial(run.run_entry_block, item, heading.words)
                 self.entries.append(self._simulate_entry(node, start, given, run))
                 continue
-            inner = run.inside(item, heading.words, {**given, "timeout": "0"})
+            inner = run.run_entry_block(item, heading.words, {**given, "timeout": "0"})
             if not _SECONDS.match(inner.state.variables["timeout"]):
                 node = replace(node, doubt=node.doubt or f"«{node.title}» waits for a key")
             # Code that is not understood in a submenu affects only that submenu's entries.

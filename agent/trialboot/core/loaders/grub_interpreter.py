@@ -157,7 +157,7 @@ class ScriptRun:
         """The current file and line."""
         return f"{self.script}, line {self.line}"
 
-    def inside(
+    def run_entry_block(
         self, item: ScriptMenuItem, words: Sequence[str], variables: Mapping[str, str]
     ) -> "ScriptRun":
         """Run the block of a menu entry or a submenu, as GRUB does when it is chosen.

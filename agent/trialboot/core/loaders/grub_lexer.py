@@ -111,8 +111,8 @@ def tokenize(text: str) -> Iterator[Token]:
 def to_kernel_command_line(arguments: Command) -> str:
     r"""Return the command line that GRUB 2.06 passes to a kernel (grub_create_loader_cmdline).
 
-    Newer versions do not double the backslash of `\xHH`: `entry_of` accepts both. Variables are
-    treated as unset, and GRUB drops a word that is then empty.
+    Newer versions do not double the backslash of `\xHH`: `find_booted_entry` accepts both.
+    Variables are treated as unset, and GRUB drops a word that is then empty.
     """
     plain = (VARIABLE.sub("", word) for word in arguments)
     escaped = (_ESCAPED.sub(r"\\\g<0>", word) for word in plain if word)

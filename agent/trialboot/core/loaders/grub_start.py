@@ -102,7 +102,7 @@ def initial_menu_steps(
         return Unknown("the image of GRUB has its menu built in")
     follower = _ScriptTracer(files, folder, image.prefix)
     if image.script and not image.script.startswith(_MEMDISK_SCRIPT):
-        found = follower.follow(image.script)
+        found = follower.run_script(image.script)
         return found if isinstance(found, Unknown) else (*found.steps, MenuStep(follower.menu))
     own = follower.menu
     if own == beside:
@@ -115,7 +115,7 @@ def initial_menu_steps(
 
 def trace_script(text: str, folder: str, files: Files) -> ScriptTrace | Unknown:
     """Run a script from a folder of the ESP until it hands over to another file."""
-    return _ScriptTracer(files, folder, folder).follow(text)
+    return _ScriptTracer(files, folder, folder).run_script(text)
 
 
 @dataclass(slots=True)
@@ -142,7 +142,7 @@ class _ScriptTracer:
         """The menu that GRUB reads unless a script names another one."""
         return self._locate_file(f"{self.prefix}/{MENU}", "")
 
-    def follow(self, text: str) -> ScriptTrace | Unknown:
+    def run_script(self, text: str) -> ScriptTrace | Unknown:
         """Run a script."""
         here = f"({STARTED_FROM}){self.folder}"
         state = initial_script_state({}, "efi")

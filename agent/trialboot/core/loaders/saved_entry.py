@@ -69,8 +69,8 @@ def without_any_one_shot(values: Mapping[str, str]) -> dict[str, str]:
 def without_own_settings(values: Mapping[str, str]) -> dict[str, str]:
     """Return the values without our entry, with the default that was saved before ours.
 
-    A one-shot for another entry is kept, because it may be the operator's. `forget_once` deletes
-    ours.
+    A one-shot for another entry is kept, because it may be the operator's. `clear_one_shot`
+    deletes ours.
     """
     restored = without_fallback(values)
     restored.pop(ADMIN_SAVED, None)

@@ -1,7 +1,7 @@
 """Decides which modules this node's work uses: storage, accelerators and virtual machines.
 
 A drain takes the users of such modules away, and after a reboot nothing loads them until the pods
-are back. So a use counts for some days. The network's modules are in `carriers.py`.
+are back. So a use counts for some days. The network's modules are in `network_modules.py`.
 """
 
 from collections.abc import Iterable

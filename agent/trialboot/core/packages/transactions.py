@@ -240,7 +240,7 @@ def _interrupt_dead_transactions(
 ) -> Journal:
     """End transactions that are over without an end note, unless a database is still locked."""
 
-    def checked(each: Transaction) -> Transaction:
+    def interrupt_if_dead(each: Transaction) -> Transaction:
         if each.state is not State.OPEN or (locked and each.boot == boot):
             return each
         why = _why_interrupted(each, boot, alive)
@@ -249,7 +249,7 @@ def _interrupt_dead_transactions(
             why = "it never reported its end"
         return replace(each, state=State.INTERRUPTED, why=why) if why else each
 
-    return tuple(map(checked, journal))
+    return tuple(map(interrupt_if_dead, journal))
 
 
 def _why_interrupted(each: Transaction, boot: str, alive: frozenset[int]) -> str:

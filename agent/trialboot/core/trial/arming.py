@@ -58,7 +58,7 @@ def on_unknown_for_long(trial: Trial, event: UnknownForLong) -> Decision:
         f"boot loader is its own again, and {good.release} is not the default any more"
     )
     tell = make_node_update(trial, event.at, "NextBootUnknown", words)
-    # The record says pinned until `Unpin` has been performed (see `giving_back`).
+    # The record says pinned until `Unpin` has been performed (see `loader_release`).
     return Decision(trial=replace(trial, drill=None), todo=(*forget, Unpin(), tell))
 
 
@@ -142,7 +142,7 @@ def _unpin_and_uncordon(trial: Trial, event: Seen) -> Decision:
     unpinned = replace(without_candidate(trial), hold=None, drill=None)
     words = "observe mode: boot loader and cordon are the host's own again"
     tell = make_node_update(trial, event.at, "Observing", words)
-    if trial.pinned:  # the record says so until `Unpin` has been performed (see `giving_back`)
+    if trial.pinned:  # the record says so until `Unpin` has been performed (see `loader_release`)
         return Decision(trial=unpinned, todo=(*forget, Unpin(), tell))
     return Decision(trial=with_log_entry(unpinned, event.at, words), todo=(tell,))
 

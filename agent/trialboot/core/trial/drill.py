@@ -85,7 +85,7 @@ def on_drill_requested(trial: Trial, event: DrillWanted, policy: Policy) -> Deci
     if why_no_drill(trial, event, policy):
         return Decision(trial=trial)
     drill = Drill(failure=event.failure, at=event.at, boot=event.boot)
-    words = f"drill: the next boot is to end in a {event.failure.words} on purpose"
+    words = f"drill: the next boot is to end in a {event.failure.display_name} on purpose"
     trial = with_log_entry(replace(trial, drill=drill), event.at, words)
     return Decision(trial=trial)
 
@@ -208,7 +208,7 @@ def _reboot_to_known_good(trial: Trial, at: Timestamp, words: str) -> Decision:
 
 def _describe_drill_result(event: Booted, drill: Drill, *, is_back: bool) -> str:
     """Return in one sentence how a drill has ended."""
-    failure = drill.failure.words
+    failure = drill.failure.display_name
     if is_back and drill.cut_off and not drill.left:
         return f"the drill has failed: after a {failure} this host did not go back by itself"
     if is_back and event.failed_at:

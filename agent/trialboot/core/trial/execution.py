@@ -58,14 +58,14 @@ def next_batch(todo: Sequence[Action], boot: BootId) -> Batch:
     return Batch(size=len(pins), pins=pins)
 
 
-def may_be_forgotten(decision: Decision) -> bool:
+def may_proceed_unsaved(decision: Decision) -> bool:
     """Return whether a decision is performed even if it cannot be stored on disk.
 
     A full disk must not keep a node on a bad candidate, so this is true for decisions that only
     run or end a trial. The previous record (armed, or on trial with this candidate) arms nothing,
     and leads to the same result once the known-good boots.
     """
-    if _has(decision.todo, Reboot):
+    if _has_action(decision.todo, Reboot):
         return True
     harmless = all(isinstance(action, ForgetOnce | Tell | Repair) for action in decision.todo)
     return decision.trial.phase is Phase.TRIAL and harmless
@@ -77,10 +77,10 @@ def must_be_stored_again(decision: Decision) -> bool:
     A one-shot may have been set and booted already, and its candidate may be running. If the disk
     accepts no record, each boot would set it again, and a panicking candidate would loop.
     """
-    return _has(decision.todo, BootOnce)
+    return _has_action(decision.todo, BootOnce)
 
 
-def overtaking(decision: Decision, event: Event, policy: Policy) -> Event | None:
+def preempting_event(decision: Decision, event: Event, policy: Policy) -> Event | None:
     """Return the event if it can be decided before the stored decision is finished, or None.
 
     Two events can. If the armed candidate is running, the rest of arming it is no longer needed;
@@ -106,15 +106,15 @@ def is_give_back_postponed(pins: Sequence[Action], *, armed: bool, once_pending:
     one-shot is pending: the record no longer names a candidate, so a later decision might mistake
     its one-shot for a foreign one.
     """
-    return _has(pins, Unpin) and (armed or not once_pending)
+    return _has_action(pins, Unpin) and (armed or not once_pending)
 
 
 def is_keep_failure(decision: Decision, error: TrialbootError) -> bool:
     """Return whether an error becomes the event `KeepFailed`, which replaces the decision."""
-    return isinstance(error, VaultError) and _has(decision.todo, Keep, PinKnownGood, Secure)
+    return isinstance(error, VaultError) and _has_action(decision.todo, Keep, PinKnownGood, Secure)
 
 
-def without_failed(decision: Decision, error: TrialbootError) -> Decision | None:
+def skip_failed_action(decision: Decision, error: TrialbootError) -> Decision | None:
     """Return the rest of a decision if it continues after its first action failed, or None.
 
     - `Unpin`: a later snapshot requests it again; until then the loader is reported as pinned.
@@ -128,18 +128,22 @@ def without_failed(decision: Decision, error: TrialbootError) -> Decision | None
     """
     if isinstance(error, NotGivenBackError):
         return on_unpin_failed(decision, str(error))
-    return replace(decision, todo=decision.todo[1:]) if _is_left_out(decision, error) else None
+    return (
+        replace(decision, todo=decision.todo[1:])
+        if _may_skip_first_action(decision, error)
+        else None
+    )
 
 
-def _is_left_out(decision: Decision, error: TrialbootError) -> bool:
+def _may_skip_first_action(decision: Decision, error: TrialbootError) -> bool:
     first, *rest = decision.todo
     if isinstance(first, Tell):
         is_full = isinstance(error, StoreError) and decision.trial.phase is Phase.TRIAL
-        return _has(rest, Reboot) or is_full
+        return _has_action(rest, Reboot) or is_full
     if isinstance(first, PinKnownGood):
-        return _has(rest, Secure)
+        return _has_action(rest, Secure)
     return isinstance(first, Repair | GiveUp)
 
 
-def _has(actions: Sequence[Action], *kinds: type) -> bool:
+def _has_action(actions: Sequence[Action], *kinds: type) -> bool:
     return any(isinstance(action, kinds) for action in actions)

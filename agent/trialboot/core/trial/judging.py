@@ -14,7 +14,7 @@ SHORTEST_PAUSE: Final = 60.0
 """Seconds between verifications that fail, or that a crash-looping service triggers."""
 
 
-def knows_what_runs(trial: Trial, boot: BootId) -> bool:
+def is_running_boot_set_known(trial: Trial, boot: BootId) -> bool:
     """Return whether the trial has learned which boot set runs in this boot."""
     return trial.boot == boot and trial.running is not None
 
@@ -35,7 +35,7 @@ def counts_during_shutdown(judgement: Judgement | None) -> bool:
 
 def began_too_early(trial: Trial, boot: BootId, *, began_unknown: bool) -> bool:
     """Return whether a verification is repeated because it may not have known of the trial."""
-    return began_unknown and knows_what_runs(trial, boot) and _is_trial_on(trial)
+    return began_unknown and is_running_boot_set_known(trial, boot) and _is_trial_under_way(trial)
 
 
 def is_failure_excused(trial: Trial, *, cancellations: int, seconds_left: float) -> bool:
@@ -48,25 +48,25 @@ def is_failure_excused(trial: Trial, *, cancellations: int, seconds_left: float)
     """
     if cancellations:
         return cancellations == 1
-    return _is_trial_on(trial) and seconds_left > 0
+    return _is_trial_under_way(trial) and seconds_left > 0
 
 
-def not_judged(boot: BootId, at: Timestamp, why: str) -> Judgement:
+def failed_worker_judgement(boot: BootId, at: Timestamp, why: str) -> Judgement:
     """Return the judgement for a failure of the worker that is not excused: never worse."""
     verdict = Verdict(outcome=Outcome.UNSURE, reasons=(f"this boot was not judged: {why}",))
     return Judgement(boot=boot, at=at, verdict=verdict)
 
 
-def may_gain_from_api_server(trial: Trial) -> bool:
+def needs_recheck_when_api_returns(trial: Trial) -> bool:
     """Return whether this boot is verified again when the API server comes back."""
     return trial.judged is not None and trial.judged.outcome is not Outcome.SOUND
 
 
-def until_next_verification(repeat: float, unlearned: Unlearned | Unknown | None) -> float:
+def seconds_to_next_verification(repeat: float, unlearned: Unlearned | Unknown | None) -> float:
     """Return the seconds until the next verification: `repeat`, or fewer if a contract is due."""
     due = unlearned.seconds if isinstance(unlearned, Unlearned) else 0.0
     return min(repeat, max(due, SHORTEST_PAUSE)) if due else repeat
 
 
-def _is_trial_on(trial: Trial) -> bool:
+def _is_trial_under_way(trial: Trial) -> bool:
     return trial.phase not in AT_REST or is_network_drill_active(trial)

@@ -54,7 +54,7 @@ In observe mode nothing is pinned, cordoned or rebooted.
 - `ending`: a verdict has arrived, or the vault has failed or needs too much space.
 - `probation`: what the end of the last boot means for a new known-good, and a recall.
 - `guard`: how the boot loader is set during a probation.
-- `curing`: a failed boot set accepts the CNI's current programs.
+- `retry_after_cni_change`: a failed boot set accepts the CNI's current programs.
 - `drill`: a drill is requested or called off.
 - `requests`: the operator's other commands.
 """

@@ -92,7 +92,9 @@ def describe_stranded(trial: Trial) -> str:
 def _phase_obstacles(trial: Trial) -> Iterator[str]:
     if trial.drill:
         is_here = is_network_drill_active(trial)
-        waits = f"a drill waits: the next boot ends in a {trial.drill.failure.words} on purpose"
+        waits = (
+            f"a drill waits: the next boot ends in a {trial.drill.failure.display_name} on purpose"
+        )
         yield CUT_OFF if is_here else waits
     match trial.phase:
         case Phase.TRIAL:

@@ -89,7 +89,7 @@ def to_booted_event(outlook: Outlook) -> Booted:
     )
 
 
-def cured_of(outlook: Outlook, trial: Trial) -> Cured | None:
+def event_if_programs_accepted(outlook: Outlook, trial: Trial) -> Cured | None:
     """Return the `Cured` event if the kernel of a failed boot set accepts the CNI's programs."""
     wanted, programs = outlook.wanted, outlook.taken_with
     if (

@@ -34,12 +34,12 @@ def has_unpin(actions: Iterable[Action]) -> bool:
     return any(isinstance(action, Unpin) for action in actions)
 
 
-def if_pinned(record: Decision | Unknown | None) -> Decision | None:
+def decision_if_pinned(record: Decision | Unknown | None) -> Decision | None:
     """Return the stored decision if it shows that the boot loader's default is ours."""
     return record if isinstance(record, Decision) and record.trial.pinned else None
 
 
-def is_empty(menu: Menu | Unknown) -> bool:
+def is_menu_empty(menu: Menu | Unknown) -> bool:
     """Return whether a menu was read and has no entry, as if its partition is not mounted."""
     return isinstance(menu, Menu) and not menu.entries
 
@@ -59,7 +59,7 @@ def needed_boot_sets(trial: Trial) -> set[Fingerprint]:
     return {each.fingerprint for each in (trial.known_good, trial.previous, candidate) if each}
 
 
-def known_good_first(kept: Iterable[Fingerprint], trial: Trial) -> list[Fingerprint]:
+def sort_known_good_first(kept: Iterable[Fingerprint], trial: Trial) -> list[Fingerprint]:
     """Return the order in which boot sets get space that may be enough for only one."""
     good = trial.known_good.fingerprint if trial.known_good else None
     return sorted(kept, key=lambda fingerprint: fingerprint != good)
@@ -75,7 +75,7 @@ def boot_set_to_evict(
 # --- failures -------------------------------------------------------------------------------
 
 
-def refusal_without_partition(action: Action, lost: str) -> TrialbootError | None:
+def unmounted_partition_error(action: Action, lost: str) -> TrialbootError | None:
     """Return the error for an action that needs the boot loader's files, which are not mounted.
 
     Only what a restart does by itself is possible: ending the one-shot and booting the known-good.

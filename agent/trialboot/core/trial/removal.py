@@ -5,7 +5,7 @@ from dataclasses import replace
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, one_shot_entry
 from trialboot.core.trial.actions import BootOnce, ForgetOnce, Repair
-from trialboot.core.trial.pinning import if_pinned
+from trialboot.core.trial.pinning import decision_if_pinned
 from trialboot.core.trial.values import Decision, guard_one_shot, pinned_boot_set
 
 
@@ -28,7 +28,7 @@ def decision_for_reinstall(record: Decision | Unknown | None) -> Decision | None
 
     The record stays, with its failed boot sets: the host's own default may be one of them.
     """
-    decision = if_pinned(record)
+    decision = decision_if_pinned(record)
     if decision is None:
         return None
     good = pinned_boot_set(decision.trial)

@@ -28,12 +28,12 @@ def why_no_rollback(menu: Menu, good: BootSet, faults: Iterable[str]) -> str:
     """
     reached = next_entry(menu)
     if isinstance(reached, Unknown):
-        return in_doubt(reached.why)
+        return uncertain_restart_message(reached.why)
     if reached.entry.id != KNOWN_GOOD or menu.known_good != good.fingerprint:
         return f"a restart would end on «{reached.entry.id}»: {reached.why}"
-    return next((in_doubt(fault) for fault in faults if fault), "")
+    return next((uncertain_restart_message(fault) for fault in faults if fault), "")
 
 
-def in_doubt(why: str) -> str:
+def uncertain_restart_message(why: str) -> str:
     """Return the message that it is not certain what a restart boots."""
     return f"a restart may not end on the known-good: {why}"

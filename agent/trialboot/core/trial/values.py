@@ -169,7 +169,7 @@ class Failure(Word):
     """The network cards lose their drivers, and the verdict must trigger the reboot."""
 
     @property
-    def words(self) -> str:
+    def display_name(self) -> str:
         """The name of the failure in messages, to follow «a»."""
         return "lost network" if self is Failure.NETWORK else str(self)
 

@@ -86,44 +86,44 @@ def summarize_network(
     own |= route_summary.uplink_names(network)
     known_links = {link.name: _pod_class_for_link(link, own) for link in or_empty(network.links)}
 
-    def class_of(link: str) -> str | None:
+    def pod_class(link: str) -> str | None:
         """Return a link's class of pods, by its name alone if it went away between two reads."""
         return known_links[link] if link in known_links else classify_pod_link(link)
 
-    def settled(link: str) -> str | None:
+    def pod_class_if_settled(link: str) -> str | None:
         """Return a link's class of pods; None if its CNI may still be at work on it."""
-        return None if link in young else class_of(link)
+        return None if link in young else pod_class(link)
 
     links = _map_if_known(
         network.links, lambda part: tuple(x for x in part if x.name not in young)
     )
     routes, attachments = or_empty(network.routes), network.attachments
     return NetworkSummary(
-        roles=_map_if_known(attachments, lambda part: _node_roles(part, class_of)),
-        ways=_attach_mechanisms(or_empty(attachments), class_of),
-        pod_roles=_map_if_known(attachments, lambda part: _pod_roles(part, settled)),
-        pods=_map_if_known(links, lambda part: _count_pod_links(part, class_of)),
-        links=_map_if_known(links, lambda part: _node_links(part, class_of)),
-        mac_origins=_mac_origins(or_empty(links), class_of),
-        routes=route_summary.node_routes(network, class_of),
-        remote_routes=route_summary.remote_routes(routes, class_of),
-        pod_routes=route_summary.pod_routes(routes, settled),
-        rules=route_summary.node_rules(network, class_of),
-        pod_rules=route_summary.pod_rules(network, settled),
+        roles=_map_if_known(attachments, lambda part: _node_roles(part, pod_class)),
+        ways=_attach_mechanisms(or_empty(attachments), pod_class),
+        pod_roles=_map_if_known(attachments, lambda part: _pod_roles(part, pod_class_if_settled)),
+        pods=_map_if_known(links, lambda part: _count_pod_links(part, pod_class)),
+        links=_map_if_known(links, lambda part: _node_links(part, pod_class)),
+        mac_origins=_mac_origins(or_empty(links), pod_class),
+        routes=route_summary.node_routes(network, pod_class),
+        remote_routes=route_summary.remote_routes(routes, pod_class),
+        pod_routes=route_summary.pod_routes(routes, pod_class_if_settled),
+        rules=route_summary.node_rules(network, pod_class),
+        pod_rules=route_summary.pod_rules(network, pod_class_if_settled),
         neighbours=_map_if_known(
             network.neighbours,
             lambda part: _count_per_link(
-                Neighbours, (n.link for n in part if class_of(n.link) is None)
+                Neighbours, (n.link for n in part if pod_class(n.link) is None)
             ),
         ),
         sysctls=_map_if_known(
-            network.sysctls, lambda part: promised_sysctls(part, class_of, young)
+            network.sysctls, lambda part: promised_sysctls(part, pod_class, young)
         ),
         tunnels=_map_if_known(
             network.tunnels, lambda part: _count_per_link(Tunnels, (t.link for t in part))
         ),
         gateways=_map_if_known(network.gateways, route_summary.summarize_gateways),
-        pod_ports=_count_pod_bridge_ports(or_empty(network.links), settled),
+        pod_ports=_count_pod_bridge_ports(or_empty(network.links), pod_class_if_settled),
         addresses=route_summary.uplink_addresses(network),
     )
 

@@ -214,18 +214,21 @@ def probes_by_sender(plan: Iterable[PlannedPing]) -> dict[str, list[Way]]:
 def collect_ping_results(plan: Iterable[PlannedPing], errors: Errors) -> tuple[Ping, ...]:
     """Return the results of the pings that were sent, and whose control was answered."""
 
-    def works(sender: str, ways: Iterable[Way]) -> bool:
+    def any_answered(sender: str, ways: Iterable[Way]) -> bool:
         return any(errors.get((sender, way)) == "" for way in ways)
 
     valid = [
         ping
         for ping in plan
-        if (ping.sender, ping.ways[0]) in errors and (not ping.control or works("", ping.control))
+        if (ping.sender, ping.ways[0]) in errors
+        and (not ping.control or any_answered("", ping.control))
     ]
     results = []
     for ping in _drop_egress_fallbacks(valid):
-        answered = works(ping.sender, ping.ways)
-        proven = (name for name, ways in ping.proves if answered and works(ping.sender, ways))
+        answered = any_answered(ping.sender, ping.ways)
+        proven = (
+            name for name, ways in ping.proves if answered and any_answered(ping.sender, ways)
+        )
         results.append(
             Ping(
                 group=ping.group,

@@ -135,7 +135,7 @@ def resolve_service_target(target: Target, service: Way | None) -> Target:
 
 
 def proof_check(proof: Proof | Unknown | None, before: tuple[str, ...] | Unknown | None) -> Check:
-    """Compare what is reached now with what was reached on the last sound boot (`remembered`).
+    """Compare what is reached now with what was reached on the last sound boot (`before`).
 
     Only a target that was reached before can fail. Such a failure is not conclusive: it counts at
     the deadline, if it persists. `proof` is None if the operator wants no packets at all, and

@@ -324,7 +324,7 @@ def _make_rule_excuse_lookup(
     gone = tables - lasting
     elsewhere = {replace(rule, source="", more=()) for rule in present if rule.source}
 
-    def excuse(rule: NodeRule) -> str:
+    def find_excuse(rule: NodeRule) -> str:
         if case.changed:
             return CHANGED
         if rule.table in gone or any(is_link_excused(case, link) for link in links_in_rule(rule)):
@@ -332,7 +332,7 @@ def _make_rule_excuse_lookup(
         moved = rule.source in subnets and replace(rule, source="", more=()) in elsewhere
         return _NEW_SUBNET if moved else ""
 
-    return excuse
+    return find_excuse
 
 
 def check_neighbours(case: ComparisonContext) -> Check:

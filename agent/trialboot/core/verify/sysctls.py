@@ -40,12 +40,14 @@ def links_with_newly_strict_filter(
     """
     was, is_ = ({s.name: s.values for s in part} for part in (before, now))
 
-    def filter_on(values: Mapping[str, tuple[str, ...]], link: str) -> tuple[str, ...]:
+    def effective_rp_filter(values: Mapping[str, tuple[str, ...]], link: str) -> tuple[str, ...]:
         names = (f"net.ipv4.conf.{name}.rp_filter" for name in (link, "all"))
         return max(values.get(name, ()) for name in names)
 
     written = (link.replace(".", "/") for link in links)
-    return tuple(x for x in written if filter_on(was, x) != _STRICT == filter_on(is_, x))
+    return tuple(
+        x for x in written if effective_rp_filter(was, x) != _STRICT == effective_rp_filter(is_, x)
+    )
 
 
 def _split_at_interface(name: str) -> tuple[str, str, str]:

@@ -92,7 +92,7 @@ def work(host: Host) -> None:
         service.save_if_possible(lambda: store.ASKED.save(host, asked))
         if not asked.permission.is_granted:
             return
-    _try_cordon_node(host, desired_state_before_trial(decision.trial, armed, host.moment()))
+    _try_cordon_node(host, desired_state_before_trial(decision.trial, armed, host.timestamp()))
 
 
 def _try_cordon_node(host: Host, desired: DesiredState) -> None:
@@ -112,7 +112,7 @@ def _try_cordon_node(host: Host, desired: DesiredState) -> None:
 def _request_permission(host: Host, trial: Trial, armed: Choice) -> Asked:
     config, candidate = read_config(host), read_armed_candidate_change(host, armed)
     asked = Asked(
-        at=host.moment(),
+        at=host.timestamp(),
         permission=_OFF,
         fingerprint=armed.boot_set.fingerprint,
         candidate=None if isinstance(candidate, Unknown) else candidate,
@@ -157,7 +157,7 @@ def _request_fleetlock_slot(host: Host, config: Config, trial: Trial) -> Permiss
     if why := why_no_more_reboot_requests(reservation):
         return Permission(answer=Answer.WAIT, why=why)
     permission = fleetlock_client.acquire_slot(host, config.fleet.lock, config.fleet.group)
-    if permission.answer is Answer.AWAY and reservation_renewed_at(reservation, host.moment()):
+    if permission.answer is Answer.AWAY and reservation_renewed_at(reservation, host.timestamp()):
         return _RESERVED
     if reservation and not permission.is_granted:
         service.save_if_possible(lambda: RESERVATION.save(host, release_reservation(reservation)))
@@ -183,7 +183,7 @@ def _request_turn_on_board(
         )
 
         def decide(board: Board) -> Entry | None:
-            now = api.moment()
+            now = api.server_time()
             answers.append(
                 _apply_go_alone_override(trial, decide_poll(board, this, now=now).permission)
             )

@@ -100,7 +100,7 @@ def _poll_board(host: Host, config: Config) -> None:
     trial, before = _read_trial(host), store.load_membership(host)
     candidate, seen = candidate_if_armed(trial), before.seen
     without = Asked(
-        at=host.moment(),
+        at=host.timestamp(),
         permission=_NO_BOARD,
         fingerprint=candidate.boot_set.fingerprint if candidate else None,
     )
@@ -139,7 +139,7 @@ def _read_this_node(
         is_control_plane = has_control_plane_role(api, node)
     # Package hooks requested the reboot that did not try the candidate, and will not ask again.
     can_call = not is_reboot_flag_useless(reservation, control_plane=bool(is_control_plane))
-    is_missed = has_reboot_missed_candidate(trial, api.moment(), host.uptime())
+    is_missed = has_reboot_missed_candidate(trial, api.server_time(), host.uptime())
     return ThisNode(
         node=node,
         trial=trial,
@@ -152,14 +152,14 @@ def _read_this_node(
         late=config.fleet.late_seconds,
         must_call=can_call and is_missed and not reboot_flag.is_set_by_others(host),
         is_control_plane=is_control_plane,
-        reserved=reservation_renewed_at(reservation, host.moment()),
+        reserved=reservation_renewed_at(reservation, host.timestamp()),
         in_vain=why_no_more_reboot_requests(reservation),
     )
 
 
 def _with_soak_observation(host: Host, api: Api, board: Board, member: ThisNode) -> ThisNode:
     """Add what the API server shows of this node's work, if others wait for its soak."""
-    now, claim = api.moment(), member.claim
+    now, claim = api.server_time(), member.claim
     after = board.with_entry(member.node, build_own_entry(board, member, now=now))
     if claim is None or not is_soaking(after, member.node, claim, now):
         return member
@@ -175,7 +175,7 @@ def _update_entry_and_reservation(
 
     None if the board was deleted meanwhile.
     """
-    now, trial, findings = api.moment(), member.trial, []
+    now, trial, findings = api.server_time(), member.trial, []
     candidate, reservation = candidate_if_armed(trial), read_reservation(host, trial)
     must_reserve = candidate is not None and bool(
         member.is_control_plane
@@ -185,7 +185,7 @@ def _update_entry_and_reservation(
     renews = must_reserve and _consume_reboot_intent(host)
 
     def decide(board: Board) -> Entry | None:
-        reserved = host.moment() if renews else member.reserved
+        reserved = host.timestamp() if renews else member.reserved
         is_given = decide_poll(board, member, now=now).permission.is_granted
         this = replace(member, reserved=reserved if is_given else NEVER)
         findings.append((this, decide_poll(board, this, now=now)))
@@ -225,7 +225,7 @@ def _consume_reboot_intent(host: Host) -> bool:
     if not isinstance(asked_at, str):
         return False
     REBOOT_INTENT.remove(host)
-    return seconds_since(Timestamp(asked_at), host.moment()) < _INTENT_LASTS
+    return seconds_since(Timestamp(asked_at), host.timestamp()) < _INTENT_LASTS
 
 
 def _store_reservation(
@@ -292,7 +292,7 @@ def _reserve_slot(host: Host, config: Config) -> bool:
 
     A server cannot be asked without taking a slot, so it is asked only on behalf of `may-reboot`.
     """
-    trial, now = _read_trial(host), host.moment()
+    trial, now = _read_trial(host), host.timestamp()
     candidate, before = candidate_if_armed(trial), read_reservation(host, trial)
     reserved = reservation_renewed_at(before, now)
     if candidate is None or not has_reboot_missed_candidate(trial, now, host.uptime()):
@@ -314,11 +314,11 @@ def _reserve_slot(host: Host, config: Config) -> bool:
 def _release_slot_if_allowed(host: Host, config: Config) -> None:
     """Give the slot back, unless this node has to keep it: then the daemon tries again later."""
     trial, claim = _read_trial(host), store.load_membership(host).claim
-    if why_keep_slot(trial, claim, now=host.moment(), uptime=host.uptime()):
+    if why_keep_slot(trial, claim, now=host.timestamp(), uptime=host.uptime()):
         return
     node = fleetlock_client.read_node_id(host)
     if isinstance(node, Unknown):
         raise HostError(f"no slot is given back: {node.why}")
     fleetlock_client.release_slot(config.fleet.lock, config.fleet.group, node)
     LOOKED.save(host, Looked(boot=host.boot_id()))
-    _update_membership(host, seen=store.load_membership(host).seen, at=host.moment())
+    _update_membership(host, seen=store.load_membership(host).seen, at=host.timestamp())

@@ -61,7 +61,7 @@ class FleetPollScheduler:
 
     # --- when to poll
 
-    def learn(self) -> None:
+    def reschedule_if_changed(self) -> None:
         """Reset the timer if the decision, the outlook or the configuration has changed."""
         present = self._present()
         if [*map(id, self._known)] == [*map(id, present)]:
@@ -84,7 +84,7 @@ class FleetPollScheduler:
         )
         self._schedule_next_poll()
 
-    def end(self, result: str) -> None:
+    def on_worker_ended(self, result: str) -> None:
         """Set the timer for the next poll; a failed one is retried with growing pauses."""
         is_member = self._read_local_state().membership.seen or bool(self._config.fleet.lock)
         if result == "done":
@@ -136,7 +136,7 @@ class FleetPollScheduler:
             return RARELY
 
     def _compute_poll_delay(self) -> float | None:
-        known, now = self._read_local_state(), self._host.moment()
+        known, now = self._read_local_state(), self._host.timestamp()
         if self._config.fleet.lock:
             candidate = candidate_if_armed(known.trial)
             if (
@@ -156,7 +156,7 @@ class FleetPollScheduler:
     # --- what follows from the answer
 
     @property
-    def asked(self) -> Asked | None:
+    def last_answer(self) -> Asked | None:
         """The fleet's last answer in this boot; None if there is nobody to ask yet."""
         asked = (
             read_last_fleet_answer(self._host)
@@ -169,7 +169,7 @@ class FleetPollScheduler:
 
     def _handle_mistakes_and_recall(self) -> None:
         """Report mistakes on the board, and pass a recall on to the trial."""
-        asked, trial = self.asked, self._present()[0].trial
+        asked, trial = self.last_answer, self._present()[0].trial
         self._publisher.set_trouble("rollout board", "; ".join(asked.mistakes) if asked else "")
         recall = asked.recall if asked else None
         why = why_recall_impossible(trial, recall) if recall else ""
@@ -182,7 +182,7 @@ class FleetPollScheduler:
     def why_no_permission(self) -> str:
         """Why a reboot would not try the armed candidate; empty if it would, or none is armed."""
         needs_answer = self.is_member or self._needs_fleetlock_slot
-        return why_no_permission(self._present()[0].trial, self.asked, seen=needs_answer)
+        return why_no_permission(self._present()[0].trial, self.last_answer, seen=needs_answer)
 
     @property
     def _needs_fleetlock_slot(self) -> bool:
@@ -190,7 +190,7 @@ class FleetPollScheduler:
         trial, host = self._present()[0].trial, self._host
         if not self._config.fleet.lock or trial.boot != self._boot or trial.wants_reboot:
             return False
-        return has_reboot_missed_candidate(trial, host.moment(), host.uptime())
+        return has_reboot_missed_candidate(trial, host.timestamp(), host.uptime())
 
     @property
     def is_member(self) -> bool:

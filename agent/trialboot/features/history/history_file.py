@@ -21,7 +21,7 @@ def read_history(host: Host) -> History | Unknown:
 
 
 def read_last_sound_start(host: Host, trial: Trial) -> Timestamp:
-    """Return `View.last_sound_start`. The history is only read if the known-good failed too."""
+    """Return `StateSources.last_sound_start`. It is only read if the known-good failed too."""
     if not trial.condemned or not (trial.phase is Phase.STRANDED or last_failure_is_shared(trial)):
         return NEVER
     history = read_history(host)

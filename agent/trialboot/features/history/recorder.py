@@ -68,7 +68,7 @@ class HistoryRecorder:
         seconds = store.BOOT_DURATION.load(self._host)
         runs = trial.running
         now = RunningBoot(
-            at=self._host.moment(),
+            at=self._host.timestamp(),
             started=to_timestamp(started),
             release=runs.boot_set.release if runs else self._host.read_text(_RELEASE).strip(),
             seconds=seconds if isinstance(seconds, float) else None,

@@ -26,7 +26,7 @@ def report(host: Host, *, boot: str = "", output: str = "") -> int:
         raise HostError(EMPTY)
     place = _find_boot_index(history, boot) if boot else index_of_latest_trial(history)
     node = host.read_text(_HOST_NAME).strip()
-    page = render_trial_page(trial_at_index(history, place), node, host.moment())
+    page = render_trial_page(trial_at_index(history, place), node, host.timestamp())
     if not output:
         write(sys.stdout, page)
         return 0

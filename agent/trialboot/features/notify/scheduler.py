@@ -44,7 +44,7 @@ class NotificationScheduler:
             known = Known(trial=decision.trial)
         self._known = known
 
-    def learn(self, decision: Decision, damage: tuple[str, ...] | None) -> None:
+    def queue_new_events(self, decision: Decision, damage: tuple[str, ...] | None) -> None:
         """Queue the events since the last call. Never raises, as it is not part of a trial.
 
         `damage` is what the known-good has lost on disk, or None before the first snapshot. Events
@@ -74,7 +74,7 @@ class NotificationScheduler:
             has_unresolved_problem,
         )
 
-        events = derive_notifications(before, after, self._host.moment())
+        events = derive_notifications(before, after, self._host.timestamp())
         if events:
             queue.enqueue_deliveries(
                 self._host,
@@ -97,7 +97,7 @@ class NotificationScheduler:
             self._next.set(LONGEST_PAUSE)  # its end may be missed
             self._jobs.start(NOTIFY)
 
-    def end(self, result: str) -> None:
+    def on_worker_ended(self, result: str) -> None:
         """Start the worker again, after longer and longer pauses, until all is delivered."""
         if result == "done":  # but something may have been queued since
             self._publisher.clear_trouble("notify")

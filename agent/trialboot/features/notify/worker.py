@@ -103,7 +103,7 @@ def _queue_test_event_if_requested(host: Host, programs: tuple[str, ...]) -> Non
     notification = Notification(
         event=NotifiedEvent.TEST,
         text="a test of the notifications; nothing has happened",
-        at=host.moment(),
+        at=host.timestamp(),
         boot=host.boot_id(),
         kernel=host.read_text("/proc/sys/kernel/osrelease").strip(),
     )

@@ -58,7 +58,7 @@ def read_rehearsed_changes(
     known = read_rehearsal(host, wanted)
     manifest = object_store.MANIFEST.load(host)
     programs = manifest.seen if isinstance(manifest, Manifest) else ""
-    due = can_rehearse(host) and is_rehearsal_due(known, programs, host.moment())
+    due = can_rehearse(host) and is_rehearsal_due(known, programs, host.timestamp())
     if known is None:
         return RehearsedChanges(rows, is_due=due)
     return RehearsedChanges(

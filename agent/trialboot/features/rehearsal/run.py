@@ -51,7 +51,7 @@ def rehearse(
         fingerprint=wanted.boot_set.fingerprint,
         release=wanted.boot_set.release,
         programs=kept.seen if kept else "",
-        at=host.moment(),
+        at=host.timestamp(),
     )
     places = {name: f"/proc/pressure/{name}" for name in ("memory", "io")}
     pressure = {name: host.read_text(path) for name, path in places.items() if host.exists(path)}
@@ -98,14 +98,14 @@ def _run_guests_and_compare(  # noqa: PLR0917  each has a type of its own
         control = machines.try_initrd(read_entry_files(host, menu, running), root)
         test = machines.try_initrd(following, root) if control.works else InitrdTestResult()
     found = replace(found, initrd=test.why_unusable, finds_root=test.finds_root)
-    first = machines.ask(following)
+    first = machines.boot_kernel(following)
     if isinstance(first, Unknown):
         return replace(found, unknown=first.why)
     if has_passed_everything(manifest, first):
         return with_guest_results(found, manifest, first)
     # Only what the running kernel accepts in the same virtual machine can be lost.
-    baseline = machines.ask(read_entry_files(host, menu, running))
-    return with_guest_results(found, manifest, first, machines.ask(following), baseline)
+    baseline = machines.boot_kernel(read_entry_files(host, menu, running))
+    return with_guest_results(found, manifest, first, machines.boot_kernel(following), baseline)
 
 
 # --- the root disk ------------------------------------------------------------------------------

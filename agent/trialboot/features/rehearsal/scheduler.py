@@ -19,12 +19,12 @@ class RehearsalScheduler:
     def __init__(self, tools: DaemonContext, may_begin: Callable[[], bool]) -> None:
         """`may_begin` returns whether this boot has its verdict, and no package run is active."""
         self._host, loop, self._publisher, self._jobs = tools
-        self._next = loop.timer(self.begin)
+        self._next = loop.timer(self.start)
         self._may_begin = may_begin
         self._not_before = 0.0
         """The earliest time of the next rehearsal, by `Host.monotonic`."""
 
-    def learn(self, outlook: Outlook) -> None:
+    def schedule_if_needed(self, outlook: Outlook) -> None:
         """Set the timer if the kernel of the next boot has not been rehearsed yet."""
         if not outlook.unrehearsed:
             self._next.cancel()
@@ -33,7 +33,7 @@ class RehearsalScheduler:
             wait = self._not_before - self._host.monotonic()
             self._next.set(max(_PAUSE, wait))
 
-    def begin(self) -> None:
+    def start(self) -> None:
         """Start a rehearsal, or wait for a better moment."""
         if not self._may_begin():
             self._next.set(_PAUSE)
@@ -41,7 +41,7 @@ class RehearsalScheduler:
         self._not_before = self._host.monotonic() + _TRY_AGAIN
         self._jobs.start(REHEARSE)
 
-    def end(self, result: str) -> None:
+    def on_worker_ended(self, result: str) -> None:
         """Report a failed rehearsal. The next snapshot reads the result of a finished one."""
         if result == "done":
             self._not_before = 0.0

@@ -102,7 +102,7 @@ class GuestRunner:
         self._kept = _kept_object_files_for_guest(host, manifest) if manifest else {}
         self._read_needs = read_needs
 
-    def ask(self, files: EntryFiles | Unknown) -> Report | Unknown:
+    def boot_kernel(self, files: EntryFiles | Unknown) -> Report | Unknown:
         """Boot a kernel with our initramfs, and return its report. Raises `TrialbootError`."""
         if isinstance(files, Unknown):
             return files

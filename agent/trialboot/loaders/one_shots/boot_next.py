@@ -82,12 +82,12 @@ class BootNext(TrialEnvCarrier):
         """Whether the ESP is on a RAID1, where GRUB clears no one-shot."""
         return is_on_md_raid(self.host, self.folder)
 
-    def words(self) -> Mapping[str, str]:
+    def menu_script_variables(self) -> Mapping[str, str]:
         """Return the folder, which only we need, and a flag that GRUB must not write to a RAID."""
-        words = super().words()
+        words = super().menu_script_variables()
         return {**words, "CARRIER_READ_ONLY": "yes"} if self.is_on_array else words
 
-    def against(self) -> tuple[str, ...]:
+    def why_unusable(self) -> tuple[str, ...]:
         """Return why it cannot be used on this host."""
         try:
             return self._free_space_obstacles(self._find_grub()[0])
@@ -108,10 +108,10 @@ class BootNext(TrialEnvCarrier):
             number = self._write_entry(f"/{TRIAL_FOLDER}/{image.files[0]}", partition)
             self._remove_from_order()
             efi_variables.write(self.host, "BootNext", format_boot_number(number))
-        if self.pending() != entry:
+        if self.pending_entry() != entry:
             raise LoaderError("BootNext does not hold what was written")
 
-    def forget(self) -> None:
+    def clear_one_shot(self) -> None:
         """Delete a one-shot: BootNext if it is ours, and the file that names the entry."""
         with naming("BootNext"):
             if self._own_boot_next_option():
@@ -124,7 +124,7 @@ class BootNext(TrialEnvCarrier):
 
     def remove(self) -> None:
         """Remove our entry and the copy of GRUB."""
-        self.forget()
+        self.clear_one_shot()
         with naming("BootNext"):
             for name in self._own_entries():
                 efi_variables.remove(self.host, name)
@@ -160,7 +160,7 @@ class BootNext(TrialEnvCarrier):
         except OSError:
             return True
 
-    def why_perhaps_lost(self) -> str:
+    def why_one_shot_may_be_lost(self) -> str:
         """Return why a vanished one-shot may never have been booted; empty if it was.
 
         On a RAID GRUB leaves the block as it is, so our entry is the only evidence. Raises
@@ -175,7 +175,7 @@ class BootNext(TrialEnvCarrier):
             return ""
         if any(map(self._is_on_other_partition, entries.values())):
             return f"its one-shot was on another ESP than the one on {self.folder} now"
-        return NOT_STARTED if self._was_dropped_unstarted() else super().why_perhaps_lost()
+        return NOT_STARTED if self._was_dropped_unstarted() else super().why_one_shot_may_be_lost()
 
     def has_lost_one_shot(self) -> bool:
         """Return whether the firmware has dropped a one-shot unstarted. Raises `OSError`."""

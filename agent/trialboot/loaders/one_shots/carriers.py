@@ -39,16 +39,16 @@ def choose_carrier(host: Host) -> OneShot | Unknown:
     one-shot that it cannot clear (09_trialboot).
     """
     block = EnvironmentBlock(host)
-    if why := block.against_default():
+    if why := block.why_default_unwritable():
         return Unknown(why)
-    if not block.against():
+    if not block.why_unusable():
         return block
     reasons: dict[str, None] = {}
     losses = {carrier: place for place, carrier in enumerate(read_failed_carriers(host))}
     for carrier in sorted(
         _alternative_carriers(host), key=lambda each: losses.get(each.carrier, -1)
     ):
-        against = carrier.against()
+        against = carrier.why_unusable()
         if not against:
             return carrier
         reasons.update(dict.fromkeys(against))
@@ -103,7 +103,7 @@ def why_one_shot_may_be_lost(host: Host, menu: Menu, entry: EntryId) -> str:
         if menu.carrier is None:
             return ""
         carrier = _find_carrier(host, menu.carrier)
-        return carrier.why_perhaps_lost() if carrier else _HAS_LEFT
+        return carrier.why_one_shot_may_be_lost() if carrier else _HAS_LEFT
     except OSError as error:
         return f"whether it was booted cannot be read: {error.strerror}"
 

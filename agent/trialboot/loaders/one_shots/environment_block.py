@@ -53,11 +53,11 @@ class EnvironmentBlock:
         """A description for the operator."""
         return ENVIRONMENT_BLOCK
 
-    def against(self) -> tuple[str, ...]:
+    def why_unusable(self) -> tuple[str, ...]:
         """Return why GRUB cannot clear a one-shot in it."""
         return env_block_obstacles(self.host, GRUB_ENVIRONMENT)
 
-    def against_default(self) -> str:
+    def why_default_unwritable(self) -> str:
         """Return why not even the default can be set in it; empty if it can."""
         where = mount_containing(self.host, GRUB_FOLDER)
         if isinstance(where, Unknown) or not where.is_read_only:
@@ -68,7 +68,7 @@ class EnvironmentBlock:
         """Boot this entry the next time only."""
         self.write(with_one_shot(self.values(), entry))
 
-    def forget(self) -> None:
+    def clear_one_shot(self) -> None:
         """Delete a one-shot."""
         values = self.values()
         others = without_any_one_shot(values)
@@ -76,7 +76,7 @@ class EnvironmentBlock:
             self.write(others)
         clear_second_block_one_shot(self.host, GRUB_CFG, values)
 
-    def words(self) -> Mapping[str, str]:
+    def menu_script_variables(self) -> Mapping[str, str]:
         """Return no variables: 00_header finds this one-shot by itself."""
         return {}
 
@@ -89,7 +89,7 @@ class EnvironmentBlock:
         """Set the block to exactly these variables."""
         write_block(self.host, GRUB_ENVIRONMENT, values)
 
-    def give_back(self) -> None:
+    def restore_host_block(self) -> None:
         """Restore the host's own block. Raises `LoaderError` if we do not know its layout."""
         self.values()
         give_back(self.host, GRUB_ENVIRONMENT)

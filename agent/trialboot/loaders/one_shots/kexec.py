@@ -72,7 +72,7 @@ class KexecCarrier(TrialEnvCarrier):
         """A description for the operator."""
         return "kexec at the next clean reboot, which resets no device"
 
-    def against(self) -> tuple[str, ...]:
+    def why_unusable(self) -> tuple[str, ...]:
         """Return why a reboot of this host would start no candidate by kexec."""
         try:
             if not read_config(self.host).boot.by_kexec:
@@ -92,7 +92,7 @@ class KexecCarrier(TrialEnvCarrier):
         The next one-shot deletes the token.
         """
         self.write({ONCE: "", KNOWN_BY: token})
-        if self.pending():
+        if self.pending_entry():
             raise LoaderError(f"{self.place} still has the one-shot that was used")
 
     def why_one_shot_uncertain(self) -> str:

@@ -29,7 +29,7 @@ class PartitionCarrier(TrialEnvCarrier):
         """A description for the operator."""
         return f"an environment block of trialboot's on {self.folder}"
 
-    def against(self) -> tuple[str, ...]:
+    def why_unusable(self) -> tuple[str, ...]:
         """Return why GRUB cannot clear a one-shot there."""
         mount = mount_containing(self.host, self.folder)
         if isinstance(mount, Unknown) or mount.place != self.folder:
@@ -46,9 +46,9 @@ class PartitionCarrier(TrialEnvCarrier):
             return (f"{twin} has the same UUID as {self.folder}: GRUB may find either",)
         return ()
 
-    def words(self) -> Mapping[str, str]:
+    def menu_script_variables(self) -> Mapping[str, str]:
         """Return the file system's UUID for GRUB, and the folder for us."""
-        return {**super().words(), "CARRIER_UUID": self._file_system_uuid()}
+        return {**super().menu_script_variables(), "CARRIER_UUID": self._file_system_uuid()}
 
     def _file_system_uuid(self) -> str:
         mount = require_known(mount_containing(self.host, self.folder))

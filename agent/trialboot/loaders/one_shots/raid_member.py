@@ -55,7 +55,7 @@ class RaidMemberCarrier(TrialEnvCarrier):
         """A description for the operator."""
         return f"{self.place}, a member of {self.member.array}"
 
-    def against(self) -> tuple[str, ...]:
+    def why_unusable(self) -> tuple[str, ...]:
         """Return why GRUB cannot clear a one-shot there."""
         why = self._why_member_unusable() or self._why_sectors_unavailable()
         return (why,) if why else ()
@@ -64,7 +64,7 @@ class RaidMemberCarrier(TrialEnvCarrier):
         """Return an empty reason: the disk is in the array."""
         return ""
 
-    def words(self) -> Mapping[str, str]:
+    def menu_script_variables(self) -> Mapping[str, str]:
         """Return the serial number by which GRUB finds the file system."""
         return {"CARRIER": f"{RAID_MEMBER}:{self.folder}", "CARRIER_UUID": self.folder}
 

@@ -47,7 +47,7 @@ class TrialEnvCarrier(ABC):
         """A description for the operator."""
 
     @abstractmethod
-    def against(self) -> tuple[str, ...]:
+    def why_unusable(self) -> tuple[str, ...]:
         """Return why it cannot be used on this host; empty if it can."""
 
     @property
@@ -65,7 +65,7 @@ class TrialEnvCarrier(ABC):
         """The path of the block on this host."""
         return f"{self.own_folder}/trial.env"
 
-    def words(self) -> Mapping[str, str]:
+    def menu_script_variables(self) -> Mapping[str, str]:
         """Return the variables that /etc/grub.d/09_trialboot needs for it."""
         return {"CARRIER": f"{self.kind}:{self.folder}"}
 
@@ -80,22 +80,22 @@ class TrialEnvCarrier(ABC):
                 mark.parent.mkdir(parents=True, exist_ok=True)
                 mark.touch()
         self.write({ONCE: entry})
-        if self.pending() != entry:
+        if self.pending_entry() != entry:
             raise LoaderError(f"{self.place}: what was written is not there")
 
     def check_usable(self) -> None:
         """Raise `LoaderError` if it cannot be used on this host."""
-        if reasons := self.against():
+        if reasons := self.why_unusable():
             raise LoaderError(f"no one-shot through {self.description}: {'; '.join(reasons)}")
 
-    def forget(self) -> None:
+    def clear_one_shot(self) -> None:
         """Delete a one-shot completely: no part of it may have an effect later."""
-        if self.pending():
+        if self.pending_entry():
             self.write({ONCE: ""})
             if self.is_marked:  # otherwise the marker may belong to an unreachable carrier
                 self.host.path(SET_IN_THIS_BOOT).unlink(missing_ok=True)
 
-    def pending(self) -> str:
+    def pending_entry(self) -> str:
         """Return the entry that is booted once; empty for none."""
         return require_known(self.read_once())
 
@@ -125,7 +125,7 @@ class TrialEnvCarrier(ABC):
         """Return whether there may be a one-shot, as far as that is known without the block."""
         return self.host.exists(SET_IN_THIS_BOOT)
 
-    def why_perhaps_lost(self) -> str:
+    def why_one_shot_may_be_lost(self) -> str:
         """Return why a vanished one-shot may never have been booted; empty if it was.
 
         GRUB clears it on disk before it starts anything, so a cleared block is the evidence. A

@@ -21,7 +21,7 @@ def with_container_age_and_restarts(host: Host, view: ClusterView) -> ClusterVie
         return Unknown(f"containers: {error}")
     logged = pods.read_pods_with_logs(host)
 
-    def complete(pod: NodePod, container: PodContainer) -> PodContainer:
+    def add_age_and_restarts(pod: NodePod, container: PodContainer) -> PodContainer:
         restarts = None
         if pod.uid in logged and container.name in pods.list_container_names(logged[pod.uid]):
             logs = pods.list_container_logs(logged[pod.uid], container.name, boot)
@@ -33,7 +33,7 @@ def with_container_age_and_restarts(host: Host, view: ClusterView) -> ClusterVie
         )
 
     completed = (
-        replace(pod, containers=tuple(complete(pod, one) for one in pod.containers))
+        replace(pod, containers=tuple(add_age_and_restarts(pod, one) for one in pod.containers))
         for pod in view.pods
     )
     return replace(view, pods=tuple(completed))

@@ -72,7 +72,7 @@ def read_network(
     found = _parse_dump(
         "routes", routes, names, partial(parse_route, objects=_make_nexthop_lookup(host, exchange))
     )
-    gateways = _parse_dump("neighbours", neighbours, names, _gateway)
+    gateways = _parse_dump("neighbours", neighbours, names, _resolved_gateway)
     if isinstance(found, Unknown):
         gateways = found
     elif not isinstance(gateways, Unknown):  # other neighbours were asked, too
@@ -80,18 +80,20 @@ def read_network(
         gateways = tuple(one for one in gateways if (one.link, one.address) in known)
     mac_origin = partial(_read_mac_origin, os.fsencode(host.path("/sys/class/net")))
     return Network(
-        links=_parse_dump("links", links, names, partial(_link, mac_origin=mac_origin)),
-        addresses=_parse_dump("addresses", addresses, names, _address),
+        links=_parse_dump("links", links, names, partial(_convert_link, mac_origin=mac_origin)),
+        addresses=_parse_dump("addresses", addresses, names, _convert_address),
         routes=found,
         rules=_parse_dump("rules", rules, {}, parse_rule),
-        neighbours=_parse_dump("neighbours", neighbours, names, _neighbour),
-        tunnels=_parse_dump("forwarding tables", tunnel_ends, names, _tunnel),
+        neighbours=_parse_dump("neighbours", neighbours, names, _permanent_neighbour),
+        tunnels=_parse_dump("forwarding tables", tunnel_ends, names, _permanent_tunnel_end),
         gateways=gateways,
         attachments=attachments,
     )
 
 
-def _link(entry: LinkEntry, names: Names, mac_origin: Callable[[bytes], str]) -> Iterable[Link]:
+def _convert_link(
+    entry: LinkEntry, names: Names, mac_origin: Callable[[bytes], str]
+) -> Iterable[Link]:
     yield Link(
         name=entry.name,
         kind=entry.kind,
@@ -107,26 +109,26 @@ def _link(entry: LinkEntry, names: Names, mac_origin: Callable[[bytes], str]) ->
     )
 
 
-def _address(entry: AddressEntry, names: Names) -> Iterable[Address]:
+def _convert_address(entry: AddressEntry, names: Names) -> Iterable[Address]:
     """Yield the address, unless its link went away."""
     if entry.link in names:
         link, deprecated = names[entry.link], entry.deprecated
         yield Address(link=link, address=entry.address, scope=entry.scope, deprecated=deprecated)
 
 
-def _neighbour(entry: NeighbourEntry, names: Names) -> Iterable[Neighbour]:
+def _permanent_neighbour(entry: NeighbourEntry, names: Names) -> Iterable[Neighbour]:
     """Yield the neighbour if it is permanent."""
     if entry.state & _PERMANENT and entry.link in names:
         yield Neighbour(link=names[entry.link], address=entry.address, mac=entry.mac)
 
 
-def _tunnel(entry: NeighbourEntry, names: Names) -> Iterable[Tunnel]:
+def _permanent_tunnel_end(entry: NeighbourEntry, names: Names) -> Iterable[Tunnel]:
     """Yield the other end of a tunnel if it is permanent."""
     if entry.state & _PERMANENT and entry.link in names:
         yield Tunnel(link=names[entry.link], address=entry.address)
 
 
-def _gateway(entry: NeighbourEntry, names: Names) -> Iterable[Gateway]:
+def _resolved_gateway(entry: NeighbourEntry, names: Names) -> Iterable[Gateway]:
     """Yield the neighbour if it was asked for its MAC."""
     if entry.state & (_ANSWERED | _SILENT) and entry.link in names:
         answers = bool(entry.state & _ANSWERED)
@@ -206,7 +208,7 @@ def _make_nexthop_lookup(host: Host, exchange: netlink.Netlink) -> Callable[[int
     """
 
     @cache
-    def known() -> Mapping[int, list[Hop]]:
+    def read_next_hops() -> Mapping[int, list[Hop]]:
         return parse_next_hops(dump_next_hops(exchange, host.sleep))
 
-    return lambda number: known().get(number, [])
+    return lambda number: read_next_hops().get(number, [])

@@ -122,7 +122,7 @@ def list_kept(host: Host) -> tuple[Fingerprint, ...]:
 def list_including_partial(host: Host) -> tuple[Fingerprint, ...]:
     """Return the fingerprints of all boot sets that have any files in the vault.
 
-    A power cut during `keep` or `drop` can leave trees of a boot set that is not kept.
+    A power cut while a boot set is stored or deleted can leave its trees behind.
     """
     trees = (path.name for path in host.path(KEPT_FIRMWARE).glob("[!.]*") if path.is_dir())
     return tuple(sorted({*list_kept(host), *(Fingerprint(name) for name in trees)}))
@@ -251,16 +251,16 @@ def _rename_to_draft(final: Path) -> Path:
 
 
 def clean_up_after_interruption(host: Host) -> None:
-    """Clean up after a `keep` or `drop` that a power cut interrupted. Raises `VaultError`."""
+    """Clean up after a power cut during a change of the vault. Raises `VaultError`."""
     with reraise_oserror_as(VaultError):
         _delete_drafts(host)
 
 
 def _delete_drafts(host: Host) -> None:
-    """Delete what an interrupted `keep` or `drop` left, but not the only copy of a tree.
+    """Delete what an interrupted change of the vault left, but not the only copy of a tree.
 
     A draft that cannot be deleted is left, and blocks nothing. An empty vault is deleted too:
-    `keep` creates its folders again.
+    `keep_boot_set` creates its folders again.
     """
     for damaged in host.path(KEPT_FIRMWARE).glob(f".*{_DAMAGED}"):
         final = damaged.with_name(damaged.name[1 : -len(_DAMAGED)])

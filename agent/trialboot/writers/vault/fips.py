@@ -10,7 +10,7 @@ from trialboot.core.sha256 import sha256
 from trialboot.core.words import short_fingerprint
 from trialboot.host.door import Host
 from trialboot.host.hashes import file_sha256
-from trialboot.loaders.fips import hmac_files, needs_hmac, read_hmac, why_no_hmac
+from trialboot.loaders.fips import hmac_files, missing_hmac_message, needs_hmac, read_hmac
 from trialboot.writers.vault.layout import HMAC, KERNEL, kept_modules_path
 from trialboot.writers.vault.manifest import KeptBootSet
 
@@ -32,7 +32,7 @@ def keep_hmac(
         if earlier in {"", sha256(content)}:
             (boot / HMAC).write_bytes(content)
             return sha256(content)
-    why = why_no_hmac(f"vmlinuz-{boot_set.release}")
+    why = missing_hmac_message(f"vmlinuz-{boot_set.release}")
     raise VaultError(
         f"the boot set {short_fingerprint(boot_set.fingerprint)} would halt in FIPS mode: {why}"
     )

@@ -46,7 +46,7 @@ def test_valid_toml_is_suggested_for_mistyped_line(row, right):
     ],
 )
 def test_nearest_known_key_is_suggested_for_typo(word, found):
-    assert suggestions.nearest(word, ["mode", "settle_seconds", "verify"]) == found
+    assert suggestions.closest_word(word, ["mode", "settle_seconds", "verify"]) == found
 
 
 @pytest.mark.parametrize(
@@ -54,7 +54,7 @@ def test_nearest_known_key_is_suggested_for_typo(word, found):
     [("ARMED", "armed"), ("armed.", "armed"), ("unarmed", None), ("disarmed", None), (1, None)],
 )
 def test_value_with_opposite_meaning_is_never_suggested(word, found):
-    assert suggestions.nearest_value(word, ["observe", "armed"]) == found
+    assert suggestions.closest_value(word, ["observe", "armed"]) == found
 
 
 @pytest.mark.parametrize(
@@ -63,15 +63,20 @@ def test_value_with_opposite_meaning_is_never_suggested(word, found):
      ([], None)],
 )  # fmt: skip
 def test_duration_with_quotes_or_unit_is_converted_to_seconds(value, meant):
-    assert suggestions.seconds(value) == meant
+    assert suggestions.guess_seconds(value) == meant
 
 
 def test_mistyped_values_are_converted_to_bool_string_or_list():
-    assert [suggestions.truth(each) for each in ("Yes", 1, "off", "perhaps", [])] == [
+    assert [suggestions.guess_boolean(each) for each in ("Yes", 1, "off", "perhaps", [])] == [
         True, True, False, None, None,
     ]  # fmt: skip
-    assert [suggestions.text(each) for each in (12, 1.5, True, [])] == ["12", "1.5", None, None]
-    assert [suggestions.names(each) for each in ("a, b", 1)] == [["a", "b"], None]
+    assert [suggestions.guess_string(each) for each in (12, 1.5, True, [])] == [
+        "12",
+        "1.5",
+        None,
+        None,
+    ]
+    assert [suggestions.guess_list(each) for each in ("a, b", 1)] == [["a", "b"], None]
 
 
 def test_value_is_formatted_as_toml():

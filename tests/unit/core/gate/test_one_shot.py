@@ -36,8 +36,8 @@ NONE_SEEN = replace(OUTLOOK, once=None)
         (False, Unknown("a syntax error"), False),
     ],
 )
-def test_node_asks_if_it_has_a_lock_or_has_seen_a_board(seen, settings, asks):
-    assert one_shot.must_ask(Membership(seen=seen), settings) is asks
+def test_reboot_needs_permission_with_a_lock_or_a_known_board(seen, settings, asks):
+    assert one_shot.reboot_needs_permission(Membership(seen=seen), settings) is asks
 
 
 @pytest.mark.parametrize(
@@ -80,5 +80,5 @@ def test_waiting_record_stays_only_while_a_candidate_is_armed():
 
 
 @pytest.mark.parametrize(("menu", "may"), [(MENU, True), (ONCE_OLD, False)])
-def test_tidying_leaves_a_pending_one_shot(menu, may):
-    assert one_shot.may_tidy(menu) is may
+def test_cleanup_leaves_a_pending_one_shot(menu, may):
+    assert one_shot.may_clean_up_one_shot(menu) is may

@@ -115,7 +115,7 @@ def test_candidate_is_hashed_only_with_permission(menu, answer, entry):
         (STEADY, BEFORE, False),
     ],
 )
-def test_last_prediction_stays_until_an_armed_trial_knows_what_runs(trial, before, keeps):
+def test_last_prediction_is_kept_until_the_running_boot_set_is_known(trial, before, keeps):
     assert shutdown.keeps_prediction(trial, NOW, before) is keeps
 
 
@@ -133,4 +133,4 @@ def test_last_prediction_stays_until_an_armed_trial_knows_what_runs(trial, befor
     ],
 )
 def test_prediction_names_the_next_entry_and_counts_missed_defaults(menu, trial, predicted):
-    assert shutdown.prediction(menu, trial, NOW, BEFORE) == predicted
+    assert shutdown.predict_next_entry(menu, trial, NOW, BEFORE) == predicted

@@ -53,7 +53,7 @@ from trialboot.core.errors import (
     VaultError,
 )
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.gate.one_shot import may_tidy
+from trialboot.core.gate.one_shot import may_clean_up_one_shot
 from trialboot.core.trial.actions import (
     PIN_ACTIONS,
     Action,
@@ -88,17 +88,17 @@ from trialboot.core.trial.events import (
 )
 from trialboot.core.trial.execution import (
     is_keep_failure,
-    may_be_forgotten,
+    may_proceed_unsaved,
     must_be_stored_again,
     next_batch,
-    overtaking,
-    without_failed,
+    preempting_event,
+    skip_failed_action,
 )
 from trialboot.core.trial.machine import IllegalMoveError
 from trialboot.core.trial.marks import Foretold, why_rollback_unconfirmed
 from trialboot.core.trial.mode import RebootGate, may_pin, reboot_gate, with_only_one_shot_deletion
 from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.pinning import needed_boot_sets, pin_actions, refusal_without_partition
+from trialboot.core.trial.pinning import needed_boot_sets, pin_actions, unmounted_partition_error
 from trialboot.core.trial.probation import ABRUPT_ENDS
 from trialboot.core.trial.rollback_check import why_no_rollback
 from trialboot.core.trial.values import Decision, Failure, Trial
@@ -433,7 +433,7 @@ class Model(Laws):
         if left.stage is not Stage.FINISH or left.running is None:
             return found
         policy = POLICIES[self.acts(left), left.cordons, left.probation]
-        event = overtaking(self.shelf.decisions[left.stored], self.booted(left), policy)
+        event = preempting_event(self.shelf.decisions[left.stored], self.booted(left), policy)
         told = self.tell(left, f"booted: {left.running}", event) if event else found[-1:]
         return [*found[:-1], *told]
 
@@ -597,7 +597,7 @@ class Model(Laws):
         self._check(world, event, decision)
         if stored == world.stored or (decision.trial == self.trial(world) and not decision.todo):
             return self.perform(world, words, Stage.OPEN)  # nothing to remember
-        if world.full and not may_be_forgotten(self.shelf.decisions[stored]):
+        if world.full and not may_proceed_unsaved(self.shelf.decisions[stored]):
             told = f"{words}; the disk is full, and nothing is done"
             # A boot that could not be told of is told again: nothing else is heard before.
             return [
@@ -620,7 +620,7 @@ class Model(Laws):
         found = self._interrupted(world, f"{words}; stored, then") if decision.todo else []
         if world.stage is Stage.FINISH and world.full and must_be_stored_again(decision):
             return [*found, (f"{words}; the disk is full", world)]
-        return [*found, *self._rest(world, words, then, spare=may_be_forgotten(decision))]
+        return [*found, *self._rest(world, words, then, spare=may_proceed_unsaved(decision))]
 
     def _rest(self, world: World, words: str, then: Stage, *, spare: bool) -> list[Step]:
         todo = self.shelf.decisions[world.stored].todo
@@ -642,7 +642,7 @@ class Model(Laws):
         found: list[Step] = []
         if why := self._refusal(world, todo[0]):
             decision, refusal = self.shelf.decisions[world.stored], VaultError(why)
-            if without_failed(decision, refusal) or not is_keep_failure(decision, refusal):
+            if skip_failed_action(decision, refusal) or not is_keep_failure(decision, refusal):
                 return self._failed(world, words, then, refusal, spare=spare)
             found = self._unkept(world, f"{words}; {why} {words_of(todo[0])}", then)
             if why in {GONE, DAMAGED}:
@@ -678,7 +678,7 @@ class Model(Laws):
         self, world: World, words: str, then: Stage, error: TrialbootError, *, spare: bool
     ) -> list[Step]:
         decision = self.shelf.decisions[world.stored]
-        if rest := without_failed(decision, error):
+        if rest := skip_failed_action(decision, error):
             left = self._stored(world, self.shelf.number(bare(rest)))
             return self._rest(left, words, then, spare=spare)
         told = f"{words}; {words_of(decision.todo[0])} fails: {error}"
@@ -712,7 +712,7 @@ class Model(Laws):
 
     def _refusal(self, world: World, action: Action) -> str:
         """Say why the vault may refuse an action: it must where the files are gone."""
-        if self.is_lost(world) and isinstance(refusal_without_partition(action, LOST), VaultError):
+        if self.is_lost(world) and isinstance(unmounted_partition_error(action, LOST), VaultError):
             return GONE
         match action:
             case Keep(boot_set=boot_set, entry=entry) if (
@@ -738,7 +738,7 @@ class Model(Laws):
         """Say what fails without the boot loader's files: all but to leave by what was seen."""
         if not isinstance(action, PIN_ACTIONS):
             return self._error(world, action)
-        if refusal := refusal_without_partition(action, LOST):
+        if refusal := unmounted_partition_error(action, LOST):
             return refusal
         behind = world.behind and SETS[world.behind].fingerprint
         foretold = Foretold(boot=BEFORE, entry=EntryId(FIRST), once=True, behind=behind)
@@ -775,7 +775,7 @@ class Model(Laws):
         self._check(world, event, decision)
         # The daemon stores nothing where nothing has changed: the same would be tried for ever.
         self.demand(decision.trial != self.trial(world), "what cannot be kept stays to be done")
-        if world.full and not may_be_forgotten(self.shelf.decisions[stored]):
+        if world.full and not may_proceed_unsaved(self.shelf.decisions[stored]):
             told = f"{words}; the disk is full"
             return [(told, world._replace(stage=Stage.FINISH))]
         return self.perform(self._stored(world, stored), words, then)
@@ -838,7 +838,7 @@ class Model(Laws):
                     marked=frozenset(),
                 )
             case ForgetOnce(spent=spent):
-                deletes = not spent or may_tidy(menu_of(world.default, world.once))
+                deletes = not spent or may_clean_up_one_shot(menu_of(world.default, world.once))
                 after = world._replace(once=None, stray=False) if deletes else world
             case Unpin():
                 after = world._replace(default=None, lags=False)

@@ -42,11 +42,11 @@ from trialboot.core.trial.execution import (
     Batch,
     is_give_back_postponed,
     is_keep_failure,
-    may_be_forgotten,
+    may_proceed_unsaved,
     must_be_stored_again,
     next_batch,
-    overtaking,
-    without_failed,
+    preempting_event,
+    skip_failed_action,
 )
 from trialboot.core.trial.values import Decision, Drill, Failure, make_node_update
 
@@ -87,8 +87,8 @@ def test_next_batch(todo, batch) -> None:
         (STEADY, (FORGET, TELL), False),
     ],
 )
-def test_only_running_or_ending_a_trial_needs_no_disk(trial, todo, expected) -> None:
-    assert may_be_forgotten(Decision(trial=trial, todo=todo)) is expected
+def test_only_decisions_that_run_or_end_a_trial_may_proceed_unsaved(trial, todo, expected) -> None:
+    assert may_proceed_unsaved(Decision(trial=trial, todo=todo)) is expected
 
 
 @pytest.mark.parametrize(("todo", "expected"), [((PIN, ONCE), True), ((PIN, FORGET), False)])
@@ -108,17 +108,17 @@ def test_pending_one_shot_is_stored_again(todo, expected) -> None:
         (TRYING, booted(NEW), None),
     ],
 )
-def test_only_the_running_candidate_overtakes_its_arming(trial, event, expected) -> None:
-    assert overtaking(Decision(trial=trial, todo=(ONCE,)), event, ARMED) == expected
+def test_only_the_booted_candidate_preempts_unfinished_arming(trial, event, expected) -> None:
+    assert preempting_event(Decision(trial=trial, todo=(ONCE,)), event, ARMED) == expected
 
 
-def test_unprepared_drill_is_overtaken_only_by_its_cancellation() -> None:
+def test_only_cancellation_preempts_an_unprepared_drill() -> None:
     off = DrillCalledOff(at=AT, why="the loader takes no write")
     drill = Drill(failure=Failure.PANIC, at=AT, boot=HERE, entry=GOOD.entry)
     unfinished = Decision(trial=replace(STEADY, drill=drill), todo=(BootOnce(GOOD.entry),))
-    assert overtaking(unfinished, off, ARMED) == off
-    assert overtaking(unfinished, RETRY, ARMED) is None
-    assert overtaking(replace(unfinished, trial=STEADY), off, ARMED) is None
+    assert preempting_event(unfinished, off, ARMED) == off
+    assert preempting_event(unfinished, RETRY, ARMED) is None
+    assert preempting_event(replace(unfinished, trial=STEADY), off, ARMED) is None
 
 
 @pytest.mark.parametrize(
@@ -166,6 +166,6 @@ def test_keep_failure_needs_a_vault_error_and_a_kept_boot_set(todo, error, expec
         (WAITING, (PIN, KEEP, ONCE), FAILED, None),
     ],
 )
-def test_decision_continues_only_after_a_dispensable_action(trial, todo, error, rest) -> None:
+def test_only_an_optional_action_is_skipped_when_it_fails(trial, todo, error, rest) -> None:
     expected = None if rest is None else Decision(trial=trial, todo=rest)
-    assert without_failed(Decision(trial=trial, todo=todo), error) == expected
+    assert skip_failed_action(Decision(trial=trial, todo=todo), error) == expected

@@ -385,5 +385,5 @@ def test_explorer_catches_rollback_without_known_good_check(
 def test_explorer_catches_always_or_never_acting_on_unsaved_decision(
     monkeypatch: pytest.MonkeyPatch, *, held: bool
 ) -> None:
-    monkeypatch.setattr(model, "may_be_forgotten", lambda _: held)
+    monkeypatch.setattr(model, "may_proceed_unsaved", lambda _: held)
     assert _broken(Family.DISK)

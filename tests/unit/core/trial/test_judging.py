@@ -23,11 +23,11 @@ from trialboot.core.trial.judging import (
     SHORTEST_PAUSE,
     began_too_early,
     counts_during_shutdown,
+    failed_worker_judgement,
     is_failure_excused,
-    knows_what_runs,
-    may_gain_from_api_server,
-    not_judged,
-    until_next_verification,
+    is_running_boot_set_known,
+    needs_recheck_when_api_returns,
+    seconds_to_next_verification,
     verdict_can_wait,
 )
 from trialboot.core.trial.values import Drill, Failure
@@ -42,7 +42,7 @@ CUT_OFF = replace(STEADY, drill=Drill(failure=Failure.NETWORK, at=AT, boot=LATER
     [(STEADY, HERE, True), (STEADY, LATER, False), (replace(STEADY, running=None), HERE, False)],
 )
 def test_running_boot_set_is_known_only_for_its_own_boot(trial, boot, expected) -> None:
-    assert knows_what_runs(trial, boot) is expected
+    assert is_running_boot_set_known(trial, boot) is expected
 
 
 @pytest.mark.parametrize(
@@ -97,14 +97,14 @@ def test_is_failure_excused(trial, cancellations, seconds_left, expected) -> Non
 
 
 def test_missing_verdict_is_unsure_and_has_the_reason() -> None:
-    found = not_judged(HERE, AT, "it was killed")
+    found = failed_worker_judgement(HERE, AT, "it was killed")
     assert (found.boot, found.at, found.verdict.outcome) == (HERE, AT, Outcome.UNSURE)
     assert found.verdict.reasons == ("this boot was not judged: it was killed",)
 
 
-def test_only_an_unsound_verdict_may_gain_from_the_api_server() -> None:
+def test_only_an_unsound_verdict_is_rechecked_when_the_api_server_returns() -> None:
     trials = [replace(TRYING, judged=each) for each in (None, SOUND, WORSE, UNSURE)]
-    assert [may_gain_from_api_server(each) for each in trials] == [False, False, True, True]
+    assert [needs_recheck_when_api_returns(each) for each in trials] == [False, False, True, True]
 
 
 @pytest.mark.parametrize(
@@ -119,4 +119,4 @@ def test_only_an_unsound_verdict_may_gain_from_the_api_server() -> None:
     ],
 )
 def test_next_verification_is_sooner_if_a_contract_is_due(unlearned, seconds) -> None:
-    assert until_next_verification(600, unlearned) == seconds
+    assert seconds_to_next_verification(600, unlearned) == seconds

@@ -40,7 +40,7 @@ READ_ONLY = replace(OUTLOOK, controlled=False)
         (None, True, True, False),
     ],
 )
-def test_mistake_ends_only_a_daemon_with_nothing_to_guard(
+def test_config_error_stops_the_daemon_only_if_it_protects_nothing(
     stored, is_readable, says_observe, expected
 ) -> None:
     assert refuses_to_start(stored, is_readable=is_readable, says_observe=says_observe) is expected

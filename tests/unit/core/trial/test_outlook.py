@@ -5,7 +5,7 @@ from dataclasses import fields, replace
 from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.core.trial.samples import AT, BLIND, GOOD, HERE, NEW, RECOVERED, STEADY, booted
 from trialboot.core.trial.events import Cured
-from trialboot.core.trial.outlook import cured_of, to_booted_event
+from trialboot.core.trial.outlook import event_if_programs_accepted, to_booted_event
 
 SEEN = replace(
     OUTLOOK,
@@ -29,10 +29,10 @@ def test_booted_event_copies_all_boot_fields_from_outlook() -> None:
     assert to_booted_event(plain) == booted(GOOD, HERE, pending=True)
 
 
-def test_only_a_failed_boot_set_with_accepted_programs_is_cured() -> None:
+def test_failed_boot_set_is_retried_only_if_its_kernel_accepts_the_new_programs() -> None:
     accepted = replace(SEEN, taken_with="cilium 2")
     cured = Cured(at=AT, fingerprint=NEW.boot_set.fingerprint, programs="cilium 2")
-    assert cured_of(accepted, RECOVERED) == cured
-    assert cured_of(accepted, STEADY) is None
-    assert cured_of(SEEN, RECOVERED) is None
-    assert cured_of(replace(accepted, wanted=BLIND), RECOVERED) is None
+    assert event_if_programs_accepted(accepted, RECOVERED) == cured
+    assert event_if_programs_accepted(accepted, STEADY) is None
+    assert event_if_programs_accepted(SEEN, RECOVERED) is None
+    assert event_if_programs_accepted(replace(accepted, wanted=BLIND), RECOVERED) is None

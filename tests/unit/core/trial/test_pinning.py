@@ -45,7 +45,7 @@ NEEDS_FILES = (LoaderError, "no /boot: the boot loader's files are there")
         ((REBOOT, Unpin()), ()),
     ],
 )
-def test_worker_stops_at_the_first_action_of_the_daemon(todo, performed):
+def test_pin_actions_end_at_the_first_action_for_the_daemon(todo, performed):
     assert pinning.pin_actions(Decision(trial=TRIAL, todo=todo)) == performed
 
 
@@ -58,15 +58,15 @@ def test_unpin_is_found_among_other_actions(actions, found):
 
 @pytest.mark.parametrize("record", [None, Unknown("not JSON"), Decision(trial=Trial())])
 def test_only_a_readable_record_shows_a_pinned_loader(record):
-    assert pinning.if_pinned(record) is None
-    assert pinning.if_pinned(Decision(trial=STEADY)) == Decision(trial=STEADY)
+    assert pinning.decision_if_pinned(record) is None
+    assert pinning.decision_if_pinned(Decision(trial=STEADY)) == Decision(trial=STEADY)
 
 
 @pytest.mark.parametrize(
     ("menu", "empty"), [(MENU, False), (replace(MENU, entries=()), True), (Unknown("odd"), False)]
 )
 def test_menu_that_is_not_understood_is_not_empty(menu, empty):
-    assert pinning.is_empty(menu) is empty
+    assert pinning.is_menu_empty(menu) is empty
 
 
 @pytest.mark.parametrize(
@@ -94,7 +94,7 @@ def test_vault_keeps_known_good_previous_and_candidate(trial, needed):
 )
 def test_known_good_gets_space_first(trial, order):
     kept = [each.fingerprint for each in (NEW, GOOD, THIRD)]
-    assert pinning.known_good_first(kept, trial) == [each.fingerprint for each in order]
+    assert pinning.sort_known_good_first(kept, trial) == [each.fingerprint for each in order]
 
 
 @pytest.mark.parametrize(
@@ -120,7 +120,7 @@ def test_boot_set_of_our_entry_and_the_one_being_kept_are_never_evicted(kept, ev
     ],
 )
 def test_only_a_rollback_works_without_the_boot_partition(action, refusal):
-    error = pinning.refusal_without_partition(action, "no /boot")
+    error = pinning.unmounted_partition_error(action, "no /boot")
     assert (error and (type(error), str(error))) == refusal
 
 

@@ -268,7 +268,7 @@ def test_clock_years_ahead_does_not_cause_reboot_request(host: Host, server: Api
 
 
 def test_candidate_armed_in_this_boot_requests_no_reboot(host: Host, server: ApiServer) -> None:
-    remembers(host, replace(WAITING, story=(replace(ARMED, at=host.moment()),)))
+    remembers(host, replace(WAITING, story=(replace(ARMED, at=host.timestamp()),)))
     poll_worker.work(host)
     assert not has_called(host, server)
 
@@ -291,7 +291,7 @@ def test_first_node_writes_board_entry_three_times_per_trial(
 ) -> None:
     configure(host, "")
     store.save(host, store.MEMBERSHIP, Membership(seen=True, has_policies=True))
-    remembers(host, replace(WAITING, story=(replace(ARMED, at=host.moment()),)))
+    remembers(host, replace(WAITING, story=(replace(ARMED, at=host.timestamp()),)))
     poll_worker.work(host)
     ask_worker.work(goes_down(host))
     assert said(server) is Said.TRYING

@@ -63,7 +63,7 @@ class FleetDesk(Desk):
         return not self.refuses_jobs
 
     def work(self) -> None:
-        now, trial = self.host.moment(), self.decision.trial
+        now, trial = self.host.timestamp(), self.decision.trial
         waits = trial.candidate.boot_set.fingerprint if trial.candidate else None
         store.save(
             self.host,
@@ -78,15 +78,15 @@ class FleetDesk(Desk):
         """Let time pass as the daemon does; give the starts since now, in seconds from now."""
         begin, end = self.clock.seconds, self.clock.seconds + seconds
         self.starts.clear()
-        self.fleet.learn()
+        self.fleet.reschedule_if_changed()
         while self.clock.seconds < end:
             self.clock.sleep(10)
-            self.fleet.learn()
+            self.fleet.reschedule_if_changed()
             if self.fleet.start in self.loop.pop_due_timers():
                 before = len(self.starts)
                 self.fleet.start()
                 if len(self.starts) > before and not self.refuses_jobs:
-                    self.fleet.end(self.result())
+                    self.fleet.on_worker_ended(self.result())
         return [start - begin for start in self.starts]
 
     def arms(self) -> None:
@@ -197,7 +197,7 @@ def test_poll_that_does_not_start_or_finish_is_retried(desk: FleetDesk) -> None:
     desk.refuses_jobs = True
     assert desk.later(HOUR)[:2] == [10, 10 + SOON]
     desk.refuses_jobs = False
-    desk.fleet.learn()
+    desk.fleet.reschedule_if_changed()
     desk.clock.sleep(SOON)
     desk.fleet.start()
     desk.clock.sleep(LONGEST_RUN)
@@ -218,7 +218,7 @@ def test_fleetlock_slot_is_released_once_per_boot(desk: FleetDesk) -> None:
     desk.decision = Decision(trial=BLESSED)
     assert desk.later(3 * DAY) == [10]
     desk.arms()
-    assert (desk.fleet.asked, desk.fleet.why_no_permission) == (None, "")
+    assert (desk.fleet.last_answer, desk.fleet.why_no_permission) == (None, "")
 
 
 def test_overdue_candidate_needs_fleetlock_answer_before_next_reboot(
@@ -241,7 +241,7 @@ def test_overdue_candidate_needs_fleetlock_answer_before_next_reboot(
 
 
 def test_denial_reason_is_exposed_until_permission_is_given(desk: FleetDesk) -> None:
-    assert desk.fleet.asked is None
+    assert desk.fleet.last_answer is None
     desk.arms()
     desk.later(20)
     assert desk.fleet.why_no_permission == "worker-1 tries it first"
@@ -262,7 +262,7 @@ def test_reboot_required_flag_exists_only_during_own_turn(desk: FleetDesk) -> No
     desk.calls = True
     desk.later(SOON)
     desk.decision = Decision(trial=trials.STEADY)
-    desk.fleet.learn()
+    desk.fleet.reschedule_if_changed()
     assert not flag.exists()
 
 
@@ -270,7 +270,7 @@ def test_reboot_request_from_another_boot_sets_no_flag(desk: FleetDesk) -> None:
     store.save(desk.host, LOOKED, Looked(boot=trials.LATER, calls=True))
     desk.remembers(Membership(seen=True, looked_at=at(719)))
     desk.arms()
-    desk.fleet.learn()
+    desk.fleet.reschedule_if_changed()
     assert not desk.host.exists(reboot_flag.FLAG)
 
 
@@ -326,8 +326,8 @@ def test_node_that_goes_alone_needs_no_reservation(desk: FleetDesk) -> None:
     desk.arms()
     desk.more = {"must_reserve": True}
     desk.later(20)
-    before = desk.fleet.asked
+    before = desk.fleet.last_answer
     desk.decision = Decision(trial=replace(trials.WAITING, alone=CLAIM.fingerprint))
     assert before is not None
     assert before.must_reserve
-    assert desk.fleet.asked == replace(before, must_reserve=False)
+    assert desk.fleet.last_answer == replace(before, must_reserve=False)

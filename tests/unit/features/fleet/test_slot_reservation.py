@@ -60,7 +60,7 @@ class Node:
         return asked
 
     def may_reboot(self) -> Asked:
-        store.save(self.host, REBOOT_INTENT, self.host.moment())
+        store.save(self.host, REBOOT_INTENT, self.host.timestamp())
         return self.poll()
 
     def shut_down(self) -> Answer:
@@ -86,7 +86,7 @@ def test_may_reboot_is_denied_until_a_slot_is_free(node: Node) -> None:
     node.slots.add("a node that has failed")
     assert "gives no slot" in node.may_reboot().permission.why
     node.slots.clear()
-    assert node.may_reboot().reserved_at == node.host.moment()
+    assert node.may_reboot().reserved_at == node.host.timestamp()
     assert node.shut_down() is Answer.GO
 
 

@@ -129,7 +129,7 @@ def test_pod_is_parsed_with_its_application_its_volumes_and_its_start() -> None:
 
 def reserve(node: Node, minute: int) -> Entry | None:
     """Poll as `may-reboot` asks for it."""
-    store.save(node.at(minute), REBOOT_INTENT, node.at(minute).moment())
+    store.save(node.at(minute), REBOOT_INTENT, node.at(minute).timestamp())
     return node.poll(minute)
 
 

@@ -38,7 +38,7 @@ class NoticeDesk(Desk):
 
     def begins(self) -> None:
         self.notices = NotificationScheduler(super().begins(), Decision(trial=self.trial))
-        self.end = self.notices.end
+        self.end = self.notices.on_worker_ended
 
     def work(self) -> None:
         for file in self.host.path(FOLDER).glob("*.json"):
@@ -46,7 +46,7 @@ class NoticeDesk(Desk):
 
     def learns(self, trial: Trial, *todo: Action) -> None:
         self.trial = trial
-        self.notices.learn(Decision(trial=trial, todo=todo), ())
+        self.notices.queue_new_events(Decision(trial=trial, todo=todo), ())
 
 
 @pytest.fixture
@@ -141,14 +141,14 @@ def test_unwritable_queue_is_reported_and_event_is_queued_later(desk: NoticeDesk
 
 def test_event_queued_as_worker_exits_is_delivered_without_error(desk: NoticeDesk) -> None:
     desk.learns(TRIAL)
-    desk.notices.end("done")
+    desk.notices.on_worker_ended("done")
     assert desk.publisher.trouble == ()
     assert desk.later(FIRST_PAUSE) == 1
 
 
 def test_known_damage_is_not_notified_again_after_restart(desk: NoticeDesk) -> None:
-    desk.notices.learn(Decision(trial=desk.trial), ("vmlinuz differs",))
+    desk.notices.queue_new_events(Decision(trial=desk.trial), ("vmlinuz differs",))
     desk.begins()
-    desk.notices.learn(Decision(trial=TRIAL), None)
-    desk.notices.learn(Decision(trial=TRIAL), ("vmlinuz differs",))
+    desk.notices.queue_new_events(Decision(trial=TRIAL), None)
+    desk.notices.queue_new_events(Decision(trial=TRIAL), ("vmlinuz differs",))
     assert waiting(desk.host) == ["known-good-damaged", "trial-began"]

@@ -41,14 +41,14 @@ Confirm: TypeAlias = Callable[[Sequence[Block]], None]
 def show_rollout_status(kubectl: Kubectl, *, all_nodes: bool) -> list[Block]:
     """Return the state of the rollout."""
     found, board = _read_statuses_and_board(kubectl)
-    return status_screen(found, board, kubectl.moment(), all_nodes=all_nodes)
+    return status_screen(found, board, kubectl.timestamp(), all_nodes=all_nodes)
 
 
 def explain_node(kubectl: Kubectl, name: str) -> list[Block]:
     """Return one node's state and its reason."""
     found, board = _read_statuses_and_board(kubectl)
     return why_screen(
-        _find_node_status(found, name), board, read_events(kubectl, name), kubectl.moment()
+        _find_node_status(found, name), board, read_events(kubectl, name), kubectl.timestamp()
     )
 
 
@@ -83,7 +83,7 @@ def request_retry(kubectl: Kubectl, name: str, confirm: Confirm) -> list[Block]:
         confirm([f"{name} is not in the cluster. Its entry, with any failure, will be removed."])
         patch_board(kubectl, {entry_key(name): None}, stored.board.version)
         return [Headline(Tone.GOOD, "REMOVED", f"no node waits for {name} any more")]
-    standing = _find_node_status(derive_node_statuses(nodes, board, kubectl.moment()), name)
+    standing = _find_node_status(derive_node_statuses(nodes, board, kubectl.timestamp()), name)
     summary = standing.node.summary
     if summary is None:
         raise TrialbootError(
@@ -104,7 +104,7 @@ def recall_change(kubectl: Kubectl, change: str, confirm: Confirm) -> list[Block
     """Add a change to the board's recalls."""
     part, stored = _parse_change(change), _require_board(kubectl)
     if part not in stored.board.rules.recall:
-        found = derive_node_statuses(read_nodes(kubectl), stored.board, kubectl.moment())
+        found = derive_node_statuses(read_nodes(kubectl), stored.board, kubectl.timestamp())
         confirm(_preview_recall(part, found, stored.board))
         _write_recalls(kubectl, lambda texts: [*texts, part])
     text = f"no node tries {part}; those that accepted it go back, and ask for a reboot in turn"
@@ -126,7 +126,7 @@ def cancel_recall(kubectl: Kubectl, change: str) -> list[Block]:
 def _read_statuses_and_board(kubectl: Kubectl) -> tuple[list[NodeRolloutStatus], Board | None]:
     nodes, stored = read_nodes(kubectl), read_stored_board(kubectl)
     board = stored.board if stored else None
-    return derive_node_statuses(nodes, board, kubectl.moment()), board
+    return derive_node_statuses(nodes, board, kubectl.timestamp()), board
 
 
 def _find_node_status(found: Sequence[NodeRolloutStatus], name: str) -> NodeRolloutStatus:
@@ -172,7 +172,7 @@ def _preview_recall(part: str, found: Sequence[NodeRolloutStatus], board: Board)
     older: list[str] = []
     for each in found:
         node, summary = each.node, each.node.summary
-        proven = (e for e in board.said_by(node.name) if e.said is Said.SOUND)
+        proven = (e for e in board.reports_by(node.name) if e.said is Said.SOUND)
         last = max(proven, key=lambda e: e.at, default=None)
         kernel = f"kernel {summary.known_good if summary else node.kernel}"
         others = (p for p in (last.candidate.parts if last else ()) if not p.startswith("kernel "))

@@ -138,13 +138,15 @@ class _NodesByStage:
     def __init__(self, found: Sequence[NodeRolloutStatus]) -> None:
         self._found = found
 
-    def at(self, *stages: RolloutStage) -> list[NodeRolloutStatus]:
+    def in_stages(self, *stages: RolloutStage) -> list[NodeRolloutStatus]:
         """Return the nodes at these stages, in the order of the stages."""
         return [each for stage in stages for each in self._found if each.stage is stage]
 
     def format_stage_counts(self, *stages: RolloutStage) -> str:
         """Return how many nodes are at each of these stages: `1 trying, 2 waiting`."""
-        return ", ".join(f"{len(self.at(stage))} {stage}" for stage in stages if self.at(stage))
+        return ", ".join(
+            f"{len(self.in_stages(stage))} {stage}" for stage in stages if self.in_stages(stage)
+        )
 
 
 def _headlines_by_urgency(
@@ -165,7 +167,7 @@ def _headlines_by_urgency(
         yield Headline(Tone.WARNING, "PAUSED", text), "kubectl trialboot resume"
     yield from _setback_headlines(fleet, rules)
     yield from _rollout_headlines(fleet, board, now)
-    if steady := fleet.at(RolloutStage.STEADY):
+    if steady := fleet.in_stages(RolloutStage.STEADY):
         text = f"no change is under way on {format_count(len(steady), 'armed node')}"
         yield Headline(Tone.GOOD, "STEADY", text), ""
     yield Headline(Tone.WARNING, "NOT ARMED", "trialboot is armed on no node of this cluster"), ""
@@ -180,7 +182,7 @@ def _format_names(found: Iterable[NodeRolloutStatus]) -> str:
 
 
 def _needs_operator_headlines(fleet: _NodesByStage, rules: Rules) -> Iterator[_Answer]:
-    if urgent := fleet.at(*NEEDS_PERSON):
+    if urgent := fleet.in_stages(*NEEDS_PERSON):
         first, *others = urgent
         more = f"; see also {_format_names(others)}" if others else ""
         yield (
@@ -194,11 +196,11 @@ def _needs_operator_headlines(fleet: _NodesByStage, rules: Rules) -> Iterator[_A
 
 def _setback_headlines(fleet: _NodesByStage, rules: Rules) -> Iterator[_Answer]:
     """Yield the headlines for recalls, failures, and nodes that got worse."""
-    if recalled := fleet.at(RolloutStage.RECALLED):
+    if recalled := fleet.in_stages(RolloutStage.RECALLED):
         text = f"{format_count(len(recalled), 'node')} still to go back: {_format_names(recalled)}"
         yield Headline(Tone.WARNING, "RECALLING", text), ""
     yield from _failure_headlines(fleet, rules)
-    if worse := fleet.at(RolloutStage.WORSE):
+    if worse := fleet.in_stages(RolloutStage.WORSE):
         text = f"{_format_names(worse)} got worse, with no change to blame"
         yield Headline(Tone.BAD, "WORSE", text), _why_command_line(worse[0])
 
@@ -207,13 +209,13 @@ def _failure_headlines(fleet: _NodesByStage, rules: Rules) -> Iterator[_Answer]:
     """Yield the headline for a failed change, unless nodes have moved on to another one."""
     blocked = [
         each
-        for each in fleet.at(RolloutStage.BLOCKED)
+        for each in fleet.in_stages(RolloutStage.BLOCKED)
         if not find_recalled_part(rules, each.parts)
     ]
-    going = fleet.at(RolloutStage.TRYING, RolloutStage.SOAKING, RolloutStage.CLEARED)
-    for first in (*blocked, *fleet.at(RolloutStage.FAILED))[:1]:
+    going = fleet.in_stages(RolloutStage.TRYING, RolloutStage.SOAKING, RolloutStage.CLEARED)
+    for first in (*blocked, *fleet.in_stages(RolloutStage.FAILED))[:1]:
         failed, exposed = (
-            _nodes_sharing_change(fleet.at(RolloutStage.FAILED), first),
+            _nodes_sharing_change(fleet.in_stages(RolloutStage.FAILED), first),
             _nodes_sharing_change(going, first),
         )
         where = f" on {_format_names(failed)}" if failed else ""
@@ -237,7 +239,7 @@ def _rollout_headlines(
     fleet: _NodesByStage, board: Board | None, now: Timestamp
 ) -> Iterator[_Answer]:
     stages = (RolloutStage.TRYING, RolloutStage.SOAKING, *_WAITS)
-    busy = fleet.at(*stages)
+    busy = fleet.in_stages(*stages)
     if not busy:
         return
     first, *others = dict.fromkeys(format_change(each.parts) or "a change" for each in busy)
@@ -245,9 +247,9 @@ def _rollout_headlines(
     changes = (each for each in summarize_changes(busy, board, now) if each.trying or each.waiting)
     proven = len({name for each in changes for name in each.proven})
     tally = f"{f'{proven} proven, ' if proven else ''}{fleet.format_stage_counts(*stages)}"
-    if fleet.at(RolloutStage.TRYING, RolloutStage.SOAKING):
+    if fleet.in_stages(RolloutStage.TRYING, RolloutStage.SOAKING):
         yield Headline(Tone.GOOD, "ROLLING OUT", f"{what}: {tally}"), ""
-    elif cleared := fleet.at(RolloutStage.CLEARED):
+    elif cleared := fleet.in_stages(RolloutStage.CLEARED):
         text = f"{what} needs a reboot of {_format_names(cleared)}"
         yield Headline(Tone.WARNING, "WAITING", text), ""
     else:

@@ -59,7 +59,7 @@ def ask(  # noqa: PLR0911  a table: the first row that fits is the answer
     """
     if permission := _answer_by_gate_or_recall(board.rules, candidate):
         return permission
-    own = (e for e in board.said_by(node) if e.candidate.parts == candidate.parts)
+    own = (e for e in board.reports_by(node) if e.candidate.parts == candidate.parts)
     if failed := next((each for each in own if each.said is Said.WORSE), None):
         return _failed_answer(
             f"{_describe_failure(failed, 'this node')}; «trialboot retry» forgives it"

@@ -125,7 +125,7 @@ def _derive_node_status(
 ) -> NodeRolloutStatus:
     said = (
         each
-        for each in (board.said_by(node.name) if board else ())
+        for each in (board.reports_by(node.name) if board else ())
         if not is_return_reboot_report(each)
     )
     reports = sorted(said, key=lambda each: each.at, reverse=True)

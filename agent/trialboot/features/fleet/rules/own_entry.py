@@ -85,7 +85,7 @@ def build_own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | 
     waits = None if isinstance(wanted, Unknown) else wanted
     said = [
         narrow_failure_report(each, waits)
-        for each in board.said_by(node)
+        for each in board.reports_by(node)
         if not is_return_reboot_report(each)
     ]
     result, reserved = (
@@ -107,7 +107,7 @@ def build_own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | 
 
 def is_soaking(board: Board, node: str, claim: Claim | None, now: Timestamp) -> bool:
     """Return whether a node's success with its last candidate is on the board, and not settled."""
-    own = (each for each in board.said_by(node) if claim and each.candidate == claim.candidate)
+    own = (each for each in board.reports_by(node) if claim and each.candidate == claim.candidate)
     return any(
         each.said is Said.SOUND and not is_confirmed_success(each, board.rules, now)
         for each in own

@@ -60,7 +60,7 @@ def current_return_reboot_report(
 
     The turn lasts until the boot after it is sound.
     """
-    own = next((each for each in board.said_by(node) if is_return_reboot_report(each)), None)
+    own = next((each for each in board.reports_by(node) if is_return_reboot_report(each)), None)
     if own is None or not _is_unexpired(own, now):
         return None
     is_sound = trial.judged is not None and trial.judged.outcome is Outcome.SOUND
@@ -78,7 +78,7 @@ def decide_return_reboot_turn(
     target = Candidate(parts=(f"{_RETURN}{trial.known_good.release}",), like="")
     go = Permission(answer=Answer.GO, why="it is this node's turn to reboot")
     own = next(
-        (e for e in board.said_by(node) if is_return_reboot_report(e) and e.said is Said.NEXT),
+        (e for e in board.reports_by(node) if is_return_reboot_report(e) and e.said is Said.NEXT),
         None,
     )
     if own and _is_unexpired(own, now):

@@ -209,12 +209,12 @@ class _Parser:
             for _, name, member in btf.struct_members(self._content, types[number])
         }
 
-        def stated(name: str) -> int:
+        def attribute(name: str) -> int:
             return btf.decode_map_attribute(self._content, types, members.get(name, 0)) or 0
 
-        def size(name: str) -> int:
+        def size_of(name: str) -> int:
             if name not in members:
-                return stated(f"{name}_size")
+                return attribute(f"{name}_size")
             return btf.type_size(self._content, types, types[members[name]].third)
 
         inner = None
@@ -224,8 +224,8 @@ class _Parser:
             if types[pointer.third].kind == btf.STRUCT:  # otherwise they are programs
                 inner = self._parse_btf_map(types, strings, pointer.third)
         return BpfMapSpec(
-            kind=stated("type"), key=size("key"), value=size("value") or _DESCRIPTOR,
-            entries=stated("max_entries"), flags=stated("map_flags"), inner=inner,
+            kind=attribute("type"), key=size_of("key"), value=size_of("value") or _DESCRIPTOR,
+            entries=attribute("max_entries"), flags=attribute("map_flags"), inner=inner,
         )  # fmt: skip
 
     # --- programs -------------------------------------------------------------------------------

@@ -32,7 +32,7 @@ class InitramfsBuilder:
         """Return the archive."""
         return b"".join([*self._members.values(), END])
 
-    def put(self, path: str, content: bytes, permissions: int = 0o644) -> None:
+    def add_file(self, path: str, content: bytes, permissions: int = 0o644) -> None:
         """Add a file that is not on this host; links in its folder's path are followed."""
         folder, _, name = path.rpartition("/")
         self._add_member(
@@ -42,7 +42,7 @@ class InitramfsBuilder:
     def copy(self, path: str, target: str) -> None:
         """Add a file of this host at another path."""
         with suppress(OSError):
-            self.put(target, self._host.path(path).read_bytes())
+            self.add_file(target, self._host.path(path).read_bytes())
 
     def add_device(self, path: str, major: int, minor: int) -> None:
         """Add the node of a character device."""
@@ -52,7 +52,7 @@ class InitramfsBuilder:
         """Add an empty folder."""
         self._add_member(path, _FOLDER, b"")
 
-    def take(self, path: str) -> None:
+    def add_host_file(self, path: str) -> None:
         """Add a file of this host, with the links that lead to it and the libraries it needs."""
         real = self._resolve_and_add_links(path)
         if real.strip("/") in self._members:
@@ -73,12 +73,12 @@ class InitramfsBuilder:
     def add_host_files(self, paths: Iterable[str]) -> None:
         """Add several files of this host."""
         for path in paths:
-            self.take(path)
+            self.add_host_file(path)
 
     def add_host_library(self, name: str) -> None:
         """Add a library, found as the dynamic loader finds it."""
         if path := self._library_paths().get(name):
-            self.take(path)
+            self.add_host_file(path)
 
     def _add_member(
         self, path: str, mode: int, content: bytes, device: tuple[int, int] = (0, 0)
@@ -116,7 +116,7 @@ class InitramfsBuilder:
         if isinstance(sections, Unknown):
             return
         if interpreter := sections.get(".interp", b"").rstrip(b"\0"):
-            self.take(os.fsdecode(interpreter))
+            self.add_host_file(os.fsdecode(interpreter))
         for name in parse_needed_libraries(
             sections.get(".dynamic", b""), sections.get(".dynstr", b"")
         ):
@@ -125,7 +125,7 @@ class InitramfsBuilder:
     def _library_paths(self) -> dict[str, str]:
         """Map each library that the dynamic loader knows to its path."""
         if self._libraries is None:
-            self.take(_LINKER_CACHE)
+            self.add_host_file(_LINKER_CACHE)
             self._libraries = parse_ldconfig_output(
                 self._host.run(["ldconfig", "-p"]), self._host.architecture.linker
             )

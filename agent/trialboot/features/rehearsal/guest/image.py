@@ -48,9 +48,9 @@ def write_initramfs(host: Host, path: str, contents: GuestContents) -> None:
         add_python_program(files, host, _POD_PROGRAM, POD)
     for name in _LIBRARIES:
         files.add_host_library(name)
-    files.put(PLAN, json.dumps(plain(contents.plan)).encode())
+    files.add_file(PLAN, json.dumps(plain(contents.plan)).encode())
     for place, content in contents.files.items():
-        files.put(place, content, 0o755)  # some are programs
+        files.add_file(place, content, 0o755)  # some are programs
     files.add_host_files(contents.taken)
     if contents.modules is not None:
         add_kernel_modules(files, host, contents.modules, contents.plan.modules)

@@ -46,7 +46,7 @@ def add_kernel_modules(
     by_name = {module_name_from_path(path): path for path in needs}
     wanted |= {by_name[name] for name in names if name in by_name}
     wanted |= {path for each in tuple(wanted) for path in needs[each]}
-    files.take(_MODPROBE)
+    files.add_host_file(_MODPROBE)
     for path in (*_INDEXES, *sorted(wanted)):
         files.copy(f"{tree.folder}/{path}", f"/lib/modules/{tree.release}/{path}")
 

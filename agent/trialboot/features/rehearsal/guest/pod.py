@@ -41,7 +41,7 @@ def main() -> None:
 def _set_up_network(host: Host, way: PodPathConfig) -> tuple[NewNamespace, NewNamespace]:
     """Create the namespaces and their links; return the pod and the other node."""
     pod, node, other = NewNamespace(), NewNamespace(), NewNamespace()
-    with node.inside():
+    with node.enter():
         wires = [
             f"link add wire type veth peer name wire netns {other.path}",
             f"link add pod type veth peer name eth0 netns {pod.path}",
@@ -50,9 +50,9 @@ def _set_up_network(host: Host, way: PodPathConfig) -> tuple[NewNamespace, NewNa
         host.path("/proc/sys/net/ipv4/ip_forward").write_text("1", encoding="ascii")
         for command in service_nat_commands(way):
             _run_or_raise(host, command)
-    with other.inside():
+    with other.enter():
         _run_ip_batch(host, node_ip_commands(way, 1))
-    with pod.inside():
+    with pod.enter():
         _run_ip_batch(host, pod_ip_commands())
     return pod, other
 
@@ -76,11 +76,11 @@ def _run_or_raise(host: Host, command: tuple[str, ...]) -> None:
 
 def _test_service_connection(way: PodPathConfig, pod: NewNamespace, other: NewNamespace) -> None:
     """Connect to the Service, and compare what arrives. Raises `OSError` and `HostError`."""
-    node, server = way.ends
-    with other.inside():
+    node, server = way.node_addresses
+    with other.enter():
         listening = socket.create_server((server, SERVER_PORT))
     listening.settimeout(_SECONDS)
-    with pod.inside():
+    with pod.enter():
         client = socket.create_connection((SERVICE, SERVICE_PORT), _SECONDS)
     accepted, (origin, _port) = listening.accept()
     accepted.settimeout(_SECONDS)

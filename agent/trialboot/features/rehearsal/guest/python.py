@@ -36,9 +36,9 @@ def add_python_program(
     ]
     for line in host.run(command).splitlines():
         _add_python_module(files, host, line)
-    files.take(interpreter)
+    files.add_host_file(interpreter)
     start = f"import sys\nsys.path[:] = {places!r}\nfrom {module} import main\nmain()\n"
-    files.put(path, f"#!{interpreter} -IS\n{start}".encode(), 0o755)
+    files.add_file(path, f"#!{interpreter} -IS\n{start}".encode(), 0o755)
 
 
 def _add_python_module(files: InitramfsBuilder, host: Host, path: str) -> None:
@@ -49,11 +49,11 @@ def _add_python_module(files: InitramfsBuilder, host: Host, path: str) -> None:
     source = Path(path)
     if source.suffix != ".py":
         if path:
-            files.take(path)
+            files.add_host_file(path)
         return
     tag = sys.implementation.cache_tag
     cached = host.path(str(source.parent / "__pycache__" / f"{source.stem}.{tag}.pyc"))
     try:
-        files.put(str(source.with_suffix(".pyc")), cached.read_bytes())
+        files.add_file(str(source.with_suffix(".pyc")), cached.read_bytes())
     except OSError:
-        files.take(path)
+        files.add_host_file(path)

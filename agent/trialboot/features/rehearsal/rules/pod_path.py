@@ -44,7 +44,7 @@ class PodPathConfig(NamedTuple):
     """The tool that creates the rules: `iptables-nft`, `iptables-legacy` or `nft`."""
 
     @property
-    def ends(self) -> tuple[str, str]:
+    def node_addresses(self) -> tuple[str, str]:
         """The addresses of the two nodes by which their pods reach one another."""
         return ("10.2.0.1", "10.2.0.2") if self.overlay in _OVERLAYS else _NODES
 
@@ -88,7 +88,7 @@ def node_ip_commands(way: PodPathConfig, number: int) -> list[str]:
         options = _OVERLAYS[way.overlay].format(node, other)
         lines += [
             f"link add overlay type {way.overlay} {options}",
-            f"addr add {way.ends[number]}/24 dev overlay",
+            f"addr add {way.node_addresses[number]}/24 dev overlay",
             "link set overlay up",
         ]
     return lines
@@ -96,7 +96,7 @@ def node_ip_commands(way: PodPathConfig, number: int) -> list[str]:
 
 def service_nat_commands(way: PodPathConfig) -> tuple[tuple[str, ...], ...]:
     """Return the commands that create the Service on the pod's node."""
-    server = f"{way.ends[1]}:{SERVER_PORT}"
+    server = f"{way.node_addresses[1]}:{SERVER_PORT}"
     if way.tool == "nft":
         rules = _NFT.format(pod=_POD_ADDRESS, service=SERVICE, port=SERVICE_PORT, server=server)
         return (("nft", rules),)

@@ -204,8 +204,10 @@ def summarize_rehearsal(rehearsal: Rehearsal) -> str:
     """Return a sentence with the result of a rehearsal, or with why it has none."""
     if rehearsal.unknown:
         return f"Not rehearsed: {rehearsal.unknown}."
-    accepted = _amounts((rehearsal.taken, "eBPF object"), (rehearsal.steps, _FEATURE))
-    refused = _amounts((len(rehearsal.refused), "eBPF program"), (len(rehearsal.lost), _FEATURE))
+    accepted = _format_counts((rehearsal.taken, "eBPF object"), (rehearsal.steps, _FEATURE))
+    refused = _format_counts(
+        (len(rehearsal.refused), "eBPF program"), (len(rehearsal.lost), _FEATURE)
+    )
     clauses = [f"accepted {accepted}" if accepted else "", f"refused {refused}" if refused else ""]
     result = ", but ".join(filter(None, clauses)) or "was not tested against the network"
     sentences = [f"Rehearsed: {rehearsal.release} {result}"]
@@ -222,7 +224,7 @@ def summarize_rehearsal(rehearsal: Rehearsal) -> str:
     return f"{'. '.join(sentences)}."
 
 
-def _amounts(*counts: tuple[int, str]) -> str:
+def _format_counts(*counts: tuple[int, str]) -> str:
     """Return the counts that are not zero, each with its noun: `2 files and 1 link`."""
     return " and ".join(format_count(number, noun) for number, noun in counts if number)
 

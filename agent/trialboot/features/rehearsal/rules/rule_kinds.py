@@ -33,13 +33,13 @@ def deduplicate_chains_by_kind(chains: Chains, fixed: Iterable[str]) -> dict[str
     by_kind: dict[tuple[str, frozenset[str]], str] = {}
     staying = frozenset(fixed)
 
-    def stand_in(name: str) -> str:
+    def representative_of(name: str) -> str:
         """Return the chain that represents this one."""
         if name not in stand_ins:
             stand_ins[name] = name
             rules: dict[str, str] = {}
             for rule in chains[name]:
-                kind, written = _classify_and_rewrite_rule(rule, chains, stand_in)
+                kind, written = _classify_and_rewrite_rule(rule, chains, representative_of)
                 rules.setdefault(kind, written)
             own_name = name if name in staying else ""
             stand_ins[name] = by_kind.setdefault((own_name, frozenset(rules)), name)
@@ -48,7 +48,7 @@ def deduplicate_chains_by_kind(chains: Chains, fixed: Iterable[str]) -> dict[str
         return stand_ins[name]
 
     for name in chains:
-        stand_in(name)
+        representative_of(name)
     return kept
 
 

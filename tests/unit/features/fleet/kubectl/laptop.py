@@ -31,7 +31,7 @@ class Laptop:
         self.text = screen.getvalue()
         return code
 
-    def moment(self) -> str:
+    def timestamp(self) -> str:
         return NOW
 
     def run(self, *words: str) -> dict[str, Any]:

@@ -74,7 +74,7 @@ def test_next_node_gets_same_answer_even_if_first_node_reports_late(
     late, later_claim = written(trying, this(story)), written(trying, this(story, None))
     for found in (after_each_step(story), late, later_claim):
         assert answer(found).answer is expected
-        assert all(each.said is not Said.SOUND for each in found.said_by("n1"))
+        assert all(each.said is not Said.SOUND for each in found.reports_by("n1"))
     assert why in answer(after_each_step(story)).why
     assert why in answer(late).why
 
@@ -82,7 +82,7 @@ def test_next_node_gets_same_answer_even_if_first_node_reports_late(
 def test_external_fault_is_never_written_as_failure_and_leaves_no_entry() -> None:
     story = (*CUT_OFF_ON_BOTH, SOUND)
     boards = [after_each_step(story[:end]) for end in range(len(ON_TRIAL), len(story) + 1)]
-    assert {each.said for found in boards for each in found.said_by("n1")} == {Said.TRYING}
+    assert {each.said for found in boards for each in found.reports_by("n1")} == {Said.TRYING}
     assert not boards[-1].entries
 
 
