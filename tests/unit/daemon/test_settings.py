@@ -75,5 +75,15 @@ def test_file_without_a_mode_does_not_disarm_a_pinned_host(start, trial, mode, t
     assert (rig.runner.mode, set(rig.troubles)) == (mode, troubles)
 
 
+@pytest.mark.parametrize("trial", [FRESH, STEADY])
+@pytest.mark.parametrize("mode", Mode)
+def test_file_that_cannot_be_parsed_leaves_the_mode_unchanged(start, trial, mode) -> None:
+    rig = start(trial, mode=mode)
+    write(rig.root, PATH, 'mode = "')
+    assert rig.settings.read(rig.trial)
+    assert rig.runner.mode is rig.settings.config.mode is mode
+    assert set(rig.troubles) == {"configuration"}
+
+
 def _with_mistake(mode: str) -> str:
     return f'mode = "{mode}"\nmistake = 1\n'

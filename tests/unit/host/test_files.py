@@ -44,6 +44,21 @@ def test_durable_write_is_atomic_across_power_cut(tmp_path: Path, effects: int) 
     assert [path.name for path in tmp_path.iterdir()] == ["a"]
 
 
+def test_content_is_synced_before_the_rename_and_the_folder_after_it(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    file, synced = tmp_path / "a", []
+
+    def record(descriptor: int) -> None:
+        opened = Path(f"/proc/self/fd/{descriptor}")
+        synced.append(("folder" if opened.is_dir() else opened.read_bytes(), file.read_bytes()))
+
+    file.write_bytes(b"old")
+    monkeypatch.setattr(os, "fsync", record)
+    write_durably(file, b"new")
+    assert synced == [(b"new", b"old"), ("folder", b"new")]
+
+
 def test_leftover_temp_file_does_not_block_write(tmp_path: Path) -> None:
     (tmp_path / ".a.draft").write_bytes(b"half of something longer")
     write_durably(tmp_path / "a", b"x")

@@ -1,11 +1,13 @@
 """A record that is lost or damaged is read from its copy, written anew, and told."""
 
+import errno
 from pathlib import Path
 from typing import Final
 
 import pytest
 
 from tests.fakes.folder import folder_host
+from tests.unit.loaders.host_folder import refused_below
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
 from trialboot.features.load_test.object_store import MANIFEST
@@ -45,6 +47,17 @@ def test_critical_records_have_backup_copy() -> None:
         *(f"{store.STATE}/decision.json", CONTRACTS, store.REACHED, MANIFEST, RECORD),
         *(store.DESIRED, store.DELIVERED, store.MEMBERSHIP),
     } == records.COPIED
+
+
+def test_value_that_could_not_be_stored_does_not_reach_the_copy(host: Host) -> None:
+    records.save(host, REACHED, ("old",))
+    with (
+        refused_below(file_of(host).parent, errno.EIO, elsewhere="copies"),
+        pytest.raises(StoreError, match="nothing was decided or done"),
+    ):
+        records.save(host, REACHED, ("new",))
+    file_of(host).unlink()
+    assert records.load(host, REACHED, WORDS) == ("old",)
 
 
 def test_non_critical_record_has_no_backup_copy(host: Host) -> None:

@@ -10,7 +10,7 @@ from tests.unit.answers import why_not
 from tests.unit.boot_hosts import block, fedora
 from tests.unit.loaders import raid_member_host
 from tests.unit.loaders.disk import Disk, make_unreadable
-from tests.unit.loaders.host_folder import OLD, make_node, pinned
+from tests.unit.loaders.host_folder import OLD, failing_once, make_node, pinned
 from tests.unit.loaders.kexec_host import BLOCK, allowed
 from tests.unit.loaders.own_block_host import MOUNTS, PLAIN, raid_node
 from trialboot.core.errors import LoaderError
@@ -189,6 +189,15 @@ def test_foreign_boot_sectors_are_not_erased(tmp_path):
     member = raid_member_carriers(node.host)[0]
     assert not member.has_files()
     member.remove()
+    assert device.read_bytes() == foreign
+
+
+def test_boot_sectors_that_cannot_be_read_are_not_erased(tmp_path):
+    node, foreign = raid_member_host.raid_node(tmp_path), b"\xeb" + raid_member_host.DISK[1:]
+    device = write(tmp_path, "/dev/sda1", foreign)
+    member = raid_member_carriers(node.host)[0]
+    with failing_once(tmp_path, set(), at="dev/sda1"), pytest.raises(LoaderError, match="sda1"):
+        member.remove()
     assert device.read_bytes() == foreign
 
 

@@ -7,7 +7,7 @@ import pytest
 
 from tests.unit.loaders.disk import Disk, lose_writes
 from tests.unit.loaders.efi_host import uefi_node
-from tests.unit.loaders.host_folder import OLD, install, kept, make_node, pinned
+from tests.unit.loaders.host_folder import OLD, every_cut, install, kept, make_node, pinned
 from tests.unit.loaders.machines import MAKERS, fedora, systemd_boot
 from tests.unit.loaders.own_block_host import PLAIN, on_raid, raid_node
 from trialboot.core.errors import HostError, LoaderError
@@ -18,6 +18,7 @@ from trialboot.loaders.one_shots.boot_next import BootNext
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
 from trialboot.loaders.one_shots.kexec import KexecCarrier
 from trialboot.loaders.one_shots.own_block import PartitionCarrier
+from trialboot.loaders.systemd_boot_files import read_variable
 
 OURS = {"saved_entry": "trialboot-known-good"}
 
@@ -134,6 +135,17 @@ def test_file_for_the_hook_exists_as_long_as_our_entry(tmp_path, make):
     assert machine.boot_set.fingerprint in file.read_text()
     loader.remove()
     assert not file.exists()
+
+
+def test_default_of_systemd_boot_names_our_entry_only_while_that_exists(tmp_path):
+    """With a default that names no entry, systemd-boot starts the newest kernel, untried."""
+    for cut in every_cut(tmp_path):
+        machine = systemd_boot(cut.root)
+        loader = machine.pin()
+        with cut.power():
+            loader.remove()
+        default = read_variable(machine.host, "LoaderEntryDefault")
+        assert machine.entry.exists() or default != machine.entry.name
 
 
 # --- reading back -------------------------------------------------------------------------------

@@ -1,15 +1,16 @@
 """The boot of a drill fails once, on a host in a folder; any other boot does not."""
 
+import errno
 import json
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from tests.unit.loaders.host_folder import SIMPLE
+from tests.unit.loaders.host_folder import SIMPLE, refused_below
 from tests.unit.workers.drill_host import AT, GROUPS, make
 from tests.unit.workers.standstill_systemd import line_of
-from trialboot.core.errors import HostError
+from trialboot.core.errors import HostError, StoreError
 from trialboot.core.trial.values import Failure
 from trialboot.nextboot import drill as order
 from trialboot.workers import drill
@@ -29,6 +30,17 @@ def test_panic_drill_is_recorded_first_and_triggered_only_once(
     drill.work(made.host)
     assert made.text("proc/sysrq-trigger") == ""
     assert "makes nothing fail: a boot was made to fail already" in capsys.readouterr().out
+
+
+def test_drill_makes_nothing_fail_if_that_cannot_be_recorded(tmp_path: Path) -> None:
+    made = make(tmp_path, Failure.PANIC)
+    with (
+        refused_below(tmp_path / "var", errno.ENOSPC),
+        pytest.raises(StoreError, match="No space"),
+    ):
+        drill.work(made.host)
+    assert made.text("proc/sysrq-trigger") == ""
+    assert made.failed_at() == ""
 
 
 def test_hang_drill_freezes_all_top_level_cgroups(tmp_path: Path) -> None:

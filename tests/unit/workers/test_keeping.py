@@ -3,9 +3,12 @@
 import hashlib
 from dataclasses import replace
 
+import pytest
+
 from tests.unit.boot_hosts import controlled_systemd_boot, image_parts
 from tests.unit.loaders.host_folder import OLD
 from trialboot.core.boot_set import BootSet
+from trialboot.core.errors import VaultError
 from trialboot.core.facts import EntryId
 from trialboot.core.file_tree import tree_identity
 from trialboot.core.trial.values import Choice
@@ -57,3 +60,14 @@ def test_boot_set_is_kept_again_from_the_vault_alone_and_its_hashes_are_cached(n
     repair_kept_boot_set(node.host, grub, boot_set, cache, "its second initrd is gone")
     boot_sets.verify(node.host, boot_set.fingerprint)
     assert hashlib.sha256(b"old firmware").hexdigest() in cache.values()
+
+
+def test_no_boot_set_is_evicted_for_an_error_other_than_lack_of_space(node):
+    other, changed = node.boot_set("6.12.117-amd64"), node.boot_set()
+    boot_sets.keep_boot_set(node.host, other, node.sources(other.release))
+    node.write(f"/boot/vmlinuz-{changed.release}", "replaced after the snapshot")
+    with pytest.raises(VaultError, match="it changed"):
+        keep_entry_boot_set(
+            node.host, Grub(node.host), Choice(entry=EntryId(OLD), boot_set=changed), {}
+        )
+    assert boot_sets.list_kept(node.host) == (other.fingerprint,)

@@ -13,12 +13,22 @@ from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.trial.values import Trial
 from trialboot.loaders.grub import Grub
 from trialboot.nextboot import way_back
-from trialboot.writers.vault import parts
+from trialboot.writers.vault import boot_sets, parts
 
 
 @pytest.mark.parametrize("trial", [None, Unknown("not JSON"), Trial()])
 def test_known_good_is_not_intact_if_the_record_names_none(node, trial):
     assert way_back.why_known_good_damaged(node.host, trial) == "there is no known-good"
+
+
+@pytest.mark.parametrize("damaged", ["known_good", "previous"])
+def test_only_the_files_of_the_known_good_decide_whether_it_is_whole(node, damaged):
+    kept = {"known_good": node.boot_set("6.12.117-amd64"), "previous": node.boot_set()}
+    for boot_set in kept.values():
+        boot_sets.keep_boot_set(node.host, boot_set, node.sources(boot_set.release))
+    node.write(parts.boot_files(node.host, kept[damaged].fingerprint).kernel, "damaged")
+    why = way_back.why_known_good_damaged(node.host, Trial(**kept))
+    assert bool(why) is (damaged == "known_good")
 
 
 @pytest.mark.parametrize(

@@ -1,12 +1,17 @@
 """Hashes remembered between processes: whatever is on disk, only speed can be lost."""
 
+from pathlib import Path
+
 import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from trialboot.core.errors import StoreError
+from tests.unit.loaders.host_folder import kept, make_node
+from trialboot.core.errors import StoreError, VaultError
 from trialboot.host.door import Host
+from trialboot.host.hashes import file_cache_key, file_sha256
 from trialboot.writers import hash_cache
+from trialboot.writers.vault import boot_sets, parts
 
 FILE = "var/lib/trialboot/content-cache.json"
 
@@ -51,3 +56,15 @@ def test_unwritable_cache_path_raises_store_error(host: Host) -> None:
     (host.root / FILE / "x").mkdir(parents=True)
     with pytest.raises(StoreError, match="content-cache"):
         hash_cache.save(host, {})
+
+
+def test_vault_is_verified_from_its_files_and_not_from_cached_hashes(tmp_path: Path) -> None:
+    """A bad sector changes the content of a file, but not the inode by which it is cached."""
+    node = make_node(tmp_path)
+    fingerprint = kept(node).boot_set.fingerprint
+    file = parts.tree_folder(node.host, fingerprint) / "firmware/nic/fw.bin"
+    intact = file_sha256(file)
+    file.write_text("bad firmware")
+    hash_cache.save(node.host, {file_cache_key(file.stat()): intact})
+    with pytest.raises(VaultError, match="the firmware tree is not what"):
+        boot_sets.verify(node.host, fingerprint)

@@ -61,3 +61,10 @@ def test_reboot_is_aborted_if_masking_kexec_units_fails(manager: Manager, refuse
     with pytest.raises(HostError, match=f"{refused}: Access denied"):
         reboot(manager.host)
     assert "RebootWithFlags" not in [words[0] for words in manager.asked]
+
+
+def test_refused_reboot_is_not_requested_again_past_the_locks(manager: Manager) -> None:
+    manager.refuses = "RebootWithFlags"
+    with pytest.raises(HostError, match="RebootWithFlags: Access denied"):
+        reboot(manager.host)
+    assert manager.asked == [*MASKED, ("RebootWithFlags", 1)]

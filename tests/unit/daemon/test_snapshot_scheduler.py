@@ -1,0 +1,29 @@
+"""Tests which snapshots `SnapshotScheduler` allows as the basis of decisions."""
+
+import shutil
+
+from tests.unit.core.trial.samples import STEADY
+
+
+def test_snapshot_that_overlaps_a_package_run_stays_disturbed_until_it_is_repeated(start) -> None:
+    rig = start(STEADY)
+    snapshots = rig.snapshots
+    snapshots.begin()
+    assert not snapshots.disturbed
+
+    rig.begin_package_run()
+    snapshots.read_notes()
+    assert snapshots.runs.manager == "apt"
+    shutil.rmtree(rig.root / "proc/777")
+    snapshots.read_notes()
+    assert not snapshots.runs.manager
+
+    snapshots.begin()  # the first one is still running
+    assert rig.bus.started == ["snapshot"]
+    assert snapshots.disturbed
+    assert snapshots.is_changing
+
+    snapshots.end()
+    snapshots.begin()
+    assert not snapshots.disturbed
+    assert not snapshots.is_changing
