@@ -8,22 +8,22 @@ from tests.unit.core.trial.samples import STEADY
 def test_snapshot_that_overlaps_a_package_run_stays_disturbed_until_it_is_repeated(start) -> None:
     rig = start(STEADY)
     snapshots = rig.snapshots
-    snapshots.begin()
+    snapshots.start()
     assert not snapshots.disturbed
 
     rig.begin_package_run()
-    snapshots.read_notes()
+    snapshots.process_hook_notes()
     assert snapshots.runs.manager == "apt"
     shutil.rmtree(rig.root / "proc/777")
-    snapshots.read_notes()
+    snapshots.process_hook_notes()
     assert not snapshots.runs.manager
 
-    snapshots.begin()  # the first one is still running
+    snapshots.start()  # the first one is still running
     assert rig.bus.started == ["snapshot"]
     assert snapshots.disturbed
     assert snapshots.is_changing
 
-    snapshots.end()
-    snapshots.begin()
+    snapshots.record_end()
+    snapshots.start()
     assert not snapshots.disturbed
     assert not snapshots.is_changing

@@ -20,7 +20,8 @@ def test_message_is_printed_on_one_line_with_controls_escaped(
 
 
 def test_broken_pipe_exits_silently_with_zero() -> None:
-    script = "from trialboot.host.output import say\nfor n in range(100000): say(f'line {n}')"
+    script = "from trialboot.host.output import print_line\n"
+    script += "for n in range(100000): print_line(f'line {n}')"
     with subprocess.Popen(
         [sys.executable, "-c", script],
         env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)},
