@@ -20,6 +20,7 @@ _POWER_OFF, _RESTART = 0x4321FEDC, 0x01234567  # LINUX_REBOOT_CMD_*
 
 def mount_all() -> None:
     """Mount the file systems that every program expects. Raises `HostError`."""
+    _require_pid_1()
     for kind, place in _MOUNTS:
         Path(place).mkdir(parents=True, exist_ok=True)
         if LIBC.mount(b"none", place.encode(), kind.encode(), 0, None):
@@ -27,6 +28,13 @@ def mount_all() -> None:
 
 
 def power_off() -> None:
-    """Switch the machine off; without ACPI, restart it."""
+    """Switch the machine off; without ACPI, restart it. Raises `HostError`."""
+    _require_pid_1()
     LIBC.reboot(_POWER_OFF)
     LIBC.reboot(_RESTART)
+
+
+def _require_pid_1() -> None:
+    """Raise `HostError` if root has started the guest's program on a real node."""
+    if os.getpid() != 1:
+        raise HostError("only the first process of a virtual machine may do that")
