@@ -328,7 +328,9 @@ def _recovered_situation(state: Mapping[str, Any]) -> Situation:
 def _armed_situation(state: Mapping[str, Any]) -> Situation:
     new = boot_set_display_name(state, state["candidate"])
     if waits_for_fleet(state):
-        return _waiting_for_fleet_situation(state["fleet"] or {}, new)
+        answer = state["fleet"] or {}
+        is_current = answer.get("fingerprint") in {None, state["candidate"]["fingerprint"]}
+        return _waiting_for_fleet_situation(answer if is_current else {}, new)
     for why in state["may_reboot"]["reasons"]:
         return Situation(WAITING, f"{new} is to be tried", f"no reboot yet: {why}")
     fleet = state.get("fleet") or {}

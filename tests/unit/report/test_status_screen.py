@@ -132,6 +132,13 @@ def test_answer_of_the_fleet_decides_the_headline(answer: Answer, headline: str)
     assert status(waiting)[0] == headline
 
 
+def test_fleet_answer_about_an_earlier_candidate_is_ignored() -> None:
+    permission = Permission(answer=Answer.FAILED, why="w")
+    asked = Asked(at=AT, permission=permission, fingerprint=GOOD.boot_set.fingerprint)
+    waiting = state(trial(Phase.ARMED, candidate=NEW), no_permission="w", asked=asked)
+    assert status(waiting)[0] == "WAITING: 6.1-new waits for this node's turn"
+
+
 @pytest.mark.parametrize(
     ("advice", "undo", "end"),
     [
