@@ -12,8 +12,13 @@ from typing import Any, Final
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ConfigError
 from trialboot.core.facts import Unknown
-from trialboot.core.formats.settings import build_settings, read_settings
-from trialboot.core.formats.toml_file import Document, Mistake, parse_document, raise_first_mistake
+from trialboot.core.formats.settings import build_settings_dataclass, read_settings
+from trialboot.core.formats.toml_file import (
+    Document,
+    Mistake,
+    parse_document,
+    raise_first_config_error,
+)
 from trialboot.core.language import Word
 from trialboot.core.trial.values import Policy
 from trialboot.core.words import Level
@@ -210,10 +215,10 @@ def read_config_ignoring_errors(host: Host) -> Config:
     """
     values: dict[str, Any] = {}
     with suppress(ConfigError):
-        for path in _config_paths(host):
+        for path in _list_config_paths(host):
             with suppress(ConfigError):
-                values |= parse_settings(parse_document(_read_file(host, path)))[0]
-    return build_settings(Config, values)
+                values |= parse_and_validate_settings(parse_document(_read_file(host, path)))[0]
+    return build_settings_dataclass(Config, values)
 
 
 def read_mode(host: Host) -> Mode | Unknown:
@@ -223,12 +228,12 @@ def read_mode(host: Host) -> Mode | Unknown:
     file may have been meant to set the mode.
     """
     try:
-        for path in reversed(_config_paths(host)):
-            found, mistakes = parse_settings(parse_document(_read_file(host, path)))
+        for path in reversed(_list_config_paths(host)):
+            found, mistakes = parse_and_validate_settings(parse_document(_read_file(host, path)))
             if "mode" in found:
                 mode: Mode = found["mode"]
                 return mode
-            raise_first_mistake(path, mistakes)
+            raise_first_config_error(path, mistakes)
     except ConfigError as error:
         return Unknown(str(error))
     return Unknown(f"{PATH} has no mode")
@@ -245,10 +250,10 @@ def read_config_files(host: Host) -> dict[str, bytes]:
 
     Raises `ConfigError` that names the file which cannot be read.
     """
-    return {path: _read_file(host, path) for path in _config_paths(host)}
+    return {path: _read_file(host, path) for path in _list_config_paths(host)}
 
 
-def _config_paths(host: Host) -> list[str]:
+def _list_config_paths(host: Host) -> list[str]:
     found = list_drop_ins(host)  # first, so that a permission error names their folder
     with reraise_oserror_as(ConfigError, PATH):
         return [PATH, *found] if host.exists(PATH) else found
@@ -277,11 +282,11 @@ def parse_config_files(files: Mapping[str, bytes]) -> ConfigWithOrigins:
     values: dict[str, Any] = {}
     origins: dict[str, str] = {}
     for path, raw in files.items():
-        found, mistakes = parse_settings(parse_document(raw))
-        raise_first_mistake(path, mistakes)
+        found, mistakes = parse_and_validate_settings(parse_document(raw))
+        raise_first_config_error(path, mistakes)
         values |= found
         origins |= dict.fromkeys(found, path)
-    return ConfigWithOrigins(config=build_settings(Config, values), origins=origins)
+    return ConfigWithOrigins(config=build_settings_dataclass(Config, values), origins=origins)
 
 
 def parse_config(text: str) -> Config:
@@ -289,7 +294,7 @@ def parse_config(text: str) -> Config:
     return parse_config_files({PATH: text.encode("utf-8", "surrogateescape")}).config
 
 
-def parse_settings(document: Document) -> tuple[dict[str, Any], list[Mistake]]:
+def parse_and_validate_settings(document: Document) -> tuple[dict[str, Any], list[Mistake]]:
     """Return what one file sets, such as `{"verify.units": (...)}`, and its mistakes.
 
     Invalid values are left out.
@@ -297,7 +302,7 @@ def parse_settings(document: Document) -> tuple[dict[str, Any], list[Mistake]]:
     values, mistakes = read_settings(Config, document)
     for key, value in tuple(values.items()):
         place = tuple(key.split("."))
-        for item, why in _value_errors(key, value):
+        for item, why in _iter_value_errors(key, value):
             mistakes.append(Mistake(document.line_of(place, item), why))
             values.pop(key, None)
     for key in _NAME_LIST_KEYS & values.keys():
@@ -309,13 +314,13 @@ def parse_settings(document: Document) -> tuple[dict[str, Any], list[Mistake]]:
     return values, sorted([*document.mistakes, *mistakes])
 
 
-def _value_errors(key: str, value: Any) -> Iterator[tuple[str | None, str]]:
+def _iter_value_errors(key: str, value: Any) -> Iterator[tuple[str | None, str]]:
     """Yield each error in a value of the right type, with the offending list item or None."""
     least, most = _LIMITS.get(key, (0.0, math.inf))
     if isinstance(value, float) and not least <= value <= most:
         limits = f"{least:.0f} or more" if most == math.inf else f"from {least:.0f} to {most:.0f}"
         yield None, f"{key} must be {limits}"
     if key in _ADDRESS_KEYS:
-        from trialboot.core.addresses import address_errors  # noqa: PLC0415  few hosts set one
+        from trialboot.core.addresses import iter_address_setting_errors  # noqa: PLC0415  few hosts set one
 
-        yield from address_errors(key, value)
+        yield from iter_address_setting_errors(key, value)

@@ -27,7 +27,7 @@ def figures() -> list[dict[str, Any]]:
     with tempfile.TemporaryDirectory(prefix="trialboot-bench-") as name:
         host = folder_host(Path(name))
         view = StateSources(at=host.timestamp(), mode="observe", trial=Trial(), outlook=None)
-        state_file.write_state(host, build_state_json(view))
+        state_file.write_state_and_login_message(host, build_state_json(view))
         own = least(_ROUNDS, lambda: python_ms(_COMMAND, name))
     bare = least(_ROUNDS, lambda: python_ms("pass"))
     return [row("status.cpu_ms", own, budget=120, peer="python3 -c pass", peer_figure=bare)]

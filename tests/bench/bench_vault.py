@@ -12,7 +12,7 @@ from tests.bench.cost import cpu_ms, least, row
 from tests.fakes.folder import folder_host
 from tests.unit.loaders.host_folder import make_node
 from trialboot.core.boot_set import BootSet
-from trialboot.core.file_tree import tree_identity
+from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.trial.actions import Keep, PinKnownGood
 from trialboot.core.trial.values import Choice
 from trialboot.host.door import Host
@@ -61,8 +61,8 @@ def _make(host: Host) -> tuple[BootSet, dict[str, str]]:
         release=_RELEASE,
         kernel=file_sha256(host.path("boot/vmlinuz")),
         initrd=file_sha256(host.path("boot/initrd.img")),
-        modules=tree_identity(hash_tree(tree, cache=cache, endings=MODULE_ENDINGS)),
-        firmware=tree_identity(hash_tree(host.path("lib/firmware"), cache=cache)),
+        modules=hash_file_tree(hash_tree(tree, cache=cache, endings=MODULE_ENDINGS)),
+        firmware=hash_file_tree(hash_tree(host.path("lib/firmware"), cache=cache)),
         command_line="quiet",
     )
     return boot_set, cache
@@ -135,7 +135,7 @@ def _verify(host: Host, made: tuple[BootSet, dict[str, str]]) -> dict[str, Any]:
 
     def spent() -> float:
         before = time.process_time()
-        boot_sets.verify(host, boot_set.fingerprint)
+        boot_sets.verify_kept_boot_set(host, boot_set.fingerprint)
         return time.process_time() - before
 
     all_files = f"find {host.path('lib')} -type f -exec sha256sum {{}} +"
@@ -166,7 +166,9 @@ def make_host_to_pin(root: Path) -> tuple[Host, Choice]:
     _fill(node.host)
     boot_set = replace(
         node.boot_set(_RELEASE),
-        modules=tree_identity(hash_tree(root / f"lib/modules/{_RELEASE}", endings=MODULE_ENDINGS)),
+        modules=hash_file_tree(
+            hash_tree(root / f"lib/modules/{_RELEASE}", endings=MODULE_ENDINGS)
+        ),
     )
     entries = Grub(node.host).state().entries
     entry = next(known.id for known in entries if _RELEASE in known.kernel)

@@ -20,7 +20,7 @@ from tests.unit.core.verify.samples import boot_set
 from trialboot.core.errors import HostError
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.protection import Protection
-from trialboot.core.record import plain
+from trialboot.core.record import to_json_value
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice, Decision
@@ -73,7 +73,7 @@ def wait_for(what: str, look: Callable[[], _T | None]) -> _T:
 
 def record(value: object) -> str:
     """Give a record as the workers leave it."""
-    return json.dumps({"format": store.FORMAT, "value": plain(value)})
+    return json.dumps({"format": store.FORMAT, "value": to_json_value(value)})
 
 
 def outlook(
@@ -110,7 +110,7 @@ def failing(
 ) -> dict[str, Any]:
     """Script a worker that leaves why it failed."""
     trouble = store.Trouble(kind=kind, why=why, place=place, lacks=lacks)
-    return {"files": {store.trouble_record(worker): record(trouble)}, "result": "failed"}
+    return {"files": {store.worker_trouble_record(worker): record(trouble)}, "result": "failed"}
 
 
 @dataclass

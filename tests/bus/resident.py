@@ -13,7 +13,7 @@ from pathlib import Path
 from trialboot.core.errors import TrialbootError
 from trialboot.daemon.bus import Bus
 from trialboot.daemon.process import Daemon
-from trialboot.host.door import Host, call_bus, utc_now
+from trialboot.host.door import Host, call_dbus_method, utc_now
 
 _PR_SET_PDEATHSIG = 1
 
@@ -26,7 +26,7 @@ def main(root: Path) -> int:
         return time.monotonic() + float((root / "ahead").read_text())
 
     try:
-        host = Host(root=root, monotonic=monotonic, now=utc_now, call=call_bus)
+        host = Host(root=root, monotonic=monotonic, now=utc_now, call=call_dbus_method)
         Daemon(host, Bus()).run()
     except TrialbootError as error:
         sys.stderr.write(f"{error}\n")

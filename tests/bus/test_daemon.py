@@ -72,7 +72,7 @@ def phase(call: dict[str, Any]) -> str:
 # --- life ---------------------------------------------------------------------------------------
 
 
-def test_ready_is_sent_once_bus_name_and_state_file_exist(
+def test_ready_is_sent_after_bus_name_and_state_file_exist(
     machine: Machine,
 ) -> None:
     machine.script(snapshot=[{"delay": 60.0}])
@@ -83,7 +83,7 @@ def test_ready_is_sent_once_bus_name_and_state_file_exist(
     assert json.loads(machine.ask("Status"))["phase"] == "steady"
 
 
-def test_sigterm_writes_state_and_exits_zero(machine: Machine) -> None:
+def test_sigterm_writes_state_file_and_exits_zero(machine: Machine) -> None:
     daemon = machine.runs()
     (machine.root / "run/trialboot/state.json").unlink()
     daemon.send_signal(signal.SIGTERM)
@@ -146,7 +146,7 @@ def test_sound_first_boot_is_kept_and_pinned_as_known_good(machine: Machine) -> 
     assert units == [SNAPSHOT, VERIFY, PIN, KEEP_OBJECTS, SNAPSHOT]
 
 
-def test_may_reboot_objects_to_changed_boot_until_first_verdict(machine: Machine) -> None:
+def test_may_reboot_denies_changed_boot_until_first_verdict(machine: Machine) -> None:
     rows = (Change(area=Area.KERNEL, subject="release", before="6.1", after="6.2"),)
     machine.script(
         snapshot=[outlook(GOOD, NEW, changes=rows)],
@@ -228,7 +228,7 @@ def test_killed_package_run_still_triggers_snapshot(machine: Machine) -> None:
     assert (run["state"], run["manager"]) == ("interrupted", "apt")
 
 
-def test_kernel_package_run_gets_immediate_notice_before_arming(
+def test_kernel_package_run_triggers_immediate_notice_before_arming(
     machine: Machine,
 ) -> None:
     machine.runs()
@@ -262,7 +262,7 @@ def test_snapshot_requested_during_running_snapshot_runs_afterwards(machine: Mac
     assert units[:looked].count(SNAPSHOT) == before + 2
 
 
-def test_snapshot_overlapping_package_run_is_not_acted_on(machine: Machine) -> None:
+def test_snapshot_taken_during_package_run_is_ignored(machine: Machine) -> None:
     machine.runs()
     machine.script(snapshot=[{**outlook(GOOD, NEW, damage=("half-way",)), "delay": 1.0}])
     before = len(machine.starts(SNAPSHOT))
@@ -280,7 +280,7 @@ def test_snapshot_overlapping_package_run_is_not_acted_on(machine: Machine) -> N
     wait_for("the arming", lambda: machine.state()["phase"] == "armed")
 
 
-def test_change_is_still_armed_after_notice_snapshot_fails_to_start(machine: Machine) -> None:
+def test_change_is_armed_even_if_snapshot_for_apt_notice_fails_to_start(machine: Machine) -> None:
     machine.runs()
     machine.script(snapshot=[{"refuse": "no"}])
     apt_runs(machine, "linux-image-6.2 - - none < 6.2 amd64 none /a.deb")
@@ -290,7 +290,7 @@ def test_change_is_still_armed_after_notice_snapshot_fails_to_start(machine: Mac
     wait_for("the arming", lambda: machine.state()["phase"] == "armed")
 
 
-def test_pin_worker_writes_to_boot_trigger_no_snapshot(machine: Machine) -> None:
+def test_boot_file_changes_by_pin_worker_do_not_trigger_snapshot(machine: Machine) -> None:
     (machine.root / "boot/grub").mkdir(parents=True)
     machine.script(pin=[{"files": {"/boot/grub/grubenv": "written"}}])
     machine.runs()
@@ -348,7 +348,7 @@ def settled(machine: Machine) -> None:
 
 
 @pytest.mark.parametrize(("young", "pause"), [(200.0, 200), (1.0, 60), (900.0, 600), (0.0, 600)])
-def test_the_network_is_verified_again_once_a_contract_can_be_learned(
+def test_verification_is_repeated_when_contract_becomes_learnable(
     machine: Machine, young: float, pause: int
 ) -> None:
     judged = judgement(Outcome.SOUND)
@@ -386,7 +386,7 @@ def test_state_shows_verifying_flag_and_previous_verdict_during_verification(
     assert machine.state()["verdict"]["outcome"] == "unsure"
 
 
-def test_no_verification_begins_in_the_middle_of_a_package_run(machine: Machine) -> None:
+def test_verification_is_deferred_until_package_run_ends(machine: Machine) -> None:
     settled(machine)
     note(machine, 300, "begin")
     machine.restart(NETWORKD)
@@ -505,7 +505,7 @@ def test_previous_known_good_is_kept_while_current_is_damaged(machine: Machine) 
     assert machine.decision().trial.previous == OLDER.boot_set
 
 
-def test_notes_spooled_before_daemon_start_are_processed(machine: Machine) -> None:
+def test_package_hook_notes_written_before_daemon_start_are_processed(machine: Machine) -> None:
     machine.write("/var/lib/trialboot/spool/1.ev", "event=end\nend\n")
     machine.runs()
     assert machine.state()["counters"]["transactions"] == 1
@@ -549,7 +549,7 @@ def test_worse_verdict_reboots_once_after_decision_is_persisted(machine: Machine
     assert len(machine.reboots()) == 1
 
 
-def test_verify_failure_after_deadline_gives_unsure_verdict_with_its_error(
+def test_verify_worker_error_after_deadline_gives_unsure_verdict(
     machine: Machine,
 ) -> None:
     on_trial(machine, Outcome.WORSE)
@@ -563,7 +563,7 @@ def test_verify_failure_after_deadline_gives_unsure_verdict_with_its_error(
     assert machine.reboots() == []
 
 
-def test_verify_failure_before_deadline_is_retried_without_ending_trial(machine: Machine) -> None:
+def test_verify_worker_error_before_deadline_is_retried_within_trial(machine: Machine) -> None:
     machine.configure(f'{ARMED}verify.unsure = "roll-back"\n')
     on_trial(machine, Outcome.SOUND)
     wrong = failing("verify", "contract.toml: unknown key: routed", "ConfigError")
@@ -616,7 +616,7 @@ OFTEN_ENOUGH = "verify.repeat_seconds = 86400\n"
     [failing("snapshot", "timed out"), outlook(Unknown("no /boot yet"), NEW)],
     ids=["failed", "unknown"],
 )
-def test_trial_detected_by_later_snapshot_is_still_judged(
+def test_trial_missed_by_first_snapshot_is_still_rolled_back_if_worse(
     machine: Machine, first: dict[str, Any]
 ) -> None:
     machine.configure(f"{ARMED}{OFTEN_ENOUGH}")
@@ -630,7 +630,7 @@ def test_trial_detected_by_later_snapshot_is_still_judged(
     assert phase(reboot) == "condemned"
 
 
-def test_verification_started_before_trial_was_detected_does_not_bless(machine: Machine) -> None:
+def test_verification_predating_trial_detection_does_not_bless(machine: Machine) -> None:
     """It began with the terms of a host at rest, and may have taken no contract for none."""
     on_trial(machine, Outcome.SOUND)
     machine.script(
@@ -707,7 +707,7 @@ def test_hanging_system_startup_does_not_block_verdict(
     wait_for("the verdict", lambda: machine.state()["phase"] == "steady")
 
 
-def test_verification_does_not_wait_for_startup_blocked_on_boot_check(
+def test_verification_starts_while_boot_check_unit_blocks_startup(
     machine: Machine,
 ) -> None:
     machine.write("/units.json", json.dumps({"starting": ["trialboot-boot-check.service"]}))
@@ -874,7 +874,7 @@ def test_failed_unpin_is_reported_and_retried_without_blocking_verdict(
     assert machine.state()["trouble"] == []
 
 
-def test_corrupt_decision_without_copy_switches_to_report_only(machine: Machine) -> None:
+def test_corrupt_decision_record_without_backup_forces_report_only(machine: Machine) -> None:
     machine.write("/var/lib/trialboot/decision.json", "{")
     machine.script(snapshot=[outlook(GOOD, NEW)], verify=[judgement(Outcome.WORSE)])
     machine.runs()
@@ -885,7 +885,7 @@ def test_corrupt_decision_without_copy_switches_to_report_only(machine: Machine)
     assert (machine.starts(PIN), machine.reboots()) == ([], [])
 
 
-def test_corrupt_decision_is_restored_from_copy_and_arming_continues(machine: Machine) -> None:
+def test_corrupt_decision_record_is_restored_from_backup(machine: Machine) -> None:
     machine.remembers(Decision(trial=EARNED))
     machine.write("/var/lib/trialboot/decision.json", "")
     machine.script(snapshot=[outlook(GOOD, NEW)])
@@ -915,7 +915,7 @@ def test_failed_pin_is_reported_and_retried(machine: Machine) -> None:
     assert machine.state()["pinned"] is True
 
 
-def test_stale_snapshot_does_not_fail_trial_whose_one_shot_was_set_late(
+def test_stale_snapshot_does_not_fail_candidate_after_late_one_shot(
     machine: Machine,
 ) -> None:
     """The one-shot could not be set; the known-good was booted; now it can be set."""
@@ -960,7 +960,7 @@ def test_rollback_reports_inhibitor_lock_and_overrides_it_after_timeout(machine:
     assert machine.reboots()[0]["flags"] == 16, "past the locks"
 
 
-def test_package_run_starting_just_before_reboot_still_blocks_it(
+def test_last_minute_apt_inhibitor_lock_blocks_rollback_reboot(
     machine: Machine,
 ) -> None:
     on_trial(machine, Outcome.WORSE)
@@ -1045,7 +1045,7 @@ def test_disarm_or_sigterm_during_rollback_preparation_prevents_reboot(
     assert machine.reboots() == []
 
 
-def test_rollback_waits_until_next_boot_is_confirmed_to_be_known_good(machine: Machine) -> None:
+def test_rollback_does_not_reboot_unless_next_entry_is_known_good(machine: Machine) -> None:
     on_trial(machine, Outcome.WORSE)
     machine.script(pin=[failing("pin", "a restart would end on «entry-new»")])
     machine.runs()
@@ -1118,7 +1118,7 @@ def test_full_disk_does_not_prevent_rollback(machine: Machine) -> None:
     assert len(machine.reboots()) == 1
 
 
-def test_full_run_folder_does_not_prevent_rollback(machine: Machine) -> None:
+def test_full_run_filesystem_does_not_prevent_rollback(machine: Machine) -> None:
     on_trial(machine, Outcome.WORSE)
     for name in ("state.json", "motd", "notice"):
         (machine.root / f"run/trialboot/.{name}.draft").mkdir()
@@ -1128,13 +1128,13 @@ def test_full_run_folder_does_not_prevent_rollback(machine: Machine) -> None:
     assert machine.decision().trial.phase is Phase.CONDEMNED
 
 
-def test_pin_job_that_never_ran_does_not_reuse_stale_error(
+def test_unstarted_pin_job_does_not_report_stale_error(
     machine: Machine,
 ) -> None:
     """As where /boot cannot be mounted: the worker does not get as far as to forget it."""
     on_trial(machine, Outcome.WORSE)
     old = store.Trouble(kind="VaultError", why="vmlinuz has changed since it was kept")
-    store.save(machine.host, store.trouble_record("pin"), old)
+    store.save(machine.host, store.worker_trouble_record("pin"), old)
     machine.script(pin=[{"result": "dependency"}])
     machine.start()
     wait_for("the trouble", lambda: machine.state()["trouble"])
@@ -1168,7 +1168,7 @@ def test_retry_command_is_applied_after_pending_actions_finish(machine: Machine)
     assert machine.state()["condemned"] == []
 
 
-def test_only_root_may_retry_and_everybody_may_read(machine: Machine) -> None:
+def test_dbus_status_is_public_but_control_methods_require_root(machine: Machine) -> None:
     machine.remembers(Decision(trial=RECOVERED))
     machine.script(snapshot=[outlook(GOOD, NEW)])
     machine.runs()
@@ -1357,7 +1357,7 @@ def test_unreachable_api_server_delays_rollback_only_briefly(machine: Machine) -
     assert len(machine.reboots()) == 1
 
 
-def test_candidate_too_large_for_vault_is_disarmed_and_needed_space_recorded(
+def test_full_vault_unarms_candidate_and_records_missing_space(
     machine: Machine,
 ) -> None:
     machine.remembers(Decision(trial=EARNED))

@@ -29,7 +29,7 @@ def test_held_change_is_armed_after_release_command(machine: Machine) -> None:
     wait_for("the arming", lambda: machine.state()["phase"] == "armed")
 
 
-def test_release_command_updates_state_before_dbus_reply(machine: Machine) -> None:
+def test_hold_release_updates_state_before_dbus_reply(machine: Machine) -> None:
     machine.remembers(Decision(trial=replace(EARNED, hold=Hold(at=AT, why="freeze"))))
     machine.script(snapshot=[outlook(GOOD, NEW), {**outlook(GOOD, NEW), "delay": 2.0}])
     machine.runs()
@@ -146,7 +146,7 @@ def test_phase_changed_signal_is_emitted_for_each_phase(machine: Machine) -> Non
     ]
 
 
-def test_retry_that_kubectl_requested_arms_the_failed_change_again(machine: Machine) -> None:
+def test_retry_requested_via_kubectl_rearms_failed_change(machine: Machine) -> None:
     new = NEW.boot_set
     failed = Condemned(fingerprint=new.fingerprint, release=new.release, why="worse", at=AT)
     machine.remembers(Decision(trial=replace(EARNED, condemned=(failed,))))

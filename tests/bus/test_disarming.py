@@ -23,7 +23,7 @@ ARMED: Final = Trial(
 )
 
 
-def test_disarming_during_the_last_notifications_stops_the_reboot(machine: Machine) -> None:
+def test_disarming_during_pre_reboot_notifications_cancels_reboot(machine: Machine) -> None:
     """The notify worker's only run is the one just before the reboot; it changes the mode."""
     machine.write("/etc/trialboot/notify.d/10-test", "#!/bin/sh\n")
     (machine.root / "etc/trialboot/notify.d/10-test").chmod(0o755)

@@ -10,7 +10,7 @@ from trialboot.core.words import Phase
 pytestmark = pytest.mark.bus
 
 
-def test_known_good_is_pinned_again_before_first_snapshot(machine: Machine) -> None:
+def test_reinstall_repins_known_good_before_first_snapshot(machine: Machine) -> None:
     trial = Trial(phase=Phase.RECOVERED, known_good=GOOD.boot_set, pinned=True)
     machine.remembers(Decision(trial=trial, todo=(Repair(GOOD.boot_set),)))
     machine.script(snapshot=[outlook()], pin=[{"delay": 1.5}])

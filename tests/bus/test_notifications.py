@@ -38,7 +38,7 @@ def test_hanging_notifier_delays_rollback_only_briefly(node: Machine) -> None:
     wait_for("the reboot", node.reboots)
 
 
-def test_damaged_known_good_is_notified_once(node: Machine) -> None:
+def test_damaged_known_good_triggers_one_notification(node: Machine) -> None:
     node.remembers(Decision(trial=EARNED))
     node.script(snapshot=[outlook(damage=("vmlinuz differs",)), outlook(damage=("vmlinuz",))])
     node.runs()

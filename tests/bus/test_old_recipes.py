@@ -39,10 +39,10 @@ TRIALBOOT: Final = """\
 import sys
 from pathlib import Path
 from trialboot.cli import commands
-from trialboot.host.door import Host, call_bus, utc_now
+from trialboot.host.door import Host, call_dbus_method, utc_now
 slept = []
 clock = dict(now=utc_now, sleep=lambda _: slept.append(3600), monotonic=lambda: sum(slept))
-sys.exit(commands.main(sys.argv[1:], Host(root=Path("{root}"), call=call_bus, **clock)))
+sys.exit(commands.main(sys.argv[1:], Host(root=Path("{root}"), call=call_dbus_method, **clock)))
 """
 
 
@@ -58,7 +58,7 @@ def ending(machine: Machine, recipe: str) -> str:
 
 @pytest.mark.parametrize("node", NODES)
 @pytest.mark.parametrize("version", RELEASES)
-def test_reboot_recipes_of_older_releases_behave_unchanged(
+def test_documented_reboot_scripts_of_older_releases_still_work(
     machine: Machine, tmp_path: Path, version: str, node: str
 ) -> None:
     if why := RELEASES[version].why_missing():

@@ -13,7 +13,7 @@ pytestmark = pytest.mark.bus
 REFUSED = replace(NEW, objections=("its kernel refused a program of the CNI",))
 
 
-def test_a_changed_boot_is_rehearsed_after_a_minute_and_not_tried_if_refused(
+def test_change_is_rehearsed_after_one_minute_and_unarmed_on_refusal(
     machine: Machine,
 ) -> None:
     armed, refused = outlook(GOOD, NEW, unrehearsed=True), outlook(GOOD, REFUSED)
@@ -56,7 +56,7 @@ def test_rehearsal_error_is_cleared_when_no_rehearsal_is_needed(machine: Machine
     wait_for("no trouble any more", lambda: not machine.state()["trouble"])
 
 
-def test_no_rehearsal_begins_in_the_middle_of_a_package_run(machine: Machine) -> None:
+def test_rehearsal_does_not_start_during_package_run(machine: Machine) -> None:
     machine.script(snapshot=[outlook(GOOD, NEW, unrehearsed=True)])
     machine.runs()
     note(machine, 300, "begin")

@@ -2,10 +2,10 @@
 
 from trialboot.core.packages.note import HookNote
 from trialboot.host.door import Host
-from trialboot.readers.spool import read_notes, remove_notes
+from trialboot.readers.spool import read_package_hook_notes, remove_package_hook_notes
 
 
 def take_notes(host: Host) -> tuple[HookNote, ...]:
-    spooled = read_notes(host)
-    remove_notes(host, spooled.files)
+    spooled = read_package_hook_notes(host)
+    remove_package_hook_notes(host, spooled.files)
     return spooled.notes

@@ -16,9 +16,13 @@ from trialboot.config import Config
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import TrialbootError
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.gate.armed import armed_since, candidate_if_armed, has_answer_for
+from trialboot.core.gate.armed import (
+    armed_since,
+    candidate_if_armed,
+    has_fleet_answer_for_candidate,
+)
 from trialboot.core.gate.board import CONFIRMATION_GRACE, Asked, Board
-from trialboot.core.timestamp import seconds_since
+from trialboot.core.timestamp import seconds_between
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Decision
 from trialboot.daemon.jobs import DaemonContext
@@ -27,7 +31,7 @@ from trialboot.daemon.state import StatePublisher
 from trialboot.features.fleet import poll_worker
 from trialboot.features.fleet.rules.decision import NEXT_LASTS
 from trialboot.features.fleet.rules.own_entry import LEAVE_LASTS, ThisNode, is_soaking
-from trialboot.features.fleet.rules.poll import build_poll_record, decide_poll
+from trialboot.features.fleet.rules.poll import build_poll_record, decide_entry_and_permission
 from trialboot.features.fleet.rules.poll_times import LocalFleetState, seconds_until_next_poll
 from trialboot.features.fleet.scheduler import FleetPollScheduler
 from trialboot.features.fleet.stored_state import read_local_fleet_state
@@ -146,12 +150,12 @@ class Looks:
     def _look(self) -> bool:
         """Run the worker, and keep why it failed, as its unit does."""
         self.pass_time()
-        store.clear_trouble(self._host, "fleet")
+        store.clear_worker_trouble(self._host, "fleet")
         try:
             poll_worker.work(self._host)
         except TrialbootError as error:
             trouble = store.Trouble(kind=type(error).__name__, why=str(error))
-            store.save(self._host, store.trouble_record("fleet"), trouble)
+            store.save(self._host, store.worker_trouble_record("fleet"), trouble)
             self._result = "failed"
         else:
             self._result = "done"
@@ -179,13 +183,15 @@ class Looks:
         known = self._known or read_local_fleet_state(self._host, decision.trial, outlook)
         asked, membership, now = known.asked, known.membership, self._host.timestamp()
         candidate = candidate_if_armed(known.trial)
-        if asked is None or not (candidate is None or has_answer_for(candidate, asked)):
+        if asked is None or not (
+            candidate is None or has_fleet_answer_for_candidate(candidate, asked)
+        ):
             return _Quiet()
         is_changing = board.rules.recall or known.trial.wants_reboot
         if is_changing or is_soaking(board, self._node, membership.claim, now):
             return _Quiet()
         member = self._member(known, now)
-        found = decide_poll(board, member, now=now)
+        found = decide_entry_and_permission(board, member, now=now)
         after = build_poll_record(board, member, found, boot=self._boot, now=now)
         if after != known.last or found.entry != board.entry_of(self._node) or not membership.seen:
             return _Quiet()
@@ -202,14 +208,14 @@ class Looks:
 
     def _member(self, known: LocalFleetState, now: str) -> ThisNode:
         since, uptime = armed_since(known.trial), self._agenda.seconds - self._started
-        is_overdue = bool(since) and seconds_since(since, now) > uptime
+        is_overdue = bool(since) and seconds_between(since, now) > uptime
         return ThisNode(
             node=self._node,
             trial=known.trial,
             claim=known.membership.claim,
             wanted=known.wanted or Unknown("nothing waits"),
             since=since,
-            must_call=is_overdue and not reboot_flag.is_set_by_others(self._host),
+            must_call=is_overdue and not reboot_flag.is_reboot_requested_by_others(self._host),
             is_control_plane=known.last.is_control_plane if known.last else None,
         )
 
@@ -224,12 +230,12 @@ class Looks:
         if time and isinstance(asked, Asked):
             at = time.strftime("%Y-%m-%dT%H:%M:%SZ")
             store.save(self._host, store.ASKED, replace(asked, at=at), mode=0o644)
-            membership = replace(store.load_membership(self._host), looked_at=at)
+            membership = replace(store.load_fleet_membership(self._host), looked_at=at)
             store.save(self._host, store.MEMBERSHIP, membership)
 
 
 def _until_rules_change(board: Board, times: list[str], now: str) -> float:
     """Return the seconds until an entry or a permission comes to an age at which it means less."""
-    ages = [seconds_since(at, now) for at in times]
+    ages = [seconds_between(at, now) for at in times]
     terms = (board.rules.soak, board.rules.soak + CONFIRMATION_GRACE, NEXT_LASTS, LEAVE_LASTS)
     return min((term - age for term in terms for age in ages if age < term), default=inf)

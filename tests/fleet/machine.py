@@ -23,9 +23,9 @@ from trialboot.config import read_config
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import ClusterError, HostError, TrialbootError
 from trialboot.core.facts import BootId, EntryId, Unknown
-from trialboot.core.gate.armed import pinned_armed_candidate
+from trialboot.core.gate.armed import armed_candidate_if_pinned
 from trialboot.core.gate.board import Asked, Board, Candidate, Waiting
-from trialboot.core.gate.turn import OneShotAction, ShutdownFacts, decide_at_shutdown
+from trialboot.core.gate.turn import OneShotAction, ShutdownFacts, decide_candidate_at_shutdown
 from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce
 from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.events import Booted, Event, Judgement, Recalled, Seen
@@ -144,8 +144,8 @@ class Machine:
         self._spared, self._looks.spared = self.count_spared(), 0
         ask_worker.work(self.host)
         answer = store.load(self.host, store.PERMISSION, Asked)
-        candidate = pinned_armed_candidate(self.decision)
-        turn = decide_at_shutdown(
+        candidate = armed_candidate_if_pinned(self.decision)
+        turn = decide_candidate_at_shutdown(
             ShutdownFacts(
                 armed=True,
                 asks=needs_fleet_permission(self.host),
@@ -295,7 +295,7 @@ class Machine:
         self.decision = decision
 
     def save_for_this_boot(self, decision: Decision) -> None:
-        store.save_decision_for_this_boot(self.host, decision)
+        store.save_volatile_decision(self.host, decision)
         self.decision = decision
 
     def pin(self, actions: Sequence[Action]) -> None:

@@ -39,12 +39,12 @@ def test_rollout_stops_when_first_node_hangs_during_soak(keys, tmp_path):
     assert play(story, keys, tmp_path).tried == 1
 
 
-def test_kernel_panicking_during_soak_reaches_one_node_and_is_rolled_back(keys, tmp_path):
+def test_kernel_panic_during_soak_affects_one_node_and_is_rolled_back(keys, tmp_path):
     result = play(replace(GOOD, crashes_after=10 * MINUTE, days=0.25), keys, tmp_path)
     assert (result.tried, result.proven, result.running) == (1, 1, 0)
 
 
-def test_a_crash_after_the_soak_stops_the_rollout(keys, tmp_path):
+def test_crash_after_soak_stops_rollout(keys, tmp_path):
     result = play(replace(GOOD, crashes_after=50 * MINUTE, days=0.25), keys, tmp_path)
     assert (result.tried, result.running) == (2, 0)
 
@@ -56,7 +56,7 @@ def test_recall_rolls_back_all_nodes(keys, tmp_path):
     assert (result.proven, result.running, result.idle) == (NODES, 0, 1)
 
 
-def test_node_that_never_reports_its_trial_blocks_rollout(keys, tmp_path):
+def test_missing_trial_report_blocks_rollout(keys, tmp_path):
     assert play(replace(BAD, is_silent=True), keys, tmp_path).tried == 1
 
 
@@ -88,7 +88,7 @@ def test_only_one_of_simultaneously_rebooting_nodes_tries_update(keys, tmp_path)
     assert sum(boots == each.new for boots, each in zip(booted, machines, strict=True)) == 1
 
 
-def test_simulation_detects_mutant_that_allows_concurrent_trials(keys, tmp_path):
+def test_simulation_detects_injected_concurrent_trials_bug(keys, tmp_path):
     mutants = {mutant.name: mutant for mutant in mutants_of(decision)}
-    with mutants["decision._holds_a_turn: return entry.is_under_way -> return ()"].alive():
+    with mutants["decision._entry_holds_turn: return entry.is_under_way -> return ()"].alive():
         assert play(replace(BAD, rebooter=Rebooter.NIGHTLY, days=2), keys, tmp_path).tried > 1

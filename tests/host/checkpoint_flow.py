@@ -10,7 +10,7 @@ from pathlib import Path
 
 from trialboot.host.door import Host
 from trialboot.host.files import write_durably
-from trialboot.host.journals import checkpoint_journal
+from trialboot.host.journals import checkpoint_file_system_journal
 
 
 def seen(image: str, path: str = "/file") -> str:
@@ -24,5 +24,9 @@ if __name__ == "__main__":
     mount = ["mount", "-o", "loop", image, place]
     subprocess.run(mount, check=True)
     write_durably(Path(place) / "file", b"new")
-    before, note, after = seen(image), checkpoint_journal(Host(), Path(place)), seen(image)
+    before, note, after = (
+        seen(image),
+        checkpoint_file_system_journal(Host(), Path(place)),
+        seen(image),
+    )
     print(json.dumps({"before": before, "note": note, "after": after}))

@@ -12,7 +12,7 @@ from typing import ClassVar
 
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import EntryId
-from trialboot.core.file_tree import tree_identity
+from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.loaders.grub import parse_menu
 from trialboot.core.loaders.menu import (
     BOOT_NEXT,
@@ -20,8 +20,8 @@ from trialboot.core.loaders.menu import (
     OWN_BLOCK,
     Menu,
     ResolvedEntry,
-    next_entry,
-    wanted_entry,
+    resolve_next_boot_entry,
+    resolve_wanted_entry,
 )
 from trialboot.host.door import Host
 from trialboot.host.hashes import file_sha256, hash_tree
@@ -107,7 +107,7 @@ def furnish(work: Path) -> None:
 
 
 def told(menu: Menu) -> list[str]:
-    answers = (next_entry(menu), wanted_entry(menu))
+    answers = (resolve_next_boot_entry(menu), resolve_wanted_entry(menu))
     return [a.entry.id if isinstance(a, ResolvedEntry) else a.why for a in answers]
 
 
@@ -122,7 +122,7 @@ def arm(grub: Grub, work: Path) -> dict[str, object]:
         kernel=file_sha256(Path(kernel)),
         initrd=file_sha256(Path(initrd)),
         modules="m",
-        firmware=tree_identity(hash_tree(firmware)),
+        firmware=hash_file_tree(hash_tree(firmware)),
         command_line='root=UUID=x ro "dyndbg=file x.c +p" quiet a;b panic=10',
     )
     sources = boot_sets.BootSetSources(kernel=kernel, initrds=(initrd,), firmware=str(firmware))

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 
 from tests.host.conftest import sh
 from trialboot.host.door import Host
-from trialboot.host.netns import namespace_of, own_namespace_inode
+from trialboot.host.netns import own_namespace_inode, read_process_namespace
 
 
 @contextmanager
@@ -18,7 +18,10 @@ def machine(environment: dict[str, str] | None = None) -> Iterator[int]:
     ) as process:
         try:
             _wait_for(
-                lambda: namespace_of(Host(), process.pid).inode != own_namespace_inode(Host())
+                lambda: (
+                    read_process_namespace(Host(), process.pid).inode
+                    != own_namespace_inode(Host())
+                )
             )
             yield process.pid
         finally:

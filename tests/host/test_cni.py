@@ -10,7 +10,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.verify.facts import Cni
 from trialboot.host.door import Host
 from trialboot.host.processes import find_live_processes
-from trialboot.readers.cni.inventory import read_cni
+from trialboot.readers.cni.inventory import read_cni_inventory
 from trialboot.readers.network_sysctls_and_modules import read_sysctls
 
 pytestmark = pytest.mark.host
@@ -35,12 +35,12 @@ def _read() -> tuple[dict[str, str], Cni, list[int]]:
     ]
     return (
         {s.name: s.value for s in settings},
-        read_cni(Host()),
+        read_cni_inventory(Host()),
         [os.getpid() - pid for pid in ours],
     )
 
 
-def test_real_sysctls_are_read_back_and_own_process_is_found(inside: Inside) -> None:
+def test_sysctls_and_own_process_are_read_from_real_proc(inside: Inside) -> None:
     settings, cni, ours = inside(_read)
 
     assert settings["net.ipv4.conf.lxc1.rp_filter"] == "2"

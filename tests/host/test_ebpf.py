@@ -161,7 +161,7 @@ def test_cgroup_programs_attached_directly_or_by_link_are_read_back(inside: Insi
     ]
 
 
-def test_the_root_of_the_cgroup_tree_is_found_and_read(inside: Inside) -> None:
+def test_attachments_are_readable_from_real_cgroup_root(inside: Inside) -> None:
     def read() -> tuple[Attachment, ...] | Unknown:
         return read_attachments(_HOST)
 
@@ -257,7 +257,7 @@ def test_programs_maps_links_and_pins_are_listed(inside: Inside) -> None:
     assert "/sys/fs/bpf/cilium/endpoints/*/prog" in objects.pins
 
 
-def test_no_attachments_yield_empty_result_not_unknown(inside: Inside) -> None:
+def test_host_without_attachments_gives_empty_result_not_unknown(inside: Inside) -> None:
     assert inside(_read) == []
 
 
@@ -271,7 +271,7 @@ def test_attachments_are_unknown_without_capabilities(inside: Inside) -> None:
     assert found.why.endswith("needs CAP_NET_ADMIN and CAP_SYS_ADMIN")
 
 
-def test_no_descriptor_is_left_open(inside: Inside) -> None:
+def test_reading_attachments_leaks_no_file_descriptors(inside: Inside) -> None:
     def read() -> tuple[int, int]:
         sh(_PAIR)
         _link(_load(ProgType.SCHED_CLS, "mine"), socket.if_nametoindex("eth0"), Attach.TCX_EGRESS)

@@ -8,9 +8,9 @@ from tests.host.conftest import Inside, sh
 from trialboot.core.kernel import Kernel
 from trialboot.core.nextboot.facts import Interface
 from trialboot.host.door import Host
-from trialboot.readers.equipment.devlink import read_devlink
+from trialboot.readers.equipment.devlink import read_devlink_firmware_versions
 from trialboot.readers.equipment.interfaces import read_interfaces
-from trialboot.readers.kernel import read_kernel
+from trialboot.readers.kernel import read_running_kernel_info
 
 pytestmark = pytest.mark.host
 
@@ -43,7 +43,7 @@ def test_driver_of_real_interface_is_read(inside: Inside, kind: str) -> None:
     assert found["lo"] == Interface(name="lo", driver="")
 
 
-def test_bridge_ports_under_default_route_are_flagged(inside: Inside) -> None:
+def test_bridge_ports_are_marked_as_carrying_default_route(inside: Inside) -> None:
     def read() -> dict[str, Interface]:
         sh(
             """
@@ -66,7 +66,7 @@ def test_bridge_ports_under_default_route_are_flagged(inside: Inside) -> None:
 @pytest.mark.parametrize(
     ("route", "through"), [("default via fd00::2", ["eth0"]), ("unreachable default", [])]
 )
-def test_a_default_route_of_ipv6_is_found_and_an_unreachable_one_is_not(
+def test_ipv6_default_route_is_detected_unless_unreachable(
     inside: Inside, route: str, through: list[str]
 ) -> None:
     def read() -> dict[str, Interface]:
@@ -86,13 +86,13 @@ def test_a_default_route_of_ipv6_is_found_and_an_unreachable_one_is_not(
 
 
 def test_reading_real_devlink_reports_no_errors(inside: Inside) -> None:
-    found, unread = inside(read_devlink)
+    found, unread = inside(read_devlink_firmware_versions)
     assert unread == ()
     assert all(row.kind == "devlink" for row in found)
 
 
 def test_build_id_of_running_kernel_is_read() -> None:
-    found = read_kernel(Host())
+    found = read_running_kernel_info(Host())
     assert isinstance(found, Kernel), found
     if not found.build_id:
         pytest.skip("this kernel was linked without a build-id")

@@ -61,7 +61,7 @@ def write(path, text):
 @pytest.mark.parametrize(
     "name", ["10-cluster-dns", "20-pod-dns", "30-volumes", "40-registry-mirror"]
 )
-def test_check_passes_on_host_with_nothing_to_check(inside, name):
+def test_each_example_check_passes_on_empty_host(inside, name):
     def node():
         empty_node("/etc", "/var/lib", "/run")
         return check(name)
@@ -111,7 +111,7 @@ def test_cluster_dns_check_passes_on_answer_and_fails_on_servfail_or_timeout(ins
     assert inside(node) == (told[0], told[1] and f"{start}{told[1]}\n")
 
 
-def test_cluster_dns_check_fails_on_echoed_query(inside):
+def test_cluster_dns_check_fails_if_reply_is_not_a_dns_response(inside):
     def node():
         configure_dns()
         serve_dns(0, flags=0x01)

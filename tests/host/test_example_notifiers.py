@@ -14,8 +14,8 @@ import pytest
 from trialboot.features.notify.rules.notification import (
     Notification,
     NotifiedEvent,
-    document_of,
     format_notification_line,
+    notification_to_json,
 )
 
 pytestmark = [
@@ -44,7 +44,7 @@ def notify(folder, name, configuration="", notification=FAILED, path=os.environ[
         (folder / f"{name}.conf").write_text(configuration)
     done = subprocess.run(
         [program, str(notification.event), format_notification_line(notification, "node7")],
-        input=json.dumps(document_of(notification, "node7")),
+        input=json.dumps(notification_to_json(notification, "node7")),
         env={"PATH": path},
         capture_output=True,
         text=True,
@@ -98,7 +98,7 @@ def test_json_webhook_posts_notification_unchanged(inside, tmp_path):
 
     told, ((_, kind, body),) = inside(node)
     assert (told, kind) == ((0, ""), "application/json")
-    assert body == document_of(FAILED, "node7")
+    assert body == notification_to_json(FAILED, "node7")
 
 
 @pytest.mark.parametrize("name", ["20-webhook", "30-webhook-json"])

@@ -50,7 +50,7 @@ def booted(host: BootHost, menu: Menu) -> list[str]:
 
 
 @pytest.mark.parametrize("is_there", [True, False])
-def test_grub_falls_back_to_known_good_if_candidate_cannot_be_loaded(
+def test_grub_falls_back_to_known_good_if_candidate_kernel_is_missing(
     tmp_path: Path, *, is_there: bool
 ) -> None:
     host = controlled_fedora(tmp_path)

@@ -18,7 +18,7 @@ from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.grub import format_environment, parse_menu
 from trialboot.core.loaders.grub_script import parse_script
-from trialboot.core.loaders.menu import Menu, ResolvedEntry, next_entry
+from trialboot.core.loaders.menu import Menu, ResolvedEntry, resolve_next_boot_entry
 
 DEBIAN = """\
 if [ -s $prefix/grubenv ]; then
@@ -134,7 +134,7 @@ def booted(menu: str, environment: dict[str, str]) -> str:
 def answer_to(menu: str, environment: dict[str, str]) -> ResolvedEntry | Unknown:
     found = parse_menu(menu, environment)
     assert isinstance(found, Menu), found
-    return next_entry(found)
+    return resolve_next_boot_entry(found)
 
 
 def read(menu: str, environment: dict[str, str]) -> str:

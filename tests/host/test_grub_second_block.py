@@ -9,7 +9,7 @@ from tests.fakes.folder import folder_host
 from tests.host.grub_emulator import PRINT, printed_by_grub
 from tests.unit.boot_hosts import FEDORA_CFG
 from trialboot.core.loaders.grub import format_environment
-from trialboot.core.loaders.menu import Menu, ResolvedEntry, next_entry
+from trialboot.core.loaders.menu import Menu, ResolvedEntry, resolve_next_boot_entry
 from trialboot.loaders.menu_files import read_menu
 
 _BEGIN, _END = (FEDORA_CFG.index(text) for text in ('if [ "${env_block}" ]', "if [ x"))
@@ -44,7 +44,7 @@ def test_prediction_with_two_environment_blocks_matches_real_grub(
     (tmp_path / "proc/self/mountinfo").write_text("1 0 0:25 / / rw - btrfs /dev/sda rw\n")
     menu = read_menu(folder_host(tmp_path))
     assert isinstance(menu, Menu), menu
-    answer = next_entry(menu)
+    answer = resolve_next_boot_entry(menu)
     assert isinstance(answer, ResolvedEntry)
     assert booted(folder, disk) == f"+linux {answer.entry.kernel}"
 

@@ -104,7 +104,7 @@ def test_checkpointed_write_is_visible_without_ext4_journal_replay(tmp_path: Pat
     found = run_on_ext4(tmp_path, "checkpoint_flow.py")
     assert (found["note"], found["after"]) == ("", "new")
     assert found["before"] == "", (
-        "fsync alone was enough here: then checkpoint_journal() is not needed"
+        "fsync alone was enough here: then checkpoint_file_system_journal() is not needed"
     )
 
 

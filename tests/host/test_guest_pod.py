@@ -39,7 +39,7 @@ def test_pod_reaches_service_on_other_node_with_and_without_overlay(
     assert inside(lambda: _go(*way)) == (0, "")
 
 
-def test_single_full_segment_crosses_the_overlay(inside: Inside) -> None:
+def test_full_size_tcp_segment_crosses_vxlan_overlay(inside: Inside) -> None:
     """TCP sends most segments in batches; a single one takes another path through the kernel."""
     assert inside(lambda: _go("vxlan", "iptables-nft", ("-c", ONE_SEGMENT))) == (0, "")
 

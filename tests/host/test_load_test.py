@@ -21,13 +21,13 @@ from trialboot.core.trial.events import Judgement
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
 from trialboot.features.load_test import libbpf, load_test, object_store
-from trialboot.features.load_test.load_test import load_in_child_process
+from trialboot.features.load_test.load_test import load_object_in_child_process
 from trialboot.features.load_test.loaded_programs import read_loaded_programs
 from trialboot.features.load_test.probes import run_feature_probes
 from trialboot.features.load_test.rules.result import Accepted, Manifest, RefusedProgram
 from trialboot.host import confined
 from trialboot.host.door import Host
-from trialboot.host.programs import ProgramResult, run_check
+from trialboot.host.programs import ProgramResult, run_program_with_limits
 from trialboot.workers import keep_objects
 from trialboot.writers import store
 
@@ -59,7 +59,7 @@ def _release() -> tuple[int, ...]:
 
 @pytest.mark.parametrize("name", ["cilium", "iproute2", "iproute2_in_memory"])
 def test_cilium_objects_load_in_current_and_legacy_iproute2_format(name: str) -> None:
-    found = load_in_child_process(build(name), "bpf_lxc.o")
+    found = load_object_in_child_process(build(name), "bpf_lxc.o")
     assert isinstance(found, Accepted)
     assert {program.name for program in found.programs} == {
         "tail_first",
@@ -74,29 +74,29 @@ def test_object_with_map_attribute_unknown_to_libbpf_still_loads() -> None:
     raw = build("cilium")
     newer = raw.replace(b"\0pinning\0", b"\0pinninh\0")
     assert newer != raw
-    found = load_in_child_process(newer, "bpf_lxc.o")
+    found = load_object_in_child_process(newer, "bpf_lxc.o")
     assert isinstance(found, Accepted), found
     assert len(found.programs) == 3
 
 
 def test_tail_calls_in_xdp_object_are_loaded_as_xdp_programs() -> None:
-    found = load_in_child_process(build("iproute2"), "bpf_xdp.o")
+    found = load_object_in_child_process(build("iproute2"), "bpf_xdp.o")
     assert isinstance(found, RefusedProgram)  # the fields of a packet are other ones there
     assert (found.program, found.error) == ("tail_first", "EACCES")
 
 
-def test_map_creation_failure_is_unknown_not_refusal() -> None:
+def test_map_creation_failure_gives_unknown_result_not_refusal() -> None:
     prog_array = struct.pack("<IIII", 3, 4, 4, 8)
     raw = build("iproute2")
     assert raw.count(prog_array) == 1
-    found = load_in_child_process(
+    found = load_object_in_child_process(
         raw.replace(prog_array, struct.pack("<IIII", 999, 4, 4, 8)), "a.o"
     )
     assert found == Unknown("a map of type 999 was not made: Invalid argument")
 
 
 def test_all_programs_of_realistically_large_object_load() -> None:
-    found = load_in_child_process(build("large"), "bpf_lxc.o")
+    found = load_object_in_child_process(build("large"), "bpf_lxc.o")
     assert isinstance(found, Accepted)
     assert len(found.programs) == 33
     assert sum(program.verified_instructions for program in found.programs) > 100_000
@@ -104,8 +104,8 @@ def test_all_programs_of_realistically_large_object_load() -> None:
 
 @pytest.mark.parametrize("name", ["too_large", "iproute2_too_large"])
 def test_oversized_program_is_refused_with_e2big_and_verifier_log(name: str) -> None:
-    assert isinstance(load_in_child_process(build("small_enough"), "a.o"), Accepted)
-    found = load_in_child_process(build(name), "a.o", seconds=60)
+    assert isinstance(load_object_in_child_process(build("small_enough"), "a.o"), Accepted)
+    found = load_object_in_child_process(build(name), "a.o", seconds=60)
     assert isinstance(found, RefusedProgram), found
     assert (found.program, found.error) == ("cil_too_large", "E2BIG")
     assert [line for line in found.log if re.search(TOO_LARGE, line)]
@@ -113,7 +113,7 @@ def test_oversized_program_is_refused_with_e2big_and_verifier_log(name: str) -> 
 
 @pytest.mark.parametrize("name", ["set_retval", "iproute2_set_retval"])
 def test_bpf_set_retval_is_accepted_before_kernel_7_2_and_refused_since(name: str) -> None:
-    found = load_in_child_process(build(name), "bpf_sock.o")
+    found = load_object_in_child_process(build(name), "bpf_sock.o")
     if _release() < SET_RETVAL_REFUSED:
         assert isinstance(found, Accepted)
     else:
@@ -123,7 +123,7 @@ def test_bpf_set_retval_is_accepted_before_kernel_7_2_and_refused_since(name: st
 
 @pytest.mark.parametrize("name", ["set_retval", "iproute2_set_retval"])
 def test_invalid_return_value_is_refused_with_verifier_trace(name: str) -> None:
-    found = load_in_child_process(_with_any_answer(name), "a.o")
+    found = load_object_in_child_process(_with_any_answer(name), "a.o")
     assert isinstance(found, RefusedProgram)
     assert found.error == "EINVAL"
     assert [line for line in found.log if "(95) exit" in line]
@@ -149,7 +149,7 @@ def _with_any_answer(name: str) -> bytes:
     ],
 )
 def test_malformed_object_gives_unknown_result(spoil: Callable[[bytes], bytes], why: str) -> None:
-    found = load_in_child_process(spoil(build("set_retval")), "a.o")
+    found = load_object_in_child_process(spoil(build("set_retval")), "a.o")
     assert isinstance(found, Unknown)
     assert why in found.why
 
@@ -162,13 +162,13 @@ def test_missing_libbpf_gives_unknown_result() -> None:
     assert libbpf.try_load_object(build("cilium"), "a.o", library) == library
 
 
-def test_load_timeout_gives_unknown_result() -> None:
-    found = load_in_child_process(build("too_large"), "a.o", seconds=0.05)
+def test_bpf_load_timeout_gives_unknown_result() -> None:
+    found = load_object_in_child_process(build("too_large"), "a.o", seconds=0.05)
     assert found == Unknown("it took more than 0 s")
 
 
 def test_no_program_stays_loaded_after_load_test() -> None:
-    found = load_in_child_process(build("large"), "bpf_lxc.o")
+    found = load_object_in_child_process(build("large"), "bpf_lxc.o")
     assert isinstance(found, Accepted)
     left, until = {program.tag for program in found.programs}, time.monotonic() + 30
     # The kernel empties prog arrays a little later, and a test beside this one loads the same.
@@ -199,7 +199,7 @@ def test_ip6tables_probe_runs_in_separate_network_namespace() -> None:
     assert ran == []  # it was another process that ran it
 
 
-def test_mark_probe_is_refused_when_only_mark_rule_fails() -> None:
+def test_ip6tables_probe_reports_refusal_if_mark_target_is_missing() -> None:
     """This kernel has MARK: only the answer to that rule is played."""
     if {probe.name: probe.result for probe in run_feature_probes(Host())}[MARK] != Accepted():
         pytest.skip("needs ip6tables, and a kernel with MARK")
@@ -208,7 +208,7 @@ def test_mark_probe_is_refused_when_only_mark_rule_fails() -> None:
     def without_mark(argv: Sequence[str], **limits: Any) -> ProgramResult:
         if "MARK" in argv:
             return ProgramResult(code=2, output=words, seconds=0)
-        return run_check(argv, **limits)
+        return run_program_with_limits(argv, **limits)
 
     found = {
         probe.name: probe.result for probe in run_feature_probes(Host(run_check=without_mark))
@@ -270,7 +270,7 @@ def test_loaded_programs_are_listed_with_untruncated_names() -> None:
 
 @pytest.mark.parametrize("name", ["cilium", "iproute2"])
 def test_only_selected_programs_of_object_are_loaded(name: str) -> None:
-    found = load_in_child_process(build(name), "bpf_lxc.o", frozenset({"tail_second"}))
+    found = load_object_in_child_process(build(name), "bpf_lxc.o", frozenset({"tail_second"}))
     assert isinstance(found, Accepted)
     assert [program.name for program in found.programs] == ["tail_second"]
 
@@ -319,4 +319,4 @@ def test_load_without_capabilities_gives_unknown_result() -> None:
         os.setresuid(65534, 65534, 65534)
         return type(libbpf.try_load_object(content, "a.o", library)).__name__.encode()
 
-    assert confined.call_in_child(powerless, seconds=20, memory=2 << 30) == b"Unknown"
+    assert confined.call_in_child_process(powerless, seconds=20, memory=2 << 30) == b"Unknown"

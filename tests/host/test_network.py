@@ -237,7 +237,7 @@ def test_all_zero_address_does_not_break_address_dump(read: Read) -> None:
     assert isinstance(network.addresses, tuple), network.addresses
 
 
-def test_permanent_neighbours_are_read_back_and_no_others(read: Read) -> None:
+def test_only_permanent_neighbours_are_read_back(read: Read) -> None:
     network = read(
         """
         ip link add br0 type bridge
@@ -269,7 +269,7 @@ def test_mac_address_assign_type_is_read_back(inside: Inside) -> None:
     assert links == {"lo": "permanent", "veth0": "random", "veth1": "set"}
 
 
-def test_veth_with_peer_in_other_namespace_is_flagged(inside: Inside) -> None:
+def test_veth_peer_in_other_namespace_is_detected(inside: Inside) -> None:
     def read() -> Network:
         pod = subprocess.Popen(["unshare", "--net", "sleep", "60"])
         try:
@@ -298,7 +298,7 @@ def test_non_utf8_link_name_is_read_back(inside: Inside) -> None:
     assert links["v\ufffd\x01"] == "random"
 
 
-def test_a_thousand_links_are_read_back(inside: Inside) -> None:
+def test_thousand_links_are_all_read(inside: Inside) -> None:
     def read() -> int:
         lines = "".join(f"link add a{n} type veth peer name b{n}\n" for n in range(500))
         sh(f"ip -batch - <<'END'\n{lines}END\n")

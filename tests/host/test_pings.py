@@ -12,11 +12,11 @@ from tests.host.conftest import Inside, sh
 from tests.host.net_processes import within
 from trialboot.config import Config, ProveConfig
 from trialboot.core.verify.ping_plan import build_ping_request
-from trialboot.core.verify.pings import promised_pings
+from trialboot.core.verify.pings import ping_subjects_and_lines
 from trialboot.core.verify.proof import (
     Proof,
     answers_by_traffic_kind,
-    proof_check,
+    check_active_proof,
     update_reachability_baseline,
 )
 from trialboot.core.verify.verdict import CheckAnswer
@@ -77,13 +77,13 @@ def broken(before: tuple[str, ...], now: Proof) -> set[str]:
         ("cilium", "", 1450, ("cilium_host", "lxc_health")),
     ],
 )
-def test_healthy_node_learns_all_reachability_promises(
+def test_healthy_node_learns_all_ping_targets(
     inside: Inside, routing: Routing, nodes: str, sizes: int, senders: tuple[str, ...]
 ) -> None:
     before, now, _ = compare(inside, routing, nothing)
     large = ", ".join(f"{name} at {sizes}" for name in f"{nodes}n2, n3".split(", "))
     egress = ", ".join(f"from {link} to the gateway" for link in senders)
-    assert [line for _, line in promised_pings(before)] == [
+    assert [line for _, line in ping_subjects_and_lines(before)] == [
         "reach: own pods over IPv4: sleep",
         f"reach: other nodes over IPv4: {nodes}DNS pods, n2, n3",
         f"reach: full MTU over IPv4: {large}",
@@ -91,7 +91,7 @@ def test_healthy_node_learns_all_reachability_promises(
         "reach: cluster DNS over IPv4: from a pod on another node, from any pod",
         f"reach: pod egress over IPv4: {egress}",
     ]
-    check = proof_check(now, before)
+    check = check_active_proof(now, before)
     assert (check.answer, check.notes) == (CheckAnswer.PASS, ())
 
 
@@ -151,7 +151,7 @@ def test_network_fault_fails_only_affected_ping_kinds(
 def test_pings_time_out_concurrently(inside: Inside) -> None:
     before, now, seconds = compare(inside, "flannel", lambda _: sh("iptables -A INPUT -j DROP"))
     known = "no answer); that worked on the last sound boot"
-    assert proof_check(now, before).reasons[-2:] == (
+    assert check_active_proof(now, before).reasons[-2:] == (
         f"the API server's Service does not connect over IPv4 ({API} port 443: {known}",
         f"the cluster's DNS does not answer over IPv4 ({DNS} port 53: {known}",
     )
@@ -164,7 +164,7 @@ def drain_and_reboot(cluster: Cluster) -> None:
     cluster.move_dns()
 
 
-def test_a_drained_node_without_its_bridge_still_pings_the_other_bridges(inside: Inside) -> None:
+def test_drained_node_without_bridge_detects_unreachable_other_nodes(inside: Inside) -> None:
     def fault(cluster: Cluster) -> None:
         drain_and_reboot(cluster)
         drop_pod_traffic(cluster)
@@ -211,7 +211,7 @@ def test_harmless_cluster_change_does_not_fail_ping_check(
     inside: Inside, routing: Routing, change: Change
 ) -> None:
     before, now, _ = compare(inside, routing, change)
-    assert proof_check(now, before).answer is CheckAnswer.PASS
+    assert check_active_proof(now, before).answer is CheckAnswer.PASS
 
 
 def test_policy_blocking_remote_dns_pods_does_not_fail_ping_check(inside: Inside) -> None:
@@ -222,7 +222,7 @@ def test_policy_blocking_remote_dns_pods_does_not_fail_ping_check(inside: Inside
 
     before, now, _ = compare(inside, "flannel", lambda c: c.move_dns(*OTHERS), add_policy)
     assert "ping dns IPv4 from any pod" in before
-    check = proof_check(now, before)
+    check = check_active_proof(now, before)
     assert check.answer is CheckAnswer.PASS
     assert check.notes[0].startswith("the cluster's DNS does not answer")
 

@@ -188,7 +188,7 @@ def test_dashboard_lists_exactly_the_nodes_needing_attention(
     assert named() == wanted
 
 
-def test_the_table_of_nodes_has_one_row_for_each_node(prometheus: Prometheus) -> None:
+def test_dashboard_node_table_has_one_row_per_node(prometheus: Prometheus) -> None:
     query, _ = QUERIES[1]
 
     def phases() -> dict[str, str]:
@@ -210,7 +210,7 @@ def test_the_table_of_nodes_has_one_row_for_each_node(prometheus: Prometheus) ->
     assert [phases()[name] for name in ("dead", "gone")] == ["daemon dead", "no answer"]
 
 
-def test_the_filters_of_the_dashboard_have_values(prometheus: Prometheus) -> None:
+def test_every_dashboard_filter_has_label_values(prometheus: Prometheus) -> None:
     _, *filters = DASHBOARD["templating"]["list"]
     for each in filters:
         found = re.fullmatch(r"label_values\((.*), (\w+)\)", each["definition"])
@@ -219,7 +219,7 @@ def test_the_filters_of_the_dashboard_have_values(prometheus: Prometheus) -> Non
         assert prometheus.get(f"label/{found[2]}/values", **{"match[]": selector})
 
 
-def test_every_alert_rule_matches_and_names_node_and_kernel(prometheus: Prometheus) -> None:
+def test_every_alert_rule_triggers_with_node_and_kernel_in_text(prometheus: Prometheus) -> None:
     eventually(lambda: all(rule["alerts"] for rule in prometheus.rules()))
     rules = prometheus.rules()
     assert [(rule["name"], rule.get("lastError")) for rule in rules if not rule["alerts"]] == []
@@ -234,7 +234,7 @@ def test_every_alert_rule_matches_and_names_node_and_kernel(prometheus: Promethe
             assert prometheus.ask(selector), (rule["name"], selector)
 
 
-def test_the_example_of_a_scrape_configuration_is_valid(tmp_path: Path) -> None:
+def test_documented_scrape_config_is_valid(tmp_path: Path) -> None:
     promtool = program_of("promtool")
     if promtool is None:
         pytest.skip("promtool is missing: packaging/set-up brings it")

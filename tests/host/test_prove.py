@@ -14,12 +14,12 @@ from tests.host.conftest import Inside, sh
 from tests.host.net_processes import machine, within
 from trialboot.config import Config, ProveConfig
 from trialboot.core.errors import HostError
-from trialboot.core.verify.proof import Proof, proof_check, update_reachability_baseline
+from trialboot.core.verify.proof import Proof, check_active_proof, update_reachability_baseline
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.host.door import Host
-from trialboot.host.netns import Namespace, namespace_of, own_namespace_inode
+from trialboot.host.netns import Namespace, own_namespace_inode, read_process_namespace
 from trialboot.host.netns import enter_namespace as inside_namespace
-from trialboot.readers.pod_networks import read_pods
+from trialboot.readers.pod_networks import read_pod_network_endpoints
 from trialboot.verify.proof import run_active_proof
 
 pytestmark = pytest.mark.host
@@ -58,7 +58,7 @@ class Node:
             ip route add 10.1.0.0/16 via 10.9.0.1
             """,
         )
-        with inside_namespace(Host(), namespace_of(Host(), self.other)):
+        with inside_namespace(Host(), read_process_namespace(Host(), self.other)):
             self.stack.enter_context(socket.create_server(("10.9.0.2", 7000)))
 
     def add_pod(
@@ -122,7 +122,7 @@ def test_all_targets_are_reached_from_healthy_pod(on_node: OnNode) -> None:
         made.add_pod("lxc1a2b", environment=SERVICE)
         proof = tried(*TARGETS, CLOSED)
         files = [path.read_text() for path in Path("/run/trialboot").iterdir()]
-        return proof, read_pods(Host()), "".join(files)
+        return proof, read_pod_network_endpoints(Host()), "".join(files)
 
     proof, pods, stored = on_node(look)
     assert answers(proof) == dict.fromkeys(
@@ -163,7 +163,7 @@ def test_node_pings_its_pods_over_ipv4_and_ipv6(on_node: OnNode) -> None:
         ("IPv4", ("sleep",), True),
     ]
     assert [ping.answered for ping in now.pings] == [False, True, False]
-    check = proof_check(now, update_reachability_baseline(before, ()))
+    check = check_active_proof(now, update_reachability_baseline(before, ()))
     assert check.answer is CheckAnswer.FAIL
     (reason,) = check.reasons
     assert reason.startswith("no pod of this node answers a ping over IPv4 (2 asked: sleep); ")
@@ -220,7 +220,7 @@ def test_proof_fails_when_only_pod_traffic_to_other_node_is_dropped(
         return before, tried("gateway", OTHER, PING)
 
     before, now = on_node(look)
-    check = proof_check(now, update_reachability_baseline(before, ()))
+    check = check_active_proof(now, update_reachability_baseline(before, ()))
     assert (check.answer, check.conclusive) == (CheckAnswer.FAIL, False)
     assert check.reasons == tuple(
         f"{target} is not reached from 1 pod (lxc*): no answer; it was on the last sound boot"
@@ -248,7 +248,7 @@ def test_unreachable_targets_are_reported_with_reason(on_node: OnNode) -> None:
     }
 
 
-def test_target_is_reached_if_any_of_its_addresses_answers(on_node: OnNode) -> None:
+def test_target_counts_as_reached_if_any_address_answers(on_node: OnNode) -> None:
     def look(made: Node) -> Proof:
         made.add_pod("lxc1a2b")
         return tried(f"ping://10.9.0.77 {OTHER}", "ping://10.9.0.77 ping://10.9.0.78")
@@ -307,14 +307,14 @@ def test_up_to_three_pods_are_tried_starting_with_cilium_health_endpoint(on_node
     assert answers(proof) == {OTHER: ""}
 
 
-def test_pod_of_nested_node_with_same_ifindex_is_ignored(on_node: OnNode) -> None:
+def test_pod_of_nested_node_is_ignored_despite_matching_ifindex(on_node: OnNode) -> None:
     def look(made: Node) -> tuple[bool, ...]:
         with machine() as nested, machine(SERVICE) as inner:
             pair = "type veth peer index 61 name eth0 netns"
             own = made.stack.enter_context(machine())
             sh(f"ip link add index 60 name lxc1a2b {pair} {own}")
             within(nested, f"ip link add index 60 name lxc9f {pair} {inner}")
-            pods = read_pods(Host())
+            pods = read_pod_network_endpoints(Host())
             assert isinstance(pods, tuple)
             return tuple(pod.namespace.pid == own for pod in pods)
 
@@ -324,7 +324,7 @@ def test_pod_of_nested_node_with_same_ifindex_is_ignored(on_node: OnNode) -> Non
 def test_namespace_behind_non_pod_interface_is_not_entered(on_node: OnNode) -> None:
     def look(made: Node) -> tuple[Any, Proof]:
         made.add_pod("docker7")
-        return read_pods(Host()), tried("gateway")
+        return read_pod_network_endpoints(Host()), tried("gateway")
 
     pods, proof = on_node(look)
     assert pods == ()
@@ -335,7 +335,7 @@ def test_entering_exited_pod_fails_without_changing_namespace(inside: Inside) ->
     def look() -> tuple[bool, list[str]]:
         before = own_namespace_inode(Host())
         with machine() as pid:
-            space = namespace_of(Host(), pid)
+            space = read_process_namespace(Host(), pid)
         told = [_refusal(gone) for gone in (space, Namespace(os.getpid(), space.inode))]
         return own_namespace_inode(Host()) == before, told
 
@@ -350,19 +350,19 @@ def _refusal(space: Namespace) -> str:
         return type(error).__name__
 
 
-def test_unprivileged_process_can_list_pods_but_not_enter_them(on_node: OnNode) -> None:
+def test_unprivileged_process_can_list_but_not_enter_pods(on_node: OnNode) -> None:
     def look(made: Node) -> tuple[Any, Any, str]:
         made.add_pod("lxc1a2b")
-        before = read_pods(Host())
+        before = read_pod_network_endpoints(Host())
         assert isinstance(before, tuple)
         os.setresuid(-1, 65534, -1)
-        return before, read_pods(Host()), _refusal(before[0].namespace)
+        return before, read_pod_network_endpoints(Host()), _refusal(before[0].namespace)
 
     before, after, refusal = on_node(look)
     assert (after, refusal) == (before, "PermissionError")
 
 
-def test_unenterable_pods_raise_error_instead_of_failing_targets(on_node: OnNode) -> None:
+def test_denied_pod_namespace_entry_raises_host_error(on_node: OnNode) -> None:
     """A target that was reached before would count as lost."""
 
     def look(made: Node) -> str:
@@ -394,9 +394,9 @@ def test_pod_addresses_exclude_other_interfaces_in_pod(on_node: OnNode) -> None:
             ip addr add fd03::2/64 dev eth0 nodad
             """,
         )
-        shown = read_pods(Host())
+        shown = read_pod_network_endpoints(Host())
         within(pid, "ip link set eth0 down")
-        return shown, read_pods(Host())
+        return shown, read_pod_network_endpoints(Host())
 
     shown, down = on_node(look)
     assert [pod.addresses for pod in (*shown, *down)] == [("10.1.3.2", "fd03::2"), ("10.1.3.2",)]

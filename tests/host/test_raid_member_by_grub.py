@@ -9,7 +9,12 @@ import pytest
 
 from tests.host.carrier_scripts import START, disk, own_block
 from tests.host.grub_emulator import printed_by_grub
-from trialboot.core.formats.small_fat import SIZE, SmallFat, format_small_fat, parse_small_fat
+from trialboot.core.formats.small_fat import (
+    SIZE,
+    SmallFat,
+    build_small_fat_image,
+    parse_small_fat_image,
+)
 from trialboot.core.loaders.grub import format_environment, parse_environment
 
 MENU = """\
@@ -37,13 +42,13 @@ def boot(
 
 def test_grub_consumes_one_shot_and_changes_nothing_else_on_disk(tmp_path: Path) -> None:
     image = tmp_path / "disk"
-    image.write_bytes(disk(format_small_fat(MEMBER)))
+    image.write_bytes(disk(build_small_fat_image(MEMBER)))
     assert "+default=one>two once=true" in boot(tmp_path, image)
     left = image.read_bytes()
-    ours = parse_small_fat(left[START * 512 :][:SIZE])
+    ours = parse_small_fat_image(left[START * 512 :][:SIZE])
     assert ours is not None
     assert parse_environment(ours.content) == {"trialboot_once": ""}
-    assert left == disk(format_small_fat(SmallFat(MEMBER.serial, ours.content)))
+    assert left == disk(build_small_fat_image(SmallFat(MEMBER.serial, ours.content)))
     assert "+default= once=" in boot(tmp_path, image)
 
 
@@ -56,10 +61,10 @@ def test_grub_boots_default_without_one_shot_file_system(tmp_path: Path) -> None
 def test_grub_honors_one_shot_on_mirrored_esp_without_writing(tmp_path: Path) -> None:
     """The other member would not have what it writes. Without BootNext it does not look there."""
     image = tmp_path / "disk"
-    image.write_bytes(disk(format_small_fat(MEMBER)))
+    image.write_bytes(disk(build_small_fat_image(MEMBER)))
     script = own_block("boot-next:/boot/efi", CARRIER_READ_ONLY="yes")
     assert "+default=one>two once=true" in boot(tmp_path, image, script, "(hd0,msdos1)")
-    assert image.read_bytes() == disk(format_small_fat(MEMBER))
+    assert image.read_bytes() == disk(build_small_fat_image(MEMBER))
     assert "+default= once=" in boot(tmp_path, image, script, "(hd0,msdos1)/EFI/BOOT")
 
 
@@ -67,7 +72,7 @@ def test_grub_honors_one_shot_on_mirrored_esp_without_writing(tmp_path: Path) ->
 def test_grub_clears_one_shot_on_unmirrored_esp(tmp_path: Path, variable: str) -> None:
     """Each build of GRUB has its own folder in one of these variables."""
     image = tmp_path / "disk"
-    image.write_bytes(disk(format_small_fat(MEMBER)))
+    image.write_bytes(disk(build_small_fat_image(MEMBER)))
     script = own_block("boot-next:/boot/efi")
     assert "+default=one>two once=true" in boot(tmp_path, image, script, "(hd0,msdos1)", variable)
     assert "+default= once=" in boot(tmp_path, image, script, "(hd0,msdos1)", variable)

@@ -11,7 +11,7 @@ import pytest
 from tests.host.conftest import run_inside
 from tests.host.pod_node import Boot, Pod, boot
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.checks import network_checks
+from trialboot.core.verify.checks import build_network_checks
 from trialboot.core.verify.comparison import build_comparison_context
 from trialboot.core.verify.contract import CniPromise, Contract, learn_contract
 from trialboot.core.verify.verdict import CheckAnswer
@@ -35,7 +35,7 @@ def promise(healthy: Boot) -> Contract:
 
 def objections(contract: Contract, now: Boot) -> dict[str, tuple[str, ...]]:
     """Return the reasons of each check that does not pass."""
-    checks = network_checks(build_comparison_context(contract, now.network, cni=CNI))
+    checks = build_network_checks(build_comparison_context(contract, now.network, cni=CNI))
     return {check.name: check.reasons for check in checks if check.answer is not CheckAnswer.PASS}
 
 

@@ -147,7 +147,7 @@ def test_kept_modules_are_mounted_over_changed_tree(
 
 
 @pytest.mark.parametrize("shell", SHELLS, ids=lambda words: words[0])
-def test_unchanged_module_tree_is_not_overmounted(
+def test_kept_modules_are_not_mounted_if_tree_is_unchanged(
     inside: Inside, tmp_path: Path, shell: list[str]
 ) -> None:
     root = Root(tmp_path)
@@ -166,7 +166,7 @@ def with_firmware_links(root: Root) -> None:
 
 
 @pytest.mark.parametrize("shell", SHELLS, ids=lambda words: words[0])
-def test_unchanged_firmware_is_not_overmounted(
+def test_kept_firmware_is_not_mounted_if_firmware_is_unchanged(
     inside: Inside, tmp_path: Path, shell: list[str]
 ) -> None:
     root = Root(tmp_path)
@@ -204,7 +204,7 @@ OTHER = "lib/modules/5.0.0-other/extra/card.ko"
 
 @pytest.mark.parametrize("shell", SHELLS, ids=lambda words: words[0])
 @pytest.mark.parametrize("target", [f"/{OTHER}", "../../5.0.0-other/extra/card.ko"])
-def test_kept_module_is_mounted_when_symlink_target_changes(
+def test_kept_modules_are_mounted_if_module_symlink_target_changed(
     inside: Inside, tmp_path: Path, shell: list[str], target: str
 ) -> None:
     """The vault has the module itself: nothing is bound until another one is behind the link."""

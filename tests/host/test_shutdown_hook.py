@@ -48,6 +48,6 @@ def test_kexec_hook_waits_for_other_hooks_and_falls_back_to_normal_reboot() -> N
 @pytest.mark.parametrize(
     ("word", "marked"), [("reboot", False), ("poweroff", True), ("kexec", True), ("halt", True)]
 )
-def test_kexec_hook_does_nothing_unless_flagged_and_rebooting(word: str, *, marked: bool) -> None:
+def test_kexec_hook_acts_only_on_reboot_with_kexec_flag_set(word: str, *, marked: bool) -> None:
     done = shut_down("sleep 60", word, marked=marked)
     assert (done.stdout, done.stderr) == ("ended with 0, beside it: 1\n", "")

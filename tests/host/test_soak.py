@@ -15,7 +15,7 @@ from tests.host import bpf_loader
 from tests.host.bpf_loader import Attach, ProgType, TcParent
 from tests.host.conftest import Inside, sh
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.checks import network_checks
+from trialboot.core.verify.checks import build_network_checks
 from trialboot.core.verify.cni import classify_pod_link
 from trialboot.core.verify.comparison import build_comparison_context
 from trialboot.core.verify.contract import Contract, learn_contract
@@ -143,7 +143,7 @@ def _failures(seed: int) -> list[str]:
             assert isinstance(promised, Contract), promised
             # One sample cannot tell a pod that is being made from one that the CNI failed at.
             young = _pods(second) - _pods(first)
-            checks = network_checks(build_comparison_context(promised, second, young=young))
+            checks = build_network_checks(build_comparison_context(promised, second, young=young))
             told += [f"{c.name}: {c.reasons}" for c in checks if c.answer is not CheckAnswer.PASS]
         assert cni.steps >= _PAIRS
     return told

@@ -280,7 +280,7 @@ def test_cni_exits_1_without_default_route(accepting: Node) -> None:
 
 
 @pytest.mark.parametrize(("first", "then"), [("0", "0"), ("0", "1"), ("1", "0"), ("1", "1")])
-def test_restart_replaces_veths_and_programs_of_previous_instance(
+def test_cni_restart_replaces_previous_veths_and_programs(
     accepting: Node, first: str, then: str
 ) -> None:
     _run_once(accepting, LEGACY=first)

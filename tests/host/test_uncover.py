@@ -187,7 +187,7 @@ def test_dpkg_writes_to_real_trees_not_kept_copies_after_unmount(
         ("nic/phy-7.bin.zst", "nic/phy-7.bin.zst"),
     ],
 )
-def test_late_firmware_request_gets_the_kept_file(
+def test_firmware_requested_after_unmount_is_loaded_from_kept_copy(
     inside: Inside, node: Node, kept: str, packaged: str
 ) -> None:
     node.install(f"lib/firmware/{kept}", b"good")
@@ -217,7 +217,7 @@ def test_firmware_of_built_in_driver_is_loaded_from_kept_copy(inside: Inside, no
     assert node.boot(inside, lambda: node.loads("other.bin")) == b"good"
 
 
-def test_firmware_and_modprobe_paths_are_unchanged_if_no_kept_file_is_needed(
+def test_firmware_and_modprobe_paths_stay_unchanged_without_need(
     inside: Inside, node: Node
 ) -> None:
     node.install("lib/firmware/nic/fw.bin", b"good")
@@ -229,7 +229,7 @@ def test_firmware_and_modprobe_paths_are_unchanged_if_no_kept_file_is_needed(
     assert (node.root / "modprobe_path").read_text() == f"{MODPROBE}\n"
 
 
-def test_firmware_path_set_by_someone_else_is_kept_and_reported(
+def test_foreign_firmware_search_path_is_preserved_and_reported(
     inside: Inside, node: Node
 ) -> None:
     node.install("lib/firmware/nic/fw.bin", b"good")
@@ -240,7 +240,7 @@ def test_firmware_path_set_by_someone_else_is_kept_and_reported(
     assert (node.root / "firmware_path").read_text() == "/opt/firmware\n"
 
 
-def test_firmware_that_cannot_be_unpacked_is_reported(inside: Inside, node: Node) -> None:
+def test_corrupt_compressed_kept_firmware_is_reported(inside: Inside, node: Node) -> None:
     write(node.root, "lib/firmware/nic/fw.bin.xz", "not xz")
     node.keep()
     node.install("lib/firmware/nic/fw.bin", b"new")

@@ -91,19 +91,19 @@ def test_grub_sees_default_entry_kernel_and_one_shot_right_after_write(
         return (
             stale + disk.stale(BLOCK),
             disk.thaw(),
-            journals.why_grub_sees_writes_late(machine.host, "/boot"),
+            journals.why_grub_may_read_stale_data(machine.host, "/boot"),
         )
 
     assert disk.run(inside, arm) == ([], False, "")
 
 
-def test_xfs_holding_more_than_boot_is_not_frozen_but_grubenv_is_current(
+def test_xfs_root_is_not_frozen_but_grub_still_sees_grubenv_writes(
     inside: Inside, disk: Disk
 ) -> None:
     def arm(machine: Machine) -> tuple[list[str], str]:
         machine.pin().boot_once(EntryId(machine.new))
         stale = disk.stale(BLOCK, f"/loader/entries/{KNOWN_GOOD}.conf")
-        return stale, journals.why_grub_sees_writes_late(machine.host, "/boot")
+        return stale, journals.why_grub_may_read_stale_data(machine.host, "/boot")
 
     stale, note = disk.run(inside, arm, root="/boot")
     assert stale == [f"/loader/entries/{KNOWN_GOOD}.conf"]
@@ -113,7 +113,7 @@ def test_xfs_holding_more_than_boot_is_not_frozen_but_grubenv_is_current(
 def test_file_system_frozen_by_someone_else_is_not_thawed(inside: Inside, disk: Disk) -> None:
     def checkpoint(machine: Machine) -> tuple[str, bool]:
         sh(f"fsfreeze --freeze {disk.boot}")
-        return journals.checkpoint_journal(machine.host, disk.boot), disk.thaw()
+        return journals.checkpoint_file_system_journal(machine.host, disk.boot), disk.thaw()
 
     assert disk.run(inside, checkpoint) == ("", True)
 
@@ -127,7 +127,7 @@ def test_file_system_frozen_by_someone_else_is_not_thawed(inside: Inside, disk: 
         ("both", signal.SIGINT),
     ],
 )
-def test_signal_during_the_freeze_leaves_nothing_frozen(
+def test_signal_during_freeze_does_not_leave_file_system_frozen(
     inside: Inside, disk: Disk, monkeypatch: pytest.MonkeyPatch, victim: str, number: int
 ) -> None:
     real, sent = fcntl.ioctl, disk.made.root / "sent"
@@ -145,7 +145,7 @@ def test_signal_during_the_freeze_leaves_nothing_frozen(
         ended, running = os.pipe()
         if os.fork() == 0:
             try:
-                journals.checkpoint_journal(machine.host, disk.boot)
+                journals.checkpoint_file_system_journal(machine.host, disk.boot)
             finally:
                 os._exit(0)
         os.close(running)

@@ -26,7 +26,7 @@ print(json.dumps({
 """
 
 
-def test_sandbox_has_no_access_to_the_machine() -> None:
+def test_mutation_sandbox_is_isolated_from_host() -> None:
     root = Path(__file__).parents[2]
     argv = [sys.executable, "-c", INSPECT]
     seen = json.loads(subprocess.run(argv, cwd=root, capture_output=True, check=True).stdout)

@@ -21,7 +21,7 @@ STRIDE = 1 if _OF_CORE == 1 else 4 * _OF_CORE
 
 
 @pytest.mark.parametrize("group", [name for name, group in GROUPS.items() if group.MODULES])
-def test_no_mutant_survives(group: str) -> None:
+def test_all_sampled_mutants_of_trusted_code_are_killed(group: str) -> None:
     done = subprocess.run(
         [sys.executable, "-m", "tests.mutation", group, f"--stride={STRIDE}"],
         cwd=ROOT,

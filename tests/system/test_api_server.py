@@ -159,7 +159,7 @@ def board(kube):
         ({"metadata": {"finalizers": ["a/b"]}}, METADATA),
     ],
 )
-def test_the_policy_lets_a_node_change_its_own_entry_and_nothing_else(kube, patch, why):
+def test_admission_policy_lets_node_change_only_own_board_entry(kube, patch, why):
     kind, path = {"Content-Type": MERGE}, f"{BOARD_PATH}?dryRun=All"
     by_node = {"Impersonate-User": "system:node:node-a", "Impersonate-Group": "system:nodes"}
     status, answer = kube.ask("PATCH", path, patch, {**kind, **by_node})

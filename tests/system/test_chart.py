@@ -56,7 +56,7 @@ def test_chart_passes_lint_and_matches_package_version(tmp_path: Path) -> None:
     assert chart["version"] == chart["appVersion"] == __version__
 
 
-def test_chart_has_the_objects_of_the_manifest(tmp_path: Path) -> None:
+def test_chart_renders_same_objects_as_plain_manifest(tmp_path: Path) -> None:
     found = rendered(tmp_path)
     namespace, *others = yaml.safe_load_all(MANIFEST.read_text())
     assert namespace["kind"] == "Namespace"

@@ -8,7 +8,7 @@ from tests.system.nspawn import Machine
 from tests.system.one_pod import start_pod
 from tests.system.ours import start
 from tests.system.packages import Installed
-from trialboot.core.record import plain
+from trialboot.core.record import to_json_value
 from trialboot.core.verify.cluster_view import Backend, Service
 from trialboot.core.verify.ping_plan import PingOrder
 from trialboot.readers.cilium_nodes import PATH as CILIUM_NODES
@@ -138,7 +138,7 @@ def test_every_ping_kind_works_inside_service_sandboxes(
         dns=Service(address="10.96.0.1", port=53, backends=backends),
     )
     files = {
-        ORDER: {"format": 1, "value": plain(order)},
+        ORDER: {"format": 1, "value": to_json_value(order)},
         CILIUM_NODES: [{"Name": "n2", "IPv4HealthIP": "10.3.0.1"}],
     }
     for path, value in files.items():

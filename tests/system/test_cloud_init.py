@@ -31,9 +31,7 @@ no_ssh_fingerprints: true
 QUICK = "[verify]\nminimum_settle_seconds = 2\nsettle_seconds = 2\ninterval_seconds = 1\n"
 
 
-def test_node_is_installed_set_up_and_armed_at_its_first_boot(
-    package: Path, tmp_path: Path
-) -> None:
+def test_cloud_init_installs_and_arms_node_on_first_boot(package: Path, tmp_path: Path) -> None:
     image = roots.root("bookworm", (*roots.BASE, "cloud-init"))
     with roots.copy(image, tmp_path / "image") as base, Switch() as switch:
         toys.lay(base)

@@ -8,7 +8,7 @@ from tests.system import nspawn, roots
 from tests.vm.errors import CommandFailed
 
 
-def test_changes_to_rootfs_copy_affect_neither_original_nor_other_copies(tmp_path: Path) -> None:
+def test_rootfs_copies_are_isolated_from_original_and_each_other(tmp_path: Path) -> None:
     original = roots.root("bookworm")
     with (
         roots.copy(original, tmp_path / "one") as one,

@@ -21,9 +21,12 @@ from trialboot.core.packages.transaction import (
     Transaction,
     describe_transaction,
 )
-from trialboot.core.packages.transactions import add_notes, reconcile
+from trialboot.core.packages.transactions import (
+    apply_notes_to_journal,
+    reconcile_journal_with_database,
+)
 from trialboot.host.door import Host
-from trialboot.readers.packages import read_database
+from trialboot.readers.packages import read_dpkg_database
 
 FOREIGN = "/etc/apt/apt.conf.d/90toy"
 NOW = "2100-01-01T00:00:00Z"
@@ -56,7 +59,7 @@ class Daemon:
         """What the hooks had told when it looked last."""
 
     def _read(self) -> tuple[Package, ...]:
-        packages = read_database(self._host).packages
+        packages = read_dpkg_database(self._host).packages
         assert isinstance(packages, tuple)
         return packages
 
@@ -69,12 +72,12 @@ class Daemon:
         notes = [self._numbered(note) for note in self._debian.notes()]
         assert all(note.whole for note in notes)
         self.events = [note.event for note in notes]
-        journal = add_notes(
+        journal = apply_notes_to_journal(
             self._journal, notes, boot=boot, uptime=0.0, alive=frozenset(), locked=False
         )
-        self._journal = reconcile(
+        self._journal = reconcile_journal_with_database(
             journal,
-            read_database(self._host).condition,
+            read_dpkg_database(self._host).condition,
             diff_packages(before, self._packages),
             now=ClockReading(boot=boot, uptime=Host().uptime(), time=NOW),
             alive=frozenset(),
@@ -132,7 +135,7 @@ def test_dpkg_or_aptitude_run_is_recorded_as_one_transaction(
 
 
 @pytest.mark.parametrize(("minimal", "least", "most"), [("true", 10, 20), ("false", 1, 2)])
-def test_unattended_upgrades_are_one_transaction(
+def test_unattended_upgrades_run_is_recorded_as_one_transaction(
     debian: Installed, minimal: str, least: int, most: int
 ) -> None:
     daemon = Daemon(debian)
@@ -151,7 +154,7 @@ def test_unattended_upgrades_are_one_transaction(
     assert changes(one) == dict.fromkeys(load, "1.0→2.0")
 
 
-def test_failing_package_marks_transaction_failed_and_repair_run_closed(debian: Installed) -> None:
+def test_failed_install_is_recorded_as_failed_and_repair_as_closed(debian: Installed) -> None:
     daemon = Daemon(debian)
     debian.write(toys.FAIL, "")
     debian.try_run(*apt("install", "toy-fails"))
@@ -213,7 +216,7 @@ def test_killed_standalone_dpkg_is_recorded_as_interrupted(debian: Installed) ->
     assert daemon.events == ["dpkg-begin"]
 
 
-def test_run_aborted_by_other_apt_hook_is_interrupted_with_no_changes(
+def test_apt_run_aborted_by_foreign_hook_is_recorded_as_interrupted(
     debian: Installed,
 ) -> None:
     daemon = Daemon(debian)
@@ -228,7 +231,7 @@ def test_run_aborted_by_other_apt_hook_is_interrupted_with_no_changes(
     assert (closed.state, changes(closed)) == (State.CLOSED, {"toy-a": "→2.0"})
 
 
-def test_run_without_hooks_is_detected_from_package_database(debian: Installed) -> None:
+def test_dpkg_run_without_hooks_is_detected_from_package_database(debian: Installed) -> None:
     daemon = Daemon(debian)
     debian.run("rm", "/etc/dpkg/dpkg.cfg.d/trialboot")
     debian.run("dpkg", "-i", toys.file_name("toy-a", "1.0"))

@@ -98,7 +98,7 @@ def test_rollback_reboot_bypasses_kexec_tools(machine: Machine, way: str, staged
     assert states.split() == ["loaded", "loaded"], "the masks end with the boot"
 
 
-def test_plain_reboot_bypasses_kexec_after_trialboot_masks_its_units(machine: Machine) -> None:
+def test_plain_reboot_skips_kexec_if_kexec_units_are_masked(machine: Machine) -> None:
     machine.run(("python3", "-c", CALL.format("mask_kexec_units")))
     assert started(machine, ("systemctl", "reboot")) == []
 
@@ -108,7 +108,7 @@ def test_plain_reboot_bypasses_kexec_after_trialboot_masks_its_units(machine: Ma
     ("how", "by_kexec"),
     [(("systemctl", "reboot"), True), ((*AS_THE_DAEMON, CALL.format("reboot")), False)],
 )
-def test_rollback_reboot_does_not_let_systemd_kexec_staged_kernel(
+def test_rollback_reboot_ignores_staged_kexec_kernel(
     debian: Installed, tmp_path: Path, how: tuple[str, ...], *, by_kexec: bool
 ) -> None:
     for name, text in {"staged": STAGED_EARLY, "mark": MARK}.items():

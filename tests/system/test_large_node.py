@@ -96,7 +96,9 @@ def limit(unit: str) -> int:
     return int(number) * {"M": 1, "G": 1024}[suffix]
 
 
-def test_units_stay_below_their_memory_limits(installed: Lend, tmp_path: Path) -> None:
+def test_systemd_units_stay_below_memory_limits_on_large_node(
+    installed: Lend, tmp_path: Path
+) -> None:
     with furnished(installed("bookworm"), tmp_path) as place, Switch() as switch:
         write(place, "etc/trialboot/trialboot.toml", SETTINGS)
         Installed(place).hasten("contract", 5.0)

@@ -29,7 +29,7 @@ from trialboot.features.load_test.rules.result import (
     judge_load_test,
 )
 from trialboot.report import state as report
-from trialboot.report.state_file import write_state
+from trialboot.report.state_file import write_state_and_login_message
 from trialboot.writers import store
 
 OTHER_KERNEL = "4.19.0-other"
@@ -99,7 +99,7 @@ def comes_from_another_kernel(machine: Machine) -> None:
 
 
 @on_each_suite
-def test_objects_are_kept_with_load_results_only_after_sound_verdict(
+def test_bpf_objects_and_load_results_are_kept_only_after_sound_verdict(
     machine: Machine,
 ) -> None:
     compile_objects(machine)
@@ -124,21 +124,21 @@ def test_objects_are_kept_with_load_results_only_after_sound_verdict(
     assert isinstance(probes["MARK of ip6tables"], Accepted), probes["MARK of ip6tables"]
 
 
-def test_objects_are_kept_at_a_shutdown_only_if_the_next_boot_may_change_something(
+def test_bpf_objects_are_kept_at_shutdown_only_if_next_boot_may_differ(
     machine: Machine,
 ) -> None:
     compile_objects(machine)
     judge(machine, Outcome.SOUND)
     for next_boot, is_kept in ((outlook(changes=()), False), (outlook(), True)):
         view = report.StateSources(at=AT, mode="observe", trial=Trial(), outlook=next_boot)
-        write_state(host_of(machine), report.build_state_json(view))
+        write_state_and_login_message(host_of(machine), report.build_state_json(view))
         machine.run(("systemctl", "restart", "trialboot-before-reboot.service"))
         assert host_of(machine).exists(MANIFEST) is is_kept
     assert machine.run(("systemctl", "--failed", "--no-legend")) == ""
 
 
 @on_each_suite
-def test_changed_kernel_loads_all_kept_objects_and_leaves_no_traces(
+def test_load_test_on_new_kernel_loads_all_kept_objects_and_cleans_up(
     machine: Machine,
 ) -> None:
     start(machine, "load-test")  # nothing is kept: it is not even run
@@ -167,7 +167,7 @@ def test_changed_kernel_loads_all_kept_objects_and_leaves_no_traces(
     assert machine.run(("systemctl", "--failed", "--no-legend")) == ""
 
 
-def test_objects_in_agent_image_are_kept_only_if_loaded(
+def test_bpf_objects_in_agent_image_are_kept_only_if_in_use(
     machine: Machine,
 ) -> None:
     for name, content in {

@@ -89,7 +89,7 @@ def test_removal_killed_during_boot_loader_restore_can_be_completed(
 
 
 @on_each_suite
-def test_install_enables_expected_units_and_purge_removes_them(debian: Installed) -> None:
+def test_install_enables_expected_units_and_purge_removes_all_units(debian: Installed) -> None:
     assert units(debian) == {"enabled": STARTED_BY_BOOT, "static": STARTED_BY_OTHERS}
     debian.apt("remove", "trialboot")
     assert units(debian).keys() <= {"masked"}
@@ -142,7 +142,7 @@ def test_removal_deletes_apt_autoremove_protection(debian: Installed) -> None:
     assert not debian.exists(apt_protection.FILE)
 
 
-def test_removal_deletes_doctor_drop_ins_but_keeps_foreign_files(debian: Installed) -> None:
+def test_removal_deletes_drop_ins_from_doctor_but_keeps_foreign_files(debian: Installed) -> None:
     own = furnish(debian)
     for drop_in in dropins.DROP_INS.values():
         debian.write(drop_in.path, f"{dropins.MARK} (doctor)\n{drop_in.lines}")

@@ -13,7 +13,9 @@ OLD, NEW = KERNELS
 MAY_REBOOT = ("sh", "-c", "trialboot may-reboot; echo code=$?")
 
 
-def test_new_node_tries_nothing_before_it_has_a_contract(installed: Lend, tmp_path: Path) -> None:
+def test_new_node_starts_no_trial_until_contract_is_learned(
+    installed: Lend, tmp_path: Path
+) -> None:
     with furnished(installed("bookworm"), tmp_path) as place, Switch() as switch:
         write(place, "etc/trialboot/trialboot.toml", f"{CONFIGURATION}[node]\nenabled = false\n")
         with running(place, tmp_path, "n1", switch, 11) as node:

@@ -41,7 +41,7 @@ def test_piuparts_finds_nothing_left_behind(package: Path, tmp_path: Path) -> No
     assert code == 0, said[-5000:]
 
 
-def test_autopkgtest_passes_under_a_real_systemd(bare: Lend, tmp_path: Path) -> None:
+def test_autopkgtest_passes_under_real_systemd(bare: Lend, tmp_path: Path) -> None:
     with (
         roots.copy(bare("bookworm"), tmp_path / "copy") as place,
         nspawn.Machine(place, tmp_path) as machine,

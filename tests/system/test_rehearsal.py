@@ -59,7 +59,7 @@ def machine(package: Path, tmp_path: Path) -> Iterator[Machine]:
             yield booted
 
 
-def test_rehearsal_service_rejects_kernel_that_refuses_old_cilium_program(
+def test_rehearsal_fails_if_next_kernel_refuses_old_cilium_program(
     machine: Machine, tmp_path: Path
 ) -> None:
     """Its objects are kept by the service that does so on a node, and tried on the next kernel."""

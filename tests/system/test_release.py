@@ -54,7 +54,7 @@ def unpack(archive: Path, into: Path) -> None:
     command.output("tar", "--extract", "--file", archive, "--directory", into)
 
 
-def test_release_has_all_files_and_their_signed_checksums(release: Path, tmp_path: Path) -> None:
+def test_release_contains_all_files_with_signed_checksums(release: Path, tmp_path: Path) -> None:
     assert contents(release).keys() == FILES
     said = command.output("env", "--chdir", release, "sha256sum", "--check", "SHA256SUMS")
     assert set(re.findall(r"(\S+): OK", said)) == FILES - {"SHA256SUMS", "SHA256SUMS.asc"}
@@ -147,7 +147,7 @@ def test_make_deb_needs_only_the_build_dependencies(release: Path, tmp_path: Pat
 
 
 @pytest.mark.long
-def test_source_builds_with_the_python_of_ubuntu_22_04(release: Path, tmp_path: Path) -> None:
+def test_source_builds_with_python_3_10(release: Path, tmp_path: Path) -> None:
     """The wheel is the only step of `make deb` that runs Python."""
     pyenv = Path(os.environ.get("PYENV_ROOT", Path.home() / ".pyenv"))
     found = [*pyenv.glob("versions/3.10.*/bin/python"), *Path("/usr/bin").glob("python3.10")]

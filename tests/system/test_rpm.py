@@ -79,7 +79,7 @@ def installed(host: RpmHost) -> set[Package]:
 # --- our own package ----------------------------------------------------------------------------
 
 
-def test_rpm_verifies_and_enables_units_despite_disable_all_preset(host: RpmHost) -> None:
+def test_install_passes_rpm_verify_and_enables_units_despite_preset(host: RpmHost) -> None:
     assert host.rpm("--verify", "trialboot") == ""
     assert host.run("trialboot", "--version").startswith("trialboot 0.")
     assert units(host) == {"enabled": STARTED_BY_BOOT, "static": STARTED_BY_OTHERS}
@@ -160,7 +160,7 @@ def test_dnf_installroot_writes_no_notes(host: RpmHost) -> None:
     assert host.notes() == []
 
 
-def test_dnf_succeeds_without_spool_and_does_not_recreate_it(host: RpmHost) -> None:
+def test_dnf_succeeds_without_recreating_deleted_spool_directory(host: RpmHost) -> None:
     (host.place / SPOOL).rmdir()
     host.dnf("install", "toy-app")
     assert not host.exists(f"/{SPOOL}")
@@ -176,7 +176,7 @@ def test_dnf_prints_notice_only_when_boot_packages_change(host: RpmHost) -> None
     assert told == {"toy-plain": False, "toy-app": True}
 
 
-def test_all_notes_of_transaction_name_same_package_manager_process(host: RpmHost) -> None:
+def test_all_hook_notes_of_transaction_share_one_leader_process(host: RpmHost) -> None:
     host.dnf("install", "toy-app")
     leaders = {find_leader_process(note) for note in host.notes()}
     assert [leader.name for leader in leaders] == [rpms.DNF[host.suite]]

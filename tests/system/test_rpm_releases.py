@@ -70,7 +70,7 @@ def host(release: str, tmp_path: Path) -> Iterator[RpmHost]:
 
 
 @pytest.mark.parametrize("release", ["rhel-9-epel", "amazon-2023", "rhel-10"])
-def test_install_requires_trialboot_libs_on_distros_lacking_libraries(host: RpmHost) -> None:
+def test_install_fails_without_trialboot_libs_if_distro_lacks_libraries(host: RpmHost) -> None:
     code, said = host.try_dnf("install", "system-release", "trialboot")
     assert code == 1
     assert "trialboot-libs" in said
@@ -124,7 +124,7 @@ def libs_package(python_3_12: Path, tmp_path_factory: pytest.TempPathFactory) ->
 @pytest.mark.long
 @pytest.mark.skipif(os.uname().machine != "x86_64", reason="the releases list x86-64's libraries")
 @pytest.mark.parametrize("release", ["rhel-9-epel", "amazon-2023"])
-def test_trialboot_libs_replaces_the_python_and_libraries_of_the_system(
+def test_trialboot_libs_substitutes_for_system_python_libraries(
     host: RpmHost, libs_package: Path, python_3_12: Path, tmp_path: Path
 ) -> None:
     shutil.copy(python_3_12 / "bin/python3.12", host.place / "usr/bin")

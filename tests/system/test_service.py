@@ -45,7 +45,7 @@ def test_daemon_runs_after_install_and_reboot_and_purge_is_clean(machine: Machin
 
 
 @pytest.mark.parametrize("fresh", roots.EACH, indirect=True)
-def test_install_broken_package_arm_disarm_and_reinstall_report_right_state(
+def test_status_stays_correct_through_broken_package_arm_and_disarm(
     machine: Machine,
 ) -> None:
     observes = "trialboot only observes; next: trialboot doctor\n"
@@ -134,7 +134,7 @@ def test_boot_package_install_prints_notice_and_is_logged_to_journal(
     runs(machine)
 
 
-def test_packagekit_runs_the_same_hooks(machine: Machine) -> None:
+def test_packagekit_install_runs_apt_hooks(machine: Machine) -> None:
     machine.run(apt("install", PACKAGE))
     machine.run(("systemctl", "stop", "trialbootd.service"))
     host = Installed(machine.place)

@@ -18,7 +18,7 @@ from trialboot.core.command_line import normalize_command_line
 from trialboot.core.facts import BootId
 from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.menu import KNOWN_GOOD
-from trialboot.core.trial.marks import other_work_needing_boot
+from trialboot.core.trial.marks import find_other_work_that_used_boot
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
@@ -89,7 +89,7 @@ def record(machine: Machine) -> Decision:
 
 def arm_what_runs(machine: Machine) -> None:
     """Have the candidate be known by the kernel that runs: a container has that of its host."""
-    runs = kernel.read_kernel(Host())
+    runs = kernel.read_running_kernel_info(Host())
     trial = record(machine).trial
     assert isinstance(runs, Kernel)
     assert trial.candidate
@@ -198,7 +198,7 @@ on_bookworm = pytest.mark.parametrize("machine", ["bookworm"], indirect=True)
 
 
 @on_bookworm
-def test_boot_writes_mark_and_shutdown_records_expected_entry(machine: Machine) -> None:
+def test_boot_writes_mark_and_shutdown_records_predicted_next_entry(machine: Machine) -> None:
     host = folder_host(machine.place)
     machine.start()
     (mark,) = read_marks(host, NOBODY)
@@ -251,6 +251,6 @@ def test_offline_update_is_not_interrupted_or_counted_as_failed_trial(machine: M
     assert trial.phase is Phase.ARMED
     assert trial.condemned == ()
     assert (
-        other_work_needing_boot(read_marks(folder_host(machine.place), NOBODY))
+        find_other_work_that_used_boot(read_marks(folder_host(machine.place), NOBODY))
         == "an offline update"
     )

@@ -45,7 +45,7 @@ def test_apt_run_without_changes_writes_no_notes(debian: Installed) -> None:
 
 @on_each_suite
 @pytest.mark.parametrize("name", ["toy-firmware-usr", "toy-firmware-lib", "toy-module"])
-def test_plain_dpkg_fires_trigger_for_firmware_and_module_packages(
+def test_plain_dpkg_fires_file_trigger_for_firmware_and_modules(
     debian: Installed, name: str
 ) -> None:
     debian.run("dpkg", "-i", toys.file_name(name, "1.0"))
@@ -55,7 +55,7 @@ def test_plain_dpkg_fires_trigger_for_firmware_and_module_packages(
     assert debian.events() == ["dpkg-begin", "dpkg-end", "dpkg-end"]
 
 
-def test_dpkg_with_other_root_writes_no_notes(debian: Installed) -> None:
+def test_dpkg_with_root_option_writes_no_notes(debian: Installed) -> None:
     debian.run("mkdir", "-p", "/target/var/lib/dpkg/info", "/target/var/lib/dpkg/updates")
     debian.write("/target/var/lib/dpkg/status", "")
     debian.run("dpkg", "--root=/target", "-i", toys.file_name("toy-firmware-usr", "1.0"))

@@ -27,7 +27,7 @@ from trialboot.core.packages.transaction import Transaction
 from trialboot.features.doctor.kernel_updates import parse_dpkg_status
 from trialboot.features.doctor.rules.facts import DoctorRow, Severity
 from trialboot.features.doctor.rules.updates import check_kernel_updates
-from trialboot.readers.packages import read_database
+from trialboot.readers.packages import read_dpkg_database
 from trialboot.readers.rpmdb import read_rpm_packages
 
 FIRMWARE: Final = Toy("linux-firmware")
@@ -96,7 +96,9 @@ class AptHost(Installed):
 
     def advice(self, *words: str, kernel: str = "") -> BootSetOrigin:
         host = folder_host(self.place)
-        return advice_for(lambda: read_database(host).packages, lambda: self.apt(*words), kernel)
+        return advice_for(
+            lambda: read_dpkg_database(host).packages, lambda: self.apt(*words), kernel
+        )
 
     def follow(self, *commands: str) -> None:
         for each in filter(None, commands):

@@ -176,7 +176,7 @@ def test_sandboxed_verify_learns_full_contract_from_healthy_node(
     assert node.run(("systemctl", "--failed", "--no-legend")) == ""
 
 
-def test_lost_routes_programs_and_services_give_worse_verdict_at_deadline(node: Machine) -> None:
+def test_loss_of_routes_bpf_programs_and_services_is_worse_at_deadline(node: Machine) -> None:
     assert judged(node).outcome is Outcome.SOUND
     node.run(("sh", "-exc", BREAK))
     verdict = judged(node)

@@ -122,7 +122,7 @@ def test_uninstall_on_armed_host_restores_original_grub_menu(host: Installed) ->
     assert not host.exists("/etc/grub.d/09_trialboot")
 
 
-def test_deb_over_pip_installation_keeps_known_good_as_default(host: Installed) -> None:
+def test_replacing_pip_install_with_deb_keeps_known_good_as_default(host: Installed) -> None:
     armed(host)
     menu = host.read(CFG)
     host.apt("install", PACKAGE)

@@ -135,7 +135,7 @@ def test_empty_sections_yield_defaults() -> None:
     assert parse_config("[verify]\n[prove]\n[node]\n") == DEFAULTS
 
 
-def test_every_key_is_read() -> None:
+def test_every_config_key_is_parsed() -> None:
     assert parse_config(WHOLE) == Config(
         mode=Mode.ARMED,
         boot=BootConfig(
@@ -319,7 +319,7 @@ def test_unit_name_without_suffix_gets_service_suffix() -> None:
 # --- drop-ins -----------------------------------------------------------------------------------
 
 
-def test_a_later_file_wins_key_by_key_and_replaces_lists(tmp_path: Path) -> None:
+def test_later_drop_in_overrides_per_key_and_replaces_lists(tmp_path: Path) -> None:
     host = file_in(
         tmp_path,
         'mode = "observe"\n[verify]\nunits = ["a.service", "b.service"]\nsettle_seconds = 1\n',
@@ -339,7 +339,7 @@ def test_a_later_file_wins_key_by_key_and_replaces_lists(tmp_path: Path) -> None
     }
 
 
-def test_a_drop_in_needs_no_main_file_and_can_be_masked(tmp_path: Path) -> None:
+def test_drop_in_works_without_main_file_and_can_be_masked(tmp_path: Path) -> None:
     host = file_in(tmp_path, "", arm='mode = "armed"')
     host.path(PATH).unlink()
     assert is_armed(host) is True

@@ -16,9 +16,9 @@ from trialboot.core.formats.elf import read_sections
 from trialboot.core.formats.toml_file import parse_document
 from trialboot.core.loaders.uki import ImageSection, UnifiedImage, parse_image
 from trialboot.host.door import Host
-from trialboot.host.kmod import _is_valid_index
+from trialboot.host.kmod import _is_valid_module_index
 from trialboot.host.netlink import parse_dump
-from trialboot.verify.amendments import parse_amendments
+from trialboot.verify.amendments import parse_contract_amendments
 from trialboot.workers import service
 from trialboot.writers import store
 
@@ -30,7 +30,7 @@ LONG = "1" * 5_000
 def test_deeply_nested_or_huge_toml_value_raises_config_error(text: str) -> None:
     with pytest.raises(ConfigError, match=r"trialboot\.toml:1: .{20,200}$"):
         parse_config(text)
-    _, mistakes = parse_amendments(parse_document(text.encode()))
+    _, mistakes = parse_contract_amendments(parse_document(text.encode()))
     assert [mistake.line for mistake in mistakes] == [1]
 
 
@@ -85,7 +85,7 @@ def test_module_index_with_overlapping_nodes_is_rejected() -> None:
     children = [(0x4000_0000 | 12 + 2 + 4 * 200) for _ in range(200)]
     nested = struct.pack(">200I", *(child + 6 * n for n, child in enumerate(children)))
     root = struct.pack(">III", 0xB007F457, 0x00020001, 0x2000_0000 | 12)
-    assert not _is_valid_index(root + bytes([0, 199]) + nested + values * 2)
+    assert not _is_valid_module_index(root + bytes([0, 199]) + nested + values * 2)
 
 
 def test_netlink_error_code_int_min_raises_oserror() -> None:
@@ -104,8 +104,8 @@ def test_unexpected_worker_exception_is_recorded_and_reraised(
         raise KeyError("spec")
 
     with pytest.raises(KeyError):
-        service.run("node", work)
-    trouble = store.load(host, store.trouble_record("node"), store.Trouble)
+        service.run_worker_main("node", work)
+    trouble = store.load(host, store.worker_trouble_record("node"), store.Trouble)
     assert not isinstance(trouble, Unknown)
     assert trouble == store.Trouble(kind="KeyError", why="a fault in trialboot: KeyError('spec')")
 
@@ -119,7 +119,7 @@ def test_worker_io_error_is_recorded_with_file_name(
     def work(_: Host) -> None:
         raise OSError(5, "Input/output error", "/boot/grub/grub.cfg")
 
-    assert service.run("pin", work) == HostError.exit_code
-    trouble = store.load(host, store.trouble_record("pin"), store.Trouble)
+    assert service.run_worker_main("pin", work) == HostError.exit_code
+    trouble = store.load(host, store.worker_trouble_record("pin"), store.Trouble)
     assert isinstance(trouble, store.Trouble)
     assert trouble.why == "[Errno 5] Input/output error: '/boot/grub/grub.cfg'"

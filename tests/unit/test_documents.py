@@ -96,13 +96,13 @@ def test_man_page_has_no_backslash_in_code_spans(manual: Path) -> None:
     assert re.findall(r"`[^`\n]*\\[^`\n]*`", manual.read_text(encoding="utf-8")) == []
 
 
-def test_the_manual_names_every_key_with_its_default() -> None:
+def test_man_page_lists_every_config_key_with_default() -> None:
     table = section(page("docs/man/trialboot.toml.5.md"), "KEYS")
     told = re.findall(r"^\| `([\w.]+)` \| `([^`]*)` \|", table, re.MULTILINE)
     assert told == [(key, as_toml(value)) for key, value in keys(Config())]
 
 
-def test_the_shipped_configuration_names_every_key_with_its_default() -> None:
+def test_shipped_config_lists_every_key_with_default() -> None:
     lines = page("packaging/trialboot.toml").splitlines()
     told = "\n".join(re.sub(r"^#(?=\w+ = )", "", line) for line in lines)
     found = tomllib.loads(told)
@@ -115,10 +115,10 @@ def test_the_shipped_configuration_names_every_key_with_its_default() -> None:
     assert flat == wanted
 
 
-def test_the_manual_names_every_command_and_option() -> None:
+def test_man_page_lists_every_command_and_option() -> None:
     text = section(page("docs/man/trialboot.1.md"), "COMMANDS")
     told = re.findall(r"^\*\*([\w-]+)\*\*", text, re.MULTILINE)
-    actions = cli.parser_of()._actions
+    actions = cli.build_command_parser()._actions
     verbs = next(a for a in actions if isinstance(a, argparse._SubParsersAction))
     assert told == list(verbs.choices)
     for parser in verbs.choices.values():
@@ -272,7 +272,7 @@ def test_changelog_has_section_for_current_version() -> None:
     assert f"\n## {__version__} / " in page("CHANGELOG.md")
 
 
-def test_an_entry_of_the_changelog_is_one_sentence() -> None:
+def test_each_changelog_entry_is_one_sentence() -> None:
     assert re.findall(r"(?m)^\* \[\w+\] .*\. .*", page("CHANGELOG.md")) == []
 
 
@@ -311,7 +311,7 @@ def example(document: str, words: str) -> str:
 
 @pytest.mark.parametrize("may_reboot", [0, 1, 74])
 @pytest.mark.parametrize("following", [0, 1, 2, 74, 127])
-def test_man_page_example_reboots_only_on_change_and_may_reboot_success(
+def test_man_page_example_reboots_only_if_changed_and_allowed(
     tmp_path: Path, following: int, may_reboot: int
 ) -> None:
     shell = Shell(tmp_path, **{"next": following, "may-reboot": may_reboot})

@@ -23,7 +23,7 @@ def test_serial_log_yields_each_kernel_start_with_its_boot_entry() -> None:
     assert kernel_starts(_SERIAL) == ["7.2 candidate", "6.12 known-good"]
 
 
-def test_kernel_dying_before_logging_command_line_counts_as_start() -> None:
+def test_kernel_crash_before_cmdline_is_logged_counts_as_kernel_start() -> None:
     died = "[    0.0] Linux version 7.2 (builder)\n"
     assert kernel_starts(died + _SERIAL) == ["7.2 candidate", "7.2 candidate", "6.12 known-good"]
 

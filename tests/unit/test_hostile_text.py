@@ -23,27 +23,33 @@ from hypothesis import strategies as st
 from tests.fakes.folder import folder_host
 from tests.unit.released import samples
 from tests.unit.report.states import WISH, trial
-from trialboot.cli.terminal import log, print_json, print_lines, print_screen
-from trialboot.cluster.node import decide_condition_patch, event_body
+from trialboot.cli.terminal import print_json, print_lines, print_message_to_stderr, print_screen
+from trialboot.cluster.node import build_event_body, decide_condition_patch
 from trialboot.core.language import Word
 from trialboot.core.packages.transaction import Transaction
-from trialboot.core.plain_text import one_line
+from trialboot.core.plain_text import escape_to_single_line
 from trialboot.core.trial.node import Notice
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
 from trialboot.daemon import journal
-from trialboot.features.doctor.screen import doctor_screen
-from trialboot.features.fleet.screen import fleet_screen
+from trialboot.features.doctor.screen import render_doctor_screen
+from trialboot.features.fleet.screen import render_fleet_screen
 from trialboot.features.history.page import render_trial_page
-from trialboot.features.history.rules.past_trial import index_of_latest_trial, trial_at_index
-from trialboot.features.notify.rules.notification import document_of, format_notification_line
+from trialboot.features.history.rules.past_trial import (
+    find_trial_for_boot_index,
+    index_of_latest_trial,
+)
+from trialboot.features.notify.rules.notification import (
+    format_notification_line,
+    notification_to_json,
+)
 from trialboot.report import state_file
-from trialboot.report.metrics import render
-from trialboot.report.next_screen import next_screen
+from trialboot.report.metrics import render_metrics_page
+from trialboot.report.next_screen import build_next_boot_screen
 from trialboot.report.screens import format_may_reboot_answer
 from trialboot.report.state_file import FORMAT
-from trialboot.report.status_screen import status_screen
-from trialboot.report.why_screen import why_screen
+from trialboot.report.status_screen import build_status_screen
+from trialboot.report.why_screen import build_why_screen
 
 AGENT: Final = Path(__file__).parents[2] / "agent/trialboot"
 OUR_WORDS: Final = frozenset(str(word) for kind in Word.__subclasses__() for word in kind)
@@ -120,10 +126,10 @@ def laid_out_screens(text: str) -> str:
     blocks = [
         block
         for state in states(text)
-        for screen in (status_screen, next_screen, why_screen)
+        for screen in (build_status_screen, build_next_boot_screen, build_why_screen)
         for block in screen(state, verbose=True).blocks()
     ]
-    blocks += fleet_screen(spoiled(samples.busy(), text), "a minute")
+    blocks += render_fleet_screen(spoiled(samples.busy(), text), "a minute")
     return printed(lambda: print_screen(blocks))
 
 
@@ -131,13 +137,15 @@ def laid_out_screens(text: str) -> str:
 def doctor(text: str) -> str:
     found = spoiled(samples.DIAGNOSIS, text)
     return printed(
-        lambda: print_screen([*doctor_screen(found), *doctor_screen(found, verbose=True)])
+        lambda: print_screen(
+            [*render_doctor_screen(found), *render_doctor_screen(found, verbose=True)]
+        )
     )
 
 
 @leaving
 def messages(text: str) -> str:
-    return printed(lambda: log(f"trialboot: {text}"))
+    return printed(lambda: print_message_to_stderr(f"trialboot: {text}"))
 
 
 @leaving
@@ -150,14 +158,16 @@ def json_for_tools(text: str) -> str:
 
 @leaving
 def metrics(text: str) -> str:
-    return "".join(render(state, 0.0).decode() for state in states(text))
+    return "".join(render_metrics_page(state, 0.0).decode() for state in states(text))
 
 
 @leaving
 def page_for_a_ticket(text: str) -> str:
     history = spoiled(samples.HISTORY, text)
     page = render_trial_page(
-        trial_at_index(history, index_of_latest_trial(history)), f"node{text}", samples.AT
+        find_trial_for_boot_index(history, index_of_latest_trial(history)),
+        f"node{text}",
+        samples.AT,
     )
     return " ".join(page.split())  # a line break is a blank there
 
@@ -167,7 +177,7 @@ def programs_of_the_operator(text: str) -> str:
     notice = spoiled(samples.NOTICE, text)
     return (
         f"{format_notification_line(notice, f'host{text}')}\n"
-        f"{_texts(document_of(notice, f'host{text}'))}"
+        f"{_texts(notification_to_json(notice, f'host{text}'))}"
     )
 
 
@@ -175,7 +185,10 @@ def programs_of_the_operator(text: str) -> str:
 def api_server(text: str) -> str:
     desired = spoiled(WISH, text)
     notice = Notice(key="k", reason="R", message=f"m{text}", kind="Warning", at=samples.AT)
-    return f"{_texts(decide_condition_patch({}, desired))}\n{_texts(event_body('node', notice))}"
+    return (
+        f"{_texts(decide_condition_patch({}, desired))}\n"
+        f"{_texts(build_event_body('node', notice))}"
+    )
 
 
 @leaving
@@ -215,14 +228,14 @@ def test_untrusted_text_cannot_inject_control_characters_into_any_output(
 ) -> None:
     shown = EXITS[name](text)
     assert re.sub("[\n\u200c\u200d]", "", shown).isprintable()
-    assert shown.count("\n") == EXITS[name](one_line(text)).count("\n")
+    assert shown.count("\n") == EXITS[name](escape_to_single_line(text)).count("\n")
 
 
 def test_state_motd_and_notice_files_contain_only_printable_text(tmp_path: Path) -> None:
     host = folder_host(tmp_path)
     for state in states("".join(NASTY)):
-        state_file.write_state(host, state)
-        state_file.write_notice(host, state)
+        state_file.write_state_and_login_message(host, state)
+        state_file.write_package_run_notice(host, state)
         for path in (state_file.STATE_FILE, state_file.MESSAGE_OF_THE_DAY, state_file.NOTICE):
             assert host.path(path).read_text("utf-8").replace("\n", "").isprintable()
 

@@ -15,8 +15,8 @@ from tests.vm import image as images
 from tests.vm.node import timeline
 from tests.vm.rehearsing import kernel_of, make_node
 from tests.vm.stories import BAD, GOOD
-from trialboot.features.rehearsal.command import rehearsal_screen
-from trialboot.report.layout import Style, render
+from trialboot.features.rehearsal.command import render_rehearsal_screen
+from trialboot.report.layout import Style, render_blocks
 
 
 def main() -> None:
@@ -36,7 +36,7 @@ def main() -> None:
             say(f"{node.wants} is asked in a small virtual machine: {cni}")
             began = time.monotonic()
             found = node.rehearse()
-            for line in render(rehearsal_screen(found), Style()):
+            for line in render_blocks(render_rehearsal_screen(found), Style()):
                 say(f"  {line}")
             say(f"after {time.monotonic() - began:.0f} s, and nobody has rebooted")
 

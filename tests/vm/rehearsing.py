@@ -27,12 +27,12 @@ from trialboot.features.rehearsal.rules.guest import (
     Guest,
     NetworkNeeds,
     Plan,
-    qemu_command,
+    build_qemu_command,
 )
 from trialboot.features.rehearsal.rules.result import Rehearsal
 from trialboot.features.rehearsal.run import rehearse
 from trialboot.host.door import Host
-from trialboot.host.programs import run_check, run_command
+from trialboot.host.programs import run_command, run_program_with_limits
 from trialboot.writers import store
 
 ROOT: Final = "root=UUID=0b5e0f3c-5a0c-4a8e-9a55-0f6f4e0e7c11"
@@ -74,7 +74,7 @@ class RehearsingNode:
         return Host(
             root=self.root,
             run=run_command,
-            run_check=run_check,
+            run_check=run_program_with_limits,
             now=lambda: datetime.now(timezone.utc),
             sleep=time.sleep,
             monotonic=time.monotonic,
@@ -147,8 +147,8 @@ class RehearsingNode:
             kernel=str(self.host.path(guest.kernel)),
             initrd=str(self.host.path(guest.initrd)),
         )
-        command = qemu_command(here, str(self.host.path(FOLDER)), self.host.architecture)
-        run_check(command, seconds=seconds, most_bytes=4096, environment={})
+        command = build_qemu_command(here, str(self.host.path(FOLDER)), self.host.architecture)
+        run_program_with_limits(command, seconds=seconds, most_bytes=4096, environment={})
 
 
 def outlook_of(runs: str, wants: str, boot: BootId) -> Outlook:

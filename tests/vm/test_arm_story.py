@@ -18,11 +18,11 @@ from trialboot.core.architecture import lookup_architecture
 from trialboot.features.rehearsal.rules.guest import (
     Guest,
     Report,
-    errors_by_name,
-    parse_report,
-    qemu_command,
+    build_qemu_command,
+    map_failed_steps_to_errors,
+    parse_guest_report,
 )
-from trialboot.host.programs import run_check
+from trialboot.host.programs import run_program_with_limits
 
 pytestmark = [pytest.mark.vm, pytest.mark.long]
 
@@ -77,9 +77,9 @@ def test_arm64_rehearsal_recreates_node_network_in_guest(
         node.power_off()
     say("the node has prepared the machine")
     guest = Guest(kernel=str(image.kernel(USUAL)), initrd=str(initramfs.path))
-    words = qemu_command(guest, str(tmp_path), lookup_architecture("aarch64"))
-    run_check(words, seconds=900, most_bytes=4096, environment={})
-    report = parse_report((tmp_path / "result").read_text(), "7")
+    words = build_qemu_command(guest, str(tmp_path), lookup_architecture("aarch64"))
+    run_program_with_limits(words, seconds=900, most_bytes=4096, environment={})
+    report = parse_guest_report((tmp_path / "result").read_text(), "7")
     assert isinstance(report, Report), (tmp_path / "console").read_text()[-3000:]
     assert any("vxlan" in step.name for step in report.steps), report
-    assert not errors_by_name([*report.modules, *report.steps])
+    assert not map_failed_steps_to_errors([*report.modules, *report.steps])

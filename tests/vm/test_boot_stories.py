@@ -91,7 +91,7 @@ WantedBy=multi-user.target
 """
 
 
-def test_candidate_that_drops_all_incoming_packets_is_rolled_back(node: Node) -> None:
+def test_candidate_dropping_all_incoming_packets_is_rolled_back(node: Node) -> None:
     """S9: bond and cards say «up», the CNI has made everything, and nothing passes."""
     stories.boot_known_good(node)
     stories.repair_cni(node)

@@ -14,7 +14,7 @@ import pytest
 
 from tests.host.carrier_scripts import disk, own_block
 from tests.vm import command, packages, qemu, releases
-from trialboot.core.formats.small_fat import SmallFat, format_small_fat
+from trialboot.core.formats.small_fat import SmallFat, build_small_fat_image
 from trialboot.core.loaders.grub import format_environment
 
 pytestmark = [pytest.mark.vm, pytest.mark.long]
@@ -73,7 +73,7 @@ def defaults(
     esp = write_esp(signed, folder, (files | {block: BLOCK}) if block else files)
     member, console = folder / "member", folder / "console"
     member.write_bytes(
-        disk(format_small_fat(SmallFat(MEMBER_SERIAL, BLOCK))).ljust(1 << 20, b"\0")
+        disk(build_small_fat_image(SmallFat(MEMBER_SERIAL, BLOCK))).ljust(1 << 20, b"\0")
     )
     code, variables = qemu.firmware(releases.AMD64)
     words = [
@@ -102,6 +102,6 @@ def test_one_shot_in_env_block_on_esp_boots_once(signed: Path, tmp_path: Path) -
     assert booted == ["candidate", "good"]
 
 
-def test_a_one_shot_in_a_raid_member_boots_once(signed: Path, tmp_path: Path) -> None:
+def test_one_shot_on_raid_member_boots_once(signed: Path, tmp_path: Path) -> None:
     script = own_block(f"raid-member:{MEMBER_SERIAL}")
     assert defaults(signed, tmp_path, script, [INSTALLED, INSTALLED]) == ["candidate", "good"]

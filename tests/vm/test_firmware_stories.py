@@ -180,7 +180,7 @@ kept = root / "boot/trialboot" / boot_set.fingerprint
 assert sorted(p.name for p in kept.iterdir()) == ["initrd.img", "manifest.json", "vmlinuz"]
 assert not (kept / "vmlinuz").samefile(files[0])
 boot_sets.delete_boot_set(host, boot_set.fingerprint)
-assert boot_sets.list_kept(host) == ()
+assert boot_sets.list_kept_fingerprints(host) == ()
 assert not list(root.rglob(".*.draft"))
 """
 

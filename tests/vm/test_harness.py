@@ -51,7 +51,7 @@ def test_toy_driver_loads_good_firmware(machine: Machine) -> None:
     machine.exec("modprobe -r toynic")
 
 
-def test_the_toy_driver_refuses_broken_firmware(machine: Machine) -> None:
+def test_toy_driver_rejects_broken_firmware(machine: Machine) -> None:
     machine.exec(
         "mkdir /tmp/broken && dpkg-deb -x /srv/repo/firmware-toynic_2.0_all.deb /tmp/broken"
         " && mount --bind /tmp/broken/lib/firmware /lib/firmware",

@@ -38,7 +38,7 @@ def arm(node: Node) -> None:
     assert block == "/boot/grub/trialboot/trial.env"
 
 
-def test_a_good_candidate_is_blessed(node: Node) -> None:
+def test_good_candidate_booted_by_kexec_is_blessed(node: Node) -> None:
     """S13: a power cycle tries nothing; a reboot does; the blessed one boots by GRUB."""
     stories.repair_cni(node)
     arm(node)

@@ -53,7 +53,7 @@ def test_one_shot_lost_by_firmware_is_set_again(node: Node) -> None:
     node.say("the firmware kept it this time: tried and blessed")
 
 
-def test_host_that_loses_one_shot_twice_stops_arming_and_reports_why(node: Node) -> None:
+def test_host_stops_arming_and_reports_why_after_two_lost_one_shots(node: Node) -> None:
     """S19: the host stays on the known-good, and says why it tries nothing."""
     before = arm_a_good_one(node)
     reboot_and_forget(node, before)

@@ -81,7 +81,7 @@ def test_blessed_kernel_survives_power_cut_and_is_rolled_back_after_two_panics(n
     loaderfiles.assert_default_is_whole(node, node.good)
 
 
-def test_kernel_that_panics_before_trialboot_starts_does_not_loop(panics_early: Node) -> None:
+def test_panic_before_trialboot_starts_causes_no_boot_loop(panics_early: Node) -> None:
     node = panics_early
     node.boot()
     for ends in (1, 2):

@@ -20,7 +20,7 @@ from trialboot.features.rehearsal.rules.guest import (
     NetworkNeeds,
     Report,
     Step,
-    errors_by_name,
+    map_failed_steps_to_errors,
 )
 from trialboot.features.rehearsal.rules.result import has_accepted_all_programs
 from trialboot.features.rehearsal.virtual_machines import EntryFiles, GuestRunner
@@ -83,7 +83,7 @@ def test_good_initrd_finds_simulated_root_disk(
 
 
 @pytest.mark.long  # an initrd waits for its root for a while
-def test_an_initrd_without_the_modules_of_its_kernel_does_not_find_the_root(
+def test_initrd_without_matching_modules_fails_to_find_root_disk(
     node: RehearsingNode,
 ) -> None:
     """7.2 has the initrd of 6.12, which finds the root on the same disk."""
@@ -93,7 +93,7 @@ def test_an_initrd_without_the_modules_of_its_kernel_does_not_find_the_root(
     assert found.initrd == f"its root was not found: {ROOT.partition('=')[2]} does not exist"
 
 
-def test_guest_timeout_is_unknown_not_refusal(node: RehearsingNode) -> None:
+def test_rehearsal_timeout_gives_unknown_result(node: RehearsingNode) -> None:
     node.keep(set_retval=build("set_retval"))
     found = node.rehearse(seconds=1)
     assert "did not finish" in found.unknown
@@ -170,7 +170,7 @@ def _needs_mark(step: Step) -> bool:
     return "-j MARK" in step.text or ("legacy" in step.name and "-m mark" in step.text)
 
 
-def test_kernel_without_xt_mark_fails_only_rules_that_need_it(
+def test_kernel_without_xt_mark_fails_only_dependent_rules(
     network: Network, tmp_path: Path
 ) -> None:
     """Without it no Service is reached by IPv6. All else is made again: nothing cries wolf."""
@@ -179,7 +179,7 @@ def test_kernel_without_xt_mark_fails_only_rules_that_need_it(
     report = replay(network.wanted, tmp_path, network.tools, network.needs)
     steps = network.needs.steps
     assert [step.name for step in report.steps] == [step.name for step in steps]
-    lost = errors_by_name([*report.modules, *report.steps])
+    lost = map_failed_steps_to_errors([*report.modules, *report.steps])
     assert set(lost) == {
         "module xt_mark",
         *(step.name for step in steps if _needs_mark(step)),

@@ -71,9 +71,7 @@ def test_bad_firmware_is_rolled_back_and_the_new_kernel_is_blessed(
 
 
 @pytest.mark.long
-def test_rollback_does_not_hang_on_a_volume_whose_server_is_gone(
-    fresh: Node, package: Path
-) -> None:
+def test_rollback_does_not_hang_on_unreachable_network_volume(fresh: Node, package: Path) -> None:
     update_without_reboot(fresh)
     install_and_arm(fresh, package)
     install_bad_firmware(fresh)

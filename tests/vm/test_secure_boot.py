@@ -37,7 +37,7 @@ def signed(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder / "tree"
 
 
-def test_cni_failure_and_broken_signature_end_on_known_good_with_secure_boot(
+def test_secure_boot_host_rolls_back_after_cni_failure_or_bad_signature(
     node: Node, signed: Path
 ) -> None:
     """S12: known-good, candidate, way back and a kernel whose signature is broken."""

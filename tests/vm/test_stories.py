@@ -19,7 +19,7 @@ from tests.vm.node import Node
 pytestmark = pytest.mark.vm
 
 
-def test_a_good_upgrade_is_blessed(node: Node) -> None:
+def test_good_upgrade_is_blessed(node: Node) -> None:
     """S1: from 6.12 to 7.x, with a CNI whose programs both take."""
     old, new = node.good, node.newer
     stories.boot_known_good(node)
@@ -51,7 +51,7 @@ def test_a_good_upgrade_is_blessed(node: Node) -> None:
     node.say(f"{old} is still bootable")
 
 
-def test_kernel_that_breaks_cni_is_rolled_back_automatically(node: Node) -> None:
+def test_rollback_is_automatic_if_kernel_breaks_cni(node: Node) -> None:
     """S2: 7.x refuses the CNI's programs; the node goes back, and does not try 7.x again."""
     stories.incident(node)
 

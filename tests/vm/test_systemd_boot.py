@@ -30,7 +30,7 @@ def try_next(node: Node) -> str:
     return boot
 
 
-def test_a_good_kernel_is_blessed(node: Node) -> None:
+def test_good_kernel_is_blessed(node: Node) -> None:
     """S16: from 6.12 to 7.x, which then boots from the known-good's entry, with its own words."""
     stories.boot_known_good(node)
     stories.repair_cni(node)
@@ -45,7 +45,7 @@ def test_a_good_kernel_is_blessed(node: Node) -> None:
     node.say("and the blessed one boots, from the known-good entry")
 
 
-def test_kernel_that_breaks_cni_is_rolled_back_automatically(node: Node) -> None:
+def test_rollback_is_automatic_if_kernel_breaks_cni(node: Node) -> None:
     """S17: 7.x refuses the CNI's programs; the node goes back, and does not try 7.x again."""
     stories.boot_known_good(node)
     trial = try_next(node)

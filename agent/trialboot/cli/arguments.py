@@ -14,17 +14,17 @@ Option: TypeAlias = Callable[[Any], object]
 """Adds itself to a parser, or to a group of one."""
 
 
-def option(*names: str, **how: Any) -> Option:
+def make_option(*names: str, **how: Any) -> Option:
     """Return an argument or option, with the parameters of `ArgumentParser.add_argument`."""
     return lambda parser: parser.add_argument(*names, **how)
 
 
-def flag(name: str, text: str, **how: Any) -> Option:
+def make_flag(name: str, text: str, **how: Any) -> Option:
     """Return an option without a value."""
-    return option(name, action="store_true", help=text, **how)
+    return make_option(name, action="store_true", help=text, **how)
 
 
-def exclusive_group(*options: Option) -> Option:
+def make_exclusive_group(*options: Option) -> Option:
     """Return a group of mutually exclusive options."""
 
     def add(parser: ArgumentParser) -> None:
@@ -35,10 +35,12 @@ def exclusive_group(*options: Option) -> Option:
     return add
 
 
-JSON: Final = flag("--json", "JSON, with a format number", dest="as_json")
-VERBOSE: Final = flag("--verbose", "show all details", default=SUPPRESS)
-YES: Final = flag("--yes", "do not ask")
-REASON: Final = option("reason", nargs="+", metavar="REASON", help="recorded for other operators")
+JSON: Final = make_flag("--json", "JSON, with a format number", dest="as_json")
+VERBOSE: Final = make_flag("--verbose", "show all details", default=SUPPRESS)
+YES: Final = make_flag("--yes", "do not ask")
+REASON: Final = make_option(
+    "reason", nargs="+", metavar="REASON", help="recorded for other operators"
+)
 """Several words, which become one text."""
 
 

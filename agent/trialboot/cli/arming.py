@@ -13,7 +13,7 @@ from typing import Final
 
 from trialboot.cli.configuration import why_daemon_cannot_read
 from trialboot.cli.daemon import FOR_ROOT, MANAGER, explain_call_failure
-from trialboot.cli.terminal import log, prompt_yes_no, style_with_sudo_hints
+from trialboot.cli.terminal import print_message_to_stderr, prompt_yes_no, style_with_sudo_hints
 from trialboot.config import (
     DISARMED,
     PATH,
@@ -27,23 +27,23 @@ from trialboot.config import (
 )
 from trialboot.core.errors import ConfigError, HostError, LoaderError, TrialbootError
 from trialboot.core.formats.settings import flatten_settings
-from trialboot.core.formats.toml_file import decode, encode
-from trialboot.core.protection import is_below
+from trialboot.core.formats.toml_file import decode_toml_bytes, encode_in_original_format
+from trialboot.core.protection import is_below_minimum_protection
 from trialboot.core.words import Level
 from trialboot.features.doctor.examination import read_host_facts
 from trialboot.features.doctor.rules.diagnosis import Diagnosis, arming_obstacles, diagnose
 from trialboot.features.doctor.rules.facts import BoardStatus
 from trialboot.features.doctor.screen import (
-    accept_protection_command,
     armed_headline,
-    finding_blocks,
+    least_protection_command,
+    render_findings,
 )
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as, write_durably
 from trialboot.host.output import write
 from trialboot.host.systemd import start_trialboot_units
 from trialboot.report.daemon_down import is_daemon_down, is_shutting_down
-from trialboot.report.layout import Block, Command, Headline, Tone, render
+from trialboot.report.layout import Block, Command, Headline, Tone, render_blocks
 from trialboot.writers import dropins
 
 _OVERRIDE: Final = b"""\
@@ -53,20 +53,20 @@ mode = "observe"
 """
 
 
-def arm(host: Host, *, accepted: str | None) -> int:
+def arm_command(host: Host, *, accepted: str | None) -> int:
     """Set the mode to armed, unless this host could not undo a trial."""
     _require_root()
     # Parse the files with the new mode, so that an invalid old mode does not matter.
-    files = _with_armed_mode(_read_accessible_files(host), None)
+    files = _with_armed_mode(_read_config_files_for_daemon(host), None)
     examined = read_host_facts(host)
     diagnosis = diagnose(replace(examined, is_armed=True))
     level = diagnosis.level
     if not isinstance(level, Level) or arming_obstacles(diagnosis):
         headline = Headline(Tone.BAD, "NOT ARMED", "a failed trial could not be undone")
-        _print_to_stderr([headline, "", *finding_blocks(diagnosis)])
+        _print_to_stderr([headline, "", *render_findings(diagnosis)])
         return LoaderError.exit_code
     least, wanted = None, parse_config_files(files).config.boot.least_protection
-    if is_below(level, wanted.level):
+    if is_below_minimum_protection(level, wanted.level):
         least = _confirm_lower_protection(diagnosis, level, wanted, accepted)
         if least is None:
             return LoaderError.exit_code
@@ -78,7 +78,7 @@ def arm(host: Host, *, accepted: str | None) -> int:
         [
             armed_headline(diagnosis),
             "",
-            *finding_blocks(diagnosis),
+            *render_findings(diagnosis),
             "",
             Command("trialboot status"),
         ]
@@ -90,13 +90,13 @@ def _confirm_lower_protection(
     diagnosis: Diagnosis, level: Level, wanted: MinimumProtection, accepted: str | None
 ) -> MinimumProtection | None:
     """Return the lower `boot.least_protection` that the operator accepts; None after a refusal."""
-    if accepted and not is_below(level, MinimumProtection(accepted).level):
+    if accepted and not is_below_minimum_protection(level, MinimumProtection(accepted).level):
         return MinimumProtection(accepted)
     below = f"protection {level} is below boot.least_protection «{wanted}»"
-    _print_to_stderr([Headline(Tone.BAD, "NOT ARMED", below), "", *finding_blocks(diagnosis)])
+    _print_to_stderr([Headline(Tone.BAD, "NOT ARMED", below), "", *render_findings(diagnosis)])
     if not accepted and prompt_yes_no(f"Arm anyway, and lower it to «{level}»?"):
         return MinimumProtection(str(level))
-    _print_to_stderr([accept_protection_command(level)])
+    _print_to_stderr([least_protection_command(level)])
     return None
 
 
@@ -104,11 +104,11 @@ def _print_to_stderr(blocks: Sequence[Block]) -> None:
     """Print a screen to standard error, where the commands that change something report."""
     write(
         sys.stderr,
-        "".join(f"{line}\n" for line in render(blocks, style_with_sudo_hints(sys.stderr))),
+        "".join(f"{line}\n" for line in render_blocks(blocks, style_with_sudo_hints(sys.stderr))),
     )
 
 
-def disarm(host: Host) -> int:
+def disarm_command(host: Host) -> int:
     """Set the mode to observe, even if the configuration or the daemon is broken.
 
     The settings of `doctor --set` stay.
@@ -122,17 +122,23 @@ def disarm(host: Host) -> int:
         raise HostError(
             f"the mode is observe, but the loader is not given back yet: {why}"
         ) from error
-    log("disarmed: boot loader and cordon are being given back; «trialboot status» shows when")
+    print_message_to_stderr(
+        "disarmed: boot loader and cordon are being given back; «trialboot status» shows when"
+    )
     try:
         read_config(host)
     except ConfigError as error:
-        log(f"to correct: {error}")
+        print_message_to_stderr(f"to correct: {error}")
     if host.exists(DISARMED):
-        log(f"{DISARMED} overrides the other files; «trialboot arm» removes it")
+        print_message_to_stderr(
+            f"{DISARMED} overrides the other files; «trialboot arm» removes it"
+        )
     for setting in dropins.DoctorSetting:
-        if dropins.is_set(host, setting):
+        if dropins.drop_in_exists(host, setting):
             path = dropins.DROP_INS[setting].path
-            log(f"{path} stays; «trialboot doctor --unset {setting}» removes it")
+            print_message_to_stderr(
+                f"{path} stays; «trialboot doctor --unset {setting}» removes it"
+            )
     return 0
 
 
@@ -144,7 +150,7 @@ def _require_root() -> None:
         raise HostError(FOR_ROOT)
 
 
-def _read_accessible_files(host: Host) -> dict[str, bytes]:
+def _read_config_files_for_daemon(host: Host) -> dict[str, bytes]:
     """Return the configuration files. Raises `ConfigError` if the daemon cannot read one."""
     files = read_config_files(host)
     for path in files:
@@ -157,7 +163,13 @@ def _write_observe_mode(host: Host) -> None:
     """Write the mode to the operator's file, and if that is not enough, to `DISARMED`."""
     with suppress(TrialbootError), reraise_oserror_as(HostError, PATH):
         before = host.path(PATH).read_bytes() if host.exists(PATH) else b""
-        _write_file(host, PATH, encode(with_setting(decode(before), "mode", Mode.OBSERVE), before))
+        _write_file(
+            host,
+            PATH,
+            encode_in_original_format(
+                with_setting(decode_toml_bytes(before), "mode", Mode.OBSERVE), before
+            ),
+        )
     if read_mode(host) is not Mode.OBSERVE:
         _write_file(host, DISARMED, _OVERRIDE)
 
@@ -200,7 +212,7 @@ def _with_armed_mode(
     before = files.get(PATH, b"")
     drop_ins = {path: raw for path, raw in files.items() if path not in {PATH, DISARMED}}
     above = parse_config_files(drop_ins)
-    text, in_force = decode(before), dict(flatten_settings(above.config))
+    text, in_force = decode_toml_bytes(before), dict(flatten_settings(above.config))
     for key, value in (("mode", Mode.ARMED), ("boot.least_protection", least)):
         if value and key not in above.origins:
             text = with_setting(text, key, value)
@@ -209,7 +221,7 @@ def _with_armed_mode(
                 f"nothing was changed: {above.origins[key]} sets {key}, and overrides {PATH}; "
                 f'write {key} = "{value}" there, or remove it, and retry'
             )
-    main = {PATH: encode(text, before)} if text or PATH in files else {}
+    main = {PATH: encode_in_original_format(text, before)} if text or PATH in files else {}
     return {**main, **drop_ins}
 
 

@@ -17,15 +17,15 @@ from trialboot.cli.arguments import (
     REASON,
     VERBOSE,
     YES,
-    exclusive_group,
-    flag,
-    option,
+    make_exclusive_group,
+    make_flag,
+    make_option,
     parse_hold_end,
     parse_port,
     parse_seconds,
 )
 from trialboot.cli.parser import Subcommand, build_parser, parse_command_line
-from trialboot.cli.terminal import log
+from trialboot.cli.terminal import print_message_to_stderr
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.plain_text import sanitize_user_reason
 from trialboot.core.words import Level
@@ -38,78 +38,85 @@ _LEVELS: Final = [str(level) for level in Level if level is not Level.NONE]
 GROUPS: Final = {
     "Look": (
         Subcommand(
-            "cli.status.status",
+            "cli.status.status_command",
             "show whether this node is fine, waits, or needs you (the default)",
             "trialboot status --watch",
             JSON,
             VERBOSE,
-            flag("--watch", "follow a trial: redraw until this boot has a verdict"),
-            flag("--short", "one line"),
-            flag("--exit-code", "for monitoring: exit with 1 warning, 2 critical, 3 unknown"),
+            make_flag("--watch", "follow a trial: redraw until this boot has a verdict"),
+            make_flag("--short", "one line"),
+            make_flag("--exit-code", "for monitoring: exit with 1 warning, 2 critical, 3 unknown"),
         ),
         Subcommand(
-            "cli.status.show_next_boot",
+            "cli.status.next_command",
             "show what the next boot will change",
             "trialboot next --verbose",
             JSON,
             VERBOSE,
-            flag("--now", "read the host now, without the daemon; needs root, stores nothing"),
-            flag("--exit-code", "exit with 1 if it changes something, 2 if that is not known"),
-            names="next",
+            make_flag(
+                "--now", "read the host now, without the daemon; needs root, stores nothing"
+            ),
+            make_flag(
+                "--exit-code", "exit with 1 if it changes something, 2 if that is not known"
+            ),
         ),
         Subcommand(
-            "cli.status.why",
+            "cli.status.why_command",
             "show the last trial: its cause, its result, and what to do",
             "trialboot why --json | jq -r .failure.why",
             JSON,
             VERBOSE,
         ),
         Subcommand(
-            "features.history.command.history",
+            "features.history.command.history_command",
             "list past boots and their duration",
             "trialboot history",
             JSON,
         ),
         Subcommand(
-            "features.fleet.command.fleet",
+            "features.fleet.command.fleet_command",
             "show what other nodes report about the pending change",
             "trialboot fleet",
             JSON,
         ),
         Subcommand(
-            "features.history.report_command.report",
+            "features.history.report_command.report_command",
             "write one trial as an HTML page, for a ticket",
             "trialboot report --output incident.html",
-            option("--boot", default="", metavar="ID", help="a boot id, or its first digits"),
-            option("--output", default="", metavar="FILE", help="write to FILE, not to stdout"),
+            make_option("--boot", default="", metavar="ID", help="a boot id, or its first digits"),
+            make_option(
+                "--output", default="", metavar="FILE", help="write to FILE, not to stdout"
+            ),
         ),
     ),
     "Set up": (
         Subcommand(
-            "features.doctor.command.doctor",
+            "features.doctor.command.doctor_command",
             "show whether this host can be armed, and what it recovers from",
             "trialboot doctor --set panic",
             JSON,
             VERBOSE,
-            flag(
+            make_flag(
                 "--exit-code",
                 "exit with 1 if no change would be tried here, 2 if that is not known",
             ),
-            exclusive_group(
-                option(
+            make_exclusive_group(
+                make_option(
                     "--set",
                     dest="to_set",
                     choices=_SETTINGS,
                     help="write this setting to a drop-in",
                 ),
-                option("--unset", dest="to_unset", choices=_SETTINGS, help="remove that drop-in"),
+                make_option(
+                    "--unset", dest="to_unset", choices=_SETTINGS, help="remove that drop-in"
+                ),
             ),
         ),
         Subcommand(
-            "cli.arming.arm",
+            "cli.arming.arm_command",
             "let trialboot act: changed boots become trials",
             "trialboot doctor && trialboot arm",
-            option(
+            make_option(
                 "--accept-protection",
                 dest="accepted",
                 choices=_LEVELS,
@@ -118,25 +125,25 @@ GROUPS: Final = {
             ),
         ),
         Subcommand(
-            "cli.arming.disarm",
+            "cli.arming.disarm_command",
             "give the boot loader back to the host; only read, judge and report",
             "trialboot disarm",
             names="disarm observe",
         ),
         Subcommand(
-            "cli.configuration.show_or_check",
+            "cli.configuration.config_command",
             "show the configuration in force, or its mistakes",
             "trialboot config --check new.toml",
             JSON,
-            exclusive_group(
-                option(
+            make_exclusive_group(
+                make_option(
                     "--show",
                     dest="check",
                     action="store_const",
                     const=None,
                     help="show each value and the file that sets it (default)",
                 ),
-                option(
+                make_option(
                     "--check",
                     nargs="?",
                     const=True,
@@ -144,27 +151,26 @@ GROUPS: Final = {
                     help="check FILE, or all installed files; exits with 78 if there are mistakes",
                 ),
             ),
-            names="config",
         ),
         Subcommand(
-            "features.install.command.install",
+            "features.install.command.install_command",
             "install the daemon on a host without trialboot's package",
             "trialboot install --dry-run",
-            flag("--dry-run", "only print what would be written"),
+            make_flag("--dry-run", "only print what would be written"),
         ),
         Subcommand(
-            "features.install.command.uninstall",
+            "features.install.command.uninstall_command",
             "give the boot loader back, and remove what was installed",
             "trialboot uninstall",
         ),
     ),
     "Test": (
         Subcommand(
-            "cli.may_reboot.may_reboot",
+            "cli.may_reboot.may_reboot_command",
             "answer whether a reboot is safe now; exits with 0 yes, 1 no, 3 the change waits",
             "trialboot may-reboot --wait 1h && systemctl reboot",
             JSON,
-            option(
+            make_option(
                 "--wait",
                 type=parse_seconds,
                 default=0.0,
@@ -173,95 +179,103 @@ GROUPS: Final = {
             ),
         ),
         Subcommand(
-            "cli.kured.kured",
+            "cli.kured.kured_command",
             "serve as kured's sentinel command, or as its init container",
             "trialboot kured sentinel",
-            option(
+            make_option(
                 "step",
                 choices=["sentinel", "wait"],
                 help="sentinel: exit with 0 if kured is to reboot; wait: until no trial runs",
             ),
-            flag("--uncordon", "with wait: remove kured's cordon as soon as the trial is proven"),
+            make_flag(
+                "--uncordon", "with wait: remove kured's cordon as soon as the trial is proven"
+            ),
         ),
         Subcommand(
-            "cli.standalone.verify",
+            "cli.standalone.verify_command",
             "judge this boot now; exits with 0 sound, 1 worse, 2 unsure",
             "trialboot verify --verbose",
             JSON,
             VERBOSE,
         ),
         Subcommand(
-            "features.rehearsal.command.rehearse",
+            "features.rehearsal.command.rehearse_command",
             "test the next kernel without a reboot; exits with 0 accepted, 1 refused, 2 not known",
             "trialboot rehearse && systemctl reboot",
             JSON,
         ),
         Subcommand(
-            "cli.standalone.contract",
+            "cli.standalone.contract_command",
             "show what this node promises",
             "trialboot contract | grep route",
             JSON,
-            flag("--forget", "set the contract aside; the next sound verdict learns a new one"),
+            make_flag(
+                "--forget", "set the contract aside; the next sound verdict learns a new one"
+            ),
         ),
         Subcommand(
-            "cli.drill.drill",
+            "cli.drill.drill_command",
             "make this host fail on purpose, to test that it recovers",
             "trialboot drill network",
-            option(
+            make_option(
                 "failure", nargs="?", choices=_FAILURES, default="panic", help="default: panic"
             ),
             YES,
-            flag("--call-off", "cancel a drill that waits for its boot"),
+            make_flag("--call-off", "cancel a drill that waits for its boot"),
         ),
         Subcommand(
-            "cli.standalone.run",
+            "cli.standalone.run_command",
             "run in the foreground, in observe mode",
             "trialboot run --once",
-            option("--port", type=parse_port, default=9477, help="for the metrics (default 9477)"),
-            flag("--once", "exit instead of serving the metrics"),
+            make_option(
+                "--port", type=parse_port, default=9477, help="for the metrics (default 9477)"
+            ),
+            make_flag("--once", "exit instead of serving the metrics"),
         ),
     ),
     "Decide": (
         Subcommand(
-            "cli.requests.hold",
+            "cli.requests.hold_command",
             "try no change until released, or until a time",
             "trialboot hold --until 2d database migration",
             REASON,
             YES,
-            option(
+            make_option(
                 "--until",
                 type=parse_hold_end,
                 metavar="TIME",
                 help="2d, 12h, or a time like 2026-12-24T06:00",
             ),
         ),
-        Subcommand("cli.requests.release", "try changes again", "trialboot release --yes", YES),
         Subcommand(
-            "cli.requests.retry",
+            "cli.requests.release_command", "try changes again", "trialboot release --yes", YES
+        ),
+        Subcommand(
+            "cli.requests.retry_command",
             "let boot sets that have failed here be tried again",
             "trialboot retry",
         ),
         Subcommand(
-            "cli.requests.allow",
+            "cli.requests.allow_command",
             "try a boot set although a pre-check refuses it",
             "trialboot allow",
         ),
         Subcommand(
-            "cli.requests.go_alone",
+            "cli.requests.go_alone_command",
             "try the change at the next reboot, whatever other nodes report",
             "trialboot go-alone urgent security fix",
             REASON,
             YES,
         ),
         Subcommand(
-            "cli.requests.roll_back",
+            "cli.requests.roll_back_command",
             "declare this boot bad, and reboot into the known-good",
             "trialboot roll-back packet loss on eth0",
             REASON,
             YES,
         ),
         Subcommand(
-            "cli.requests.bless",
+            "cli.requests.bless_command",
             "declare this boot good, and make it the known-good",
             "trialboot bless checked by hand",
             REASON,
@@ -286,15 +300,15 @@ def main(argv: Sequence[str] | None = None, host: Host | None = None) -> int:
         carry_out = getattr(import_module(f"trialboot.{module}"), name)
         return int(carry_out(host or Host(), **options))
     except TrialbootError as error:
-        log(f"trialboot: {error}")
+        print_message_to_stderr(f"trialboot: {error}")
         return error.exit_code
     except OSError as error:  # of a disk, say, or of a folder that only root may read
-        log(f"trialboot: {error.filename}: {error.strerror}")
+        print_message_to_stderr(f"trialboot: {error.filename}: {error.strerror}")
         return HostError.exit_code
     except KeyboardInterrupt:
         return 130
 
 
-def parser_of(word: str = "") -> argparse.ArgumentParser:
+def build_command_parser(word: str = "") -> argparse.ArgumentParser:
     """Return the parser of the command `word`, or of all commands if there is no such one."""
     return build_parser(GROUPS, word)[0]

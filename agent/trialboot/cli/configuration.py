@@ -6,20 +6,30 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
-from trialboot.cli.terminal import log, print_answer, print_json, print_lines
+from trialboot.cli.terminal import (
+    print_json,
+    print_lines,
+    print_message_to_stderr,
+    print_text_or_json,
+)
 from trialboot.config import (
     PATH,
     list_drop_ins,
+    parse_and_validate_settings,
     parse_config_files,
-    parse_settings,
     read_config_files,
 )
 from trialboot.core.errors import ConfigError, HostError
 from trialboot.core.formats.settings import flatten_settings
-from trialboot.core.formats.suggestions import as_toml
+from trialboot.core.formats.suggestions import format_toml_value
 from trialboot.core.formats.toml_file import Mistake, parse_document
 from trialboot.host.door import Host
-from trialboot.readers.operator_programs import CHECKS, NOTIFIERS, read_checks, read_notifiers
+from trialboot.readers.operator_programs import (
+    CHECKS,
+    NOTIFIERS,
+    list_check_programs,
+    list_notifier_programs,
+)
 from trialboot.report.state_file import to_untagged_json
 from trialboot.verify import amendments
 
@@ -27,7 +37,7 @@ _HIDDEN: Final = ("/home", "/root", "/run/user")
 """What `ProtectHome` hides from the services."""
 
 
-def show_or_check(host: Host, *, check: str | bool | None, as_json: bool) -> int:
+def config_command(host: Host, *, check: str | bool | None, as_json: bool) -> int:
     """Show the configuration, or check it: True for all files of the host, or the path of one.
 
     Returns 0, or the exit code of `ConfigError` if there is a mistake.
@@ -39,16 +49,17 @@ def show_or_check(host: Host, *, check: str | bool | None, as_json: bool) -> int
         # This includes dangling symlinks.
         single = [path for path in (PATH, amendments.PATH) if os.path.lexists(host.path(path))]
         found = {
-            path: _check_installed_file(host, path) for path in (*single, *list_drop_ins(host))
+            path: _check_installed_config_file(host, path)
+            for path in (*single, *list_drop_ins(host))
         }
         found |= _check_operator_programs(host)
     else:
         path = str(check)
-        found = {path: _find_mistakes(host.path(str(Path(path).absolute())), path)}
+        found = {path: _find_config_errors(host.path(str(Path(path).absolute())), path)}
     if as_json:
         print_json({"files": to_untagged_json(found)})
     else:
-        _print_mistakes(found)
+        _print_config_errors(found)
     return ConfigError.exit_code if any(found.values()) else 0
 
 
@@ -58,17 +69,19 @@ def _show_config(host: Host, *, as_json: bool) -> None:
         key: {"value": value, "from": settings.origins.get(key, "default")}
         for key, value in flatten_settings(settings.config)
     }
-    lines = {f"{key} = {as_toml(each['value'])}": each["from"] for key, each in values.items()}
+    lines = {
+        f"{key} = {format_toml_value(each['value'])}": each["from"] for key, each in values.items()
+    }
     width = max(map(len, lines))
     shown = [f"{line:{width}}  # {origin}" for line, origin in lines.items()]
-    print_answer(shown, {"values": values}, for_tools=as_json)
+    print_text_or_json(shown, {"values": values}, for_tools=as_json)
 
 
-def _print_mistakes(found: Mapping[str, Sequence[Mistake]]) -> None:
+def _print_config_errors(found: Mapping[str, Sequence[Mistake]]) -> None:
     # On standard error, like any other error: some callers show only that (Ansible's lineinfile).
     for path, mistakes in found.items():
         for mistake in mistakes:
-            log(mistake.format_with_path(path))
+            print_message_to_stderr(mistake.format_with_path(path))
     if not any(found.values()):
         files = ", ".join(found)
         print_lines([f"no mistake in {files}" if files else "no file: each key has its default"])
@@ -78,18 +91,18 @@ def _check_operator_programs(host: Host) -> dict[str, list[Mistake]]:
     """Return the operator's checks and notifiers, each with the reason why it is not run."""
     try:
         refusals = {
-            **{f"{CHECKS}/{one.name}": one.refusal for one in read_checks(host)},
-            **{f"{NOTIFIERS}/{one.name}": one.refusal for one in read_notifiers(host)},
+            **{f"{CHECKS}/{one.name}": one.refusal for one in list_check_programs(host)},
+            **{f"{NOTIFIERS}/{one.name}": one.refusal for one in list_notifier_programs(host)},
         }
     except HostError as error:
         raise ConfigError(str(error)) from error
     return {path: [Mistake(1, why)] if why else [] for path, why in refusals.items()}
 
 
-def _check_installed_file(host: Host, path: str) -> list[Mistake]:
+def _check_installed_config_file(host: Host, path: str) -> list[Mistake]:
     """Return the mistakes of a file, or why the daemon cannot read it although root can."""
     why = why_daemon_cannot_read(host, path)
-    return [*([Mistake(1, why)] if why else []), *_find_mistakes(host.path(path), path)]
+    return [*([Mistake(1, why)] if why else []), *_find_config_errors(host.path(path), path)]
 
 
 def why_daemon_cannot_read(host: Host, path: str) -> str:
@@ -109,7 +122,7 @@ def _is_readable_by_daemon(status: os.stat_result) -> bool:
     return bool(status.st_mode & (stat.S_IROTH if status.st_gid else stat.S_IRGRP))
 
 
-def _find_mistakes(place: Path, path: str) -> list[Mistake]:
+def _find_config_errors(place: Path, path: str) -> list[Mistake]:
     """Return the mistakes of a configuration file, or of a file of contract amendments."""
     try:
         document = parse_document(place.read_bytes())
@@ -117,5 +130,5 @@ def _find_mistakes(place: Path, path: str) -> list[Mistake]:
         return [Mistake(1, error.strerror or str(error))]
     is_contract = Path(path).name == Path(amendments.PATH).name
     if is_contract or set(document.table) & set(amendments.KEYS):
-        return amendments.parse_amendments(document)[1]
-    return parse_settings(document)[1]
+        return amendments.parse_contract_amendments(document)[1]
+    return parse_and_validate_settings(document)[1]

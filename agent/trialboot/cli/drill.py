@@ -4,12 +4,12 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from trialboot.cli.daemon import call_daemon, raise_if_daemon_refuses
-from trialboot.cli.terminal import confirm, log
+from trialboot.cli.terminal import print_message_to_stderr, require_confirmation
 from trialboot.config import read_config
 from trialboot.core.errors import HostError
 from trialboot.core.loaders.menu import KEXEC, Menu
-from trialboot.core.trial.drill import why_not_steady
-from trialboot.core.trial.drill_boot import drill_failure_obstacles
+from trialboot.core.trial.drill import why_phase_forbids_drill
+from trialboot.core.trial.drill_boot import drill_recovery_obstacles
 from trialboot.core.trial.values import Failure
 from trialboot.core.words import Level, Phase
 from trialboot.host.door import Host
@@ -30,7 +30,7 @@ _DEFAULT_BOOT_SECONDS: Final = 60.0
 """Seconds that a boot of this host is assumed to take if its duration is unknown."""
 
 
-def drill(host: Host, *, failure: str, yes: bool, call_off: bool) -> int:
+def drill_command(host: Host, *, failure: str, yes: bool, call_off: bool) -> int:
     """Prepare a drill, and reboot for it. Raises `HostError` with the reason if that fails."""
     if call_off:
         return _cancel_drill(host)
@@ -40,16 +40,16 @@ def drill(host: Host, *, failure: str, yes: bool, call_off: bool) -> int:
         raise HostError(f"no drill was started: {against}")
     raise_if_daemon_refuses(host, "drill", failure)
     _announce_drill(host, kind, state)
-    confirm(yes=yes)
+    require_confirmation(yes=yes)
     call_daemon(host, "Drill", failure)
     try:
-        _wait_until_ready(host)
-        power.reboot(host)
+        _wait_until_drill_is_ready(host)
+        power.request_reboot_from_logind(host)
     except (HostError, KeyboardInterrupt) as error:
         why = str(error) or "it was stopped"
         call_daemon(host, "CallOffDrill", why)
         raise HostError(f"the drill is called off: {why}") from error
-    log("this host goes down now; «trialboot status» says how it went")
+    print_message_to_stderr("this host goes down now; «trialboot status» says how it went")
     return 0
 
 
@@ -58,9 +58,13 @@ def _cancel_drill(host: Host) -> int:
     drill = state_file.read_state(host)["drill"]
     call_daemon(host, "CallOffDrill", "by the operator")
     if drill and drill.get("cut_off"):
-        log("the drill is called off; this host reboots now, into its known-good")
+        print_message_to_stderr(
+            "the drill is called off; this host reboots now, into its known-good"
+        )
     else:
-        log("the drill is called off; «trialboot next» shows what the next boot does")
+        print_message_to_stderr(
+            "the drill is called off; «trialboot next» shows what the next boot does"
+        )
     return 0
 
 
@@ -68,7 +72,7 @@ def _why_no_drill(host: Host, failure: Failure, state: Mapping[str, Any]) -> str
     """Return why a drill is not possible now; the daemon may have further reasons."""
     if state["mode"] != "armed":
         return "this host is not armed: nothing would bring it back (trialboot arm)"
-    if unsteady := why_not_steady(Phase(state["phase"]), pinned=state["pinned"]):
+    if unsteady := why_phase_forbids_drill(Phase(state["phase"]), pinned=state["pinned"]):
         return unsteady
     if reasons := state["may_reboot"]["reasons"]:
         return str(reasons[0])
@@ -79,7 +83,7 @@ def _why_no_drill(host: Host, failure: Failure, state: Mapping[str, Any]) -> str
     if isinstance(menu, Menu) and menu.carrier and menu.carrier.kind == KEXEC:
         return "trials are started by kexec here, and no boot loader would start the drill"
     reset = safety_facts.read_reset_facts(host, host.read_text("/proc/cmdline").strip())
-    return "; ".join(drill_failure_obstacles(failure, reset))
+    return "; ".join(drill_recovery_obstacles(failure, reset))
 
 
 def _announce_drill(host: Host, failure: Failure, state: Mapping[str, Any]) -> None:
@@ -88,18 +92,18 @@ def _announce_drill(host: Host, failure: Failure, state: Mapping[str, Any]) -> N
     seconds = 2 * (state["boot_duration_seconds"] or _DEFAULT_BOOT_SECONDS)
     if failure is Failure.NETWORK:
         seconds += read_config(host).verify.deadline_seconds
-    log(
+    print_message_to_stderr(
         f"This host reboots now, and {_ENDS[failure]} on purpose while {good} starts. Then it has "
         "to come back by itself."
     )
-    log(
+    print_message_to_stderr(
         f"The node is away for two starts, about {max(2, round(seconds / 60))} minutes, and "
         "cordoned until it has passed its checks. If it does not come back, switch it off "
         "and on."
     )
 
 
-def _wait_until_ready(host: Host) -> None:
+def _wait_until_drill_is_ready(host: Host) -> None:
     """Wait until the boot loader is set for the drill. Raises `HostError` if it is not."""
     until, was_there = host.monotonic() + PATIENCE, False
     while host.monotonic() < until:

@@ -5,38 +5,38 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from trialboot.cli.daemon import call_daemon
-from trialboot.cli.may_reboot import may_reboot
-from trialboot.cli.status import show_next_boot
-from trialboot.cli.terminal import log
+from trialboot.cli.may_reboot import may_reboot_command
+from trialboot.cli.status import next_command
+from trialboot.cli.terminal import print_message_to_stderr
 from trialboot.cluster import kured as kureds_cordon
 from trialboot.cluster.api import Api
-from trialboot.cluster.node import node_name
+from trialboot.cluster.node import resolve_node_name
 from trialboot.config import read_config
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.words import Outcome, Phase
 from trialboot.host.door import Host
-from trialboot.report.next_boot import is_reboot_safe_but_useless
+from trialboot.report.next_boot import is_reboot_safe_but_not_a_trial
 
 PAUSE: Final = 3.0
 """Seconds between two queries of the daemon. The node is out of service meanwhile."""
 
 
-def kured(host: Host, *, step: str, uncordon: bool) -> int:
+def kured_command(host: Host, *, step: str, uncordon: bool) -> int:
     """Run `sentinel` or `wait`. The sentinel raises `HostError` if the daemon does not answer."""
     if step == "sentinel":
-        return 0 if _wants_reboot(host) else 1
+        return 0 if _should_kured_reboot(host) else 1
     state, was_trial = _wait_for_end_of_trial(host)
-    log("no trial runs: kured may start")
-    if uncordon and was_trial and _is_boot_proven(state):
-        _uncordon(host)
+    print_message_to_stderr("no trial runs: kured may start")
+    if uncordon and was_trial and _is_sound_and_no_cordon_desired(state):
+        _try_remove_kured_cordon(host)
     return 0
 
 
-def _wants_reboot(host: Host) -> bool:
+def _should_kured_reboot(host: Host) -> bool:
     """Return whether a reboot is safe, is this node's turn, and changes what runs."""
     return (
-        may_reboot(host, as_json=False, wait=0) == 0
-        and show_next_boot(host, as_json=False, now=False, exit_code=True) == 1
+        may_reboot_command(host, as_json=False, wait=0) == 0
+        and next_command(host, as_json=False, now=False, exit_code=True) == 1
     )
 
 
@@ -57,7 +57,7 @@ def _wait_for_end_of_trial(host: Host) -> tuple[dict[str, Any], bool]:
             was_trial |= state["phase"] in {Phase.TRIAL, Phase.CONDEMNED}
             why = "; ".join(state["may_reboot"]["reasons"])
         if why != last_why:
-            log(f"waiting: {why}")
+            print_message_to_stderr(f"waiting: {why}")
         last_why = why
         host.sleep(PAUSE)
 
@@ -65,25 +65,28 @@ def _wait_for_end_of_trial(host: Host) -> tuple[dict[str, Any], bool]:
 def _is_reboot_safe(state: Mapping[str, Any]) -> bool:
     """Return whether a reboot is safe. It need not be this node's turn, and none is reserved."""
     return_waits = (state.get("fleet") or {}).get("return_waits")
-    return state["may_reboot"]["reasons"] in ([], [return_waits]) or is_reboot_safe_but_useless(
-        state
-    )
+    return state["may_reboot"]["reasons"] in (
+        [],
+        [return_waits],
+    ) or is_reboot_safe_but_not_a_trial(state)
 
 
-def _is_boot_proven(state: Mapping[str, Any]) -> bool:
+def _is_sound_and_no_cordon_desired(state: Mapping[str, Any]) -> bool:
     is_sound = (state["verdict"] or {}).get("outcome") == Outcome.SOUND
     return is_sound and not state["cluster"]["cordon_wished"]
 
 
-def _uncordon(host: Host) -> None:
+def _try_remove_kured_cordon(host: Host) -> None:
     """Remove kured's cordon. An error is only printed, because kured then does it itself."""
     try:
         config = read_config(host).node
         if not config.enabled:
             return
         with Api(host, config.kubeconfig or None) as api:
-            if kureds_cordon.uncordon(api, node_name(api, config.name or None)):
-                log("this boot is proven: kured's cordon is removed")
+            if kureds_cordon.remove_recent_kured_cordon(
+                api, resolve_node_name(api, config.name or None)
+            ):
+                print_message_to_stderr("this boot is proven: kured's cordon is removed")
                 call_daemon(host, "LookAtNode")
     except TrialbootError as error:
-        log(f"the rest is left to kured: {error}")
+        print_message_to_stderr(f"the rest is left to kured: {error}")

@@ -8,13 +8,13 @@ import os
 from typing import Any, Final
 
 from trialboot.cli.daemon import call_daemon
-from trialboot.cli.refresh import read_after_board_poll
-from trialboot.cli.terminal import log, print_answer
+from trialboot.cli.refresh import read_state_after_board_poll
+from trialboot.cli.terminal import print_message_to_stderr, print_text_or_json
 from trialboot.core.errors import HostError, StoreError
-from trialboot.core.timestamp import seconds_since
+from trialboot.core.timestamp import seconds_between
 from trialboot.host.door import Host
 from trialboot.report import screens
-from trialboot.report.next_boot import is_reboot_safe_but_useless
+from trialboot.report.next_boot import is_reboot_safe_but_not_a_trial
 from trialboot.writers.store import REBOOT_INTENT
 
 PAUSE: Final = 10.0
@@ -28,23 +28,27 @@ RENEW_AFTER: Final = 60.0
 _NOT_RESERVED: Final = "this node's turn could not be reserved on the rollout board"
 
 
-def may_reboot(host: Host, *, as_json: bool, wait: float) -> int:
+def may_reboot_command(host: Host, *, as_json: bool, wait: float) -> int:
     """Print whether a reboot is safe, and return 0 for yes, `NO` or `IDLE`. Raises `HostError`.
 
     With `wait`, use the first yes within that many seconds, or otherwise the last answer.
     """
-    state = _wait_for_yes(host, wait) if wait else _query_state_and_reserve(host)
-    print_answer(screens.format_may_reboot_answer(state), state["may_reboot"], for_tools=as_json)
+    state = _wait_until_reboot_allowed(host, wait) if wait else _query_state_and_reserve_turn(host)
+    print_text_or_json(
+        screens.format_may_reboot_answer(state), state["may_reboot"], for_tools=as_json
+    )
     if state["may_reboot"]["answer"]:
         return 0
     return_waits = (state.get("fleet") or {}).get("return_waits")
-    is_idle = is_reboot_safe_but_useless(state) or state["may_reboot"]["reasons"] == [return_waits]
+    is_idle = is_reboot_safe_but_not_a_trial(state) or state["may_reboot"]["reasons"] == [
+        return_waits
+    ]
     return IDLE if is_idle else NO
 
 
-def _query_state_and_reserve(host: Host) -> dict[str, Any]:
+def _query_state_and_reserve_turn(host: Host) -> dict[str, Any]:
     """Return the daemon's state, with the fleet's current answer if a candidate waits."""
-    state = read_after_board_poll(host, lambda: _read_status(host))
+    state = read_state_after_board_poll(host, lambda: _query_daemon_status(host))
     return _reserve_turn(host, state) if _lacks_reservation(host, state) else state
 
 
@@ -54,7 +58,7 @@ def _lacks_reservation(host: Host, state: dict[str, Any]) -> bool:
     if not (state["may_reboot"]["answer"] and fleet.get("must_reserve")):
         return False
     since = fleet["reserved_at"]
-    return not since or seconds_since(since, host.timestamp()) >= RENEW_AFTER
+    return not since or seconds_between(since, host.timestamp()) >= RENEW_AFTER
 
 
 def _reserve_turn(host: Host, state: dict[str, Any]) -> dict[str, Any]:
@@ -72,11 +76,11 @@ def _reserve_turn(host: Host, state: dict[str, Any]) -> dict[str, Any]:
         if host.exists(REBOOT_INTENT):  # a poll that was running already has not seen it
             call_daemon(host, "LookAtBoard")
         host.sleep(1.0)
-        state = _read_status(host)
+        state = _query_daemon_status(host)
     return state
 
 
-def _read_status(host: Host) -> dict[str, Any]:
+def _query_daemon_status(host: Host) -> dict[str, Any]:
     try:
         state: dict[str, Any] = json.loads(call_daemon(host, "Status"))
     except HostError as error:
@@ -84,7 +88,7 @@ def _read_status(host: Host) -> dict[str, Any]:
     return state
 
 
-def _wait_for_yes(host: Host, seconds: float) -> dict[str, Any]:
+def _wait_until_reboot_allowed(host: Host, seconds: float) -> dict[str, Any]:
     """Ask until the answer is yes or the time is over. Each new reason is printed meanwhile.
 
     It also keeps asking if the daemon does not answer, because that happens during an upgrade.
@@ -93,7 +97,7 @@ def _wait_for_yes(host: Host, seconds: float) -> dict[str, Any]:
     while True:
         left = end - host.monotonic()
         try:
-            state = _query_state_and_reserve(host)
+            state = _query_state_and_reserve_turn(host)
         except HostError as error:
             if left <= 0:
                 raise
@@ -103,6 +107,6 @@ def _wait_for_yes(host: Host, seconds: float) -> dict[str, Any]:
                 return state
             why = "; ".join(state["may_reboot"]["reasons"])
         if why != last_why:
-            log(f"waiting: {why}")
+            print_message_to_stderr(f"waiting: {why}")
         last_why = why
         host.sleep(min(PAUSE, left))

@@ -10,7 +10,14 @@ from trialboot.cli.arguments import Option
 from trialboot.core.plain_text import escape_unprintable
 from trialboot.core.regex import regex
 from trialboot.host.output import write
-from trialboot.report.layout import Block, ColoredText, Table, Tone, detect_terminal_style, render
+from trialboot.report.layout import (
+    Block,
+    ColoredText,
+    Table,
+    Tone,
+    detect_terminal_style,
+    render_blocks,
+)
 
 _DEFAULT: Final = "status"
 _OWN_OPTIONS: Final = ("-h", "--help", "--version")
@@ -30,7 +37,8 @@ class Subcommand:
         self, function: str, text: str, example: str, *options: Option, names: str = ""
     ) -> None:
         self.function = function
-        self.names = (names or function.rpartition(".")[2].replace("_", "-")).split()
+        name = function.rpartition(".")[2].removesuffix("_command").replace("_", "-")
+        self.names = (names or name).split()
         """Its name, by default that of its function, followed by older aliases."""
         self.text = text
         """What it does. The list of all commands shows it up to the first semicolon."""
@@ -62,7 +70,7 @@ class _Parser(argparse.ArgumentParser):
         blocks += ["", "«trialboot COMMAND --help» shows options and an example."]
         blocks += ["«trialboot --version» shows the version."]
         style = detect_terminal_style(sys.stdout)._replace(color=False)
-        return "".join(f"{line}\n" for line in render(blocks, style))
+        return "".join(f"{line}\n" for line in render_blocks(blocks, style))
 
 
 def build_parser(groups: Groups, word: str) -> tuple[_Parser, Mapping[str, _Parser]]:

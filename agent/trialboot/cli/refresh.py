@@ -6,9 +6,9 @@ from functools import partial
 from typing import Any, Final
 
 from trialboot.cli.daemon import call_daemon
-from trialboot.cli.terminal import log
+from trialboot.cli.terminal import print_message_to_stderr
 from trialboot.core.errors import TrialbootError
-from trialboot.core.timestamp import Timestamp, seconds_since
+from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.may_reboot import NOT_LOOKED_AT
 from trialboot.core.words import Answer, Phase
 from trialboot.host.door import Host
@@ -29,18 +29,18 @@ _PAUSE: Final = 0.1
 def read_state_after_cluster_poll(host: Host) -> dict[str, Any]:
     """Return the state after a poll of the Node object and the board, if that is possible."""
     read = partial(state_file.read_state, host)
-    _read_after_poll(host, "LookAtNode", read, _node_polled_at)
-    return read_after_board_poll(host, read)
+    _read_state_after_poll(host, "LookAtNode", read, _node_polled_at)
+    return read_state_after_board_poll(host, read)
 
 
 def read_latest_state(host: Host) -> dict[str, Any]:
     """Return the state with the latest change, so that `next` is right just after `apt-get`."""
-    return read_after_board_poll(host, partial(_read_after_snapshot, host))
+    return read_state_after_board_poll(host, partial(_read_state_after_snapshot, host))
 
 
-def read_after_board_poll(host: Host, read: Callable[[], dict[str, Any]]) -> dict[str, Any]:
+def read_state_after_board_poll(host: Host, read: Callable[[], dict[str, Any]]) -> dict[str, Any]:
     """Return the state with the fleet's current answer for a waiting candidate."""
-    return _read_after_poll(host, "LookAtBoard", read, _fleet_polled_at)
+    return _read_state_after_poll(host, "LookAtBoard", read, _fleet_polled_at)
 
 
 def force_board_poll(host: Host) -> None:
@@ -52,11 +52,11 @@ def force_board_poll(host: Host) -> None:
     with suppress(TrialbootError):
         call_daemon(host, "LookAtBoard")
         until = host.monotonic() + BOARD_PATIENCE
-        while not _has_read_board(host, began) and host.monotonic() < until:
+        while not _was_board_read_since(host, began) and host.monotonic() < until:
             host.sleep(_PAUSE)
 
 
-def _has_read_board(host: Host, since: Timestamp) -> bool:
+def _was_board_read_since(host: Host, since: Timestamp) -> bool:
     """Return whether the board was read at or after a time, and the state file has the result."""
     if fleet := state_file.read_state(host).get("fleet"):
         return bool((fleet["at"] or "") >= since)
@@ -66,7 +66,7 @@ def _has_read_board(host: Host, since: Timestamp) -> bool:
     return asked is not None and asked.at >= since and asked.permission.answer is Answer.OFF
 
 
-def _read_after_poll(
+def _read_state_after_poll(
     host: Host,
     method: str,
     read: Callable[[], dict[str, Any]],
@@ -78,7 +78,7 @@ def _read_after_poll(
     """
     state = read()
     before = seen_at(state)
-    if not before or seconds_since(before, host.timestamp()) < FRESH:
+    if not before or seconds_between(before, host.timestamp()) < FRESH:
         return state
     try:
         call_daemon(host, method)
@@ -105,7 +105,7 @@ def _node_polled_at(state: Mapping[str, Any]) -> Timestamp | None:
     return None if cluster["waiting"] else cluster.get("seen_at")
 
 
-def _read_after_snapshot(host: Host) -> dict[str, Any]:
+def _read_state_after_snapshot(host: Host) -> dict[str, Any]:
     """Return the state once a snapshot includes the latest change, or after a minute.
 
     It does not wait for a package run to end, because one of the run's hooks may be the caller.
@@ -118,6 +118,6 @@ def _read_after_snapshot(host: Host) -> dict[str, Any]:
         if not is_awaited or host.monotonic() >= until or is_daemon_down(host):
             return state
         if not is_announced:
-            log("waiting: the next boot is being looked at")
+            print_message_to_stderr("waiting: the next boot is being looked at")
         is_announced = True
         host.sleep(_PAUSE)

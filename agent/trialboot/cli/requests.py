@@ -10,7 +10,7 @@ from datetime import datetime, timedelta, timezone
 from typing import Any
 
 from trialboot.cli.daemon import call_daemon, raise_if_daemon_refuses
-from trialboot.cli.terminal import confirm, log
+from trialboot.cli.terminal import print_message_to_stderr, require_confirmation
 from trialboot.core.errors import HostError
 from trialboot.core.timestamp import to_timestamp
 from trialboot.core.words import Phase
@@ -19,23 +19,27 @@ from trialboot.report import state_file
 from trialboot.report.blame import is_change_to_blame
 
 
-def retry(host: Host) -> int:
+def retry_command(host: Host) -> int:
     """Ask the daemon to allow another trial of failed boot sets."""
     state = json.loads(call_daemon(host, "Status"))
     call_daemon(host, "Retry")
     if state["condemned"]:
         for failed in state["condemned"]:
             what = "has failed" if is_change_to_blame(failed) else "is not proven"
-            log(f"may be tried again: {failed['release']}, which {what} here: {failed['why']}")
-        log("«trialboot next» shows the next boot")
+            print_message_to_stderr(
+                f"may be tried again: {failed['release']}, which {what} here: {failed['why']}"
+            )
+        print_message_to_stderr("«trialboot next» shows the next boot")
     elif state["report_only"] or state["phase"] in {Phase.RECOVERED, Phase.STRANDED}:
-        log("trialboot starts afresh on this host; «trialboot status» shows what follows")
+        print_message_to_stderr(
+            "trialboot starts afresh on this host; «trialboot status» shows what follows"
+        )
     else:
-        log("nothing has failed here: there is nothing to retry")
+        print_message_to_stderr("nothing has failed here: there is nothing to retry")
     return 0
 
 
-def allow(host: Host) -> int:
+def allow_command(host: Host) -> int:
     """Ask the daemon to try the boot set that a pre-check refuses."""
     refused = state_file.read_state(host)["refused"]
     if not refused:
@@ -43,17 +47,19 @@ def allow(host: Host) -> int:
     if refused["obstacles"]:
         raise HostError(f"this host cannot try it, whatever is allowed: {refused['obstacles'][0]}")
     call_daemon(host, "Allow")
-    log("what a pre-check refused is tried anyway; «trialboot next» shows what follows")
+    print_message_to_stderr(
+        "what a pre-check refused is tried anyway; «trialboot next» shows what follows"
+    )
     return 0
 
 
-def hold(host: Host, *, reason: str, until: timedelta | datetime | None, yes: bool) -> int:
+def hold_command(host: Host, *, reason: str, until: timedelta | datetime | None, yes: bool) -> int:
     """Ask the daemon to try no change until `release`, or until a time."""
     end = hold_end_timestamp(host, until) if until else ""
     ends = f"until {end}" if end else "until «trialboot release»"
     announcement = f"No change will be tried on this host {ends}; it boots what it boots now."
     _confirm_and_send(host, "hold", reason, end, announcement=announcement, yes=yes)
-    log(f"held {ends}; «trialboot next» shows what the next boot does")
+    print_message_to_stderr(f"held {ends}; «trialboot next» shows what the next boot does")
     return 0
 
 
@@ -70,15 +76,15 @@ def hold_end_timestamp(host: Host, end: timedelta | datetime) -> str:
     return to_timestamp(time)
 
 
-def release(host: Host, *, yes: bool) -> int:
+def release_command(host: Host, *, yes: bool) -> int:
     """Ask the daemon to try changes again."""
     announcement = "Changes will be tried again: the next boot may be a trial."
     _confirm_and_send(host, "release", announcement=announcement, yes=yes)
-    log("released; «trialboot next» shows what the next boot does")
+    print_message_to_stderr("released; «trialboot next» shows what the next boot does")
     return 0
 
 
-def go_alone(host: Host, *, reason: str, yes: bool) -> int:
+def go_alone_command(host: Host, *, reason: str, yes: bool) -> int:
     """Ask the daemon to try the armed candidate without the fleet's permission."""
     state = state_file.read_state(host)
     if state["phase"] != Phase.ARMED:
@@ -88,11 +94,11 @@ def go_alone(host: Host, *, reason: str, yes: bool) -> int:
     although = f", although {held_back}" if held_back else ""
     announcement = f"The next reboot will try {new} on this host{although}."
     _confirm_and_send(host, "go-alone", reason, announcement=announcement, yes=yes)
-    log(f"the next reboot tries {new}; «trialboot why» shows how it went")
+    print_message_to_stderr(f"the next reboot tries {new}; «trialboot why» shows how it went")
     return 0
 
 
-def roll_back(host: Host, *, reason: str, yes: bool) -> int:
+def roll_back_command(host: Host, *, reason: str, yes: bool) -> int:
     """Mark the running boot set as failed, and reboot into the one before it."""
     state = state_file.read_state(host)
     running = _kernel_release(state["running"])
@@ -101,18 +107,22 @@ def roll_back(host: Host, *, reason: str, yes: bool) -> int:
     target = _kernel_release(before) if before else "the boot set before it"
     announcement = f"{running} will count as failed, and this host reboots into {target} now."
     _confirm_and_send(host, "roll-back", reason, announcement=announcement, yes=yes)
-    log(f"going back to {target}; «trialboot why» shows the story after the reboot")
+    print_message_to_stderr(
+        f"going back to {target}; «trialboot why» shows the story after the reboot"
+    )
     return 0
 
 
-def bless(host: Host, *, reason: str, yes: bool) -> int:
+def bless_command(host: Host, *, reason: str, yes: bool) -> int:
     """Make the running boot set the known-good, whatever the verdict."""
     state = state_file.read_state(host)
     running, verdict = _kernel_release(state["running"]), state["verdict"]
     judged = f"its verdict is {verdict['outcome']}" if verdict else "it has no verdict yet"
     announcement = f"{running} will be the known-good by your decision; {judged}."
     _confirm_and_send(host, "bless", reason, announcement=announcement, yes=yes)
-    log(f"{running} is made the known-good; «trialboot status» shows when it is kept")
+    print_message_to_stderr(
+        f"{running} is made the known-good; «trialboot status» shows when it is kept"
+    )
     return 0
 
 
@@ -121,8 +131,8 @@ def _confirm_and_send(
 ) -> None:
     """Ask the daemon to carry out a command, once the operator agrees to what it will do."""
     raise_if_daemon_refuses(host, command, *arguments)
-    log(announcement)
-    confirm(yes=yes)
+    print_message_to_stderr(announcement)
+    require_confirmation(yes=yes)
     call_daemon(host, command.title().replace("-", ""), *arguments)  # «go-alone» becomes GoAlone
 
 

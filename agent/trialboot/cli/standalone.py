@@ -7,29 +7,39 @@ import socket
 from collections.abc import Mapping
 from typing import Final
 
-from trialboot.cli.state_now import build_current_state
-from trialboot.cli.terminal import log, print_json, print_lines, print_screen, progress_line
-from trialboot.cli.verdict_report import NO_PERMISSION, contract_lines, verdict_screen
+from trialboot.cli.state_now import build_state_from_outlook
+from trialboot.cli.terminal import (
+    open_progress_line,
+    print_json,
+    print_lines,
+    print_message_to_stderr,
+    print_screen,
+)
+from trialboot.cli.verdict_report import (
+    NO_PERMISSION,
+    format_contract_lines,
+    render_verdict_screen,
+)
 from trialboot.config import Mode, read_config
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.values import Trial
-from trialboot.core.verify.facts import or_empty
-from trialboot.core.verify.pings import promised_pings
+from trialboot.core.verify.facts import empty_if_unknown
+from trialboot.core.verify.pings import ping_subjects_and_lines
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
 from trialboot.host import record_repair
 from trialboot.host.door import Host
-from trialboot.nextboot.outlook import read_outlook_now
+from trialboot.nextboot.outlook import take_snapshot_and_read_outlook
 from trialboot.readers.ebpf_objects import read_bpf_objects
-from trialboot.report.metrics import render
+from trialboot.report.metrics import render_metrics_page
 from trialboot.report.metrics_server import serve
-from trialboot.report.next_screen import next_screen
+from trialboot.report.next_screen import build_next_boot_screen
 from trialboot.report.rows import format_minutes
 from trialboot.report.state_file import to_untagged_json
 from trialboot.verify import contract_store, proof, verification
-from trialboot.verify.amendments import read_amendments
+from trialboot.verify.amendments import read_contract_amendments
 from trialboot.writers.contracts import CONTRACTS
 
 OUTCOME_CODES: Final[Mapping[Outcome, int]] = {
@@ -40,23 +50,23 @@ OUTCOME_CODES: Final[Mapping[Outcome, int]] = {
 UNKNOWN_CONTRACT: Final = 2
 
 
-def verify(host: Host, *, as_json: bool, verbose: bool = False) -> int:
+def verify_command(host: Host, *, as_json: bool, verbose: bool = False) -> int:
     """Verify this boot now, and store nothing. Raises `TrialbootError`."""
-    judgement = _judge_now(host)
+    judgement = _judge_running_boot(host)
     if as_json:
         print_json(to_untagged_json(judgement))
     else:
-        print_screen(verdict_screen(judgement.verdict, verbose=verbose))
+        print_screen(render_verdict_screen(judgement.verdict, verbose=verbose))
     return OUTCOME_CODES[judgement.verdict.outcome]
 
 
-def _judge_now(host: Host) -> Judgement:
-    config, newest = read_config(host), contract_store.newest_contract(host)
+def _judge_running_boot(host: Host) -> Judgement:
+    config, newest = read_config(host), contract_store.load_newest_contract(host)
     if isinstance(newest, Unknown) and NO_PERMISSION in newest.why:  # waiting would not help
         why = "only root may read what this node promises: run «trialboot verify»"
         verdict = Verdict(outcome=Outcome.UNSURE, reasons=(why,))
         return Judgement(boot=host.boot_id(), at=host.timestamp(), verdict=verdict)
-    with progress_line() as show:
+    with open_progress_line() as show:
 
         def report(pending: verification.PendingVerdict) -> None:
             show(
@@ -64,23 +74,23 @@ def _judge_now(host: Host) -> Judgement:
                 pending.awaited,
             )
 
-        judgement, _ = verification.verify(host, config, report)
+        judgement, _ = verification.verify_this_boot(host, config, report)
     return verification.with_verifier_limit_notes(judgement, read_bpf_objects(host))
 
 
-def contract(host: Host, *, as_json: bool, forget: bool) -> int:
+def contract_command(host: Host, *, as_json: bool, forget: bool) -> int:
     """Print what this node's network promises, with the operator's amendments; or forget it."""
     if forget:
         return _set_contract_aside(host)
-    newest = contract_store.newest_contract(host)
+    newest = contract_store.load_newest_contract(host)
     reached = proof.load_reached_targets(host)
     if as_json:
         known = None if isinstance(newest, Unknown) else newest
         why = newest.why if isinstance(newest, Unknown) else ""
-        pings = [line for _, line in promised_pings(or_empty(reached or ()))]
+        pings = [line for _, line in ping_subjects_and_lines(empty_if_unknown(reached or ()))]
         print_json({"why": why, "contract": to_untagged_json(known), "reach": pings})
     else:
-        print_lines(contract_lines(newest, read_amendments(host), reached))
+        print_lines(format_contract_lines(newest, read_contract_amendments(host), reached))
     return UNKNOWN_CONTRACT if isinstance(newest, Unknown) else 0
 
 
@@ -94,35 +104,41 @@ def _set_contract_aside(host: Host) -> int:
     aside = CONTRACTS.set_aside(host)
     # An empty record shows that this is intended: a missing one would be restored from its copy.
     CONTRACTS.save(host, ())
-    record_repair.delete_loss_note(host, CONTRACTS)
+    record_repair.delete_record_loss_note(host, CONTRACTS)
     proof.clear_reached_targets(host)
-    log(f"set aside as {aside}; the next sound verdict outside a trial learns a new contract")
+    print_message_to_stderr(
+        f"set aside as {aside}; the next sound verdict outside a trial learns a new contract"
+    )
     return 0
 
 
-def run(host: Host, *, port: int, once: bool) -> int:
+def run_command(host: Host, *, port: int, once: bool) -> int:
     """Do the work of daemon and workers once in this process, and change nothing.
 
     Then serve the metrics at `port` until interrupted, unless `once` is set.
     """
-    log("observe mode: nothing of this host is changed")
+    print_message_to_stderr("observe mode: nothing of this host is changed")
     outlook = None
     try:
-        outlook = read_outlook_now(host, Trial())
+        outlook = take_snapshot_and_read_outlook(host, Trial())
     except TrialbootError as error:
-        log(f"what the next boot changes is not known: {error}")
-    print_screen(next_screen(build_current_state(host, Mode.OBSERVE, Trial(), outlook)).blocks())
-    judgement = _judge_now(host)
+        print_message_to_stderr(f"what the next boot changes is not known: {error}")
+    print_screen(
+        build_next_boot_screen(
+            build_state_from_outlook(host, Mode.OBSERVE, Trial(), outlook)
+        ).blocks()
+    )
+    judgement = _judge_running_boot(host)
     print_lines(["", "verdict on this boot:"])
-    print_screen(verdict_screen(judgement.verdict))
+    print_screen(render_verdict_screen(judgement.verdict))
     trial = Trial(boot=judgement.boot, judged=judgement.verdict)
-    state = build_current_state(host, Mode.OBSERVE, trial, outlook)
+    state = build_state_from_outlook(host, Mode.OBSERVE, trial, outlook)
     if not once:
         try:
             listener = socket.create_server(("127.0.0.1", port))
         except OSError as error:
             raise HostError(f"{error.strerror}; choose another --port") from error
         chosen = listener.getsockname()[1]  # by the system, for port 0
-        log(f"metrics at http://127.0.0.1:{chosen}/metrics (end with Ctrl-C)")
-        serve(listener, lambda: render(state, host.now().timestamp()))
+        print_message_to_stderr(f"metrics at http://127.0.0.1:{chosen}/metrics (end with Ctrl-C)")
+        serve(listener, lambda: render_metrics_page(state, host.now().timestamp()))
     return 0

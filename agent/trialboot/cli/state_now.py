@@ -9,24 +9,24 @@ from trialboot.config import read_config, read_config_ignoring_errors
 from trialboot.core.trial.may_reboot import reboot_obstacles
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Trial
-from trialboot.features.fleet.stored_state import read_why_no_permission
+from trialboot.features.fleet.stored_state import read_no_permission_reason
 from trialboot.host.door import Host
-from trialboot.nextboot.outlook import read_outlook_now
+from trialboot.nextboot.outlook import take_snapshot_and_read_outlook
 from trialboot.report import state as report
 from trialboot.writers import store
 
 
-def read_state_now(host: Host) -> dict[str, Any]:
+def compute_state_without_daemon(host: Host) -> dict[str, Any]:
     """Return the state as it is now, read in this process. Nothing is stored."""
     trial = store.read_trial(host)
-    outlook = read_outlook_now(host, trial)
+    outlook = take_snapshot_and_read_outlook(host, trial)
     config = read_config(host)
     # A FleetLock server is only asked at shutdown.
-    no_permission = "" if config.fleet.lock else read_why_no_permission(host, trial)
-    return build_current_state(host, str(config.mode), trial, outlook, no_permission)
+    no_permission = "" if config.fleet.lock else read_no_permission_reason(host, trial)
+    return build_state_from_outlook(host, str(config.mode), trial, outlook, no_permission)
 
 
-def build_current_state(
+def build_state_from_outlook(
     host: Host, mode: str, trial: Trial, outlook: Outlook | None, no_permission: str = ""
 ) -> dict[str, Any]:
     """Return the state with this outlook, as if no package manager ran."""

@@ -4,17 +4,23 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from trialboot.cli import refresh
-from trialboot.cli.terminal import Display, log, print_json, print_lines, print_screen
+from trialboot.cli.terminal import (
+    Display,
+    print_json,
+    print_lines,
+    print_message_to_stderr,
+    print_screen,
+)
 from trialboot.core.errors import HostError
 from trialboot.core.places import STATE_FILE
 from trialboot.host.door import Host
 from trialboot.report import daemon_down, state_file
 from trialboot.report.layout import Block, Command, Headline, Tone
-from trialboot.report.next_screen import next_screen
+from trialboot.report.next_screen import build_next_boot_screen
 from trialboot.report.progress import read_progress
 from trialboot.report.rows import last_failed_boot_set
 from trialboot.report.situation import NEEDS_YOU, WAITING, WATCH, Situation
-from trialboot.report.status_screen import status_screen
+from trialboot.report.status_screen import build_status_screen
 from trialboot.report.summary import NOT_KNOWN, format_one_line_status, monitoring_exit_code
 
 _UNKNOWN_CHANGE: Final = 2
@@ -23,7 +29,7 @@ _PAUSE: Final = 1.0
 """Seconds between two screens of --watch."""
 
 
-def status(
+def status_command(
     host: Host, *, as_json: bool, short: bool, exit_code: bool, watch: bool, verbose: bool = False
 ) -> int:
     """Print the status of this host; with `watch`, until this boot has a verdict."""
@@ -52,16 +58,16 @@ def status(
             ]
         )
     else:
-        display.show(_status_blocks(host, state, verbose=verbose), is_last=True)
+        display.show(_render_status_screen(host, state, verbose=verbose), is_last=True)
     if not exit_code:
         return 0
     return NOT_KNOWN if age else monitoring_exit_code(state)
 
 
-def _status_blocks(host: Host, state: Mapping[str, Any], *, verbose: bool) -> list[Block]:
-    stale = _why_stale(host, state)
+def _render_status_screen(host: Host, state: Mapping[str, Any], *, verbose: bool) -> list[Block]:
+    stale = _find_stale_state_cause(host, state)
     state = {**state, "verifying": False} if stale else state  # a dead daemon finds no verdict
-    return status_screen(state, read_progress(host, state), verbose=verbose).blocks(stale)
+    return build_status_screen(state, read_progress(host, state), verbose=verbose).blocks(stale)
 
 
 def _wait_for_verdict(host: Host, display: Display | None, *, verbose: bool) -> None:
@@ -72,20 +78,20 @@ def _wait_for_verdict(host: Host, display: Display | None, *, verbose: bool) -> 
             state = state_file.read_state(host)
             if state["verdict"] and not state_file.stale_state_warning_lines(host, state):
                 return
-            blocks = _status_blocks(host, state, verbose=verbose)
+            blocks = _render_status_screen(host, state, verbose=verbose)
         if display:
             display.show([block for block in blocks if block != _HINT])
         host.sleep(_PAUSE)
 
 
-def show_next_boot(
+def next_command(
     host: Host, *, as_json: bool, now: bool, exit_code: bool, verbose: bool = False
 ) -> int:
     """Print what the next boot changes."""
     if now:
         from trialboot.cli import state_now  # noqa: PLC0415  it loads all readers
 
-        state = state_now.read_state_now(host)
+        state = state_now.compute_state_without_daemon(host)
     else:
         try:
             state = refresh.read_latest_state(host)
@@ -96,14 +102,14 @@ def show_next_boot(
     if as_json:
         print_json({key: state[key] for key in ("phase", "refused", "next")})
     else:
-        stale = None if now else _why_stale(host, state)
-        print_screen(next_screen(state, verbose=verbose).blocks(stale))
+        stale = None if now else _find_stale_state_cause(host, state)
+        print_screen(build_next_boot_screen(state, verbose=verbose).blocks(stale))
     return _exit_code_for_change(state["next"]) if exit_code else 0
 
 
-def why(host: Host, *, as_json: bool, verbose: bool = False) -> int:
+def why_command(host: Host, *, as_json: bool, verbose: bool = False) -> int:
     """Print the last trial: its cause, its result and its timeline."""
-    from trialboot.report.why_screen import why_screen  # noqa: PLC0415  `status` has to be fast
+    from trialboot.report.why_screen import build_why_screen  # noqa: PLC0415  `status` has to be fast
 
     state = state_file.read_state(host)
     if as_json:
@@ -112,9 +118,9 @@ def why(host: Host, *, as_json: bool, verbose: bool = False) -> int:
         answer = {key: state.get(key) for key in (*keys, *newer)}
         print_json({**answer, "failure": last_failed_boot_set(state)})
     else:
-        stale = _why_stale(host, state)
+        stale = _find_stale_state_cause(host, state)
         progress = None if stale else read_progress(host, state)
-        print_screen(why_screen(state, progress, verbose=verbose).blocks(stale))
+        print_screen(build_why_screen(state, progress, verbose=verbose).blocks(stale))
     return 0
 
 
@@ -124,13 +130,13 @@ def _report_unknown_state(error: HostError, code: int, *, as_json: bool) -> int:
     Monitoring shows standard output; a JSON consumer wants nothing but JSON there.
     """
     if as_json:
-        log(f"trialboot: {error}")
+        print_message_to_stderr(f"trialboot: {error}")
     else:
         print_lines([f"not known: {error}"])
     return code
 
 
-def _why_stale(host: Host, state: Mapping[str, Any]) -> Situation | None:
+def _find_stale_state_cause(host: Host, state: Mapping[str, Any]) -> Situation | None:
     """Return why the state is out of date; None if the daemon keeps it current."""
     age = state_file.stale_state_warning_lines(host, state)
     if not age:
@@ -141,7 +147,7 @@ def _why_stale(host: Host, state: Mapping[str, Any]) -> Situation | None:
     if daemon_down.is_daemon_starting(host):
         return Situation(WAITING, "trialbootd is starting")
     todo = "start it; «journalctl -u trialbootd» says why it stopped"
-    if mistake := daemon_down.mistake_in_configuration(host):
+    if mistake := daemon_down.why_configuration_invalid(host):
         todo = f"correct the configuration, then start it: {mistake}"
     return Situation(NEEDS_YOU, text, todo, daemon_down.START)
 

@@ -11,10 +11,10 @@ from contextlib import contextmanager
 from typing import Any, Final, TextIO
 
 from trialboot.core.errors import HostError
-from trialboot.core.plain_text import as_json, one_line
+from trialboot.core.plain_text import escape_to_single_line, to_printable_json
 from trialboot.core.regex import regex
 from trialboot.host.output import write
-from trialboot.report.layout import Block, Style, detect_terminal_style, render
+from trialboot.report.layout import Block, Style, detect_terminal_style, render_blocks
 from trialboot.report.state_file import FORMAT
 
 _FOR_ROOT: Final = regex(
@@ -55,7 +55,7 @@ class Display:
 
 
 @contextmanager
-def progress_line() -> Iterator[Callable[[str, str], None]]:
+def open_progress_line() -> Iterator[Callable[[str, str], None]]:
     """Yield a function that shows a clock and a text on standard error, until the block ends.
 
     A terminal has one line that is rewritten. Anything else gets a line for each new text.
@@ -64,10 +64,10 @@ def progress_line() -> Iterator[Callable[[str, str], None]]:
 
     def show(clock: str, text: str) -> None:
         if _can_redraw(sys.stderr):
-            line = one_line(f"{clock}  {text}")[: terminal_width(sys.stderr) - 1]
+            line = escape_to_single_line(f"{clock}  {text}")[: terminal_width(sys.stderr) - 1]
             write(sys.stderr, f"{_ERASE_LINE}{line}")
         elif text != texts[0]:
-            log(f"{clock}  {text}")
+            print_message_to_stderr(f"{clock}  {text}")
         texts[0] = text
 
     try:
@@ -85,7 +85,7 @@ def print_screen(blocks: Sequence[Block]) -> None:
     """Print a screen of `report.layout`."""
     write(
         sys.stdout,
-        "".join(f"{line}\n" for line in render(blocks, style_with_sudo_hints(sys.stdout))),
+        "".join(f"{line}\n" for line in render_blocks(blocks, style_with_sudo_hints(sys.stdout))),
     )
 
 
@@ -96,15 +96,17 @@ def print_lines(lines: Sequence[str]) -> None:
 
 def print_json(answer: Mapping[str, Any]) -> None:
     """Print an answer for tools, with the number of its format."""
-    write(sys.stdout, f"{as_json({'format': FORMAT, **answer}, indent=1)}\n")
+    write(sys.stdout, f"{to_printable_json({'format': FORMAT, **answer}, indent=1)}\n")
 
 
-def print_answer(lines: Sequence[str], answer: Mapping[str, Any], *, for_tools: bool) -> None:
+def print_text_or_json(
+    lines: Sequence[str], answer: Mapping[str, Any], *, for_tools: bool
+) -> None:
     """Print an answer for people, or the same for tools."""
     print_json(answer) if for_tools else print_lines(lines)
 
 
-def log(text: str) -> None:
+def print_message_to_stderr(text: str) -> None:
     """Print a message that is not part of the answer."""
     _write_lines(sys.stderr, [text])
 
@@ -120,9 +122,9 @@ def style_with_sudo_hints(stream: TextIO) -> Style:
 def _write_lines(stream: TextIO, lines: Sequence[str]) -> None:
     style = style_with_sudo_hints(stream)
     if stream.isatty():
-        lines = [part for line in lines for part in render([line], style) or [""]]
+        lines = [part for line in lines for part in render_blocks([line], style) or [""]]
     else:
-        lines = [style.edit(one_line(line)) for line in lines]
+        lines = [style.edit(escape_to_single_line(line)) for line in lines]
     if style.color:
         lines = [_BAD.sub(_RED, line) for line in lines]
     write(stream, "".join(f"{line}\n" for line in lines))
@@ -133,7 +135,7 @@ def terminal_width(stream: TextIO) -> int:
     return detect_terminal_style(stream).width
 
 
-def confirm(*, yes: bool) -> None:
+def require_confirmation(*, yes: bool) -> None:
     """Ask whether to do what was announced, unless `yes`. Raises `HostError` if not."""
     if not yes and not prompt_yes_no("Go on?"):
         raise HostError("nothing was done; --yes skips the question")
@@ -143,5 +145,5 @@ def prompt_yes_no(question: str) -> bool:
     """Ask a yes-or-no question. Without a terminal the answer is no."""
     if not (sys.stdin.isatty() and sys.stderr.isatty()):
         return False
-    write(sys.stderr, f"{one_line(question)} [y/N] ")
+    write(sys.stderr, f"{escape_to_single_line(question)} [y/N] ")
     return sys.stdin.readline().strip().lower() in {"y", "yes"}

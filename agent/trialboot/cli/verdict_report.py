@@ -12,14 +12,20 @@ from trialboot.core.verify.contract import (
     Contract,
     apply_amendments,
     iter_promises,
-    line_matches,
+    line_matches_any_pattern,
     promise_subjects_and_lines,
 )
-from trialboot.core.verify.pings import promised_pings
-from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, is_idle
+from trialboot.core.verify.pings import ping_subjects_and_lines
+from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, is_check_idle
 from trialboot.core.words import Outcome
-from trialboot.report.layout import Block, Headline, Table, Tone, faint
-from trialboot.report.rows import ANSWERS, Row, abridge, labeled_rows, sort_kernel_refusals_first
+from trialboot.report.layout import Block, Headline, Table, Tone, dimmed_text
+from trialboot.report.rows import (
+    ANSWERS,
+    Row,
+    labeled_rows,
+    sort_kernel_refusals_first,
+    truncate_value_list,
+)
 
 NO_PERMISSION: Final = os.strerror(errno.EACCES)
 _OUTCOMES: Final = {
@@ -30,9 +36,9 @@ _OUTCOMES: Final = {
 _MAX_REASONS: Final = 3
 
 
-def verdict_screen(verdict: Verdict, *, verbose: bool = False) -> list[Block]:
+def render_verdict_screen(verdict: Verdict, *, verbose: bool = False) -> list[Block]:
     """Return the outcome, a row for each check with its reasons, and the evidence."""
-    active = [check for check in verdict.checks if not is_idle(check)]
+    active = [check for check in verdict.checks if not is_check_idle(check)]
     failed = sum(check.answer is CheckAnswer.FAIL for check in active)
     passed = sum(check.answer is CheckAnswer.PASS for check in active)
     count = f"{format_count(passed, 'check')} passed"
@@ -41,31 +47,33 @@ def verdict_screen(verdict: Verdict, *, verbose: bool = False) -> list[Block]:
     checked = {text for check in verdict.checks for text in (*check.reasons, *check.notes)}
     reasons = () if verdict.outcome is Outcome.SOUND else verdict.reasons
     notes = [note for note in verdict.notes if note not in checked]
-    idle = [] if verbose else [check.name for check in verdict.checks if is_idle(check)]
+    idle = [] if verbose else [check.name for check in verdict.checks if is_check_idle(check)]
     ranked = sorted(active, key=lambda check: [*ANSWERS].index(check.answer))
     if verbose:
-        ranked += filter(is_idle, verdict.checks)
+        ranked += filter(is_check_idle, verdict.checks)
     rows = [
         *labeled_rows("reason", (reason for reason in reasons if reason not in checked)),
-        *(row for check in ranked for row in _rows_for_check(check, verbose=verbose)),
-        *labeled_rows("idle", [faint(", ".join(idle))] if idle else ()),
-        *labeled_rows("evidence", abridge(verdict.evidence, _MAX_REASONS, verbose=verbose)),
+        *(row for check in ranked for row in _render_check_rows(check, verbose=verbose)),
+        *labeled_rows("idle", [dimmed_text(", ".join(idle))] if idle else ()),
+        *labeled_rows(
+            "evidence", truncate_value_list(verdict.evidence, _MAX_REASONS, verbose=verbose)
+        ),
         *labeled_rows("note", notes),
     ]
     return [Headline(*_OUTCOMES[verdict.outcome], count if active else ""), "", Table(rows)]
 
 
-def _rows_for_check(check: Check, *, verbose: bool) -> Iterator[Row]:
-    notes = [faint(f"note: {note}") for note in check.notes] if verbose else []
-    reasons = abridge(
+def _render_check_rows(check: Check, *, verbose: bool) -> Iterator[Row]:
+    notes = [dimmed_text(f"note: {note}") for note in check.notes] if verbose else []
+    reasons = truncate_value_list(
         sort_kernel_refusals_first(check.reasons), _MAX_REASONS, verbose=verbose, lines=0
     )
     first, *others = [*reasons, *notes] or [""]
-    yield check.name, faint("idle") if is_idle(check) else ANSWERS[check.answer], first
+    yield check.name, dimmed_text("idle") if is_check_idle(check) else ANSWERS[check.answer], first
     yield from (("", "", other) for other in others)
 
 
-def contract_lines(
+def format_contract_lines(
     contract: Contract | Unknown | None,
     amendments: Amendments,
     reached: tuple[str, ...] | Unknown | None = None,
@@ -93,7 +101,7 @@ def contract_lines(
         f"CNI: {', '.join(cni.plugins) or 'no configuration seen'}",
         *(f"image: {agent} {image}" for agent, image in cni.images),
         *(
-            f"{line}{_amendment_suffix(subject, amendments)}"
+            f"{line}{_format_amendment_suffix(subject, amendments)}"
             for subject, line in promise_subjects_and_lines(contract)
         ),
         *_format_ping_promises(reached, amendments),
@@ -107,13 +115,13 @@ def _format_ping_promises(
     if isinstance(reached, Unknown):
         return [f"What answered this node's pings cannot be read: {reached.why}."]
     return [
-        f"{line}  (ignored)" if line_matches(subject, amendments.ignore) else line
-        for subject, line in promised_pings(reached or ())
+        f"{line}  (ignored)" if line_matches_any_pattern(subject, amendments.ignore) else line
+        for subject, line in ping_subjects_and_lines(reached or ())
     ]
 
 
-def _amendment_suffix(subject: str, amendments: Amendments) -> str:
+def _format_amendment_suffix(subject: str, amendments: Amendments) -> str:
     """Return what the operator's file changes about one promise."""
-    if line_matches(subject, amendments.ignore):
+    if line_matches_any_pattern(subject, amendments.ignore):
         return "  (ignored)"
-    return "  (pinned)" if line_matches(subject, amendments.pin) else ""
+    return "  (pinned)" if line_matches_any_pattern(subject, amendments.pin) else ""

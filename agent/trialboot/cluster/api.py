@@ -21,7 +21,7 @@ from urllib.parse import urlencode, urlsplit
 
 from trialboot.cluster.credential import (
     find_kubeconfig,
-    is_rotated,
+    is_credential_rotated,
     read_certificate,
     read_credential,
 )
@@ -142,7 +142,7 @@ class Api:
 
         An overloaded server is asked again after its Retry-After, as long as there is time.
         """
-        self._renew_if_due()
+        self._renew_credential_if_due()
         answer = self._send_and_wrap_errors(method, path, body, kind)
         if answer.status == http.client.UNAUTHORIZED:
             self._renew_credential(is_refused=True)
@@ -153,7 +153,7 @@ class Api:
 
     def common_name(self) -> str | None:
         """Return the CN of the client certificate; None if it has none, or if this is a token."""
-        source = self._renew_if_due().certificate
+        source = self._renew_credential_if_due().certificate
         if source is not None:
             with suppress(OSError, ValueError):  # the first request reports the error
                 return read_certificate(self._host, source).common_name or None
@@ -164,11 +164,11 @@ class Api:
         """The server's URL."""
         return self._credential.kubeconfig.server
 
-    def _renew_if_due(self) -> Kubeconfig:
+    def _renew_credential_if_due(self) -> Kubeconfig:
         """Return the kubeconfig, after renewing an expired or rotated token or certificate."""
         until = self._credential.until
         has_ended = until < inf and until <= self._host.now().timestamp()
-        if has_ended or is_rotated(self._host, self._credential):
+        if has_ended or is_credential_rotated(self._host, self._credential):
             self._renew_credential()
         return self._credential.kubeconfig
 
@@ -203,7 +203,7 @@ class Api:
         if self._connection is None:
             self._connection = _Connection(self._host, kubeconfig, self._timeout)
         data = None if body is None else json.dumps(body).encode()
-        headers = _headers(self._host, kubeconfig)
+        headers = _build_request_headers(self._host, kubeconfig)
         if data is not None:
             headers["Content-Type"] = kind
         url = urlsplit(kubeconfig.server).path + _add_query_parameters(method, path)
@@ -271,7 +271,7 @@ def dicts_or_empty(value: object) -> list[Body]:
     return [dict_or_empty(item) for item in value] if isinstance(value, list) else []
 
 
-def tls_context(host: Host, kubeconfig: Kubeconfig) -> ssl.SSLContext:
+def create_tls_context(host: Host, kubeconfig: Kubeconfig) -> ssl.SSLContext:
     """Return a context that trusts only the cluster's authority, with the client certificate."""
     # Not create_default_context: with an empty authority it would trust those of the system.
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # CERT_REQUIRED and check_hostname are on
@@ -279,12 +279,12 @@ def tls_context(host: Host, kubeconfig: Kubeconfig) -> ssl.SSLContext:
     # This flag would refuse the authorities of EKS and old MicroK8s, which have no key identifier.
     # Chain, dates and host name are still checked.
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-    with _pem_file(host, kubeconfig.ca) as authority:
+    with _open_pem_as_path(host, kubeconfig.ca) as authority:
         context.load_verify_locations(authority)
     if kubeconfig.certificate is not None and kubeconfig.key is not None:
         with (
-            _pem_file(host, kubeconfig.certificate) as certificate,
-            _pem_file(host, kubeconfig.key) as key,
+            _open_pem_as_path(host, kubeconfig.certificate) as certificate,
+            _open_pem_as_path(host, kubeconfig.key) as key,
         ):
             context.load_cert_chain(certificate, key)
     return context
@@ -299,7 +299,7 @@ class _Connection(http.client.HTTPSConnection):
     def __init__(self, host: Host, kubeconfig: Kubeconfig, timeout: float) -> None:
         """`timeout` is in seconds, for each wait on the socket."""
         try:
-            self._tls = tls_context(host, kubeconfig)
+            self._tls = create_tls_context(host, kubeconfig)
         except (OSError, ValueError) as error:  # ssl.SSLError is an OSError
             raise ClusterError(f"the kubeconfig's certificates cannot be used: {error}") from error
         parts = urlsplit(kubeconfig.server)
@@ -313,7 +313,7 @@ class _Connection(http.client.HTTPSConnection):
         self.sock = self._tls.wrap_socket(self.sock, server_hostname=self._name)
 
 
-def _headers(host: Host, kubeconfig: Kubeconfig) -> dict[str, str]:
+def _build_request_headers(host: Host, kubeconfig: Kubeconfig) -> dict[str, str]:
     headers = {"Accept": JSON, "User-Agent": MANAGER}
     token = kubeconfig.token
     if kubeconfig.token_file is not None:  # read for each request: the kubelet replaces it
@@ -336,7 +336,7 @@ def _add_query_parameters(method: str, path: str) -> str:
 
 
 @contextmanager
-def _pem_file(host: Host, source: Source) -> Iterator[str]:
+def _open_pem_as_path(host: Host, source: Source) -> Iterator[str]:
     """Return a file name for OpenSSL. Inline text becomes a file in memory, never on a disk."""
     if isinstance(source, PurePosixPath):
         yield str(host.path(str(source)))

@@ -34,30 +34,30 @@ def decide_cordon_patch(
     cordon.
     """
     if drained and is_cordoned_by_us(node):
-        return _build_patch(node, None)
+        return _build_cordon_patch(node, None)
     if desired.cordoned:
-        return _decide_patch_to_cordon(node, desired, boot)
-    if OWNERSHIP not in _annotations(node):
+        return _decide_patch_if_cordon_desired(node, desired, boot)
+    if OWNERSHIP not in _get_node_annotations(node):
         return None
     if is_cordoned_by_us(node):
-        return _build_patch(node, None, {"unschedulable": None})
-    return _build_patch(node, None)
+        return _build_cordon_patch(node, None, {"unschedulable": None})
+    return _build_cordon_patch(node, None)
 
 
-def _decide_patch_to_cordon(node: Body, desired: DesiredState, boot: str) -> Body | None:
+def _decide_patch_if_cordon_desired(node: Body, desired: DesiredState, boot: str) -> Body | None:
     ownership = _parse_ownership_annotation(node)
     is_same = ownership.get("at") == cordon_start_time(desired)
     removals = _cordon_removal_count(ownership, boot) if is_same else 0
     if is_cordoned(node):
         if not is_cordoned_by_us(node) or (is_same and ownership.get("reason") == desired.reason):
             return None
-        return _build_patch(node, _format_ownership_annotation(desired, boot, removals))
+        return _build_cordon_patch(node, _format_ownership_annotation(desired, boot, removals))
     if removals > REPAIRS:
         return None
     if is_same:
         removals += 1
     spec = {"unschedulable": True} if removals <= REPAIRS else None
-    return _build_patch(node, _format_ownership_annotation(desired, boot, removals), spec)
+    return _build_cordon_patch(node, _format_ownership_annotation(desired, boot, removals), spec)
 
 
 def is_cordoned(node: Body) -> bool:
@@ -69,7 +69,7 @@ def is_cordoned_by_us(node: Body) -> bool:
     """Return whether the cordon has our annotation, and nobody else has set it since."""
     return (
         is_cordoned(node)
-        and OWNERSHIP in _annotations(node)
+        and OWNERSHIP in _get_node_annotations(node)
         and _cordon_field_managers(node) <= {MANAGER}
     )
 
@@ -91,7 +91,7 @@ def _cordon_field_managers(node: Body) -> set[str]:
     }
 
 
-def _build_patch(node: Body, ownership: str | None, spec: Body | None = None) -> Body:
+def _build_cordon_patch(node: Body, ownership: str | None, spec: Body | None = None) -> Body:
     body: Body = {
         "metadata": {
             "resourceVersion": node["metadata"]["resourceVersion"],
@@ -116,7 +116,7 @@ def _format_ownership_annotation(desired: DesiredState, boot: str, removals: int
 def _parse_ownership_annotation(node: Body) -> Body:
     """Return the content of our annotation; empty if it is missing or not a JSON object."""
     try:
-        ownership = json.loads(_annotations(node).get(OWNERSHIP, "{}"))
+        ownership = json.loads(_get_node_annotations(node).get(OWNERSHIP, "{}"))
     except (TypeError, ValueError, RecursionError):
         return {}
     return ownership if isinstance(ownership, dict) else {}
@@ -130,5 +130,5 @@ def _cordon_removal_count(ownership: Body, boot: str) -> int:
     return removals if ownership.get("boot") == boot or removals > REPAIRS else 0
 
 
-def _annotations(node: Body) -> Mapping[str, Any]:
+def _get_node_annotations(node: Body) -> Mapping[str, Any]:
     return node["metadata"].get("annotations") or {}

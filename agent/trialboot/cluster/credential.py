@@ -67,12 +67,14 @@ def find_kubeconfig(host: Host, configured: str | None = None) -> PurePosixPath:
 
     Two known paths that link to the same file count as one.
     """
-    path = PurePosixPath(_find_known_path(host) if configured is None else configured)
+    path = PurePosixPath(
+        _find_kubeconfig_in_known_paths(host) if configured is None else configured
+    )
     require_root_only_writable(host, path)
     return path
 
 
-def _find_known_path(host: Host) -> str:
+def _find_kubeconfig_in_known_paths(host: Host) -> str:
     present = [path for path in KNOWN_PATHS if host.exists(path)]
     if _K0S_DIRECT in present:
         present = [path for path in present if path != _K0S]
@@ -102,7 +104,7 @@ def read_credential(host: Host, path: PurePosixPath) -> Credential:
 
     Raises `ClusterError` if anyone but root can write its files.
     """
-    version = _file_version(host, path)
+    version = _read_file_change_stamp(host, path)
     require_root_only_writable(host, path)
     text = _read_kubeconfig_text(host, path)
     try:
@@ -118,15 +120,15 @@ def read_credential(host: Host, path: PurePosixPath) -> Credential:
     return Credential(
         path=path,
         kubeconfig=kubeconfig,
-        versions=(version, *(_file_version(host, file) for file in kubeconfig.files())),
+        versions=(version, *(_read_file_change_stamp(host, file) for file in kubeconfig.files())),
         until=0.0 if kubeconfig.plugin else inf,
     )
 
 
-def is_rotated(host: Host, credential: Credential) -> bool:
+def is_credential_rotated(host: Host, credential: Credential) -> bool:
     """Return whether a file of the credential has changed since it was read."""
     files = (credential.path, *credential.kubeconfig.files())
-    return tuple(_file_version(host, file) for file in files) != credential.versions
+    return tuple(_read_file_change_stamp(host, file) for file in files) != credential.versions
 
 
 def _has_newer_certificate(host: Host, certificate: Source) -> bool:
@@ -162,7 +164,7 @@ def _read_kubeconfig_text(host: Host, path: PurePosixPath) -> str:
     return text
 
 
-def _file_version(host: Host, path: PurePosixPath) -> _Version:
+def _read_file_change_stamp(host: Host, path: PurePosixPath) -> _Version:
     real_path = os.path.realpath(host.path(str(path)))
     try:
         status = os.stat(real_path)  # noqa: PTH116  the same string is stored

@@ -70,7 +70,7 @@ def poll_pods_for_drain(
             api, f"{path}&watch=1&timeoutSeconds=1&resourceVersion={before.version}"
         )
         evicted = any(is_evicted(pod, since) for pod in changed)
-    drained = evicted and not any(map(would_be_evicted, pods))
+    drained = evicted and not any(map(is_pod_awaiting_eviction, pods))
     return PodsSeen(since=since, version=version, evicted=evicted, drained=drained)
 
 
@@ -93,7 +93,7 @@ def is_evicted(pod: _Table, since: Timestamp) -> bool:
     )
 
 
-def would_be_evicted(pod: _Table) -> bool:
+def is_pod_awaiting_eviction(pod: _Table) -> bool:
     """Return whether a drain still has to evict the pod."""
     metadata = dict_or_empty(pod.get("metadata"))
     owners = [owner.get("kind") for owner in dicts_or_empty(metadata.get("ownerReferences"))]

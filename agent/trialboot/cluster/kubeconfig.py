@@ -70,16 +70,16 @@ def parse_kubeconfig(text: str, base: PurePosixPath) -> Kubeconfig:
     Raises `ClusterError`, whose message never contains a secret.
     """
     config = _load_yaml(text)
-    kind = _optional_string(config, "kind") or "Config"
+    kind = _get_optional_string(config, "kind") or "Config"
     if kind != "Config":  # OpenShift keeps the kubelet's settings at kubeadm's kubeconfig path
         raise NoKubeconfigError(
             f"this is a {kind:.100} and not the kubeconfig; set `kubeconfig` in the "
             "configuration to the file that the kubelet's option --kubeconfig names"
         )
-    context = _find_named_entry(config, "context", _required_string(config, "current-context"))
-    cluster = _find_named_entry(config, "cluster", _required_string(context, "cluster"))
-    user = _find_named_entry(config, "user", _required_string(context, "user"))
-    _refuse_unsupported(cluster, user)
+    context = _find_named_entry(config, "context", _get_required_string(config, "current-context"))
+    cluster = _find_named_entry(config, "cluster", _get_required_string(context, "cluster"))
+    user = _find_named_entry(config, "user", _get_required_string(context, "user"))
+    _reject_unsupported_settings(cluster, user)
     ca = _parse_pem_source(cluster, "certificate-authority", base)
     if ca is None:
         raise ClusterError("the kubeconfig names no certificate authority for its cluster")
@@ -88,7 +88,10 @@ def parse_kubeconfig(text: str, base: PurePosixPath) -> Kubeconfig:
     )
     if (certificate is None) != (key is None):
         raise ClusterError("the kubeconfig's user has only one half of a client certificate pair")
-    token, token_file = _optional_string(user, "token"), _optional_string(user, "tokenFile")
+    token, token_file = (
+        _get_optional_string(user, "token"),
+        _get_optional_string(user, "tokenFile"),
+    )
     return Kubeconfig(
         server=_parse_server_url(cluster),
         tls_server_name=_parse_tls_server_name(cluster),
@@ -137,7 +140,7 @@ def _describe_yaml_error(error: yaml.YAMLError, text: str) -> str:
     return f"line {last}, column {error.problem_mark.column + 1}: {problem}"
 
 
-def _refuse_unsupported(cluster: _Table, user: _Table) -> None:
+def _reject_unsupported_settings(cluster: _Table, user: _Table) -> None:
     if cluster.get("insecure-skip-tls-verify"):
         raise ClusterError(
             "the kubeconfig sets insecure-skip-tls-verify: a server that is not checked is "
@@ -156,14 +159,14 @@ def _refuse_unsupported(cluster: _Table, user: _Table) -> None:
 
 
 def _parse_server_url(cluster: _Table) -> str:
-    server = _required_string(cluster, "server")
+    server = _get_required_string(cluster, "server")
     if not _is_valid_https_url(server):
         raise ClusterError(f"the kubeconfig's server is not an https address: {server:.100}")
     return server.rstrip("/")
 
 
 def _parse_tls_server_name(cluster: _Table) -> str | None:
-    name = _optional_string(cluster, "tls-server-name")
+    name = _get_optional_string(cluster, "tls-server-name")
     if name and not _is_valid_host(name):
         why = "the kubeconfig's tls-server-name is not the name of a host"
         raise ClusterError(f"{why}: {name:.100}")
@@ -209,8 +212,8 @@ def _parse_exec_plugin(user: _Table, base: PurePosixPath) -> ExecPlugin:
         )
     stanza = _require_mapping(user["exec"], "exec")
     api_version, command = (
-        _required_string(stanza, "apiVersion"),
-        _required_string(stanza, "command"),
+        _get_required_string(stanza, "apiVersion"),
+        _get_required_string(stanza, "command"),
     )
     if not api_version.startswith(f"{_PLUGIN_API_GROUP}/"):
         raise ClusterError(
@@ -222,14 +225,14 @@ def _parse_exec_plugin(user: _Table, base: PurePosixPath) -> ExecPlugin:
         api_version=api_version,
         command=str(base / command) if "/" in command else command,
         arguments=tuple(
-            _require_exec_string(each, "args") for each in _optional_list(stanza, "args")
+            _require_exec_string(each, "args") for each in _get_optional_list(stanza, "args")
         ),
-        environment=tuple(map(_parse_env_variable, _optional_list(stanza, "env"))),
+        environment=tuple(map(_parse_env_variable, _get_optional_list(stanza, "env"))),
         tells_cluster=stanza.get("provideClusterInfo") is True,
     )
 
 
-def _optional_list(stanza: _Table, key: str) -> list[Any]:
+def _get_optional_list(stanza: _Table, key: str) -> list[Any]:
     value = stanza.get(key) or []
     if not isinstance(value, list):
         raise ClusterError(f"the kubeconfig's exec has {key} that are not a list")
@@ -245,7 +248,7 @@ def _require_exec_string(value: object, key: str) -> str:
 
 def _parse_env_variable(value: object) -> tuple[str, str]:
     table = _require_mapping(value, "exec: env")
-    name = _required_string(table, "name")
+    name = _get_required_string(table, "name")
     if "=" in name:
         raise ClusterError(f"the kubeconfig's exec has a variable named {name!r}")
     return name, _require_exec_string(table.get("value") or "", "env")
@@ -260,15 +263,15 @@ def _require_mapping(value: object, what: str) -> _Table:
     return value
 
 
-def _required_string(table: _Table, key: str) -> str:
+def _get_required_string(table: _Table, key: str) -> str:
     """Return a required string."""
-    value = _optional_string(table, key)
+    value = _get_optional_string(table, key)
     if not value:
         raise ClusterError(f"the kubeconfig has no {key}")
     return value
 
 
-def _optional_string(table: _Table, key: str) -> str | None:
+def _get_optional_string(table: _Table, key: str) -> str | None:
     """Return a string of printable characters; None if it is missing or empty."""
     value = table.get(key)
     if value is None:
@@ -298,5 +301,5 @@ def _parse_pem_source(table: _Table, key: str, base: PurePosixPath) -> Source | 
             return base64.b64decode("".join(inline.split()), validate=True)
         except ValueError as error:  # binascii.Error is a ValueError
             raise ClusterError(f"the kubeconfig's {key}-data is not base64") from error
-    path = _optional_string(table, key)
+    path = _get_optional_string(table, key)
     return base / path if path else None

@@ -7,18 +7,18 @@ node that is cordoned already sends no request, and so changes no manager.
 from typing import Final
 
 from trialboot.cluster.api import MERGE, Api, Body, dict_or_empty, dicts_or_empty
-from trialboot.core.timestamp import Timestamp, parse_time, seconds_since
+from trialboot.core.timestamp import Timestamp, parse_rfc3339_time, seconds_between
 
 _MANAGER: Final = "kured"
 MAX_AGE_SECONDS: Final = 3600.0
 """An older cordon may have outlived kured's lock. Somebody may rely on it, so kured decides."""
 
 
-def uncordon(api: Api, name: str) -> bool:
+def remove_recent_kured_cordon(api: Api, name: str) -> bool:
     """Remove kured's recent cordon, and return whether there was one. Raises `ClusterError`."""
     path = f"/api/v1/nodes/{name}"
     node = api.get(path)
-    if not has_recent_cordon(node, api.server_time()):
+    if not has_recent_kured_cordon(node, api.server_time()):
         return False
     version = dict_or_empty(node.get("metadata")).get("resourceVersion")
     patch: Body = {"metadata": {"resourceVersion": version}, "spec": {"unschedulable": None}}
@@ -26,7 +26,7 @@ def uncordon(api: Api, name: str) -> bool:
     return True
 
 
-def has_recent_cordon(node: Body, now: Timestamp) -> bool:
+def has_recent_kured_cordon(node: Body, now: Timestamp) -> bool:
     """Return whether kured alone has cordoned a Node, and not long ago."""
     managers = [
         entry
@@ -35,5 +35,5 @@ def has_recent_cordon(node: Body, now: Timestamp) -> bool:
     ]
     if [entry.get("manager") for entry in managers] != [_MANAGER]:
         return False
-    since = parse_time(str(managers[0].get("time")))
-    return bool(since) and seconds_since(since, now) <= MAX_AGE_SECONDS
+    since = parse_rfc3339_time(str(managers[0].get("time")))
+    return bool(since) and seconds_between(since, now) <= MAX_AGE_SECONDS

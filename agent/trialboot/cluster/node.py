@@ -23,7 +23,7 @@ from trialboot.cluster.api import (
 from trialboot.cluster.drain import DrainProgress
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
-from trialboot.core.plain_text import one_line
+from trialboot.core.plain_text import escape_to_single_line
 from trialboot.core.trial.node import CONDITION, DesiredState, Notice
 from trialboot.features.fleet.node_labels import decide_labels_patch, is_retry_requested
 from trialboot.features.fleet.rules.summary import NodeSummary
@@ -68,13 +68,13 @@ class NodeUpdate:
     """An operator has requested a retry."""
 
 
-def node_name(api: Api, configured: str | None = None) -> str:
+def resolve_node_name(api: Api, configured: str | None = None) -> str:
     """Return the name of the node to which the credential belongs; the host name may differ.
 
     Raises `ClusterError` if the configuration names another node, or if the credential does not
     belong to a node.
     """
-    user = _user_name(api)
+    user = _query_user_name(api)
     name = user.removeprefix(_USER_PREFIX)
     if name == user or not name:
         raise ClusterError(f"the credential is that of {user!r}, not of a node ({_USER_PREFIX}…)")
@@ -124,7 +124,7 @@ def reconcile_node(
     return NodeUpdate(
         cordoned=cordon.is_cordoned(node),
         whose=whose,
-        ready=is_ready(node),
+        ready=is_node_ready(node),
         notices=notices,
         trouble=(*trouble, *refused),
         unlabelled=unlabelled,
@@ -172,7 +172,7 @@ def decide_condition_patch(node: Body, desired: DesiredState) -> Body | None:
     values = {
         "status": desired.condition,
         "reason": desired.reason,
-        "message": one_line(desired.message),
+        "message": escape_to_single_line(desired.message),
     }
     if all(old.get(key) == value for key, value in values.items()):
         return None
@@ -187,7 +187,7 @@ def decide_condition_patch(node: Body, desired: DesiredState) -> Body | None:
     return {"status": {"conditions": [condition]}}
 
 
-def is_ready(node: Body) -> bool | None:
+def is_node_ready(node: Body) -> bool | None:
     """Return whether the node is ready; None without a Ready condition.
 
     If its kubelet is silent, the condition is `Unknown`, and the node is not ready.
@@ -202,23 +202,23 @@ def _find_condition(node: Body, kind: str) -> Mapping[str, Any]:
     return next((condition for condition in conditions if condition.get("type") == kind), {})
 
 
-def event_name(node: str, key: str) -> str:
+def build_event_name(node: str, key: str) -> str:
     """Return the name of an Event: a valid DNS subdomain, and always the same for one notice."""
     tail = re.sub(r"[^a-z0-9]+", "-", key.lower()).strip("-") or "notice"
     return f"{node}.trialboot-{tail}"[:_NAME_CAP].rstrip("-.")
 
 
-def event_body(node: str, notice: Notice) -> Body:
+def build_event_body(node: str, notice: Notice) -> Body:
     """Return the core/v1 Event for a notice, which `kubectl describe node` shows."""
     return {
         "apiVersion": "v1",
         "kind": "Event",
-        "metadata": {"name": event_name(node, notice.key), "namespace": "default"},
+        "metadata": {"name": build_event_name(node, notice.key), "namespace": "default"},
         # As in the kubelet's Events, the uid of the Node is its name.
         "involvedObject": {"apiVersion": "v1", "kind": "Node", "name": node, "uid": node},
         "type": notice.kind,
         "reason": notice.reason,
-        "message": one_line(notice.message)[:_MESSAGE_CAP],
+        "message": escape_to_single_line(notice.message)[:_MESSAGE_CAP],
         "source": {"component": MANAGER, "host": node},
         "reportingComponent": REPORTER,
         "reportingInstance": node,
@@ -228,7 +228,7 @@ def event_body(node: str, notice: Notice) -> Body:
     }
 
 
-def _user_name(api: Api) -> str:
+def _query_user_name(api: Api) -> str:
     """Return the user name that the credential has in the cluster.
 
     For a client certificate this is its common name, which needs no request.
@@ -281,17 +281,17 @@ def _write_cordon(
 
 def _validate_node(node: Body) -> Body:
     has_version = "resourceVersion" in dict_or_empty(node.get("metadata"))
-    if node.get("kind") != "Node" or not has_version or not _has_shape(node, _NODE_SHAPE):
+    if node.get("kind") != "Node" or not has_version or not _matches_schema(node, _NODE_SHAPE):
         raise ClusterAwayError("what answered under the API server's address sent no Node")
     return node
 
 
-def _has_shape(value: object, shape: Any) -> bool:
+def _matches_schema(value: object, shape: Any) -> bool:
     """Return whether each part that `shape` names is either missing or of the same type."""
     if isinstance(shape, list):
-        return isinstance(value, list) and all(_has_shape(item, shape[0]) for item in value)
+        return isinstance(value, list) and all(_matches_schema(item, shape[0]) for item in value)
     return isinstance(value, dict) and all(
-        value.get(key) is None or _has_shape(value[key], part) for key, part in shape.items()
+        value.get(key) is None or _matches_schema(value[key], part) for key, part in shape.items()
     )
 
 
@@ -305,7 +305,7 @@ def _write_events(
         if notice.key in done:
             continue
         try:
-            answer = api.request("POST", _EVENTS, event_body(name, notice))
+            answer = api.request("POST", _EVENTS, build_event_body(name, notice))
             if answer.body.get("reason") != "AlreadyExists":  # an earlier attempt has created it
                 raise_for_status(answer)
             created.add(notice.key)

@@ -21,7 +21,7 @@ from trialboot.cluster.kubeconfig import ExecPlugin, Kubeconfig
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
 from trialboot.core.formats.environment_file import parse_environment_file
-from trialboot.core.record import parse_record, plain
+from trialboot.core.record import parse_record, to_json_value
 from trialboot.core.regex import regex
 from trialboot.host.door import Host
 from trialboot.host.files import write_durably
@@ -83,7 +83,7 @@ def with_issued_credential(
         now = host.now().timestamp()
         issued = parse_exec_credential(output, kubeconfig.plugin.api_version, now=now, asked=asked)
         with suppress(OSError):  # if caching fails, the next worker runs the plugin again
-            content = json.dumps(plain(issued)).encode()
+            content = json.dumps(to_json_value(issued)).encode()
             write_durably(host.path(KEPT), content, mode=0o600)
     complete = replace(
         kubeconfig,
@@ -126,10 +126,10 @@ def parse_exec_credential(
     if not isinstance(status, dict):
         raise ClusterError("the kubeconfig's program has answered without a status")
     names = ("token", "clientCertificateData", "clientKeyData")
-    token, certificate, key = (_ascii_field(status, name) for name in names)
+    token, certificate, key = (_get_ascii_field(status, name) for name in names)
     if bool(certificate) != bool(key) or not (token or key):
         raise ClusterError("the kubeconfig's program has issued neither a token nor a key pair")
-    end = _ascii_field(status, "expirationTimestamp")
+    end = _get_ascii_field(status, "expirationTimestamp")
     until = _parse_expiry(end) - _EXPIRY_MARGIN if end else now + _DEFAULT_LIFETIME
     return Issued(until=until, token=token, certificate=certificate, key=key, asked=asked)
 
@@ -143,7 +143,7 @@ def _load_cached_credential(host: Host, asked: str) -> Issued | None:
     return kept if kept.asked == asked and kept.until > host.now().timestamp() else None
 
 
-def _ascii_field(status: dict[str, Any], name: str) -> str:
+def _get_ascii_field(status: dict[str, Any], name: str) -> str:
     value = status.get(name) or ""
     if not isinstance(value, str) or not value.isascii():
         raise ClusterError(f"the kubeconfig's program has issued a {name} that is not a string")
@@ -194,7 +194,7 @@ def run_plugin(host: Host, plugin: ExecPlugin, cluster: Mapping[str, Any]) -> by
     output, _, end = ran.output.rpartition(b"\0")
     stderr, _, code = end.decode(errors="replace").rpartition(" ")
     if code != "0":
-        raise ClusterAwayError(f"{name} ended with {code}: {_last_line(stderr)}")
+        raise ClusterAwayError(f"{name} ended with {code}: {_last_stderr_line(stderr)}")
     return output
 
 
@@ -206,7 +206,7 @@ def _format_exec_info(plugin: ExecPlugin, cluster: Mapping[str, Any]) -> str:
     return json.dumps({"apiVersion": plugin.api_version, "kind": "ExecCredential", "spec": spec})
 
 
-def _last_line(stderr: str) -> str:
+def _last_stderr_line(stderr: str) -> str:
     *_, last = stderr.strip().splitlines() or ["it said nothing"]
     return "".join(filter(str.isprintable, last))
 

@@ -11,10 +11,10 @@ from typing import Final
 
 from trialboot.cluster.api import Api, Body, dict_or_empty, dicts_or_empty, raise_for_status
 from trialboot.core.errors import ClusterError
-from trialboot.core.plain_text import one_line
+from trialboot.core.plain_text import escape_to_single_line
 from trialboot.core.regex import regex
 from trialboot.core.sha256 import sha256
-from trialboot.core.timestamp import parse_time
+from trialboot.core.timestamp import parse_rfc3339_time
 from trialboot.core.trial.node import CONTROL_PLANE_ROLES
 from trialboot.core.verify.cluster_view import Backend, ClusterView, NodePod, PodContainer, Service
 
@@ -65,20 +65,22 @@ def read_node_and_pods(api: Api, name: str, boot: str) -> ClusterView:
 
 def has_control_plane_role(api: Api, name: str) -> bool | None:
     """Return whether a Node has the role of the control plane; None if there is no such Node."""
-    node = _get_or_empty(api, f"/api/v1/nodes/{name}")
+    node = _fetch_object_or_empty(api, f"/api/v1/nodes/{name}")
     labels = dict_or_empty(dict_or_empty(node.get("metadata")).get("labels"))
     return not CONTROL_PLANE_ROLES.isdisjoint(labels) if node else None
 
 
-def _get_or_empty(api: Api, path: str) -> Body:
+def _fetch_object_or_empty(api: Api, path: str) -> Body:
     """Return an object; an empty one if it does not exist, or if this node may not read it."""
     answer = api.request("GET", path)
     return {} if answer.status in {403, 404} else raise_for_status(answer).body
 
 
 def _read_api_service(api: Api) -> Service | None:
-    service = parse_service(_get_or_empty(api, _API_SERVICE.format("services")))
-    return service and with_backends(service, _get_or_empty(api, _API_SERVICE.format("endpoints")))
+    service = parse_service(_fetch_object_or_empty(api, _API_SERVICE.format("services")))
+    return service and with_backends(
+        service, _fetch_object_or_empty(api, _API_SERVICE.format("endpoints"))
+    )
 
 
 def _read_dns_service(api: Api, before: Service | None) -> Service | None:
@@ -87,14 +89,14 @@ def _read_dns_service(api: Api, before: Service | None) -> Service | None:
         now = _read_dns_backends(api, before)
         if now.version == before.version:
             return now
-    listed = dicts_or_empty(_get_or_empty(api, _DNS_SERVICES).get("items"))
+    listed = dicts_or_empty(_fetch_object_or_empty(api, _DNS_SERVICES).get("items"))
     services = [service for item in listed if (service := parse_service(item, _DNS_PORT))]
     return _read_dns_backends(api, services[0]) if services else None
 
 
 def _read_dns_backends(api: Api, service: Service) -> Service:
     path = _DNS_SERVICE.format("endpoints", service.name)
-    return with_backends(service, _get_or_empty(api, path))
+    return with_backends(service, _fetch_object_or_empty(api, path))
 
 
 # --- parsing ------------------------------------------------------------------------------------
@@ -185,9 +187,9 @@ def _parse_pod(pod: Body, node: str) -> NodePod:
                 for one in dicts_or_empty(status.get("containerStatuses"))
             ),
         ),
-        application=_application_name(metadata),
+        application=_pod_owner_name(metadata),
         has_volumes=any(_STORAGE.intersection(one) for one in dicts_or_empty(spec.get("volumes"))),
-        bound_at=parse_time(str(status.get("startTime"))),
+        bound_at=parse_rfc3339_time(str(status.get("startTime"))),
     )
 
 
@@ -196,7 +198,7 @@ def _waits_for_trialboot(container: Body) -> bool:
     return bool(_GATE.search(f"{container.get('command')} {container.get('args')}"))
 
 
-def _application_name(metadata: Body) -> str:
+def _pod_owner_name(metadata: Body) -> str:
     """Return the name of a pod's owner. The ReplicaSets of one Deployment count as one."""
     owner = next(iter(dicts_or_empty(metadata.get("ownerReferences"))), metadata)
     template = dict_or_empty(metadata.get("labels")).get("pod-template-hash")
@@ -274,4 +276,4 @@ def _find_condition(status: Body, kind: str) -> Body:
 
 
 def _to_short_line(value: object) -> str:
-    return one_line(str(value or ""))[:_TEXT_CAP]
+    return escape_to_single_line(str(value or ""))[:_TEXT_CAP]

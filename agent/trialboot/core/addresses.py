@@ -54,17 +54,17 @@ def is_valid_group_name(name: str) -> bool:
     return _GROUP.fullmatch(name) is not None
 
 
-def address_errors(key: str, value: Any) -> Iterator[tuple[str | None, str]]:
+def iter_address_setting_errors(key: str, value: Any) -> Iterator[tuple[str | None, str]]:
     """Yield each error in a value, with the offending list item or None."""
     if key == "prove.targets":
-        yield from _target_errors(value)
+        yield from _iter_proof_target_errors(value)
     if key == "fleet.lock" and value and (why := _why_unparsable(parse_lock_server, value)):
         yield None, f"{key}: {why}"
     if key == "fleet.group" and not is_valid_group_name(value):
         yield None, f"{key} must be letters, digits, points and hyphens"
 
 
-def _target_errors(targets: tuple[str, ...]) -> Iterator[tuple[str | None, str]]:
+def _iter_proof_target_errors(targets: tuple[str, ...]) -> Iterator[tuple[str | None, str]]:
     reasons = {text: _why_unparsable(parse_target, text) for text in targets}
     yield from ((text, f"prove.targets: {why}") for text, why in reasons.items() if why)
     if any(reasons.values()):

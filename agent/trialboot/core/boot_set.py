@@ -23,11 +23,11 @@ class BootSet:
     kernel: str
     """SHA-256 of the kernel image."""
     initrd: str
-    """SHA-256 of the initrd, or `initrd_identity` of several; empty if there is none."""
+    """SHA-256 of the initrd, or `combine_initrd_hashes` of several; empty if there is none."""
     modules: str
-    """The `tree_identity` of the module tree."""
+    """The `hash_file_tree` of the module tree."""
     firmware: str
-    """The `tree_identity` of the firmware tree."""
+    """The `hash_file_tree` of the firmware tree."""
     command_line: str
     """The command line without arguments that only name places (`normalize_command_line`)."""
     devicetree: str = ""
@@ -48,7 +48,7 @@ UNREAD: Final = BootSet(release="", kernel="", initrd="", modules="", firmware="
 """The boot set of an entry that cannot be read as Linux, such as memtest or firmware setup."""
 
 
-def initrd_identity(initrds: Sequence[str]) -> str:
+def combine_initrd_hashes(initrds: Sequence[str]) -> str:
     """Return one identity for all initrds of an entry, in the order in which they are loaded."""
     if len(initrds) < 2:  # noqa: PLR2004  a single initrd is its own identity
         return "".join(initrds)

@@ -21,7 +21,7 @@ def normalize_command_line(command_line: str) -> str:
     return " ".join(word for word in words if not word.startswith(_IGNORED_PREFIXES))
 
 
-def removed_arguments(before: str, after: str) -> tuple[str, ...]:
+def find_removed_arguments(before: str, after: str) -> tuple[str, ...]:
     """Return the arguments of `before` that `after` lacks."""
     kept = _ARGUMENT.findall(after)
     return tuple(word for word in _ARGUMENT.findall(before) if word not in kept)
@@ -32,13 +32,13 @@ def without_argument(command_line: str, key: str) -> str:
     return " ".join(w for w in command_line.split() if not w.startswith(f"{key}="))
 
 
-def argument_value(command_line: str, key: str) -> str | Unknown:
+def get_argument_value(command_line: str, key: str) -> str | Unknown:
     """Return the value of `key=` on a command line. The last one counts, as in the kernel."""
     values = [w.partition("=")[2] for w in command_line.split() if w.startswith(f"{key}=")]
     return values[-1] if values else Unknown(f"{key}= is not on the command line")
 
 
-def is_fips(command_line: str) -> bool:
+def is_fips_enabled(command_line: str) -> bool:
     """Return whether a command line switches FIPS mode on, as dracut's initrd reads it."""
     words = [word for word in command_line.split() if word.partition("=")[0] == "fips"]
     return bool(words) and words[-1] != "fips=0"

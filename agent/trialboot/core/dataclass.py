@@ -30,8 +30,8 @@ else:
                 setattr(made, name, _LazyMethod(made, name))
             made.__hash__ = _LazyMethod(made, "__hash__") if frozen else None
             if frozen:
-                made.__setattr__ = made.__delattr__ = _raise_frozen
-                made.__setstate__ = _set_state
+                made.__setattr__ = made.__delattr__ = _raise_frozen_instance_error
+                made.__setstate__ = _restore_pickled_fields
             return made
 
         return decorate
@@ -54,10 +54,11 @@ class _LazyMethod:
 
 
 def _make_init(kind: Any, name: str) -> Any:
-    """Compile `__init__`, which sets the fields without going through `_raise_frozen`.
+    """Compile `__init__`, which sets the fields although the class is frozen.
 
-    For a frozen class the standard library would compile two more methods, which `_raise_frozen`
-    replaces. Each field is a parameter: none of ours has `init=False`.
+    For a frozen class the standard library would compile two more methods, which
+    `_raise_frozen_instance_error` replaces.
+    Each field is a parameter: none of ours has `init=False`.
     """
     fields = dataclasses.fields(kind)
     names: dict[str, Any] = {"set_field": object.__setattr__, "MISSING": MISSING}
@@ -109,11 +110,11 @@ def _make_stdlib_method(kind: Any, name: str) -> Any:
     return vars(made)[name]
 
 
-def _raise_frozen(_value: object, name: str, *_new: object) -> None:
+def _raise_frozen_instance_error(_value: object, name: str, *_new: object) -> None:
     raise dataclasses.FrozenInstanceError(f"cannot change field {name!r}")
 
 
-def _set_state(value: object, state: tuple[None, dict[str, Any]]) -> None:
+def _restore_pickled_fields(value: object, state: tuple[None, dict[str, Any]]) -> None:
     """Set the fields of a copy: copy and pickle create it without `__init__`."""
     for name, content in state[1].items():
         object.__setattr__(value, name, content)

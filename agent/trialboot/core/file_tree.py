@@ -17,7 +17,7 @@ class Tree:
     """The entries of `files` that are symbolic links, with the text of their target."""
 
 
-def tree_identity(tree: Tree) -> str:
+def hash_file_tree(tree: Tree) -> str:
     """Return one hash over the paths and contents of a tree."""
     lines = [*map("\0".join, tree.files), ""]
     return hashlib.sha256("\n".join(lines).encode("utf-8", ANY_NAME)).hexdigest()

@@ -20,7 +20,7 @@ _ESCAPED_BYTES: Final = range(0xDC80, 0xDD00)
 """The surrogates by which Python represents bytes that are not UTF-8 (PEP 383)."""
 
 
-def one_line(text: str) -> str:
+def escape_to_single_line(text: str) -> str:
     """Return a text as one line, with an escape for each character that cannot be shown."""
     return escape_unprintable("".join(" " if c.isspace() else c for c in text))
 
@@ -36,17 +36,17 @@ def escape_unprintable(text: str, kept: str = "") -> str:
     return "".join(c if c.isprintable() or c in kept else _escape_character(c) for c in text)
 
 
-def with_plain_quotes(line: str) -> str:
+def with_ascii_quotes(line: str) -> str:
     """Return a line with ASCII quotes instead of «these», because people copy the quoted text."""
-    return _QUOTED.sub(_requote_match, line)
+    return _QUOTED.sub(_quote_match_in_ascii, line)
 
 
-def _requote_match(found: re.Match[str]) -> str:
+def _quote_match_in_ascii(found: re.Match[str]) -> str:
     quote = '"' if "'" in found[1] else "'"
     return f"{quote}{found[1]}{quote}"
 
 
-def as_json(value: Any, indent: int | None = None) -> str:
+def to_printable_json(value: Any, indent: int | None = None) -> str:
     """Return JSON that is also safe to show. Parsing it returns the value unchanged."""
     text = json.dumps(value, ensure_ascii=False, indent=indent)
     if text.replace("\n", "").isprintable():
@@ -56,7 +56,7 @@ def as_json(value: Any, indent: int | None = None) -> str:
 
 def sanitize_user_reason(text: str) -> str:
     """Return a reason that a person typed as one line, truncated if it is too long."""
-    line = one_line(text[:_MAX_REASON_LENGTH])
+    line = escape_to_single_line(text[:_MAX_REASON_LENGTH])
     return line if len(text) <= _MAX_REASON_LENGTH else f"{line} ..."
 
 

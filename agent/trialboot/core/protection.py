@@ -11,7 +11,7 @@ FIRST_REBOOT: Final = "reboot once by hand, with a console in reach: that boot h
 _BEST_FIRST: Final = tuple(Level)
 
 
-def is_below(level: Level, least: Level) -> bool:
+def is_below_minimum_protection(level: Level, least: Level) -> bool:
     """Return whether a level is lower than the required minimum."""
     return _BEST_FIRST.index(level) > _BEST_FIRST.index(least)
 
@@ -38,7 +38,7 @@ def minimum_protection_errors(protection: Protection | Unknown, least: Level) ->
     if protection.level is Level.NONE:
         reasons = protection.against_once or protection.reasons
         return reasons or ("no one-shot can be relied on",)
-    if not is_below(protection.level, least):
+    if not is_below_minimum_protection(protection.level, least):
         return ()
     why = "; ".join(protection.reasons)
     return (f"protection {protection.level} is below boot.least_protection «{least}»: {why}",)

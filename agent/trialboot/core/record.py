@@ -41,7 +41,7 @@ class _TypeMismatchError(ValueError):
         return _TypeMismatchError(self.why, f"{step}{self.place}")
 
 
-def plain(value: object) -> Any:
+def to_json_value(value: object) -> Any:
     """Return a value as plain JSON values."""
     return json.loads(json.dumps(value, default=to_shallow_json))
 
@@ -55,21 +55,21 @@ def to_shallow_json(value: Any) -> Any:
     if isinstance(value, frozenset):
         return list(value)
     kind: Any = type(value)
-    inner = {key: getattr(value, name) for key, name in stored_keys(kind).items()}
+    inner = {key: getattr(value, name) for key, name in field_names_by_stored_key(kind).items()}
     for name in getattr(kind, "LEFT_OUT", ()):
         if not inner[name]:
             del inner[name]
-    return {_IS: stored_name(kind), **inner}
+    return {_IS: stored_class_name(kind), **inner}
 
 
 @cache
-def stored_keys(kind: Any) -> Mapping[str, str]:
+def field_names_by_stored_key(kind: Any) -> Mapping[str, str]:
     """Return the name of each field by its key on disk."""
     renamed = getattr(kind, "STORED_KEYS", {})
     return {renamed.get(field.name, field.name): field.name for field in fields(kind)}
 
 
-def stored_name(kind: type) -> str:
+def stored_class_name(kind: type) -> str:
     """Return the name under which a class is stored in records."""
     name: str = getattr(kind, "STORED_AS", kind.__name__)
     return name
@@ -79,37 +79,37 @@ def parse_record(kind: type[_T], value: object, where: str = "record") -> _T:
     """Return a JSON value as a `kind`. Raises `ValueError` with the path of the wrong value."""
     hashable: Any = kind  # mypy does not know that a type is hashable
     try:
-        made: _T = _reader_for_type(hashable)(value)
+        made: _T = _make_reader_for_type(hashable)(value)
     except _TypeMismatchError as error:
         raise ValueError(f"{where}{error.place}: {error.why}") from error
     return made
 
 
 @cache
-def _reader_for_type(kind: Any) -> _Reader:
+def _make_reader_for_type(kind: Any) -> _Reader:
     kind = _unwrap_newtype(kind)
     origin = get_origin(kind)
     if origin in (Union, types.UnionType):
-        return _union_reader(get_args(kind))
+        return _make_union_reader(get_args(kind))
     if origin is tuple:
         kinds = get_args(kind)
         return (
-            _variadic_tuple_reader(kinds[0])
+            _make_variadic_tuple_reader(kinds[0])
             if kinds[1:] == (Ellipsis,)
-            else _fixed_tuple_reader(kinds)
+            else _make_fixed_tuple_reader(kinds)
         )
     if is_dataclass(kind):
-        return _dataclass_reader(kind)
+        return _make_dataclass_reader(kind)
     if isinstance(kind, type) and issubclass(kind, Enum):
-        return _enum_reader(kind)
-    return _primitive_reader(kind)
+        return _make_enum_reader(kind)
+    return _make_primitive_reader(kind)
 
 
 def _unwrap_newtype(kind: Any) -> Any:
     return getattr(kind, "__supertype__", kind)  # the base type of a NewType
 
 
-def _enum_reader(kind: type[Enum]) -> _Reader:
+def _make_enum_reader(kind: type[Enum]) -> _Reader:
     def read(value: Any) -> Enum:
         try:
             return kind(value)
@@ -119,7 +119,7 @@ def _enum_reader(kind: type[Enum]) -> _Reader:
     return read
 
 
-def _primitive_reader(kind: Any) -> _Reader:
+def _make_primitive_reader(kind: Any) -> _Reader:
     def read(value: Any) -> Any:
         if kind is float and type(value) is int:
             try:
@@ -133,12 +133,14 @@ def _primitive_reader(kind: Any) -> _Reader:
     return read
 
 
-def _union_reader(kinds: tuple[Any, ...]) -> _Reader:
+def _make_union_reader(kinds: tuple[Any, ...]) -> _Reader:
     bare: list[Any] = [_unwrap_newtype(kind) for kind in kinds]
     exact = frozenset(kind for kind in bare if kind in _PLAIN)
     classes: list[Any] = [kind for kind in bare if is_dataclass(kind)]
-    named = {stored_name(kind): _reader_for_type(kind) for kind in classes}
-    listed = next((_reader_for_type(kind) for kind in bare if get_origin(kind) is tuple), None)
+    named = {stored_class_name(kind): _make_reader_for_type(kind) for kind in classes}
+    listed = next(
+        (_make_reader_for_type(kind) for kind in bare if get_origin(kind) is tuple), None
+    )
 
     def read(value: Any) -> Any:
         if type(value) in exact:
@@ -155,8 +157,8 @@ def _union_reader(kinds: tuple[Any, ...]) -> _Reader:
     return read
 
 
-def _variadic_tuple_reader(kind: Any) -> _Reader:
-    inner, bare = _reader_for_type(kind), _unwrap_newtype(kind)
+def _make_variadic_tuple_reader(kind: Any) -> _Reader:
+    inner, bare = _make_reader_for_type(kind), _unwrap_newtype(kind)
     exact = {bare} if bare in _PLAIN else set()
 
     def read(value: Any) -> tuple[Any, ...]:
@@ -173,9 +175,9 @@ def _variadic_tuple_reader(kind: Any) -> _Reader:
     return read
 
 
-def _fixed_tuple_reader(kinds: tuple[Any, ...]) -> _Reader:
+def _make_fixed_tuple_reader(kinds: tuple[Any, ...]) -> _Reader:
     inner, exact = (
-        [_reader_for_type(kind) for kind in kinds],
+        [_make_reader_for_type(kind) for kind in kinds],
         [_unwrap_newtype(kind) for kind in kinds],
     )
 
@@ -200,8 +202,8 @@ def _format_current_index(whole: list[Any], rest: Any) -> str:
     return f"[{len(whole) - length_hint(rest) - 1}]"
 
 
-def _dataclass_reader(kind: Any) -> _Reader:
-    name, names = stored_name(kind), stored_keys(kind)
+def _make_dataclass_reader(kind: Any) -> _Reader:
+    name, names = stored_class_name(kind), field_names_by_stored_key(kind)
     skips_unknown = getattr(kind, "SKIPS_UNKNOWN", False)
 
     def read(value: Any) -> Any:
@@ -209,7 +211,7 @@ def _dataclass_reader(kind: Any) -> _Reader:
             raise _wrong_type_error("object", value)
         if value.get(_IS, name) != name:
             raise _TypeMismatchError(f"{name} expected, found {value[_IS]}")
-        readers, required = _field_readers(kind)
+        readers, required = _make_field_readers(kind)
         unknown = [key for key in value if key not in readers and key != _IS]
         if unknown and not skips_unknown:
             raise _TypeMismatchError(f"unknown key: {', '.join(sorted(unknown))}")
@@ -224,11 +226,14 @@ def _dataclass_reader(kind: Any) -> _Reader:
 
 
 @cache
-def _field_readers(kind: Any) -> tuple[Mapping[str, _Reader], Sequence[str]]:
+def _make_field_readers(kind: Any) -> tuple[Mapping[str, _Reader], Sequence[str]]:
     """Return a reader for each key of a class, and which keys have no default."""
-    hints, by_key = get_type_hints(kind), dict(zip(stored_keys(kind), fields(kind), strict=True))
+    hints, by_key = (
+        get_type_hints(kind),
+        dict(zip(field_names_by_stored_key(kind), fields(kind), strict=True)),
+    )
     required = [key for key, f in by_key.items() if f.default is f.default_factory is MISSING]
-    return {key: _reader_for_type(hints[f.name]) for key, f in by_key.items()}, required
+    return {key: _make_reader_for_type(hints[f.name]) for key, f in by_key.items()}, required
 
 
 def _read_field(key: str, readers: Mapping[str, _Reader], value: Mapping[str, Any]) -> Any:

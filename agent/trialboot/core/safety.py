@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from trialboot.core.command_line import argument_value
+from trialboot.core.command_line import get_argument_value
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.protection import Protection
@@ -79,7 +79,7 @@ def panic_reset_obstacles(which: str, command_line: str | Unknown) -> tuple[str,
     """Return why a kernel panic does not end in a reset; `which` is `running` or `next`."""
     if isinstance(command_line, Unknown):
         return (f"the {which} command line is not known: {command_line.why}",)
-    seconds = argument_value(command_line, "panic")
+    seconds = get_argument_value(command_line, "panic")
     if isinstance(seconds, Unknown):
         return (f"panic= is not on the {which} command line: a panic waits for somebody",)
     if not _NUMBER.fullmatch(seconds) or int(seconds) == 0:

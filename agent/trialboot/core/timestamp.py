@@ -15,7 +15,7 @@ def to_timestamp(moment: datetime) -> Timestamp:
     return Timestamp(f"{utc.isoformat()}Z")
 
 
-def seconds_since(at: Timestamp, now: Timestamp) -> float:
+def seconds_between(at: Timestamp, now: Timestamp) -> float:
     """Return the seconds between two times; 0 if the first one is empty."""
     if not at:
         return 0.0
@@ -37,7 +37,7 @@ def format_short_time(at: str) -> str:
     return f"{day[5:]} {time[:5]}Z" if time else day
 
 
-def parse_time(text: str) -> Timestamp:
+def parse_rfc3339_time(text: str) -> Timestamp:
     """Return a time of RFC 3339, in any time zone, in the format of records; empty if invalid."""
     try:
         return to_timestamp(datetime.fromisoformat(text.strip().replace("Z", "+00:00")))

@@ -18,13 +18,13 @@ import sys
 from contextlib import suppress
 
 from trialboot.core.errors import ConfigError, HostError
-from trialboot.host.door import call_bus
+from trialboot.host.door import call_dbus_method
 
 
 def main() -> int:
     """Run the daemon; with arguments, only print the help, the version or a usage error."""
     if len(sys.argv) > 1:
-        return _handle_arguments(sys.argv[1:])
+        return _print_help_version_or_usage(sys.argv[1:])
     from trialboot.daemon.process import main as run  # noqa: PLC0415  only the daemon needs the bus
 
     code = run()
@@ -37,10 +37,12 @@ def _reset_start_limit() -> None:
     """Reset the start limit, so that the daemon can start as soon as the mistake is corrected."""
     systemd = ("org.freedesktop.systemd1", "/org/freedesktop/systemd1")
     with suppress(HostError):
-        call_bus(*systemd, f"{systemd[0]}.Manager", "ResetFailedUnit", "trialbootd.service")
+        call_dbus_method(
+            *systemd, f"{systemd[0]}.Manager", "ResetFailedUnit", "trialbootd.service"
+        )
 
 
-def _handle_arguments(arguments: list[str]) -> int:
+def _print_help_version_or_usage(arguments: list[str]) -> int:
     """Print the help or the version. Any other argument is a usage error, and exits with 2."""
     from argparse import ArgumentParser  # noqa: PLC0415  the daemon does not need it
 

@@ -13,8 +13,8 @@ import dbus.service
 from dbus.mainloop.glib import DBusGMainLoop
 
 from trialboot.core.errors import HostError, TrialbootError
-from trialboot.core.plain_text import one_line
-from trialboot.host.door import call_bus
+from trialboot.core.plain_text import escape_to_single_line
+from trialboot.host.door import call_dbus_method
 from trialboot.host.systemd import MANAGER
 from trialboot.host.systemd import NAME as SYSTEMD
 
@@ -75,52 +75,52 @@ class Manager(dbus.service.Object):
         A request is a command's name, followed by the arguments of the method that carries it out.
         """
         self._require_root(sender)
-        return one_line(self._why_not(tuple(map(str, request))))
+        return escape_to_single_line(self._why_not(tuple(map(str, request))))
 
     @dbus.service.method(INTERFACE, sender_keyword="sender")
     def Retry(self, sender: str | None = None) -> None:
         """Allow another trial of boot sets that have failed."""
-        self._request_as_root("retry", sender)
+        self._submit_request_if_root("retry", sender)
 
     @dbus.service.method(INTERFACE, sender_keyword="sender")
     def Allow(self, sender: str | None = None) -> None:
         """Allow a trial of the boot set that a failed pre-check has refused."""
-        self._request_as_root("allow", sender)
+        self._submit_request_if_root("allow", sender)
 
     @dbus.service.method(INTERFACE, in_signature="ss", sender_keyword="sender")
     def Hold(self, why: str, until: str, sender: str | None = None) -> None:
         """Try no change until `Release`, or until a time in UTC if that is not empty."""
-        self._request_as_root("hold", sender, why, until)
+        self._submit_request_if_root("hold", sender, why, until)
 
     @dbus.service.method(INTERFACE, sender_keyword="sender")
     def Release(self, sender: str | None = None) -> None:
         """Try changes again."""
-        self._request_as_root("release", sender)
+        self._submit_request_if_root("release", sender)
 
     @dbus.service.method(INTERFACE, in_signature="s", sender_keyword="sender")
     def GoAlone(self, why: str, sender: str | None = None) -> None:
         """Allow the armed candidate a trial without the fleet's permission."""
-        self._request_as_root("go-alone", sender, why)
+        self._submit_request_if_root("go-alone", sender, why)
 
     @dbus.service.method(INTERFACE, in_signature="s", sender_keyword="sender")
     def RollBack(self, why: str, sender: str | None = None) -> None:
         """Mark the running boot set as failed, and reboot into the one before it."""
-        self._request_as_root("roll-back", sender, why)
+        self._submit_request_if_root("roll-back", sender, why)
 
     @dbus.service.method(INTERFACE, in_signature="s", sender_keyword="sender")
     def Bless(self, why: str, sender: str | None = None) -> None:
         """Make the running boot set the known-good."""
-        self._request_as_root("bless", sender, why)
+        self._submit_request_if_root("bless", sender, why)
 
     @dbus.service.method(INTERFACE, in_signature="s", sender_keyword="sender")
     def Drill(self, failure: str, sender: str | None = None) -> None:
         """Prepare a drill: the next boot ends in a `panic`, `hang` or lost `network`."""
-        self._request_as_root("drill", sender, failure)
+        self._submit_request_if_root("drill", sender, failure)
 
     @dbus.service.method(INTERFACE, in_signature="s", sender_keyword="sender")
     def CallOffDrill(self, why: str, sender: str | None = None) -> None:
         """Cancel a drill that has not booted yet."""
-        self._request_as_root("call-off-drill", sender, why)
+        self._submit_request_if_root("call-off-drill", sender, why)
 
     @dbus.service.method(INTERFACE, sender_keyword="sender")
     def Verify(self, sender: str | None = None) -> None:
@@ -160,13 +160,13 @@ class Manager(dbus.service.Object):
                 "only root may", name="org.freedesktop.DBus.Error.AccessDenied"
             )
 
-    def _request_as_root(self, request: str, sender: str | None, *arguments: str) -> None:
+    def _submit_request_if_root(self, request: str, sender: str | None, *arguments: str) -> None:
         self._require_root(sender)
         try:
             self._request((request, *map(str, arguments)))
         except TrialbootError as error:
             raise dbus.exceptions.DBusException(
-                one_line(str(error)), name=f"{NAME}.Error"
+                escape_to_single_line(str(error)), name=f"{NAME}.Error"
             ) from error
 
 
@@ -205,8 +205,8 @@ class Bus:
 
     def watch_jobs(self, done: JobDone) -> None:
         """Call `done` whenever a systemd job ends."""
-        call_bus(*MANAGER, "Subscribe")
-        self._subscribe(
+        call_dbus_method(*MANAGER, "Subscribe")
+        self._subscribe_to_signal(
             SYSTEMD,
             "JobRemoved",
             lambda _id, job, unit, result: done(str(job), str(unit), str(result)),
@@ -214,18 +214,18 @@ class Bus:
 
     def watch_startup(self, finished: Callable[[], None]) -> None:
         """Call `finished` when the system has started. Needs the subscription of `watch_jobs`."""
-        self._subscribe(SYSTEMD, "StartupFinished", lambda *_times: finished())
+        self._subscribe_to_signal(SYSTEMD, "StartupFinished", lambda *_times: finished())
 
     def watch_shutdown(self, ordered: Callable[[], None], called_off: Callable[[], None]) -> None:
         """Call `ordered` when a shutdown is ordered, and `called_off` when it is cancelled.
 
         Services keep running while a program delays the shutdown, as the kubelet does to end pods.
         """
-        self._subscribe(
+        self._subscribe_to_signal(
             _LOGIND, "PrepareForShutdown", lambda begins: ordered() if begins else called_off()
         )
 
-    def _subscribe(self, service: str, signal: str, call: Callable[..., None]) -> None:
+    def _subscribe_to_signal(self, service: str, signal: str, call: Callable[..., None]) -> None:
         self.connection.add_signal_receiver(
             call,
             signal_name=signal,
@@ -250,14 +250,16 @@ class Bus:
 
     def start_unit(self, unit: str) -> str:
         """Queue the start of a unit; return the path of the job. `watch_jobs` reports its end."""
-        return str(call_bus(*MANAGER, "StartUnit", unit, "replace"))
+        return str(call_dbus_method(*MANAGER, "StartUnit", unit, "replace"))
 
     def unit_job_path(self, unit: str) -> str:
         """Return the path of a unit's job, or an empty string. Raises `HostError`.
 
         A oneshot service keeps its job until it exits.
         """
-        (status,) = call_bus(*MANAGER, "ListUnitsByNames", dbus.Array([unit], signature="s"))
+        (status,) = call_dbus_method(
+            *MANAGER, "ListUnitsByNames", dbus.Array([unit], signature="s")
+        )
         return "" if str(status[_JOB_PATH]) == "/" else str(status[_JOB_PATH])
 
     def is_system_going_down(self) -> bool:
@@ -269,7 +271,9 @@ class Bus:
         `starting` while any boot job is left, including the cancelled one (`manager_state`,
         systemd's src/core/manager.c). Raises `HostError` if systemd or logind does not answer.
         """
-        units = call_bus(*MANAGER, "ListUnitsByNames", dbus.Array(_END_TARGETS, signature="s"))
+        units = call_dbus_method(
+            *MANAGER, "ListUnitsByNames", dbus.Array(_END_TARGETS, signature="s")
+        )
         if any(str(unit[_ACTIVE_STATE]) in _UP or unit[_JOB_TYPE] == "start" for unit in units):
             return True
         return bool(_get_manager_property(_LOGIND, "PreparingForShutdown"))
@@ -277,7 +281,9 @@ class Bus:
 
 def _get_manager_property(service: str, name: str) -> Any:
     manager = f"{service}.Manager"
-    return call_bus(service, _object_path(service), dbus.PROPERTIES_IFACE, "Get", manager, name)
+    return call_dbus_method(
+        service, _object_path(service), dbus.PROPERTIES_IFACE, "Get", manager, name
+    )
 
 
 def _object_path(service: str) -> str:

@@ -31,9 +31,9 @@ class Jobs:
 
     def watch(self) -> None:
         """Collect the results of jobs from now on."""
-        self._bus.watch_jobs(self._add_result)
+        self._bus.watch_jobs(self._record_job_result)
 
-    def _add_result(self, job: str, unit: str, result: str) -> None:
+    def _record_job_result(self, job: str, unit: str, result: str) -> None:
         # Stopping a worker is a job, too. It ends with «done» just after the worker's own job has
         # ended with «canceled», and says nothing about the worker's result. For units that are not
         # ours, any job counts.
@@ -65,11 +65,11 @@ class Jobs:
         self.ended.pop(unit, None)
         if job := self._bus.unit_job_path(unit):
             self._started[unit] = job
-            self._wait_for_end(unit, until)
+            self._wait_for_job_result(unit, until)
         self._started[unit] = self._bus.start_unit(unit)
-        return self._wait_for_end(unit, until) or f"timed out after {limit:.0f} s"
+        return self._wait_for_job_result(unit, until) or f"timed out after {limit:.0f} s"
 
-    def _wait_for_end(self, unit: str, until: float) -> str:
+    def _wait_for_job_result(self, unit: str, until: float) -> str:
         """Return the result of a unit's job, or an empty string if it does not end in time."""
         while unit not in self.ended:
             self._bus.dispatch_messages()
@@ -77,7 +77,7 @@ class Jobs:
                 return ""
             if unit not in self.ended:
                 self._loop.wait(1.0)
-            journal.notify_supervisor("WATCHDOG=1")
+            journal.notify_systemd("WATCHDOG=1")
         return self.ended.pop(unit)
 
     def is_running(self, unit: str) -> bool:

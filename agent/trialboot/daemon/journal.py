@@ -10,7 +10,7 @@ from contextlib import suppress
 from typing import Final
 
 from trialboot.core.packages.transaction import Transaction, describe_transaction
-from trialboot.core.plain_text import one_line
+from trialboot.core.plain_text import escape_to_single_line
 from trialboot.core.trial.values import Trial
 from trialboot.core.verify.verdict import Verdict
 
@@ -75,13 +75,13 @@ def log_trouble(text: str) -> None:
 
 def _write_record(level: int, text: str, **fields: str) -> None:
     """Write one record on one line: journalctl shows control characters as «blob data»."""
-    extra = {name: one_line(str(value)) for name, value in fields.items()}
-    _log.log(level, "%s", one_line(text), extra=extra)
+    extra = {name: escape_to_single_line(str(value)) for name, value in fields.items()}
+    _log.log(level, "%s", escape_to_single_line(text), extra=extra)
 
 
-def notify_supervisor(message: str) -> None:
+def notify_systemd(message: str) -> None:
     """Send one line of sd_notify(3). Without systemd, or if it fails, nothing happens."""
     with suppress(ImportError, OSError):
         from systemd.daemon import notify  # noqa: PLC0415  absent on a developer's host
 
-        notify(one_line(message))
+        notify(escape_to_single_line(message))

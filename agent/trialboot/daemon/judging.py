@@ -8,12 +8,12 @@ from trialboot.core.errors import TrialbootError
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.judging import (
     SHORTEST_PAUSE,
-    began_too_early,
-    counts_during_shutdown,
     failed_worker_judgement,
-    is_failure_excused,
+    is_worker_failure_excused,
     needs_recheck_when_api_returns,
+    result_counts_during_shutdown,
     seconds_to_next_verification,
+    verification_began_too_early,
 )
 from trialboot.core.words import Outcome
 from trialboot.daemon import journal
@@ -70,13 +70,15 @@ class VerdictHandler:
         self.is_running = False
         judgement = self._read_judgement(result)
         if judgement is None:
-            self._discard_and_verify_again(SHORTEST_PAUSE)
+            self._discard_judgement_and_reverify(SHORTEST_PAUSE)
             return
         self._cancellations = 0
         trial = self._runner.decision.trial
-        if began_too_early(trial, self._runner.boot, began_unknown=self._began_unknown):
+        if verification_began_too_early(
+            trial, self._runner.boot, began_unknown=self._began_unknown
+        ):
             journal.log("what runs was not known when this verification began: once more")
-            self._discard_and_verify_again(0)
+            self._discard_judgement_and_reverify(0)
             return
         journal.log_verdict(judgement.verdict)
         if not self._host.exists(store.BOOT_DURATION):
@@ -110,7 +112,7 @@ class VerdictHandler:
         """Return the judgement, or an unsure one if there is none; None to verify again."""
         record = store.JUDGEMENT.load(self._host)
         judgement = record if result == "done" and isinstance(record, Judgement) else None
-        if not counts_during_shutdown(judgement) and self._jobs.is_system_going_down():
+        if not result_counts_during_shutdown(judgement) and self._jobs.is_system_going_down():
             journal.log("the system goes down: what was being verified is not judged")
             return None
         if judgement:
@@ -119,7 +121,7 @@ class VerdictHandler:
         why = self._publisher.add_worker_trouble("verify", result, record)
         is_canceled = result == CANCELED
         self._cancellations += is_canceled
-        is_excused = is_failure_excused(
+        is_excused = is_worker_failure_excused(
             self._runner.decision.trial,
             cancellations=self._cancellations if is_canceled else 0,
             seconds_left=self._settings.config.verify.deadline_seconds - self._host.uptime(),
@@ -138,7 +140,7 @@ class VerdictHandler:
         except TrialbootError as error:
             journal.log(f"not known how long this boot took: {error}")
 
-    def _discard_and_verify_again(self, pause: float) -> None:
+    def _discard_judgement_and_reverify(self, pause: float) -> None:
         """Delete the stored judgement, for which boot-check waits, and verify after a pause."""
         store.delete_judgement(self._host)
         self.verifications.record_end(pause)

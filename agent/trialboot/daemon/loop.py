@@ -32,7 +32,7 @@ class Timer:
         """Set or reset it, to be due after `seconds`."""
         self._pending[self] = self._host.monotonic() + seconds
 
-    def set_after_burst(self, quiet: float) -> None:
+    def debounce(self, quiet: float) -> None:
         """Set it to be due once this has not been called for `quiet` seconds.
 
         Repeated calls postpone it for `LONGEST_BURST` at most.

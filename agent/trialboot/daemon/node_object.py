@@ -132,19 +132,19 @@ class NodeReconciler:
             self.seen_at = self._host.timestamp()
             self._publisher.clear_trouble("node")
         else:
-            self._is_refused = self._publisher.was_refused("node")
+            self._is_refused = self._publisher.was_worker_denied_by_policy("node")
             self._publisher.add_worker_trouble("node", result, None)
         if (
             result != "done" or self.is_delivery_pending or self._has_news
         ):  # or it has changed meanwhile
             self._next.set(self._pause)
-            self._pause = min(2 * self._pause, self._max_retry_pause())
+            self._pause = min(2 * self._pause, self._max_retry_delay())
         else:
             self._pause = FIRST_PAUSE
             self._next.set(self._seconds_to_next_check())
         self._publisher.write()
 
-    def _max_retry_pause(self) -> float:
+    def _max_retry_delay(self) -> float:
         if self._is_refused:
             # An existing cordon is still checked often, even if other requests are refused.
             return SOON if self._wants_cordon and not self.is_delivery_pending else RARELY

@@ -18,7 +18,11 @@ from trialboot.core.packages.transaction import (
     Transaction,
     find_open_transaction,
 )
-from trialboot.core.packages.transactions import add_notes, leaders_to_check, reconcile
+from trialboot.core.packages.transactions import (
+    apply_notes_to_journal,
+    list_possibly_dead_leaders,
+    reconcile_journal_with_database,
+)
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.outlook import Outlook
 from trialboot.host import record_repair
@@ -56,7 +60,7 @@ class PackageRuns:
         except StoreError as error:  # a read-only disk must not end the daemon
             done = str(error)
         text = f"{why}; {done}, a new journal begins"
-        record_repair.report_loss(self._host, JOURNAL, text, is_repaired=True)
+        record_repair.store_record_loss_note(self._host, JOURNAL, text, is_repaired=True)
         return ()
 
     @property
@@ -79,28 +83,30 @@ class PackageRuns:
 
         On `StoreError` the notes stay in the spool.
         """
-        spooled = spool.read_notes(self._host)
-        journal = add_notes(
+        spooled = spool.read_package_hook_notes(self._host)
+        journal = apply_notes_to_journal(
             self.journal,
             spooled.notes,
             boot=self._boot,
             uptime=self._host.uptime(),
-            alive=spool.find_live_pids(self._host, leaders_to_check(self.journal, spooled.notes)),
+            alive=spool.find_live_pids(
+                self._host, list_possibly_dead_leaders(self.journal, spooled.notes)
+            ),
             locked=spool.is_package_database_locked(self._host),
         )
         self._save_journal(journal)
-        spool.remove_notes(self._host, spooled.files)
+        spool.remove_package_hook_notes(self._host, spooled.files)
         return spooled.notes
 
     def reconcile(self, outlook: Outlook, time: Timestamp) -> Transaction | None:
         """Add what a snapshot found in the package databases; return the run that this settles."""
         settled = {run.key for run in self.journal if run.settled}
-        journal = reconcile(
+        journal = reconcile_journal_with_database(
             self.journal,
             outlook.condition,
             outlook.packages,
             now=ClockReading(boot=self._boot, uptime=self._host.uptime(), time=time),
-            alive=spool.find_live_pids(self._host, leaders_to_check(self.journal)),
+            alive=spool.find_live_pids(self._host, list_possibly_dead_leaders(self.journal)),
             locked=spool.is_package_database_locked(self._host),
         )
         self._save_journal(journal)

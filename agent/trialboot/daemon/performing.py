@@ -8,12 +8,12 @@ from trialboot.core.facts import BootId
 from trialboot.core.trial.actions import Action, Reboot, Tell
 from trialboot.core.trial.events import Event
 from trialboot.core.trial.execution import (
-    may_proceed_unsaved,
-    must_be_stored_again,
-    next_batch,
+    may_execute_unsaved_decision,
+    must_store_decision_again,
+    next_action_batch,
     skip_failed_action,
 )
-from trialboot.core.trial.loader_release import remaining_decision
+from trialboot.core.trial.loader_release import without_completed_actions
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.values import Decision, Policy, Trial
@@ -57,22 +57,24 @@ def decide_and_perform(trial: Trial, event: Event, policy: Policy, effects: Effe
     decision = step(trial, event, policy)
     if decision.trial == trial and not decision.todo:
         return decision
-    return _perform_all(decision, effects, store_first=True)
+    return _perform_all_actions(decision, effects, store_first=True)
 
 
 def perform_remaining_actions(decision: Decision, effects: Effects) -> Decision:
     """Perform the remaining actions of a stored decision. Each may be performed twice."""
-    return _perform_all(decision, effects, store_first=must_be_stored_again(decision))
+    return _perform_all_actions(decision, effects, store_first=must_store_decision_again(decision))
 
 
-def _perform_all(decision: Decision, effects: Effects, *, store_first: bool) -> Decision:
+def _perform_all_actions(decision: Decision, effects: Effects, *, store_first: bool) -> Decision:
     """Perform the actions of a decision, and store what is left after each."""
-    needs_disk = not may_proceed_unsaved(decision)
+    needs_disk = not may_execute_unsaved_decision(decision)
     if store_first:
         _save_decision(decision, effects, needs_disk=needs_disk)
     while decision.todo:
         try:
-            decision = remaining_decision(decision, _perform_next(decision, effects))
+            decision = without_completed_actions(
+                decision, _perform_next_action_batch(decision, effects)
+            )
         except TrialbootError as error:
             rest = skip_failed_action(decision, error)
             if rest is None:
@@ -91,9 +93,9 @@ def _save_decision(decision: Decision, effects: Effects, *, needs_disk: bool) ->
         effects.save_for_this_boot(decision)
 
 
-def _perform_next(decision: Decision, effects: Effects) -> int:
+def _perform_next_action_batch(decision: Decision, effects: Effects) -> int:
     """Perform the next batch of actions; return its size."""
-    batch = next_batch(decision.todo, effects.boot)
+    batch = next_action_batch(decision.todo, effects.boot)
     if batch.pins:
         effects.pin(batch.pins)
     if isinstance(batch.then, Tell):

@@ -29,12 +29,12 @@ from trialboot.daemon.snapshots import SNAPSHOT, SnapshotScheduler
 from trialboot.daemon.state import StatePublisher
 from trialboot.daemon.trial import TRY_AGAIN, TrialRunner
 from trialboot.features.fleet.scheduler import FLEET, FleetPollScheduler
-from trialboot.features.history.history_file import read_last_sound_start
+from trialboot.features.history.history_file import read_last_sound_boot_time
 from trialboot.features.history.recorder import HistoryRecorder
 from trialboot.features.notify.scheduler import NOTIFY, NotificationScheduler
 from trialboot.features.rehearsal.scheduler import REHEARSE, RehearsalScheduler
 from trialboot.host.door import Host
-from trialboot.host.record_repair import read_loss_messages
+from trialboot.host.record_repair import read_record_loss_messages
 from trialboot.report.state import StateSources
 from trialboot.writers import store
 
@@ -78,7 +78,7 @@ class Daemon:
         self._next_request = loop.timer(self._process_queued_requests)
         self._next_retry = loop.timer(self._retry_failed_tasks)
         self._publisher = publisher = StatePublisher(
-            host, self._next_render, self._build_state_view
+            host, self._next_render, self._collect_state_sources
         )
         self._settings = settings = CurrentConfig(host, publisher)
         self._jobs = jobs = Jobs(host, bus, loop, publisher)
@@ -115,7 +115,7 @@ class Daemon:
         mode = self._runner.mode
         journal.log(f"mode {mode}{': nothing will be changed' if mode is Mode.OBSERVE else ''}")
         self._publisher.write()
-        journal.notify_supervisor("READY=1")
+        journal.notify_systemd("READY=1")
         self._run_task(self._runner.finish)
         # An earlier boot may not have reached the API server.
         self._run_task(self._runner.node.start)
@@ -140,7 +140,7 @@ class Daemon:
         """Subscribe to everything that wakes the daemon."""
         self._bus.acquire_name()
         self._jobs.watch()
-        self._bus.watch_startup(self._verifications.end_first_delay)
+        self._bus.watch_startup(self._verifications.end_startup_delay)
         self._bus.watch_shutdown(self._store_shutdown_time, self._delete_shutdown_time)
         # A request only sets a timer, because it can arrive in the middle of a decision, while the
         # pin worker runs.
@@ -160,7 +160,9 @@ class Daemon:
         )
         self._publisher.announce = self._manager.PhaseChanged
         self._loop.watch(self._bus.fileno(), lambda: None)
-        self._loop.watch_signals({signal.SIGTERM: self._stop, signal.SIGHUP: self._request_reload})
+        self._loop.watch_signals(
+            {signal.SIGTERM: self._request_stop, signal.SIGHUP: self._request_reload}
+        )
         self._snapshots.watch()
         self._watchdog.set(WATCHDOG)
 
@@ -173,7 +175,7 @@ class Daemon:
         with suppress(StoreError):
             store.ORDERED.remove(self._host)
 
-    def _stop(self) -> None:
+    def _request_stop(self) -> None:
         self._stopping = True
 
     def _run_task(self, task: Task, name: str = "") -> None:
@@ -199,7 +201,7 @@ class Daemon:
             self._run_task(task, name)
 
     def _ping_watchdog(self) -> None:
-        journal.notify_supervisor("WATCHDOG=1")
+        journal.notify_systemd("WATCHDOG=1")
         self._watchdog.set(WATCHDOG)
 
     def _start_metrics_render(self) -> None:
@@ -221,7 +223,9 @@ class Daemon:
         for unit, result in ended.items():
             if unit in actions:
                 self._run_task(partial(actions[unit], result), unit)
-        service = self._verifications.request_after_jobs(ended, self._settings.config.verify.units)
+        service = self._verifications.request_after_network_jobs(
+            ended, self._settings.config.verify.units
+        )
         if service:
             journal.log(
                 f"a job of {service} has ended: the network is verified once it has settled"
@@ -237,19 +241,21 @@ class Daemon:
         outlook = store.OUTLOOK.load(self._host)
         if result != "done" or not isinstance(outlook, Outlook):
             self._publisher.add_worker_trouble("snapshot", result, outlook)
-            self._snapshots.request_later()
-            self._verifications.start_first()
+            self._snapshots.schedule_snapshot_retry()
+            self._verifications.start_first_verification()
             return
         self._publisher.clear_trouble("snapshot")
         with suppress(HostError):  # without the uptime, the age of a loss is unknown
-            self._publisher.set_trouble("records", "; ".join(read_loss_messages(self._host)))
+            self._publisher.set_trouble(
+                "records", "; ".join(read_record_loss_messages(self._host))
+            )
         self._runner.outlook = outlook
         if not for_notice:
             knew_what_runs = self._runner.is_running_boot_set_known
             if not self._runner.handle_running_boot_set(outlook):
                 return
             if self._runner.is_running_boot_set_known and not knew_what_runs:
-                self._verifications.request_another()
+                self._verifications.request_rerun_if_started()
             if not self._snapshots.disturbed:
                 self._snapshots.accept()
                 self._runner.handle_wanted_boot_set(outlook)
@@ -258,7 +264,7 @@ class Daemon:
                 if transaction:
                     journal.log_transaction(transaction, outlook.sentence)
                     self._verifications.request()
-        self._verifications.start_first()
+        self._verifications.start_first_verification()
         self._publisher.write()
         if for_notice:
             self._publisher.write_notice()
@@ -311,7 +317,7 @@ class Daemon:
         self._verifications.request()
         self._snapshots.request()
 
-    def _build_state_view(self) -> StateSources:
+    def _collect_state_sources(self) -> StateSources:
         runner, snapshots = self._runner, self._snapshots
         decision, trial = runner.decision, runner.decision.trial
         desired, delivered = (
@@ -350,7 +356,7 @@ class Daemon:
             transactions=snapshots.runs.journal,
             ends=store.load_boot_ends(self._host),
             probation_seconds=runner.probation_seconds,
-            last_sound_start=read_last_sound_start(self._host, trial),
+            last_sound_start=read_last_sound_boot_time(self._host, trial),
             asked=self._fleet.last_answer,
             is_member=self._fleet.is_member,
             no_permission=no_permission,

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from trialboot.config import Mode, is_armed
 from trialboot.core.errors import HostError, RebootDelayedError
 from trialboot.core.trial.inhibitors import PATIENCE, why_reboot_inhibited
-from trialboot.core.trial.mode import RebootGate, reboot_gate
+from trialboot.core.trial.mode import RebootGate, decide_reboot_gate
 from trialboot.daemon import journal
 from trialboot.daemon.jobs import DaemonContext
 from trialboot.daemon.loop import Timer
@@ -57,7 +57,9 @@ class RollbackRebooter:
                 return
             # Check again: a package run may have begun meanwhile, and with `past_locks` nothing
             # else would stop the reboot.
-            power.reboot(self._host, past_locks=self._raise_if_reboot_must_wait())
+            power.request_reboot_from_logind(
+                self._host, past_locks=self._raise_if_reboot_must_wait()
+            )
             self.requested = True
             self._publisher.count("reboots")
         raise HostError("the machine is about to go down for a reboot into the known-good")
@@ -69,14 +71,14 @@ class RollbackRebooter:
         waited = now - self._wanted_since
         # Just after the daemon's start, a package run may be active whose notes are still unread.
         self._snapshots.process_hook_notes()
-        locks = power.shutdown_locks(self._host)
+        locks = power.list_shutdown_inhibitors(self._host)
         if why := why_reboot_inhibited(locks, self._snapshots.runs.manager, waited):
             raise RebootDelayedError(f"the reboot into the known-good waits: {why}")
         return waited >= PATIENCE
 
     def _is_cancelled_by_disarm(self, why: str) -> bool:
         """Return whether the reboot is called off. Raises `HostError` if it must wait."""
-        gate = reboot_gate(
+        gate = decide_reboot_gate(
             stopping=self._stopping(),
             armed=self._mode() is Mode.ARMED,
             armed_on_disk=is_armed(self._host),

@@ -23,14 +23,14 @@ _EVENTS: Final[Mapping[str, Callable[[Timestamp, BootId, Request], Event]]] = {
     "go-alone": lambda at, _boot, args: events.GoesAlone(at=at, why=args[0]),
     "roll-back": lambda at, boot, args: events.RolledBack(at=at, boot=boot, why=args[0]),
     "drill": lambda at, boot, args: events.DrillWanted(
-        at=at, boot=boot, failure=_parse_failure(args[0])
+        at=at, boot=boot, failure=_parse_drill_failure(args[0])
     ),
     "call-off-drill": lambda at, _boot, args: events.DrillCalledOff(at=at, why=args[0]),
     "bless": lambda at, boot, args: events.Blessed(at=at, boot=boot, why=args[0]),
 }
 
 
-def _parse_failure(text: str) -> Failure:
+def _parse_drill_failure(text: str) -> Failure:
     """Parse the name of a drill's failure. Raises `HostError`."""
     try:
         return Failure(text)

@@ -5,7 +5,7 @@ from dataclasses import replace
 from trialboot.config import PATH, Mode, read_config, read_config_ignoring_errors, read_mode
 from trialboot.core.errors import ConfigError
 from trialboot.core.facts import Unknown
-from trialboot.core.trial.mode import has_lost_mode, may_act, refuses_to_start
+from trialboot.core.trial.mode import is_armed_host_missing_mode, is_config_error_fatal, may_act
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Trial
 from trialboot.daemon import journal
@@ -26,7 +26,7 @@ class CurrentConfig:
             self.config = read_config(host)
         except ConfigError as error:
             mode = read_mode(host)
-            if refuses_to_start(
+            if is_config_error_fatal(
                 store.read_decision(host),
                 is_readable=not isinstance(error.__cause__, OSError),
                 says_observe=mode is Mode.OBSERVE,
@@ -61,7 +61,7 @@ class CurrentConfig:
             self.config = replace(self.config, mode=Mode.OBSERVE)
         self._has_mode = not isinstance(mode, Unknown)
         why = f'{PATH} has no mode: this host stays armed; write mode = "armed" or "observe"'
-        is_lost = has_lost_mode(trial, has_mode=self._has_mode)
+        is_lost = is_armed_host_missing_mode(trial, has_mode=self._has_mode)
         self._publisher.set_trouble("mode", why if is_lost else "")
         return is_readable
 

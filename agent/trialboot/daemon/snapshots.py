@@ -71,7 +71,7 @@ class SnapshotScheduler:
         self._next = self._loop.timer(self.start)
         self._overdue = self._loop.timer(self.start)
         """Due if the end of the running snapshot was missed."""
-        self._notice = self._loop.timer(self.start_for_notice)
+        self._notice = self._loop.timer(self.start_display_only_snapshot)
         self._unread_notes = self._loop.timer(self.process_hook_notes)
         self._open_run = self._loop.timer(self.process_hook_notes)
         """Checks whether a package run without an end note is still alive."""
@@ -107,9 +107,9 @@ class SnapshotScheduler:
             self._running_until = self._host.monotonic() + LONGEST_RUN
             self._overdue.set(LONGEST_RUN)
         else:
-            self.request_later()
+            self.schedule_snapshot_retry()
 
-    def start_for_notice(self) -> None:
+    def start_display_only_snapshot(self) -> None:
         """Start a snapshot that only shows what the next boot changes, and decides nothing."""
         was_running = self._is_running()
         self.start()
@@ -123,7 +123,7 @@ class SnapshotScheduler:
         """Start a snapshot in the next turn of the loop."""
         self._next.set(0)
 
-    def request_later(self) -> None:
+    def schedule_snapshot_retry(self) -> None:
         """Start a snapshot after `TRY_AGAIN` seconds, because something has failed."""
         self._next.set(TRY_AGAIN)
 
@@ -165,7 +165,7 @@ class SnapshotScheduler:
         try:
             if folders:
                 self._inotify = watch_folders(folders)
-                self._loop.watch_and_drain(self._inotify, self._request_after_burst)
+                self._loop.watch_and_drain(self._inotify, self._request_debounced_snapshot)
         except HostError as error:
             why = f"{error}; changes without a package run are seen later"
             self._publisher.set_trouble("files", why)
@@ -182,7 +182,7 @@ class SnapshotScheduler:
             if self._inotify >= 0:
                 self._loop.discard(self._inotify)
 
-    def _request_after_burst(self) -> None:
+    def _request_debounced_snapshot(self) -> None:
         """Request a snapshot once the files have stopped changing."""
         if self._ignoring_files or self.runs.manager:
             return  # a package run requests a snapshot at its end
@@ -190,7 +190,7 @@ class SnapshotScheduler:
         self._changed = self.stale = True
         if not was_stale:
             self._publisher.write()
-        self._next.set_after_burst(QUIET_AFTER_PACKAGES)
+        self._next.debounce(QUIET_AFTER_PACKAGES)
 
     # --- package runs
 

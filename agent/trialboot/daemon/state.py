@@ -6,7 +6,7 @@ from typing import Final
 
 from trialboot.core.errors import RefusedError, StoreError
 from trialboot.core.facts import Unknown
-from trialboot.core.plain_text import as_json, one_line
+from trialboot.core.plain_text import escape_to_single_line, to_printable_json
 from trialboot.core.words import phase_display_name
 from trialboot.daemon import journal
 from trialboot.daemon.loop import Timer
@@ -64,7 +64,7 @@ class StatePublisher:
         `result` is the result of its job; `record` is what it should have left, or `Unknown`.
         """
         why = f"the worker ended: {result}"
-        stored = store.trouble_record(worker).load(self._host)
+        stored = store.worker_trouble_record(worker).load(self._host)
         if isinstance(stored, store.Trouble) and result != "done":
             why = stored.why
         elif result == "failed":
@@ -74,9 +74,9 @@ class StatePublisher:
         self.set_trouble(worker, why)
         return why
 
-    def was_refused(self, worker: str) -> bool:
+    def was_worker_denied_by_policy(self, worker: str) -> bool:
         """Return whether a worker failed because the API server refused it by policy."""
-        stored = store.trouble_record(worker).load(self._host)
+        stored = store.worker_trouble_record(worker).load(self._host)
         return isinstance(stored, store.Trouble) and stored.kind == RefusedError.__name__
 
     def count(self, name: str, by: int = 1) -> None:
@@ -88,23 +88,23 @@ class StatePublisher:
 
     def status(self) -> str:
         """Return the state as JSON."""
-        return as_json(report.build_state_json(self._view()))
+        return to_printable_json(report.build_state_json(self._view()))
 
     def write(self) -> None:
         """Write the state file, and request a new metrics page."""
         state = report.build_state_json(self._view())
         try:
-            state_file.write_state(self._host, state)
+            state_file.write_state_and_login_message(self._host, state)
         except OSError as error:  # a full /run must not end the daemon
             journal.log(f"{store.STATE_FILE} was not updated: {error.strerror}")
         self._render.set(RENDER_AFTER)
-        now = (state["phase"], one_line(state["meaning"]))
+        now = (state["phase"], escape_to_single_line(state["meaning"]))
         if now != self._announced:
             self._announced = now
-            journal.notify_supervisor(f"STATUS={phase_display_name(now[0])}: {now[1]}")
+            journal.notify_systemd(f"STATUS={phase_display_name(now[0])}: {now[1]}")
             self.announce(*now)
 
     def write_notice(self) -> None:
         """Write what the next boot changes for the terminal in which packages were changed."""
         with suppress(OSError):
-            state_file.write_notice(self._host, report.build_state_json(self._view()))
+            state_file.write_package_run_notice(self._host, report.build_state_json(self._view()))

@@ -26,13 +26,13 @@ from trialboot.core.trial.after_downgrade import is_placeholder_record
 from trialboot.core.trial.counters import counter_to_increment
 from trialboot.core.trial.events import Event
 from trialboot.core.trial.execution import (
-    is_give_back_postponed,
+    event_if_preempting,
+    is_failed_unpin_postponed,
     is_keep_failure,
-    preempting_event,
 )
 from trialboot.core.trial.guard import snapshot_after_guard_end
 from trialboot.core.trial.hold_expiry import is_hold_expired, seconds_until_expiry_check
-from trialboot.core.trial.mode import may_pin, with_only_one_shot_deletion
+from trialboot.core.trial.mode import may_run_pin_worker, reduce_to_one_shot_deletion
 from trialboot.core.trial.outlook import Outlook, event_if_programs_accepted, to_booted_event
 from trialboot.core.trial.values import Decision, Policy
 from trialboot.core.words import Phase
@@ -229,16 +229,16 @@ class TrialRunner:
             again := snapshot_after_guard_end(before, self.decision.trial, seen)
         ):
             self.advance(again)
-        self._time_unknown_boot_set(outlook)
+        self._track_unknown_boot_set_duration(outlook)
         self._schedule_hold_expiry(outlook.taken_at)
 
-    def _time_unknown_boot_set(self, outlook: Outlook) -> None:
+    def _track_unknown_boot_set_duration(self, outlook: Outlook) -> None:
         """Pass on that the wanted boot set has been unknown for a day."""
         if not isinstance(outlook.wanted, Unknown):
             self._unknown.reset()
             self._unknown_for_long.cancel()
             if self.mode is Mode.ARMED:
-                self._clear_give_back_failure()  # the wanted boot set can be tried again
+                self._clear_boot_loader_trouble()  # the wanted boot set can be tried again
             return
         left = MAX_UNKNOWN_SECONDS - self._unknown.seconds()
         if left > 0:
@@ -258,7 +258,7 @@ class TrialRunner:
         if seconds is not None:
             self._hold_end.set(seconds)
 
-    def _clear_give_back_failure(self) -> None:
+    def _clear_boot_loader_trouble(self) -> None:
         self._publisher.clear_trouble("boot loader")
         self._give_back.cancel()
 
@@ -276,7 +276,7 @@ class TrialRunner:
     def _apply_event(self, event: Event) -> bool:
         before = self.decision
         if self.decision.todo:
-            possible = preempting_event(self.decision, event, self._policy)
+            possible = event_if_preempting(self.decision, event, self._policy)
             if possible is None:
                 return False  # `finish` tries again, and a new snapshot follows
             event = possible
@@ -317,7 +317,7 @@ class TrialRunner:
                 return self._schedule_retry(error)
             self._publisher.set_trouble("vault", str(error))
             try:
-                self._decide_and_perform(self._build_keep_failed_event(error))
+                self._decide_and_perform(self._build_vault_failure_event(error))
             except TrialbootError as second:
                 self._schedule_retry(second)
             return False
@@ -326,7 +326,7 @@ class TrialRunner:
             self._publisher.clear_trouble("vault")
         return True
 
-    def _build_keep_failed_event(self, error: TrialbootError) -> events.KeepFailed:
+    def _build_vault_failure_event(self, error: TrialbootError) -> events.KeepFailed:
         """Return the event, with the free space that a new attempt needs."""
         event = events.KeepFailed(at=self._host.timestamp(), boot=self.boot, why=str(error))
         if not isinstance(error, VaultRoomError) or not error.place:
@@ -372,27 +372,27 @@ class TrialRunner:
         """Store a decision for this boot only."""
         why = "the disk accepts no record: this trial is kept in memory"
         self._publisher.set_trouble("record", why)
-        store.save_decision_for_this_boot(self._host, decision)
+        store.save_volatile_decision(self._host, decision)
         self.decision = decision
 
     def pin(self, actions: Sequence[Action]) -> None:
         """Run the pin worker, which reads these actions from the stored decision."""
         kinds, armed = {type(action) for action in actions}, self.mode is Mode.ARMED
-        if not may_pin(actions, armed=armed):
+        if not may_run_pin_worker(actions, armed=armed):
             journal.log("not pinning, because the operator chose to observe meanwhile")
-            if rest := with_only_one_shot_deletion(self.decision, len(actions)):
+            if rest := reduce_to_one_shot_deletion(self.decision, len(actions)):
                 self.save(rest)
                 self.pin(rest.todo[:1])
             return  # after the next snapshot, a loader that is recorded as pinned is given back
         with self._snapshots.ignore_file_events():
             error = _run_pin_worker(self._host, self._jobs)
         if error is None:
-            self._clear_give_back_failure()
+            self._clear_boot_loader_trouble()
             if BootOnce in kinds:
                 power.mask_kexec_units(self._host)
             return
         once_pending = self.outlook is None or self.outlook.once_pending
-        if is_give_back_postponed(actions, armed=armed, once_pending=once_pending):
+        if is_failed_unpin_postponed(actions, armed=armed, once_pending=once_pending):
             error = NotGivenBackError(str(error))
         if isinstance(error, NotGivenBackError):
             self._publisher.set_trouble("boot loader", f"{_NOT_GIVEN_BACK}: {error}")
@@ -412,11 +412,11 @@ class TrialRunner:
 def _run_pin_worker(host: Host, jobs: Jobs) -> TrialbootError | None:
     """Run the pin worker to its end; return its error, or None."""
     # If the worker cannot even start, an old reason must not be mistaken for the new one.
-    store.clear_trouble(host, "pin")
+    store.clear_worker_trouble(host, "pin")
     result = jobs.run(_PIN, _PIN_LIMIT)
     if result == "done":
         return None
-    trouble = store.trouble_record("pin").load(host)
+    trouble = store.worker_trouble_record("pin").load(host)
     if not isinstance(trouble, store.Trouble):
         return HostError(f"{_PIN} ended: {result}")
     if trouble.kind == VaultRoomError.__name__:

@@ -52,7 +52,7 @@ class VerificationScheduler:
         """
         self._host = host
         self._next = loop.timer(self.start)
-        self._after_jobs = loop.timer(self._start_after_jobs)
+        self._after_jobs = loop.timer(self._start_after_network_jobs)
         self._start = start
         self._must_wait = must_wait
         self._first_delay = first_delay
@@ -62,13 +62,13 @@ class VerificationScheduler:
         """One more verification was requested while one was running."""
         self._last_end = -SHORTEST_PAUSE
 
-    def start_first(self) -> None:
+    def start_first_verification(self) -> None:
         """Start the first verification of this daemon, or set its timer; afterwards do nothing.
 
         It waits until the system has started, because systemd would count its job as part of the
         startup.
         """
-        if self._any_begun or self._is_first_delayed():
+        if self._any_begun or self._is_first_run_delayed():
             return
         delay = self._first_delay()
         if delay > 0:
@@ -76,19 +76,19 @@ class VerificationScheduler:
         else:
             self.start()
 
-    def end_first_delay(self) -> None:
+    def end_startup_delay(self) -> None:
         """Start the first verification now, if it still waits: the system has started."""
-        if self._is_first_delayed():
+        if self._is_first_run_delayed():
             self.request()
 
-    def _is_first_delayed(self) -> bool:
+    def _is_first_run_delayed(self) -> bool:
         return not self._any_begun and self._next.is_set
 
     def request(self) -> None:
         """Start a verification in the next turn of the loop."""
         self._next.set(0)
 
-    def request_another(self) -> None:
+    def request_rerun_if_started(self) -> None:
         """Repeat the verification if one has begun: it may not have known about the trial."""
         if self._any_begun:
             self.request()
@@ -116,7 +116,7 @@ class VerificationScheduler:
         self._running_until, self._last_end = 0.0, self._host.monotonic()
         self._next.set(0 if another else pause)
 
-    def request_after_jobs(self, ended: Collection[str], units: Collection[str]) -> str:
+    def request_after_network_jobs(self, ended: Collection[str], units: Collection[str]) -> str:
         """Request a verification if jobs of network services have ended, after the last of them.
 
         `units` are the services that the operator has added to `NETWORK_UNITS`. Return the name of
@@ -126,12 +126,12 @@ class VerificationScheduler:
         if not services:
             return ""
         is_first = not self._after_jobs.is_set
-        self._after_jobs.set_after_burst(QUIET_AFTER_NETWORK)
+        self._after_jobs.debounce(QUIET_AFTER_NETWORK)
         return services[0] if is_first else ""
 
-    def _start_after_jobs(self) -> None:
-        """Start what `request_after_jobs` has requested, but not too soon after the last one."""
-        if self._is_first_delayed():
+    def _start_after_network_jobs(self) -> None:
+        """Start what `request_after_network_jobs` has requested, not too soon after the last."""
+        if self._is_first_run_delayed():
             return
         pause = self._last_end + SHORTEST_PAUSE - self._host.monotonic()
         if self._is_running():

@@ -13,12 +13,12 @@ MODULES: Final = "/lib/modules"
 _STATE: Final = "/run/trialboot"
 
 
-def second_initrd_ran(host: Host) -> bool:
+def has_trialboot_initrd_run(host: Host) -> bool:
     """Return whether this boot's initrd ran our part; some initrds cannot include it."""
     return host.exists(f"{_STATE}/second-initrd-ran")
 
 
-def kept_trees_not_mounted(host: Host) -> tuple[str, ...]:
+def list_unmounted_kept_trees(host: Host) -> tuple[str, ...]:
     """Return the kept trees in whose place the kernel may load the packages' own files."""
     kinds = ("firmware", "modules")
     return tuple(kind for kind in kinds if host.exists(f"{_STATE}/kept-{kind}-left"))

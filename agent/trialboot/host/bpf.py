@@ -141,7 +141,7 @@ def open_object(syscall: Syscall, kind: ObjectKind, id_: int) -> int | None:
         return None
 
 
-def read_info(syscall: Syscall, kind: ObjectKind, id_: int) -> bytes | None:
+def read_object_info_by_id(syscall: Syscall, kind: ObjectKind, id_: int) -> bytes | None:
     """Return the kernel's info about an object (struct bpf_*_info); None if the object is gone.
 
     A field that is newer than the kernel is zero. Raises `OSError`.
@@ -172,7 +172,7 @@ def program_name(info: bytes) -> str:
     return _decode_name_field(info, _PROGRAM_NAME)
 
 
-def program_kind(info: bytes) -> int:
+def program_type_from_info(info: bytes) -> int:
     """Return a program's type (BPF_PROG_TYPE_*)."""
     return int(struct.unpack_from("=I", info)[0])
 
@@ -182,12 +182,12 @@ def program_tag(info: bytes) -> str:
     return info[_TAG].hex()
 
 
-def verified_instructions(info: bytes) -> int:
+def verified_instruction_count(info: bytes) -> int:
     """Return how many instructions the verifier has processed; 0 before Linux 5.16."""
     return int(struct.unpack_from("=I", info, _VERIFIED)[0])
 
 
-def map_name(info: bytes) -> str:
+def map_name_without_number(info: bytes) -> str:
     """Return a map's name without its trailing endpoint or interface number.
 
     `cilium_policy_00123`, truncated to 15 characters, becomes `cilium_policy`.

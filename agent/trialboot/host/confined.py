@@ -29,7 +29,7 @@ _FAILED: Final = 1
 _GOOD, _BAD = b"+", b"-"
 
 
-def call_in_child(
+def call_in_child_process(
     function: Function, *, seconds: float, memory: int, namespaces: int = 0
 ) -> bytes:
     """Run a function in a child and return its result. Raises `HostError` if the child fails.
@@ -41,10 +41,10 @@ def call_in_child(
     child = os.fork()
     if child == 0:
         os.close(receive)
-        _run_child(function, send, parent, (seconds, memory, namespaces))
+        _run_function_and_exit(function, send, parent, (seconds, memory, namespaces))
     os.close(send)
     try:
-        answer = _read_result_or_kill(receive, child, seconds)
+        answer = _read_result_or_kill_child(receive, child, seconds)
     finally:
         os.close(receive)
     _, status = os.waitpid(child, 0)
@@ -55,7 +55,7 @@ def call_in_child(
     return answer[1:]
 
 
-def _read_result_or_kill(receive: int, child: int, seconds: float) -> bytes:
+def _read_result_or_kill_child(receive: int, child: int, seconds: float) -> bytes:
     """Return the answer. On a timeout kill the child, and reap it only if it dies."""
     answer = _read_pipe_with_timeout(receive, seconds + _GRACE)
     if answer is None:
@@ -68,12 +68,12 @@ def _read_result_or_kill(receive: int, child: int, seconds: float) -> bytes:
     return answer
 
 
-def _run_child(
+def _run_function_and_exit(
     function: Function, send: int, parent: int, limits: tuple[float, int, int]
 ) -> NoReturn:
     """Run the function in the child and write its answer. The child always exits here."""
     try:
-        _apply_limits(parent, *limits)
+        _apply_resource_limits(parent, *limits)
         answer = _GOOD + function()
         if len(answer) > _MAX_ANSWER:
             answer = _BAD + b"its result is too large"
@@ -88,7 +88,7 @@ def _run_child(
         os._exit(0)
 
 
-def _apply_limits(parent: int, seconds: float, memory: int, namespaces: int) -> None:
+def _apply_resource_limits(parent: int, seconds: float, memory: int, namespaces: int) -> None:
     LIBC.prctl(_PARENT_DEATH, signal.SIGKILL, 0, 0, 0)
     if os.getppid() != parent:
         os._exit(_FAILED)  # the parent died before PR_SET_PDEATHSIG was set

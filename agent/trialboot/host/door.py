@@ -19,13 +19,13 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import BootId
 from trialboot.core.regex import regex
 from trialboot.core.timestamp import Timestamp, to_timestamp
-from trialboot.host.programs import ProgramResult, run_check, run_command
+from trialboot.host.programs import ProgramResult, run_command, run_program_with_limits
 
 if TYPE_CHECKING:
     from trialboot.core.architecture import Architecture
 
 
-def call_bus(
+def call_dbus_method(
     name: str,
     path: str,
     interface: str,
@@ -66,8 +66,8 @@ class NotHandedInError(Exception):
 
 _REAL: Final[Mapping[str, Callable[..., Any]]] = {
     "run": run_command,
-    "run_check": run_check,
-    "call": call_bus,
+    "run_check": run_program_with_limits,
+    "call": call_dbus_method,
     "now": utc_now,
     "sleep": time.sleep,
     "monotonic": time.monotonic,
@@ -96,7 +96,9 @@ class Host:
     def __post_init__(self) -> None:
         for name, real in _REAL.items():
             if getattr(self, name) is None:
-                door = real if self.root == Path("/") else partial(_raise_missing_stand_in, name)
+                door = (
+                    real if self.root == Path("/") else partial(_raise_missing_test_double, name)
+                )
                 object.__setattr__(self, name, door)
 
     def path(self, absolute: str) -> Path:
@@ -145,5 +147,5 @@ class Host:
             raise
 
 
-def _raise_missing_stand_in(name: str, *arguments: object, **_options: object) -> Any:
+def _raise_missing_test_double(name: str, *arguments: object, **_options: object) -> Any:
     raise NotHandedInError(f"a folder has no {name}, but was asked for it: {arguments}")

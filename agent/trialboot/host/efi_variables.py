@@ -34,7 +34,7 @@ _IMMUTABLE: Final = 0x10
 
 def read(host: Host, name: str, vendor: str = GLOBAL) -> bytes | None:
     """Return the value of a variable; None if it does not exist."""
-    raw = _read_with_attributes(host.path(_variable_path(name, vendor)))
+    raw = _read_variable_with_attributes(host.path(_variable_path(name, vendor)))
     return None if raw is None else raw[_ATTRIBUTES:]
 
 
@@ -44,25 +44,25 @@ def write(host: Host, name: str, value: bytes, vendor: str = GLOBAL) -> None:
     An unchanged value is not written, because the firmware's memory wears out.
     """
     path, content = host.path(_variable_path(name, vendor)), _PERSISTENT + value
-    before = _read_with_attributes(path)
+    before = _read_variable_with_attributes(path)
     if before == content:
         return
     try:
-        with _immutable_flag_cleared(str(path)):
+        with _temporarily_clear_immutable_flag(str(path)):
             _write_in_one_syscall(path, content)
     except OSError:
         if before is None:
             # efivarfs leaves an empty file if the firmware has refused the variable.
             path.unlink(missing_ok=True)
         raise
-    if _read_with_attributes(path) != content:
+    if _read_variable_with_attributes(path) != content:
         raise OSError(errno.EIO, f"the firmware did not accept {name}")
 
 
 def remove(host: Host, name: str, vendor: str = GLOBAL) -> None:
     """Remove a variable, if it exists."""
     path = host.path(_variable_path(name, vendor))
-    with suppress(FileNotFoundError), _immutable_flag_cleared(str(path)):
+    with suppress(FileNotFoundError), _temporarily_clear_immutable_flag(str(path)):
         path.unlink()
     if path.exists():
         raise OSError(errno.EIO, f"the firmware did not delete {name}")
@@ -85,7 +85,7 @@ def _variable_path(name: str, vendor: str) -> str:
     return f"{VARIABLES}/{name}-{vendor}"
 
 
-def _read_with_attributes(path: Path) -> bytes | None:
+def _read_variable_with_attributes(path: Path) -> bytes | None:
     try:
         with path.open("rb") as file:
             return file.read(_MAX_BYTES)
@@ -113,7 +113,7 @@ def _list_global_variables(host: Host) -> list[str]:
 
 
 @contextmanager
-def _immutable_flag_cleared(path: str) -> Iterator[None]:
+def _temporarily_clear_immutable_flag(path: str) -> Iterator[None]:
     """Temporarily clear the immutable flag, which the kernel sets on unknown variables."""
     flags = _read_inode_flags(path)
     if flags & _IMMUTABLE:

@@ -21,7 +21,7 @@ def reraise_oserror_as(kind: type[TrialbootError], subject: str = "") -> Iterato
         raise kind(f"{subject or error.filename}: {error.strerror}") from error
 
 
-def read_with_one_retry(read: Callable[[], _T]) -> _T:
+def retry_read_once_on_oserror(read: Callable[[], _T]) -> _T:
     """Call `read`, and retry once on `OSError`, because a disk error may be transient."""
     try:
         return read()
@@ -30,7 +30,7 @@ def read_with_one_retry(read: Callable[[], _T]) -> _T:
 
 
 @contextmanager
-def filename_in_errors(path: Path) -> Iterator[None]:
+def add_filename_to_oserror(path: Path) -> Iterator[None]:
     """Add `path` to an `OSError` without a file name, such as one from read or write."""
     try:
         yield
@@ -56,11 +56,11 @@ def write_durably(path: Path, content: bytes, *, mode: int | None = 0o600) -> No
     that honour flushes. Raises `OSError`; the old file is intact unless only the final sync
     failed. Pass `mode=None` on vfat, which has no modes.
     """
-    draft = _draft_path(path)
+    draft = _temp_file_path(path)
     try:
         flags = os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC
         descriptor = os.open(draft, flags, 0o600 if mode is None else mode)
-        with filename_in_errors(path), os.fdopen(descriptor, "wb") as file:
+        with add_filename_to_oserror(path), os.fdopen(descriptor, "wb") as file:
             if mode is not None:
                 os.fchmod(file.fileno(), mode)
             file.write(content)
@@ -75,7 +75,7 @@ def write_durably(path: Path, content: bytes, *, mode: int | None = 0o600) -> No
 
 def remove_durably(path: Path) -> bool:
     """Remove a file and any draft left by a power cut; return whether either existed."""
-    found = [each for each in (path, _draft_path(path)) if each.exists()]
+    found = [each for each in (path, _temp_file_path(path)) if each.exists()]
     for each in found:
         each.unlink(missing_ok=True)
     if found:
@@ -83,12 +83,12 @@ def remove_durably(path: Path) -> bool:
     return bool(found)
 
 
-def remove_draft(path: Path) -> None:
+def remove_leftover_temp_file(path: Path) -> None:
     """Remove a file's draft left by a power cut, but not the file itself."""
-    _draft_path(path).unlink(missing_ok=True)
+    _temp_file_path(path).unlink(missing_ok=True)
 
 
-def _draft_path(path: Path) -> Path:
+def _temp_file_path(path: Path) -> Path:
     return path.with_name(f".{path.name}.draft")
 
 
@@ -104,7 +104,7 @@ def make_folder(folder: Path) -> None:
     sync_folder(folder.parent)
 
 
-def remove_if_empty(folder: Path) -> None:
+def remove_folder_if_empty(folder: Path) -> None:
     """Durably remove a folder, unless it is not empty, a mount point or a link."""
     with suppress(OSError):  # a leftover empty folder does no harm
         folder.rmdir()

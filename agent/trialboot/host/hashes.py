@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final, NamedTuple, TypeAlias
 
 from trialboot.core.file_tree import Tree
-from trialboot.host.files import filename_in_errors, open_fd
+from trialboot.host.files import add_filename_to_oserror, open_fd
 
 Cache = MutableMapping[str, str]
 """`device:inode:size:ctime in ns` -> SHA-256. Plain text, which callers can store as JSON."""
@@ -41,7 +41,7 @@ def is_kernel_module_path(path: str) -> bool:
 def file_sha256(path: Path) -> str:
     """Return the hash of a file's bytes. Raises `OSError`."""
     digest = hashlib.sha256()
-    with filename_in_errors(path), path.open("rb") as file:
+    with add_filename_to_oserror(path), path.open("rb") as file:
         while piece := file.read(_PIECE):
             digest.update(piece)
     return digest.hexdigest()
@@ -56,11 +56,11 @@ def cached_sha256(path: Path, cache: Cache, part: tuple[int, int] | None = None)
     if part is not None:
         key += f":{part[0]}+{part[1]}"
     if key not in cache:
-        cache[key] = _part_sha256(path, *part) if part else file_sha256(path)
+        cache[key] = _hash_byte_range(path, *part) if part else file_sha256(path)
     return cache[key]
 
 
-def _part_sha256(path: Path, offset: int, size: int) -> str:
+def _hash_byte_range(path: Path, offset: int, size: int) -> str:
     digest = hashlib.sha256()
     for piece in iter_file_chunks(path, offset, size):
         digest.update(piece)
@@ -69,7 +69,7 @@ def _part_sha256(path: Path, offset: int, size: int) -> str:
 
 def iter_file_chunks(path: Path, offset: int, size: int) -> Iterator[bytes]:
     """Yield a part of a file. Raises `OSError`, also if the file ends before it."""
-    with filename_in_errors(path), path.open("rb") as file:
+    with add_filename_to_oserror(path), path.open("rb") as file:
         file.seek(offset)
         left = size
         while left:

@@ -12,8 +12,8 @@ from typing import Final
 from trialboot.core.facts import Unknown
 from trialboot.host.c_library import LIBC, raise_on_errno
 from trialboot.host.door import Host
-from trialboot.host.files import filename_in_errors, open_fd, write_durably
-from trialboot.host.mounts import Mount, mount_containing, read_mounts
+from trialboot.host.files import add_filename_to_oserror, open_fd, write_durably
+from trialboot.host.mounts import Mount, find_mount_for_path, read_mounts
 
 _CHECKPOINT: Final = 0x4004662B
 """EXT4_IOC_CHECKPOINT, _IOW('f', 43, __u32), since Linux 5.14 (fs/ext4/ext4.h)."""
@@ -26,7 +26,7 @@ _SHARED_XFS: Final = (
 )
 
 
-def checkpoint_journal(host: Host, folder: Path) -> str:
+def checkpoint_file_system_journal(host: Host, folder: Path) -> str:
     """Write the journal below a folder to its final place. Return a note if that failed.
 
     Otherwise GRUB would not see a rename after a power cut. On vfat and ext2 the fsync of file and
@@ -38,7 +38,7 @@ def checkpoint_journal(host: Host, folder: Path) -> str:
             if xfs is None:
                 fcntl.ioctl(descriptor, _CHECKPOINT, struct.pack("I", 0))
             elif _is_mounted_at(host, _dedicated_boot_mount_point(host, xfs), descriptor):
-                _freeze_and_thaw(descriptor)
+                _freeze_and_thaw_file_system(descriptor)
             else:
                 return _SHARED_XFS
     except OSError as error:
@@ -46,9 +46,9 @@ def checkpoint_journal(host: Host, folder: Path) -> str:
     return ""
 
 
-def why_grub_sees_writes_late(host: Host, folder: str) -> str:
+def why_grub_may_read_stale_data(host: Host, folder: str) -> str:
     """Return why GRUB may see a write to a folder only later; empty if it sees it at once."""
-    where = mount_containing(host, folder)
+    where = find_mount_for_path(host, folder)
     if isinstance(where, Unknown) or where.file_system not in {"ext3", "ext4", "xfs"}:
         return ""
     if where.file_system == "xfs":
@@ -75,7 +75,7 @@ def write_environment_block(host: Host, path: Path, content: bytes, mode: int) -
     if not (path.exists() and path.stat().st_size == len(content) and _find_xfs_mount(host, path)):
         write_durably(path, content, mode=mode)
         return
-    with filename_in_errors(path), path.open("r+b") as file:
+    with add_filename_to_oserror(path), path.open("r+b") as file:
         file.write(content)
         file.flush()
         os.fsync(file.fileno())
@@ -89,7 +89,7 @@ def _describe_checkpoint_error(folder: Path, error: OSError) -> str:
 
 def _find_xfs_mount(host: Host, path: Path) -> Mount | None:
     """Return the mount that holds a path, if it is XFS."""
-    where = mount_containing(host, f"/{path.relative_to(host.root)}")
+    where = find_mount_for_path(host, f"/{path.relative_to(host.root)}")
     return where if isinstance(where, Mount) and where.file_system == "xfs" else None
 
 
@@ -110,7 +110,7 @@ def _is_mounted_at(host: Host, place: str, descriptor: int) -> bool:
     return top is not None and top.is_mount() and top.stat().st_dev == os.fstat(descriptor).st_dev
 
 
-def _freeze_and_thaw(descriptor: int) -> None:
+def _freeze_and_thaw_file_system(descriptor: int) -> None:
     """Freeze a file system for a moment: nothing else empties the log of XFS. Raises `OSError`.
 
     A freeze outlives its process, and blocks every writer. So a child does it, with all signals

@@ -85,7 +85,7 @@ def unpack_zstd(
     if not packed or bound == _ZSTD_DAMAGED:
         raise HostError("it cannot be unpacked: it is not a complete zstd frame")
     if bound > most:
-        raise _too_large_error(most)
+        raise _make_size_limit_error(most)
     buffer = ctypes.create_string_buffer(bound)
     size = zstd.ZSTD_decompress(buffer, bound, packed, len(packed))
     if zstd.ZSTD_isError(size):
@@ -109,15 +109,15 @@ def resolve_module_aliases(
     kmod = load_c_library(library, _KMOD_FUNCTIONS)
     whole = {} if known is None else known
     for name in _INDEXES:
-        _check_index(folder / name, whole)
+        _require_valid_module_index(folder / name, whole)
     with suppress(OSError):  # kernels before 5.2 do not list what is built in
         if (folder / _INDEX_OF_BUILTIN).stat().st_size:
-            _check_index(folder / _INDEX_OF_BUILTIN, whole)
+            _require_valid_module_index(folder / _INDEX_OF_BUILTIN, whole)
     with _open_kmod_context(kmod, folder) as context:
         return tuple((alias, _modules_for_alias(kmod, context, alias)) for alias in aliases)
 
 
-def _too_large_error(most: int) -> HostError:
+def _make_size_limit_error(most: int) -> HostError:
     return HostError(f"it unpacks to more than {most >> 20} MiB")
 
 
@@ -130,7 +130,7 @@ def _join_chunks_with_limit(
         for piece in pieces:
             content += piece
             if len(content) > most:
-                raise _too_large_error(most)
+                raise _make_size_limit_error(most)
     except error_type as error:
         raise HostError(f"it cannot be unpacked: {error}") from error
     return memoryview(content)
@@ -159,7 +159,7 @@ def _iter_gzip_chunks(packed: bytes) -> Iterator[bytes]:
     raise HostError(_CUT)
 
 
-def _check_index(path: Path, known: MutableMapping[str, str]) -> None:
+def _require_valid_module_index(path: Path, known: MutableMapping[str, str]) -> None:
     """Raise `HostError` if an index is incomplete or damaged: libkmod would crash.
 
     libkmod would read beyond the end of the file, or overflow its stack. The check takes 15 ms for
@@ -176,12 +176,12 @@ def _check_index(path: Path, known: MutableMapping[str, str]) -> None:
         return
     if len(raw) < _INDEX.size:
         raise HostError(f"{path.name} is cut short: run depmod")
-    if not _is_valid_index(raw):
+    if not _is_valid_module_index(raw):
         raise HostError(f"{path.name} is damaged: run depmod")
     known[key] = "whole"
 
 
-def _is_valid_index(raw: bytes) -> bool:
+def _is_valid_module_index(raw: bytes) -> bool:
     """Return whether each reachable node is completely in the file and is reached only once."""
     magic, version, root = _INDEX.unpack_from(raw)
     if (magic, version) != _INDEX_BEGINS:

@@ -63,7 +63,7 @@ def _parse_mountinfo(text: str) -> tuple[Mount, ...]:
     )
 
 
-def mount_containing(host: Host, path: str) -> Mount | Unknown:
+def find_mount_for_path(host: Host, path: str) -> Mount | Unknown:
     """Return the mount that contains a path; of several at one mount point, the last."""
     mounts = read_mounts(host)
     if isinstance(mounts, Unknown):
@@ -102,7 +102,7 @@ def find_remote_storage(host: Host, mount: Mount) -> str | Unknown:
     device = host.path(f"/sys/dev/block/{mount.device}")
     if not device.exists():
         return Unknown(f"/sys/dev/block/{mount.device} is not there")
-    below = devices_below(device.resolve())
+    below = iter_underlying_devices(device.resolve())
     return next((disk.name for disk in below if is_remote_disk(disk)), "")
 
 
@@ -111,7 +111,7 @@ def is_remote_disk(device: Path) -> bool:
     return any(part.startswith(_SESSIONS) for part in device.parts)
 
 
-def devices_below(device: Path) -> Iterator[Path]:
+def iter_underlying_devices(device: Path) -> Iterator[Path]:
     """Yield a block device and all devices below it: arrays, volumes, partitions and disks.
 
     Each device is its folder in /sys. A partition's folder is inside the folder of its disk or
@@ -120,29 +120,29 @@ def devices_below(device: Path) -> Iterator[Path]:
     yield device
     for folder in (device, device.parent):
         for below in sorted(folder.glob("slaves/*")):
-            yield from devices_below(below.resolve())
+            yield from iter_underlying_devices(below.resolve())
 
 
-def device_path(name: str) -> str:
+def sysfs_name_to_device_path(name: str) -> str:
     """Return the path of a block device by its name in /sys: `cciss!c0d0` is /dev/cciss/c0d0."""
     return f"/dev/{name.replace('!', '/')}"
 
 
-def device_name(path: str) -> str:
+def device_path_to_sysfs_name(path: str) -> str:
     """Return the name in /sys of the block device with this path."""
     return path.rpartition("/dev/")[2].replace("/", "!")
 
 
-def disks_below(host: Host, mount: Mount) -> tuple[str, ...]:
+def list_underlying_disks(host: Host, mount: Mount) -> tuple[str, ...]:
     """Return the kernel's names of a mount's disks, such as `sda`, sorted. Raises `OSError`.
 
     Without an initrd the source of the root is `/dev/root`, and btrfs has no device of its own, so
     both the source and /sys are checked.
     """
     device = host.path(f"/sys/dev/block/{mount.device}")
-    names = {device_name(mount.source)}
+    names = {device_path_to_sysfs_name(mount.source)}
     if device.exists():
-        names |= {below.name for below in devices_below(device.resolve())}
+        names |= {below.name for below in iter_underlying_devices(device.resolve())}
     # Arrays and volumes are listed along with the disks.
     listed = host.path("/sys/block").glob("*")
     disks = sorted(path.name for path in listed if not any(path.glob("slaves/*")))
@@ -157,7 +157,7 @@ def _is_disk_or_its_partition(name: str, disk: str) -> bool:
     return re.fullmatch(rf"{re.escape(disk)}(?:{separator}[0-9]+)?", name) is not None
 
 
-def block_size(host: Host, number: str) -> int:
+def read_disk_block_size(host: Host, number: str) -> int:
     """Return the block size in bytes of a partition's disk; 512 if it is not known."""
     disk = host.path(f"/sys/dev/block/{number}").resolve().parent
     try:

@@ -72,11 +72,11 @@ def parse_attributes(chain: bytes, at: int = 0) -> Attributes:
         while at < end:
             length, kind = header(chain, at)
             if not 4 <= length <= end - at:  # noqa: PLR2004  the header's own length
-                raise truncated_reply_error()
+                raise make_truncated_reply_error()
             found[kind & 0x3FFF] = chain[at + 4 : at + length]
             at += (length + 3) & ~3
     except struct.error:
-        raise truncated_reply_error() from None
+        raise make_truncated_reply_error() from None
     return found
 
 
@@ -95,7 +95,7 @@ def parse_dump(datagrams: Iterable[bytes]) -> tuple[bytes, ...]:
                 raise OSError(number, os.strerror(number), "netlink")
             return tuple(bodies)
         bodies.append(body)
-    raise truncated_reply_error()
+    raise make_truncated_reply_error()
 
 
 def _split_messages(datagrams: Iterable[bytes]) -> Iterator[tuple[int, bytes]]:
@@ -104,10 +104,10 @@ def _split_messages(datagrams: Iterable[bytes]) -> Iterator[tuple[int, bytes]]:
         at, end = 0, len(datagram)
         while at < end:
             if end - at < _MESSAGE.size:
-                raise truncated_reply_error()
+                raise make_truncated_reply_error()
             length, kind, flags = header(datagram, at)
             if not _MESSAGE.size <= length <= end - at:
-                raise truncated_reply_error()
+                raise make_truncated_reply_error()
             if flags & 0x10:  # NLM_F_DUMP_INTR
                 raise OSError(errno.EINTR, "changed while it was read", "netlink dump")
             yield kind, datagram[at + 16 : at + length]
@@ -119,10 +119,10 @@ def unpack(layout: str, data: bytes) -> tuple[int, ...]:
     try:
         return struct.unpack_from(layout, data)
     except struct.error:
-        raise truncated_reply_error() from None
+        raise make_truncated_reply_error() from None
 
 
-def truncated_reply_error() -> OSError:
+def make_truncated_reply_error() -> OSError:
     """Return the error for an answer that ends too early."""
     return OSError(errno.EBADMSG, "the answer is cut short", "netlink")
 
@@ -132,7 +132,7 @@ def decode_c_string(raw: bytes) -> str:
     return raw.partition(b"\0")[0].decode(errors="replace")
 
 
-def u32_attribute(attributes: Attributes, kind: int, otherwise: int = 0) -> int:
+def decode_u32_attribute(attributes: Attributes, kind: int, otherwise: int = 0) -> int:
     """Return an attribute's 32-bit value. Raises `OSError` if it is cut short."""
     return unpack("=I", attributes[kind])[0] if kind in attributes else otherwise
 
@@ -140,5 +140,5 @@ def u32_attribute(attributes: Attributes, kind: int, otherwise: int = 0) -> int:
 def decode_ip_address(family: int, raw: bytes) -> str:
     """Return an IP address as text. Raises `OSError` if its length is wrong."""
     if len(raw) != FAMILIES.get(family):
-        raise truncated_reply_error()
+        raise make_truncated_reply_error()
     return socket.inet_ntop(family, raw)

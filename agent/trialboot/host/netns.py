@@ -31,7 +31,7 @@ def own_namespace_inode(host: Host) -> int:
     return _namespace_inode(host, "thread-self")
 
 
-def namespace_of(host: Host, pid: int) -> Namespace:
+def read_process_namespace(host: Host, pid: int) -> Namespace:
     """Return a process's namespace; this needs no privilege, whoever owns the process.
 
     Raises `OSError`, most often because the process has exited.
@@ -49,9 +49,9 @@ def _namespace_inode(host: Host, process: int | str) -> int:
 def enter_namespace(host: Host, namespace: Namespace) -> Iterator[None]:
     """Enter a namespace, and leave it at the end. Raises `OSError` if that is not possible."""
     with open_fd(host.path(f"/proc/{namespace.pid}/ns/net")) as other:
-        if namespace_of(host, namespace.pid) != namespace:
+        if read_process_namespace(host, namespace.pid) != namespace:
             raise ProcessLookupError(f"process {namespace.pid} is not in it any more")
-        with _enter_temporarily(other):
+        with _enter_namespace_temporarily(other):
             yield
 
 
@@ -68,11 +68,11 @@ class NewNamespace:
 
     def enter(self) -> AbstractContextManager[None]:
         """Enter the namespace temporarily."""
-        return _enter_temporarily(self._descriptor)
+        return _enter_namespace_temporarily(self._descriptor)
 
 
 @contextmanager
-def _enter_temporarily(other: int) -> Iterator[None]:
+def _enter_namespace_temporarily(other: int) -> Iterator[None]:
     with open_fd(_OWN) as own:
         _setns(other)
         try:

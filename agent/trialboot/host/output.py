@@ -8,17 +8,17 @@ import sys
 from typing import TextIO
 
 from trialboot.core.errors import HostError
-from trialboot.core.plain_text import one_line
+from trialboot.core.plain_text import escape_to_single_line
 
 
 def print_line(text: str) -> None:
     """Write one line to standard output."""
-    write(sys.stdout, f"{one_line(text)}\n")
+    write(sys.stdout, f"{escape_to_single_line(text)}\n")
 
 
 def print_error(text: str) -> None:
     """Write one line to standard error."""
-    write(sys.stderr, f"{one_line(text)}\n")
+    write(sys.stderr, f"{escape_to_single_line(text)}\n")
 
 
 def write(stream: TextIO, text: str) -> None:

@@ -18,7 +18,7 @@ _MOUNTS: Final = (
 _POWER_OFF, _RESTART = 0x4321FEDC, 0x01234567  # LINUX_REBOOT_CMD_*
 
 
-def mount_all() -> None:
+def mount_essential_file_systems() -> None:
     """Mount the file systems that every program expects. Raises `HostError`."""
     _require_pid_1()
     for kind, place in _MOUNTS:

@@ -29,7 +29,7 @@ def list_pids(host: Host) -> list[int]:
     """Return the ids of all processes, sorted, including zombies. Raises `HostError`."""
     import psutil  # noqa: PLC0415  3 MiB: only if it is needed
 
-    with _psutil_procfs(str(host.path("/proc"))):
+    with _override_psutil_procfs_path(str(host.path("/proc"))):
         try:
             return psutil.pids()
         except IndexError:  # psutil expects at least one
@@ -43,10 +43,12 @@ def find_live_processes(host: Host, names: Collection[str]) -> tuple[RunningProc
 
     psutil needs four reads for each process object, so only processes with such a name get one.
     """
-    wanted = {truncate_to_comm(name) for name in names}
+    wanted = {truncate_process_name(name) for name in names}
     proc = str(host.path("/proc"))
     return (
-        find_processes_by_pid_filter(host, lambda pid: _read_comm(f"{proc}/{pid}/comm") in wanted)
+        find_processes_by_pid_filter(
+            host, lambda pid: _read_process_name(f"{proc}/{pid}/comm") in wanted
+        )
         if names
         else ()
     )
@@ -54,9 +56,9 @@ def find_live_processes(host: Host, names: Collection[str]) -> tuple[RunningProc
 
 def find_pids_by_name(host: Host, names: Collection[str]) -> dict[int, str]:
     """Return the processes with these names, by pid, including zombies. Raises `HostError`."""
-    wanted = {truncate_to_comm(name) for name in names}
+    wanted = {truncate_process_name(name) for name in names}
     proc = host.path("/proc")
-    found = {pid: _read_comm(f"{proc}/{pid}/comm") for pid in list_pids(host)}
+    found = {pid: _read_process_name(f"{proc}/{pid}/comm") for pid in list_pids(host)}
     return {pid: name for pid, name in found.items() if name in wanted}
 
 
@@ -69,7 +71,7 @@ def find_processes_by_pid_filter(
     proc = str(host.path("/proc"))
     if not (listed := list_pids(host)):
         raise HostError("/proc shows no processes")
-    with _psutil_procfs(proc):
+    with _override_psutil_procfs_path(proc):
         try:
             pids = [pid for pid in listed if is_wanted(pid)]
             booted = psutil.boot_time()
@@ -77,13 +79,14 @@ def find_processes_by_pid_filter(
             raise HostError(f"/proc: {error}") from error
         now = booted + host.uptime()  # psutil adds the same boot time: clock errors cancel
         ages = [
-            (pid, _read_comm(f"{proc}/{pid}/comm"), _process_age_seconds(pid, now)) for pid in pids
+            (pid, _read_process_name(f"{proc}/{pid}/comm"), _process_age_seconds(pid, now))
+            for pid in pids
         ]
     return tuple(RunningProcess(pid=p, name=n, age=age) for p, n, age in ages if age is not None)
 
 
 @contextmanager
-def _psutil_procfs(proc: str) -> Iterator[None]:
+def _override_psutil_procfs_path(proc: str) -> Iterator[None]:
     """Point psutil to this folder, and restore it afterwards: the setting is global."""
     import psutil  # noqa: PLC0415  see above
 
@@ -95,12 +98,12 @@ def _psutil_procfs(proc: str) -> Iterator[None]:
         psutil.PROCFS_PATH = before
 
 
-def truncate_to_comm(name: str) -> str:
+def truncate_process_name(name: str) -> str:
     """Return a name as the kernel truncates it."""
     return name[:_COMM]
 
 
-def _read_comm(path: str) -> str:
+def _read_process_name(path: str) -> str:
     """Return a process's name; empty if it has ended."""
     try:
         with open_fd(path) as descriptor:

@@ -67,7 +67,7 @@ _KILL_SECONDS: Final = 2.0
 """Seconds to wait after SIGKILL; a process that survives longer is stuck in the kernel."""
 
 
-def run_check(
+def run_program_with_limits(
     argv: Sequence[str], *, seconds: float, most_bytes: int, environment: Mapping[str, str]
 ) -> ProgramResult:
     """Run a program for at most `seconds`, with `environment` added, and return how it ended.
@@ -83,8 +83,8 @@ def run_check(
         ended = False
         while not ended and time.monotonic() < began + seconds:
             output.wait(_POLL_SECONDS)
-            ended = _has_ended(process.pid)
-        _kill_group(process)
+            ended = _has_process_exited(process.pid)
+        _kill_process_group(process)
         for _ in range(_FINAL_READS):
             if not output.wait(0):
                 break
@@ -113,12 +113,12 @@ def _spawn_in_new_session(argv: Sequence[str], environment: Mapping[str, str]) -
         raise HostError(f"cannot be started: {why}") from error
 
 
-def _has_ended(pid: int) -> bool:
+def _has_process_exited(pid: int) -> bool:
     """Return whether a process has ended. It stays a zombie, so its pid is not reused."""
     return os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) is not None
 
 
-def _kill_group(process: Any) -> None:
+def _kill_process_group(process: Any) -> None:
     import subprocess  # noqa: PLC0415  see run_command
 
     os.killpg(process.pid, signal.SIGKILL)

@@ -11,7 +11,7 @@ from typing import Final
 
 from trialboot.core.dataclass import dataclass
 from trialboot.host.door import Host
-from trialboot.host.mounts import device_path
+from trialboot.host.mounts import sysfs_name_to_device_path
 from trialboot.host.sectors import read_sectors, write_sectors
 
 BOOT_SECTORS: Final = 4096
@@ -38,10 +38,10 @@ class ArrayMember:
     @property
     def device(self) -> str:
         """The path of the device."""
-        return device_path(self.name)
+        return sysfs_name_to_device_path(self.name)
 
 
-def raid_members_below(host: Host, number: str) -> tuple[ArrayMember, ...]:
+def list_underlying_raid_members(host: Host, number: str) -> tuple[ArrayMember, ...]:
     """Return the members of each array below a block device, also through LVM."""
     return tuple(_find_members_recursively(host.path(f"/sys/dev/block/{number}").resolve()))
 

@@ -16,7 +16,7 @@ _CHUNK: Final = 1 << 18
 """The size of one read, in bytes: Python allocates this much, however little is returned."""
 
 
-def read_attribute(path: Place) -> bytes:
+def read_proc_or_sysfs_value(path: Place) -> bytes:
     """Read a file of /proc or /sys with one value, which is a page at most. Raises `OSError`."""
     with open_fd(path, os.O_NONBLOCK) as descriptor:
         return os.read(descriptor, _PAGE)
@@ -25,7 +25,7 @@ def read_attribute(path: Place) -> bytes:
 def read_with_size_limit(path: Place, most: int) -> bytes:
     """Read a file. Raises `OSError`: EFBIG if it is larger than `most` bytes."""
     with _open_regular_file(path) as descriptor:
-        raw = _read_up_to(descriptor, most + 1)
+        raw = _read_at_most_bytes(descriptor, most + 1)
     if len(raw) > most:
         raise OSError(errno.EFBIG, os.strerror(errno.EFBIG), path)
     return raw
@@ -39,7 +39,7 @@ def read_tail(path: Place, most: int) -> bytes:
     with _open_regular_file(path, os.O_NOFOLLOW) as descriptor:
         begin = max(0, os.fstat(descriptor).st_size - most)
         os.lseek(descriptor, begin, os.SEEK_SET)
-        raw = _read_up_to(descriptor, most)
+        raw = _read_at_most_bytes(descriptor, most)
     return raw.partition(b"\n")[2] if begin else raw
 
 
@@ -58,7 +58,7 @@ def _open_regular_file(path: Place, flags: int = 0) -> Iterator[int]:
         yield descriptor
 
 
-def _read_up_to(descriptor: int, most: int) -> bytes:
+def _read_at_most_bytes(descriptor: int, most: int) -> bytes:
     parts = []
     while most > 0:
         part = os.read(descriptor, min(most, _CHUNK))

@@ -95,14 +95,16 @@ class NeighbourEntry(NamedTuple):
 
 def read_links(exchange: Netlink, sleep: _Sleep) -> tuple[LinkEntry, ...]:
     """Return the links of this network namespace."""
-    request = _encode(_import_message_classes().link, [("IFLA_EXT_MASK", _SKIP_STATS)])
+    request = _encode_request_body(
+        _import_message_classes().link, [("IFLA_EXT_MASK", _SKIP_STATS)]
+    )
     return tuple(map(parse_link, netlink.request_dump(exchange, _GET_LINK, request, sleep)))
 
 
 def read_addresses(exchange: Netlink, sleep: _Sleep) -> tuple[AddressEntry, ...]:
     """Return the IPv4 and IPv6 addresses of all links."""
     bodies = netlink.request_dump(
-        exchange, _GET_ADDRESS, _encode(_import_message_classes().address), sleep
+        exchange, _GET_ADDRESS, _encode_request_body(_import_message_classes().address), sleep
     )
     return tuple(filter(None, map(parse_address, bodies)))
 
@@ -110,35 +112,35 @@ def read_addresses(exchange: Netlink, sleep: _Sleep) -> tuple[AddressEntry, ...]
 def read_neighbours(exchange: Netlink, sleep: _Sleep) -> tuple[NeighbourEntry, ...]:
     """Return the IPv4 and IPv6 neighbours, in any state."""
     bodies = netlink.request_dump(
-        exchange, _GET_NEIGHBOUR, _encode(_import_message_classes().neighbour), sleep
+        exchange, _GET_NEIGHBOUR, _encode_request_body(_import_message_classes().neighbour), sleep
     )
     return tuple(filter(None, map(parse_neighbour, bodies)))
 
 
-def read_tunnel_ends(exchange: Netlink, sleep: _Sleep) -> tuple[NeighbourEntry, ...]:
+def read_tunnel_endpoints(exchange: Netlink, sleep: _Sleep) -> tuple[NeighbourEntry, ...]:
     """Return the entries of forwarding tables that name the other end of a tunnel."""
-    request = _encode(_import_message_classes().neighbour, family=socket.AF_BRIDGE)
+    request = _encode_request_body(_import_message_classes().neighbour, family=socket.AF_BRIDGE)
     bodies = netlink.request_dump(exchange, _GET_NEIGHBOUR, request, sleep)
-    return tuple(filter(None, map(parse_tunnel_end, bodies)))
+    return tuple(filter(None, map(parse_tunnel_endpoint, bodies)))
 
 
 def resolve_neighbour(exchange: Netlink, link: int, address: str) -> None:
     """Make the kernel ask a neighbour for its MAC, as the first packet to it would."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     attributes = [("NDA_DST", address)]
-    request = _encode(
+    request = _encode_request_body(
         _import_message_classes().neighbour, attributes, family=family, ifindex=link, flags=_USE
     )
     netlink.request_with_ack(exchange, _NEW_NEIGHBOUR, request, flags=_CREATE)
 
 
-def namespace_id(exchange: Netlink, pid: int) -> int | None:
+def read_network_namespace_id(exchange: Netlink, pid: int) -> int | None:
     """Return the id that a process's network namespace has in ours; None if it has none."""
     kind = _import_message_classes().namespace
     for body in netlink.request_with_ack(
-        exchange, _GET_NSID, _encode(kind, [("NETNSA_PID", pid)])
+        exchange, _GET_NSID, _encode_request_body(kind, [("NETNSA_PID", pid)])
     ):
-        number = _get_attribute(_decode(kind, body), "NETNSA_NSID", -1)
+        number = _get_attribute(_decode_message(kind, body), "NETNSA_NSID", -1)
         if 0 <= number < 1 << 31:  # pyroute2 reads the kernel's -1 as unsigned
             return number
     return None
@@ -160,14 +162,14 @@ def parse_link(body: bytes) -> LinkEntry:
 
 @lru_cache(maxsize=8192)
 def _decode_link(body: bytes) -> LinkEntry:
-    link = _decode(_import_message_classes().link, body)
-    programs = _nested_attribute(link, "IFLA_XDP")
+    link = _decode_message(_import_message_classes().link, body)
+    programs = _get_nested_attribute(link, "IFLA_XDP")
     has_namespace = link.get_attr("IFLA_LINK_NETNSID") is not None
     return LinkEntry(
         number=link["index"],
-        raw_name=_string_attribute(link, "IFLA_IFNAME"),
+        raw_name=_get_string_attribute(link, "IFLA_IFNAME"),
         kind=netlink.decode_c_string(
-            _string_attribute(_nested_attribute(link, "IFLA_LINKINFO"), "IFLA_INFO_KIND")
+            _get_string_attribute(_get_nested_attribute(link, "IFLA_LINKINFO"), "IFLA_INFO_KIND")
         ),
         mac=_get_attribute(link, "IFLA_ADDRESS", ""),
         permanent_mac=_get_attribute(link, "IFLA_PERM_ADDRESS", ""),
@@ -175,7 +177,7 @@ def _decode_link(body: bytes) -> LinkEntry:
         up=bool(link["flags"] & _IFF_UP),
         carrier=link.get_attr("IFLA_OPERSTATE") in {"UNKNOWN", "UP"},
         master=_get_attribute(link, "IFLA_MASTER", 0),
-        bus=netlink.decode_c_string(_string_attribute(link, "IFLA_PARENT_DEV_NAME")),
+        bus=netlink.decode_c_string(_get_string_attribute(link, "IFLA_PARENT_DEV_NAME")),
         peer=_get_attribute(link, "IFLA_LINK", 0),
         peer_namespace=_get_attribute(link, "IFLA_LINK_NETNSID", 0) if has_namespace else None,
         xdp=tuple(filter(None, (_get_attribute(programs, name, 0) for name in _XDP_IDS.values()))),
@@ -184,7 +186,7 @@ def _decode_link(body: bytes) -> LinkEntry:
 
 def parse_address(body: bytes) -> AddressEntry | None:
     """Parse one RTM_NEWADDR message; None if it is not an IP address."""
-    found = _decode(_import_message_classes().address, body)
+    found = _decode_message(_import_message_classes().address, body)
     if found["family"] not in netlink.FAMILIES:
         return None
     # On a point-to-point link IFA_ADDRESS is the peer's address, and IFA_LOCAL ours. On other
@@ -200,13 +202,13 @@ def parse_address(body: bytes) -> AddressEntry | None:
 
 def parse_neighbour(body: bytes) -> NeighbourEntry | None:
     """Parse one RTM_NEWNEIGH message; None if it is not an IP neighbour."""
-    found = _decode(_import_message_classes().neighbour, body)
+    found = _decode_message(_import_message_classes().neighbour, body)
     return _decode_neighbour(found) if found["family"] in netlink.FAMILIES else None
 
 
-def parse_tunnel_end(body: bytes) -> NeighbourEntry | None:
+def parse_tunnel_endpoint(body: bytes) -> NeighbourEntry | None:
     """Parse one RTM_NEWNEIGH message of a forwarding table; None if it has no IP address."""
-    found = _decode(_import_message_classes().neighbour, body)
+    found = _decode_message(_import_message_classes().neighbour, body)
     return _decode_neighbour(found) if _get_attribute(found, "NDA_DST", "") else None
 
 
@@ -219,7 +221,9 @@ def _decode_neighbour(found: _Message) -> NeighbourEntry:
     )
 
 
-def _encode(kind: _Message, attributes: Iterable[tuple[str, object]] = (), **fields: int) -> bytes:
+def _encode_request_body(
+    kind: _Message, attributes: Iterable[tuple[str, object]] = (), **fields: int
+) -> bytes:
     """Return the body of a request."""
     request = kind()
     request.update(fields, attrs=list(attributes))
@@ -227,12 +231,12 @@ def _encode(kind: _Message, attributes: Iterable[tuple[str, object]] = (), **fie
     return bytes(request.data[_HEADER.size :])
 
 
-def _decode(kind: _Message, body: bytes) -> _Message:
+def _decode_message(kind: _Message, body: bytes) -> _Message:
     message = kind(_HEADER.pack(_HEADER.size + len(body)) + body)
     try:
         message.decode()
     except Exception as error:  # pyroute2's errors have no common base class
-        raise netlink.truncated_reply_error() from error
+        raise netlink.make_truncated_reply_error() from error
     return message
 
 
@@ -240,27 +244,27 @@ def _get_attribute(message: _Message, name: str, default: _T) -> _T:
     """Return an attribute. pyroute2 returns bytes for one that it cannot decode."""
     value = default if message is None else message.get_attr(name, default)
     if not isinstance(value, type(default)):
-        raise netlink.truncated_reply_error()
+        raise netlink.make_truncated_reply_error()
     return value
 
 
 def _require_attribute(message: _Message, name: str) -> str:
     if value := _get_attribute(message, name, ""):
         return value
-    raise netlink.truncated_reply_error()
+    raise netlink.make_truncated_reply_error()
 
 
-def _string_attribute(message: _Message, name: str) -> bytes:
+def _get_string_attribute(message: _Message, name: str) -> bytes:
     """Return a string attribute. pyroute2 returns text if it is UTF-8, and bytes otherwise."""
     value: str | bytes = b"" if message is None else message.get_attr(name, b"")
     return value.encode() if isinstance(value, str) else value
 
 
-def _nested_attribute(message: _Message, name: str) -> _Message:
+def _get_nested_attribute(message: _Message, name: str) -> _Message:
     """Return a nested attribute; None if it is missing."""
     value = message.get_attr(name)
     if isinstance(value, bytes):
-        raise netlink.truncated_reply_error()
+        raise netlink.make_truncated_reply_error()
     return value
 
 

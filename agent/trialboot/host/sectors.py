@@ -23,7 +23,7 @@ def read_sectors_uncached(host: Host, disk: str, offset: int, size: int) -> byte
     Raises `OSError`.
     """
     with open_fd(host.path(disk)) as descriptor:
-        _drop_cache(descriptor, offset, size)
+        _drop_from_page_cache(descriptor, offset, size)
         return os.pread(descriptor, size, offset)
 
 
@@ -32,10 +32,10 @@ def write_sectors(host: Host, device: str, offset: int, content: bytes) -> None:
     with open_fd(host.path(device), os.O_WRONLY) as descriptor:
         os.pwrite(descriptor, content, offset)
         os.fsync(descriptor)
-        _drop_cache(descriptor, offset, len(content))  # a later read comes from the disk
+        _drop_from_page_cache(descriptor, offset, len(content))  # a later read comes from the disk
 
 
-def _drop_cache(descriptor: int, offset: int, size: int) -> None:
+def _drop_from_page_cache(descriptor: int, offset: int, size: int) -> None:
     """Drop these bytes from the page cache."""
     start = offset // _PAGE * _PAGE
     end = -(-(offset + size) // _PAGE) * _PAGE

@@ -20,7 +20,7 @@ _START_SECONDS: Final = 20.0
 """Seconds that our services wait for the units that they are ordered after."""
 
 
-def unit_property(host: Host, unit: str, interface: str, name: str) -> Any:
+def read_unit_property(host: Host, unit: str, interface: str, name: str) -> Any:
     """Return one property of a unit, such as `Service`, `Result`. Raises `HostError`."""
     # systemd may delete and recreate the object of a unit that has ended.
     path = host.call(*MANAGER, "LoadUnit", unit)
@@ -45,7 +45,7 @@ def start_trialboot_units(host: Host, verb: str, *units: str) -> None:
         host.run(("systemctl", "start", "--job-mode=ignore-dependencies", *units))
 
 
-def run_unit(
+def run_oneshot_service(
     host: Host, unit: str, limit: float, waiting: Callable[[float], None] = lambda _: None
 ) -> str:
     """Start a oneshot service, wait for its end, and return its `Result`, such as `success`.
@@ -57,19 +57,19 @@ def run_unit(
     host.call(*MANAGER, "StartUnit", unit, "replace")
     began = host.monotonic()
     # A oneshot service has a job, with a number above 0, as long as its process runs.
-    while unit_property(host, unit, "Unit", "Job")[0]:
+    while read_unit_property(host, unit, "Unit", "Job")[0]:
         seconds = host.monotonic() - began
         waiting(seconds)
         if seconds > limit:
             host.call(*MANAGER, "StopUnit", unit, "replace")
             raise HostError(f"{unit} did not end within {limit:.0f} s")
         host.sleep(_POLL_SECONDS)
-    return str(unit_property(host, unit, "Service", "Result"))
+    return str(read_unit_property(host, unit, "Service", "Result"))
 
 
 def why_unit_failed(host: Host, unit: str) -> str:
     """Return a readable reason why a service failed; empty if systemd gives no specific one."""
     try:
-        return _FAILURES.get(str(unit_property(host, unit, "Service", "Result")), "")
+        return _FAILURES.get(str(read_unit_property(host, unit, "Service", "Result")), "")
     except HostError:
         return ""

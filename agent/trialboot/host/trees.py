@@ -40,7 +40,9 @@ def list_tree_files(root: Path) -> tuple[str, ...]:
     return tuple(sorted(names))
 
 
-def link_tree(source: Path, target: Path, cache: Cache | None = None) -> list[tuple[Path, Path]]:
+def hard_link_tree(
+    source: Path, target: Path, cache: Cache | None = None
+) -> list[tuple[Path, Path]]:
     """Copy a tree by hard links; symbolic links are copied as such, and modes are kept.
 
     The cache stays valid for files that nothing wrote to meanwhile. Returns the pairs of files
@@ -63,16 +65,16 @@ def link_tree(source: Path, target: Path, cache: Cache | None = None) -> list[tu
                     folders.append((entry.path, place))
                 elif stat.S_ISLNK(status.st_mode):
                     Path(place).symlink_to(Path(entry.path).readlink())
-                elif stat.S_ISREG(status.st_mode) and not _try_link(
+                elif stat.S_ISREG(status.st_mode) and not _try_hard_link(
                     entry.path, place, status, known
                 ):
                     refused.append((Path(entry.path), Path(place)))
     return refused
 
 
-def link_file(source: Path, target: Path, cache: Cache) -> bool:
-    """Hard-link one file as `link_tree` does; return False if the file system refuses."""
-    return _try_link(os.fspath(source), os.fspath(target), source.lstat(), cache)
+def hard_link_file(source: Path, target: Path, cache: Cache) -> bool:
+    """Hard-link one file as `hard_link_tree` does; return False if the file system refuses."""
+    return _try_hard_link(os.fspath(source), os.fspath(target), source.lstat(), cache)
 
 
 def remove_tree(root: Path, cache: Cache) -> None:
@@ -90,7 +92,7 @@ def remove_tree(root: Path, cache: Cache) -> None:
     shutil.rmtree(root)
 
 
-def _try_link(source: str, target: str, before: os.stat_result, cache: Cache) -> bool:
+def _try_hard_link(source: str, target: str, before: os.stat_result, cache: Cache) -> bool:
     try:
         os.link(source, target)
     except (FileNotFoundError, FileExistsError):
@@ -105,9 +107,11 @@ def _update_cache_keys(cache: Cache, before: os.stat_result, after: os.stat_resu
     """Update the cache for a file whose ctime we have changed, if nothing else has changed."""
     for kind in _KINDS:
         known = cache.pop(f"{kind}{file_cache_key(before)}", None)
-        if known is not None and _content_key(before) == _content_key(after):
+        if known is not None and _stat_signature_without_ctime(
+            before
+        ) == _stat_signature_without_ctime(after):
             cache[f"{kind}{file_cache_key(after)}"] = known
 
 
-def _content_key(status: os.stat_result) -> tuple[int, int, int, int]:
+def _stat_signature_without_ctime(status: os.stat_result) -> tuple[int, int, int, int]:
     return status.st_dev, status.st_ino, status.st_size, status.st_mtime_ns

@@ -30,7 +30,7 @@ def find_untrusted_path_part(root: Path, file: Path, groups: Collection[int] = (
     return next(
         (
             part
-            for part in _walk_path_resolution(root, file)
+            for part in _iter_traversed_path_components(root, file)
             if _is_writable_by_non_root(part.lstat(), trusted)
         ),
         None,
@@ -48,7 +48,7 @@ def _is_writable_by_non_root(status: os.stat_result, groups: Collection[int]) ->
     return bool(by_group or status.st_mode & stat.S_IWOTH)
 
 
-def _walk_path_resolution(root: Path, file: Path) -> Iterator[Path]:
+def _iter_traversed_path_components(root: Path, file: Path) -> Iterator[Path]:
     """Yield each folder and link through which the kernel finds a file, and the file."""
     yield root
     at, ahead, links = root, [*reversed(file.relative_to(root).parts)], 0

@@ -20,24 +20,33 @@ from trialboot.core.loaders.grub_image import (
     SECTOR,
     EmbeddedConfig,
     core_image_start_sector,
+    parse_core_image_block_list,
     read_bios_embedded_config,
     read_efi_embedded_config,
-    remaining_sector_ranges,
 )
 from trialboot.core.loaders.grub_start import (
     STARTED_FROM,
     MenuLocation,
     MenuStep,
-    initial_menu_steps,
-    trace_script,
+    list_menu_search_steps,
+    trace_esp_script,
 )
 from trialboot.core.loaders.uki import parse_sections
 from trialboot.host.door import Host
-from trialboot.host.mounts import Mount, device_path, disks_below, mount_containing
+from trialboot.host.mounts import (
+    Mount,
+    find_mount_for_path,
+    list_underlying_disks,
+    sysfs_name_to_device_path,
+)
 from trialboot.host.sectors import read_sectors_uncached
 from trialboot.loaders.boot_files import FIRMWARE, path_exists, read_text
 from trialboot.loaders.esps import BootedGrubImage, read_booted_grub_image
-from trialboot.loaders.found_disks import find_mount, matches_grub_search, parent_disk_sysfs_path
+from trialboot.loaders.found_disks import (
+    find_mount_for_grub_location,
+    matches_grub_search,
+    parent_disk_sysfs_path,
+)
 
 _SHIM_INSTALL: Final = "/usr/sbin/shim-install"
 """The tool of openSUSE and SLES."""
@@ -89,7 +98,10 @@ class HostGrubMenu:
         `disk` is the one that GRUB was started from. Raises `OSError`.
         """
         host, found_by = self.host, f"{place.by} {place.name}"
-        mount, home = find_mount(host, place, disk), mount_containing(host, self.path)
+        mount, home = (
+            find_mount_for_grub_location(host, place, disk),
+            find_mount_for_path(host, self.path),
+        )
         if mount is None:
             is_other = (
                 isinstance(home, Mount) and matches_grub_search(host, home, place, disk) is False
@@ -99,7 +111,7 @@ class HostGrubMenu:
         path = self.locate(host, place.path)
         if isinstance(path, Unknown):
             return
-        holder = mount_containing(host, path)
+        holder = find_mount_for_path(host, path)
         if isinstance(holder, Mount) and holder.device != mount.device:
             yield ForeignGrubMenu("", led_by, f"{found_by}, below what is mounted there")
         else:
@@ -110,7 +122,7 @@ class HostGrubMenu:
         return self.host.path(path).samefile(self.host.path(self.path))
 
 
-def find_foreign_menu(own: HostGrubMenu) -> ForeignGrubMenu | None:
+def find_foreign_grub_menu(own: HostGrubMenu) -> ForeignGrubMenu | None:
     """Return the menu that GRUB reads; None if that is `own`, or is not known."""
     find = _menus_reached_by_uefi if path_exists(own.host, FIRMWARE) else _menus_reached_by_bios
     try:
@@ -152,30 +164,36 @@ class _UefiChain:
     def reachable_menus(self) -> list[End]:
         """Return the menus that GRUB may reach."""
         image = self._esp_path(self.started.path)
-        steps = initial_menu_steps(
+        steps = list_menu_search_steps(
             _read_embedded_config(self.own.host, image), self.started.folder, self._read_esp_text
         )
         return (
-            [None] if isinstance(steps, Unknown) else list(self._menus_from_steps(steps, image, 0))
+            [None]
+            if isinstance(steps, Unknown)
+            else list(self._menus_reached_by_script_steps(steps, image, 0))
         )
 
-    def _menus_from_steps(self, steps: Sequence[MenuStep], file: str, depth: int) -> Iterator[End]:
+    def _menus_reached_by_script_steps(
+        self, steps: Sequence[MenuStep], file: str, depth: int
+    ) -> Iterator[End]:
         """Yield the menus that a file's steps may reach, up to the first certain step."""
         for step in steps:
-            found = list(self._menus_from_location(step.place, file, depth))
+            found = list(self._menus_reached_from_location(step.place, file, depth))
             yield from found
             if found and not step.perhaps:
                 return
 
-    def _menus_from_location(self, place: MenuLocation, file: str, depth: int) -> Iterator[End]:
+    def _menus_reached_from_location(
+        self, place: MenuLocation, file: str, depth: int
+    ) -> Iterator[End]:
         """Yield the menus that a step may reach; nothing if its file is missing."""
         esp, disk = self.started.esp, parent_disk_sysfs_path(self.own.host, self.started.esp)
         if place.by == STARTED_FROM or matches_grub_search(self.own.host, esp, place, disk):
-            yield from self._menus_from_script(self._esp_path(place.path), depth)
+            yield from self._menus_reached_from_esp_script(self._esp_path(place.path), depth)
         else:
             yield from self.own.reachable_menus(place, disk, file)
 
-    def _menus_from_script(self, path: str, depth: int) -> Iterator[End]:
+    def _menus_reached_from_esp_script(self, path: str, depth: int) -> Iterator[End]:
         """Yield the menus that a script on the ESP leads to, including its own."""
         if not path_exists(self.own.host, path):
             return
@@ -184,11 +202,11 @@ class _UefiChain:
             yield None
             return
         folder = path.removeprefix(self.started.esp.place).rpartition("/")[0]
-        found = trace_script(text, folder, self._read_esp_text)
+        found = trace_esp_script(text, folder, self._read_esp_text)
         if isinstance(found, Unknown):
             yield None
             return
-        ends = list(self._menus_from_steps(found.steps, path, depth + 1))
+        ends = list(self._menus_reached_by_script_steps(found.steps, path, depth + 1))
         yield from ends
         if found.has_menu and all(step.perhaps for step in found.steps):
             yield ForeignGrubMenu(path, path)
@@ -224,26 +242,28 @@ def _read_embedded_config(host: Host, path: str) -> EmbeddedConfig | Unknown:
 
 def _menus_reached_by_bios(own: HostGrubMenu) -> list[End]:
     """Return the menus that GRUB may reach; unknown if another disk is bootable too."""
-    home = mount_containing(own.host, own.path)
-    disks = () if isinstance(home, Unknown) else disks_below(own.host, home)
-    ends = [end for disk in disks for end in _menus_from_disk(own, disk)]
-    if ends and None not in ends and any(_other_bootable_disks(own.host, disks)):
+    home = find_mount_for_path(own.host, own.path)
+    disks = () if isinstance(home, Unknown) else list_underlying_disks(own.host, home)
+    ends = [end for disk in disks for end in _menus_reached_from_disk(own, disk)]
+    if ends and None not in ends and any(_find_other_bootable_disks(own.host, disks)):
         return [None]
     return ends
 
 
-def _menus_from_disk(own: HostGrubMenu, disk: str) -> Iterator[End]:
+def _menus_reached_from_disk(own: HostGrubMenu, disk: str) -> Iterator[End]:
     """Yield the menus that a disk's GRUB may reach; nothing if the disk is not bootable."""
-    host, device = own.host, device_path(disk)
+    host, device = own.host, sysfs_name_to_device_path(disk)
     boot_sector = read_sectors_uncached(host, device, 0, SECTOR)
-    if not _is_bootable(boot_sector):
+    if not _is_boot_sector_bootable(boot_sector):
         return
     image = read_grub_core_image(host, device, boot_sector)
     if not image or _is_host_core_image(own, image):
         yield None
         return
     found = read_bios_embedded_config(image)
-    steps = found if isinstance(found, Unknown) else initial_menu_steps(found, "", lambda _: None)
+    steps = (
+        found if isinstance(found, Unknown) else list_menu_search_steps(found, "", lambda _: None)
+    )
     if isinstance(steps, Unknown):
         yield None
         return
@@ -264,7 +284,7 @@ def read_grub_core_image(host: Host, disk: str, boot_sector: bytes) -> bytes:
     if len(first) < SECTOR:
         return b""
     image, room = [first], MAX_SECTORS
-    for start, count in remaining_sector_ranges(first, sector):
+    for start, count in parse_core_image_block_list(first, sector):
         size = min(count, room) * SECTOR
         image.append(read_sectors_uncached(host, disk, start * SECTOR, size))
         room -= size // SECTOR
@@ -278,21 +298,23 @@ def _is_host_core_image(own: HostGrubMenu, image: bytes) -> bool:
     return bool(made) and image[_PATCHED:].startswith(made)
 
 
-def _other_bootable_disks(host: Host, disks: Sequence[str]) -> Iterator[str]:
+def _find_other_bootable_disks(host: Host, disks: Sequence[str]) -> Iterator[str]:
     """Yield the other bootable disks."""
     for folder in sorted(host.path(_DISKS).iterdir()):
         if folder.name in disks or folder.name.startswith(_NO_DISKS):
             continue
         try:
-            boot_sector = read_sectors_uncached(host, device_path(folder.name), 0, SECTOR)
+            boot_sector = read_sectors_uncached(
+                host, sysfs_name_to_device_path(folder.name), 0, SECTOR
+            )
         except OSError as error:
             if error.errno != errno.ENOMEDIUM:
                 raise
             continue
-        if _is_bootable(boot_sector):
+        if _is_boot_sector_bootable(boot_sector):
             yield folder.name
 
 
-def _is_bootable(boot_sector: bytes) -> bool:
+def _is_boot_sector_bootable(boot_sector: bytes) -> bool:
     """Return whether a BIOS can boot this first sector; a plain GPT disk has no code in it."""
     return boot_sector[-2:] == b"\x55\xaa" and any(boot_sector[:CODE])

@@ -9,13 +9,16 @@ from typing import Final
 
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.efi import LoadOption, next_active_option
-from trialboot.core.loaders.systemd_boot import can_reboot_on_error, reboots_on_error
+from trialboot.core.loaders.efi import LoadOption, find_fallback_load_option
+from trialboot.core.loaders.systemd_boot import (
+    is_reboot_on_error_enabled,
+    supports_reboot_on_error,
+)
 from trialboot.host.door import Host
 from trialboot.loaders.boot_files import path_exists, read_limited_bytes
-from trialboot.loaders.errors import require_known
+from trialboot.loaders.errors import raise_if_unknown
 from trialboot.loaders.firmware_entries import (
-    read_boot_number,
+    read_boot_entry_number,
     read_boot_order_numbers,
     read_load_options,
 )
@@ -31,8 +34,8 @@ _BY_ORDER: Final = "put a second entry of systemd-boot behind the first one, wit
 def firmware_fallback_warnings(host: Host) -> tuple[str, ...]:
     """Return a warning and a remedy if something other than the known-good may boot then."""
     info, settings = read_loader_info(host), read_loader_conf(host)
-    can_reboot = isinstance(info, str) and can_reboot_on_error(info)
-    if can_reboot and isinstance(settings, str) and reboots_on_error(settings):
+    can_reboot = isinstance(info, str) and supports_reboot_on_error(info)
+    if can_reboot and isinstance(settings, str) and is_reboot_on_error_enabled(settings):
         return ()
     why = _describe_firmware_fallback(host)
     return (f"{_CASE} {why}: {_BY_SETTING if can_reboot else _BY_ORDER}",) if why else ()
@@ -42,12 +45,12 @@ def _describe_firmware_fallback(host: Host) -> str:
     """Return what the firmware does next; empty if it starts the same systemd-boot again."""
     try:
         order, current = (
-            require_known(read_boot_order_numbers(host)),
-            read_boot_number(host, "BootCurrent"),
+            raise_if_unknown(read_boot_order_numbers(host)),
+            read_boot_entry_number(host, "BootCurrent"),
         )
         options = read_load_options(host)
         loader = None if isinstance(current, Unknown) else current
-        following = require_known(next_active_option(order, options, loader))
+        following = raise_if_unknown(find_fallback_load_option(order, options, loader))
     except OSError as error:
         return f"may go on with what is not known ({error.strerror})"
     except LoaderError as error:
@@ -55,12 +58,12 @@ def _describe_firmware_fallback(host: Host) -> str:
     if following is None:
         return "may have nothing else to start"
     first = options.get(order[0] if loader is None else loader)
-    if isinstance(first, LoadOption) and _starts_same_program(host, first, following):
+    if isinstance(first, LoadOption) and _has_same_program_and_partition(host, first, following):
         return ""
     return f"may go on with «{following.description}»"
 
 
-def _starts_same_program(host: Host, first: LoadOption, second: LoadOption) -> bool:
+def _has_same_program_and_partition(host: Host, first: LoadOption, second: LoadOption) -> bool:
     """Return whether two options start the same program from the same partition.
 
     `bootctl install` also copies systemd-boot to EFI/BOOT.

@@ -12,7 +12,7 @@ from trialboot.core.loaders.extlinux import parse_extlinux
 from trialboot.core.loaders.menu import Menu, MenuEntry
 from trialboot.host.door import Host
 from trialboot.loaders.boot_files import FIRMWARE, path_exists, read_text
-from trialboot.loaders.errors import require_known, unknown_on_loader_error
+from trialboot.loaders.errors import raise_if_unknown, return_unknown_on_loader_error
 
 RASPBERRY_PI: Final = "that of a Raspberry Pi (config.txt)"
 EXTLINUX_CONF: Final = ("/boot/extlinux/extlinux.conf", "/extlinux/extlinux.conf")
@@ -31,7 +31,7 @@ See type_of_loader in Documentation/arch/x86/boot.rst.
 _LIMIT: Final = 256 * 1024
 
 
-def uses_board_boot_loader(host: Host) -> bool:
+def uses_single_board_boot_loader(host: Host) -> bool:
     """Return whether there is such a menu, and GRUB cannot have started this kernel.
 
     Without UEFI, only PCs have GRUB, and their kernels report which loader started them.
@@ -41,8 +41,8 @@ def uses_board_boot_loader(host: Host) -> bool:
     return not path_exists(host, FIRMWARE) and started_by in {"", *_SYSLINUX} and any(menus)
 
 
-@unknown_on_loader_error
-def read_board_menu(host: Host) -> Menu | None:
+@return_unknown_on_loader_error
+def read_single_board_boot_menu(host: Host) -> Menu | None:
     """Return the menu of a board; None if the host's files do not indicate one."""
     if path_exists(host, FIRMWARE):
         return None
@@ -56,8 +56,8 @@ def read_board_menu(host: Host) -> Menu | None:
     return None
 
 
-def _read(host: Host, path: str) -> str:
-    return require_known(read_text(host.path(path), path, limit=_LIMIT))
+def _read_text_or_raise(host: Host, path: str) -> str:
+    return raise_if_unknown(read_text(host.path(path), path, limit=_LIMIT))
 
 
 def _find_running_entry(host: Host, menu: Menu) -> str:
@@ -68,26 +68,32 @@ def _find_running_entry(host: Host, menu: Menu) -> str:
     version = read_text(host.path(_VERSION), _VERSION, limit=_LIMIT)
     release = "" if isinstance(version, Unknown) else "".join(version.split(" ")[2:3])
     running = (
-        e.id for e in menu.entries if release and _is_named_after_release(host, e.kernel, release)
+        e.id
+        for e in menu.entries
+        if release and _is_kernel_named_after_release(host, e.kernel, release)
     )
     return next(running, "")
 
 
-def _is_named_after_release(host: Host, kernel: str, release: str) -> bool:
+def _is_kernel_named_after_release(host: Host, kernel: str, release: str) -> bool:
     """Return whether a kernel's file or link target (/vmlinuz.old) is named after a release."""
     places = (place for place in (f"/boot{kernel}", kernel) if path_exists(host, place))
     names = (kernel, *(os.path.realpath(host.path(place)) for place in places))
     return any(name.endswith(f"-{release}") for name in names)
 
 
-def _read_extlinux(host: Host, path: str) -> Menu | Unknown:
-    # U-Boot's paths begin at the partition: `to_host_path` finds them below /boot, too.
-    return parse_extlinux(_read(host, path), path.removeprefix("/boot").rpartition("/")[0])
+def _read_extlinux_menu(host: Host, path: str) -> Menu | Unknown:
+    # U-Boot's paths begin at the partition: `menu_path_to_host_path` finds them below /boot, too.
+    return parse_extlinux(
+        _read_text_or_raise(host, path), path.removeprefix("/boot").rpartition("/")[0]
+    )
 
 
 def _read_raspberry_pi_menu(host: Host, path: str) -> Menu | None:
     """Return None if the firmware starts U-Boot, which then has the menu."""
-    boot = parse_config_txt(_read(host, path), _read(host, _MODEL).rstrip("\0"))
+    boot = parse_config_txt(
+        _read_text_or_raise(host, path), _read_text_or_raise(host, _MODEL).rstrip("\0")
+    )
     if _U_BOOT in boot.kernels[0] and any(path_exists(host, each) for each in EXTLINUX_CONF):
         return None
     return _build_raspberry_pi_menu(host, path, boot)
@@ -100,16 +106,16 @@ def _build_raspberry_pi_menu(host: Host, config: str, boot: PiBootFiles) -> Menu
     kernel = _first_existing_path(host, folder, prefix, boot.kernels)
     found = _first_existing_path(host, folder, prefix, boot.initramfs)
     initrds = (
-        [_prefixed_path(folder, prefix, each) for each in boot.initramfs]
+        [_apply_os_prefix(folder, prefix, each) for each in boot.initramfs]
         if boot.has_own
         else [found]
     )
-    arguments = _read(host, _prefixed_path(folder, prefix, boot.command_line))
+    arguments = _read_text_or_raise(host, _apply_os_prefix(folder, prefix, boot.command_line))
     entry = MenuEntry(
         id=EntryId(name),
         title=name,
         place=(0,),
-        kernel=kernel or _prefixed_path(folder, prefix, boot.kernels[0]),
+        kernel=kernel or _apply_os_prefix(folder, prefix, boot.kernels[0]),
         initrds=tuple(filter(None, initrds)),
         arguments=arguments.partition("\n")[0].strip(),
         doubt=boot.doubt,
@@ -128,17 +134,17 @@ def _build_raspberry_pi_menu(host: Host, config: str, boot: PiBootFiles) -> Menu
 
 def _first_existing_path(host: Host, folder: str, prefix: str, names: tuple[str, ...]) -> str:
     """Return the path of the first of these files that exists; or empty."""
-    places = (_prefixed_path(folder, prefix, name) for name in names)
+    places = (_apply_os_prefix(folder, prefix, name) for name in names)
     return next((place for place in places if path_exists(host, place)), "")
 
 
-def _prefixed_path(folder: str, prefix: str, name: str) -> str:
+def _apply_os_prefix(folder: str, prefix: str, name: str) -> str:
     """Return the host's path of a file; a name with a leading slash gets no prefix."""
     return f"{folder}{name}" if name.startswith("/") else f"{folder}/{prefix}{name}"
 
 
 _READERS: Final[Mapping[tuple[str, ...], Callable[[Host, str], Menu | Unknown | None]]] = {
     CONFIG_TXT: _read_raspberry_pi_menu,
-    EXTLINUX_CONF: _read_extlinux,
+    EXTLINUX_CONF: _read_extlinux_menu,
 }
 """The paths of each boot loader's menu, and its reader. The first menu found is used."""

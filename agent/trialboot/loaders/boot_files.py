@@ -55,7 +55,9 @@ def read_text(path: Path, shown: str, *, limit: int) -> str | Unknown:
     return content if isinstance(content, Unknown) else content.decode("utf-8", "surrogateescape")
 
 
-def read_environment(host: Host, path: str = GRUB_ENVIRONMENT) -> dict[str, str] | Unknown:
+def read_grub_environment_block(
+    host: Host, path: str = GRUB_ENVIRONMENT
+) -> dict[str, str] | Unknown:
     """Read the environment block; if it is missing or invalid, GRUB sees no keys."""
     content = read_limited_bytes(host.path(path), path, limit=BLOCK_LIMIT)
     return content if isinstance(content, Unknown) else parse_variables_or_empty(content)
@@ -73,13 +75,13 @@ def read_own_env_block(host: Host, path: str) -> dict[str, str] | Unknown:
     return parse_variables_or_empty(place.read_bytes())
 
 
-def mounts_or_empty(host: Host) -> tuple[Mount, ...]:
+def read_mounts_or_empty(host: Host) -> tuple[Mount, ...]:
     """Return all mounts; none if they cannot be read."""
     mounts = read_mounts(host)
     return () if isinstance(mounts, Unknown) else mounts
 
 
-def distinct_folders(host: Host, folders: Sequence[str]) -> list[str]:
+def deduplicate_folders(host: Host, folders: Sequence[str]) -> list[str]:
     """Return each folder once: /efi may be a link to /boot."""
     by_inode: dict[tuple[int, int], str] = {}
     for folder in folders:

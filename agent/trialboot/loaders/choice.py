@@ -47,7 +47,7 @@ def loader_for_menu(host: Host, menu: Menu | Unknown) -> Loader | Unknown:
     return _LOADERS[menu.loader](host)
 
 
-def read_loader(host: Host) -> tuple[Loader, Menu] | Unknown:
+def read_writable_loader_and_menu(host: Host) -> tuple[Loader, Menu] | Unknown:
     """Return the boot loader of this host, if trialboot writes it, and its menu as it is now."""
     menu = read_menu(host)
     if isinstance(menu, Unknown):

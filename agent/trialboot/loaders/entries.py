@@ -9,14 +9,14 @@ from trialboot.core.errors import LoaderError
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.formats import pe
 from trialboot.core.loaders.kept_boot import KeptBoot
-from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, MenuEntry, next_entry
+from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, MenuEntry, resolve_next_boot_entry
 from trialboot.host.door import Host
 from trialboot.host.files import sync_folder, write_durably
-from trialboot.loaders.errors import naming, require_known
-from trialboot.loaders.menu_files import to_host_path
+from trialboot.loaders.errors import naming, raise_if_unknown
+from trialboot.loaders.menu_files import menu_path_to_host_path
 
 
-def check_menu_loader(menu: Menu | Unknown, loader: str) -> None:
+def require_menu_matches_loader(menu: Menu | Unknown, loader: str) -> None:
     """Raise `LoaderError` if the menu is understood and belongs to another loader."""
     if isinstance(menu, Menu) and menu.loader != loader:
         raise LoaderError(f"the boot loader is {menu.loader}, not {loader}")
@@ -50,7 +50,7 @@ def check_bootable(host: Host, entry: MenuEntry) -> None:
     if entry.doubt or not entry.kernel:
         raise LoaderError(f"«{entry.id}»: {entry.doubt or 'it starts no Linux kernel'}")
     for file in entry.files:
-        path = to_host_path(host, file)
+        path = menu_path_to_host_path(host, file)
         if isinstance(path, Unknown):
             raise LoaderError(f"«{entry.id}» cannot boot: {path.why}")
 
@@ -63,7 +63,7 @@ def truncated_kernel_errors(host: Host, menu: Menu, entry: EntryId) -> tuple[str
     missing or unreadable file is reported by the code that needs it.
     """
     named = next((each.kernel for each in menu.entries if each.id == entry), "")
-    place = to_host_path(host, named)
+    place = menu_path_to_host_path(host, named)
     if isinstance(place, Unknown):
         return ()
     try:
@@ -78,9 +78,9 @@ def truncated_kernel_errors(host: Host, menu: Menu, entry: EntryId) -> tuple[str
     return (f"{place} was cut off: {cut}; install its package again",)
 
 
-def check_next_boot_is(menu: Menu, entry: EntryId) -> None:
+def require_next_boot_entry(menu: Menu, entry: EntryId) -> None:
     """Raise `LoaderError` if the loader would boot a different entry."""
-    reached = require_known(next_entry(menu))
+    reached = raise_if_unknown(resolve_next_boot_entry(menu))
     if reached.entry.id != entry:
         raise LoaderError(
             f"{menu.loader} would boot «{reached.entry.id}», not «{entry}»: {reached.why}"
@@ -88,7 +88,7 @@ def check_next_boot_is(menu: Menu, entry: EntryId) -> None:
 
 
 @contextmanager
-def write_with_rollback(path: Path, content: bytes) -> Iterator[None]:
+def write_entry_or_restore_on_error(path: Path, content: bytes) -> Iterator[None]:
     """Write the known-good's entry file; restore the old one if the `with` block fails."""
     before = path.read_bytes() if path.exists() else None
     with naming(str(path)):

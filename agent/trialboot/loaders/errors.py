@@ -12,7 +12,7 @@ _T = TypeVar("_T")
 _P = ParamSpec("_P")
 
 
-def require_known(value: _T | Unknown) -> _T:
+def raise_if_unknown(value: _T | Unknown) -> _T:
     """Return a value that is known. Raises `LoaderError` with the reason if it is not."""
     if isinstance(value, Unknown):
         raise LoaderError(value.why)
@@ -23,7 +23,7 @@ naming = partial(reraise_oserror_as, LoaderError)
 """Converts an `OSError` to a `LoaderError` that names what was being read or written."""
 
 
-def unknown_on_loader_error(read: Callable[_P, _T]) -> Callable[_P, _T | Unknown]:
+def return_unknown_on_loader_error(read: Callable[_P, _T]) -> Callable[_P, _T | Unknown]:
     """Wrap `read` so that it returns `Unknown(why)` instead of raising `LoaderError`."""
 
     @wraps(read)

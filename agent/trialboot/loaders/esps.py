@@ -13,20 +13,20 @@ from trialboot.core.loaders.efi import LoadOption, Partition
 from trialboot.core.loaders.esp_images import (
     LoaderImage,
     find_booted_grub_image,
-    find_grub_image_in,
+    find_grub_image_in_folder,
     partition_from_udev,
 )
 from trialboot.host.door import Host
 from trialboot.host.mounts import (
     Mount,
     block_device_kind,
-    block_size,
-    device_name,
-    mount_containing,
+    device_path_to_sysfs_name,
+    find_mount_for_path,
+    read_disk_block_size,
     read_udev_properties,
 )
-from trialboot.host.raid import ArrayMember, raid_members_below
-from trialboot.loaders.boot_files import mounts_or_empty
+from trialboot.host.raid import ArrayMember, list_underlying_raid_members
+from trialboot.loaders.boot_files import read_mounts_or_empty
 from trialboot.loaders.firmware_entries import read_boot_order_entries, read_current_boot_entry
 from trialboot.loaders.found_disks import find_device_with_same_uuid
 from trialboot.loaders.systemd_boot_files import ESP_OR_BOOT
@@ -38,32 +38,34 @@ _FALLBACK: Final = "fb"
 
 def is_on_md_raid(host: Host, folder: str) -> bool:
     """Return whether the file system that is mounted at a folder is on Linux's software RAID."""
-    mount = mount_containing(host, folder)
+    mount = find_mount_for_path(host, folder)
     if isinstance(mount, Unknown) or mount.place != folder:
         return False
     return block_device_kind(host, mount.device) == "md"
 
 
-def esp_raid_members(host: Host, folder: str) -> tuple[ArrayMember, ...] | Unknown:
+def find_esp_raid_members(host: Host, folder: str) -> tuple[ArrayMember, ...] | Unknown:
     """Return the members from which the firmware can read what is written to a folder."""
-    mount = mount_containing(host, folder)
+    mount = find_mount_for_path(host, folder)
     if isinstance(mount, Unknown):
         return mount
-    members = raid_members_below(host, mount.device) if is_on_md_raid(host, folder) else ()
+    members = (
+        list_underlying_raid_members(host, mount.device) if is_on_md_raid(host, folder) else ()
+    )
     if not members or not host.path(f"/sys/dev/block/{mount.device}/md").is_dir():
         return Unknown(f"{folder} is neither a plain partition nor a whole array")
-    why = _why_firmware_cannot_read(members[0])
+    why = _why_firmware_cannot_read_raid(members[0])
     if why:
         return Unknown(f"{folder} is not a plain partition: {why}")
     whole = tuple(member for member in members if member.is_in_sync and member.is_partition)
     return whole or Unknown(f"{folder} is on {members[0].array}: no partition of it is in sync")
 
 
-def esp_partitions(host: Host, mount: Mount) -> list[Partition] | Unknown:
+def find_esp_partitions(host: Host, mount: Mount) -> list[Partition] | Unknown:
     """Return the partitions through which the firmware can read a mounted ESP."""
     numbers = [mount.device]
     if is_on_md_raid(host, mount.place):
-        members = esp_raid_members(host, mount.place)
+        members = find_esp_raid_members(host, mount.place)
         if isinstance(members, Unknown):
             return members
         numbers = [member.number for member in members]
@@ -85,23 +87,23 @@ def _read_partition(host: Host, number: str) -> Partition | Unknown:
     return (
         words
         if isinstance(words, Unknown)
-        else partition_from_udev(words, block_size(host, number))
+        else partition_from_udev(words, read_disk_block_size(host, number))
     )
 
 
-def is_esp_backed_by(
+def is_esp_backed_by_partition(
     host: Host, folder: str, partition: Partition | None, *, in_doubt: bool = False
 ) -> bool:
     """Return whether a partition holds what is written to the ESP at a folder now.
 
     `in_doubt` is the answer if the ESP's partitions cannot be read.
     """
-    mount = mount_containing(host, folder)
-    partitions = mount if isinstance(mount, Unknown) else esp_partitions(host, mount)
+    mount = find_mount_for_path(host, folder)
+    partitions = mount if isinstance(mount, Unknown) else find_esp_partitions(host, mount)
     return in_doubt if isinstance(partitions, Unknown) else partition in partitions
 
 
-def _why_firmware_cannot_read(array: ArrayMember) -> str:
+def _why_firmware_cannot_read_raid(array: ArrayMember) -> str:
     if array.level != "raid1":
         return f"{array.array} is {array.level}, and the firmware reads only RAID1"
     if array.metadata not in _AT_END:
@@ -139,9 +141,9 @@ def read_booted_grub_image(host: Host) -> BootedGrubImage | Unknown:
         entries = [started] if started else list(read_boot_order_entries(host))
         esps = read_esps(host)
         for entry in entries:
-            esp = find_esp_for_option(entry.option, esps)
+            esp = find_esp_for_load_option(entry.option, esps)
             if esp:
-                return _grub_image_for_option(host, esp, entry.option)
+                return _find_grub_image_for_load_option(host, esp, entry.option)
     except OSError as error:
         return Unknown(f"what the firmware starts: {error.strerror}")
     return Unknown("what the firmware has started is on no ESP that is mounted")
@@ -150,9 +152,9 @@ def read_booted_grub_image(host: Host) -> BootedGrubImage | Unknown:
 def read_esps(host: Host) -> list[Esp]:
     """Return the ESPs that are mounted at the usual mount points."""
     mounts = [
-        m for m in mounts_or_empty(host) if m.place in ESP_OR_BOOT and m.file_system == "vfat"
+        m for m in read_mounts_or_empty(host) if m.place in ESP_OR_BOOT and m.file_system == "vfat"
     ]
-    found = [(mount, esp_partitions(host, mount)) for mount in mounts]
+    found = [(mount, find_esp_partitions(host, mount)) for mount in mounts]
     return [
         Esp(mount, () if isinstance(partitions, Unknown) else partitions)
         for mount, partitions in found
@@ -164,12 +166,16 @@ def add_cloned_partition(host: Host, esp: Esp) -> Esp:
     twin = find_device_with_same_uuid(host, esp.mount.place)
     if not twin:
         return esp
-    number = host.path(f"/sys/class/block/{device_name(twin)}/dev").read_text("ascii").strip()
+    number = (
+        host.path(f"/sys/class/block/{device_path_to_sysfs_name(twin)}/dev")
+        .read_text("ascii")
+        .strip()
+    )
     found = _read_partition(host, number)
     return esp if isinstance(found, Unknown) else Esp(esp.mount, (*esp.partitions, found))
 
 
-def find_esp_for_option(option: LoadOption, esps: Sequence[Esp]) -> Esp | None:
+def find_esp_for_load_option(option: LoadOption, esps: Sequence[Esp]) -> Esp | None:
     """Return the ESP that an entry starts from; None if it is not mounted.
 
     An entry without a partition is one that the firmware has created for a whole disk.
@@ -206,10 +212,12 @@ def find_loader_image(
     named = list(root.glob(f"[eE][fF][iI]/*/BOOT{architecture.efi.upper()}.CSV"))
     if len(named) != 1:
         return Unknown(f"{fallback} chooses among the loaders on {folder}")
-    return find_grub_image_in(str(named[0].parent.relative_to(root)), files, architecture)
+    return find_grub_image_in_folder(str(named[0].parent.relative_to(root)), files, architecture)
 
 
-def _grub_image_for_option(host: Host, esp: Esp, option: LoadOption) -> BootedGrubImage | Unknown:
+def _find_grub_image_for_load_option(
+    host: Host, esp: Esp, option: LoadOption
+) -> BootedGrubImage | Unknown:
     """Return the GRUB that an entry starts, by shim or directly."""
     image = find_loader_image(host, esp.mount.place, option, (), esp.partitions)
     if isinstance(image, Unknown):

@@ -8,13 +8,13 @@ the digest differs between distributions.
 from pathlib import Path
 from typing import Final
 
-from trialboot.core.command_line import argument_value, is_fips
+from trialboot.core.command_line import get_argument_value, is_fips_enabled
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.regex import regex
 from trialboot.host.door import Host
 from trialboot.loaders.boot_files import has_dracut
-from trialboot.loaders.menu_files import to_host_path
+from trialboot.loaders.menu_files import menu_path_to_host_path
 
 _LINE: Final = regex(r"([0-9a-fA-F]{64,128})([ \t]+\S+)?\s*")
 """SUSE's file has the digest alone."""
@@ -28,14 +28,14 @@ def why_running_kernel_would_halt(host: Host) -> tuple[str, ...]:
         command_line = host.read_text("/proc/cmdline")
     except HostError:  # the vault checks again when it keeps the kernel
         return ()
-    image = argument_value(command_line, "BOOT_IMAGE")
-    if not is_fips(command_line) or isinstance(image, Unknown):
+    image = get_argument_value(command_line, "BOOT_IMAGE")
+    if not is_fips_enabled(command_line) or isinstance(image, Unknown):
         return ()
-    kernel = to_host_path(host, image.rpartition(")")[2])  # GRUB may name a device first
+    kernel = menu_path_to_host_path(host, image.rpartition(")")[2])  # GRUB may name a device first
     if isinstance(kernel, Unknown):
         return ()
     name = Path(kernel).name
-    files = hmac_files(host, [kernel], f"/lib/modules/{name.removeprefix('vmlinuz-')}")
+    files = find_hmac_files(host, [kernel], f"/lib/modules/{name.removeprefix('vmlinuz-')}")
     if not needs_hmac(host, command_line, files) or any(read_hmac(file, name) for file in files):
         return ()
     return (f"the known-good would halt in FIPS mode: {missing_hmac_message(name)}",)
@@ -46,7 +46,7 @@ def missing_hmac_message(kernel_name: str) -> str:
     return f"this host has no intact .{kernel_name}.hmac; install that kernel's package again"
 
 
-def hmac_files(host: Host, kernels: list[str], modules: str) -> list[Path]:
+def find_hmac_files(host: Host, kernels: list[str], modules: str) -> list[Path]:
     """Return the HMAC files that exist next to these kernels, and in a module tree, if named."""
     paths = [each for path in map(host.path, kernels) for each in (path, path.resolve())]
     files = [path.with_name(f".{path.name}.hmac") for path in paths]
@@ -56,7 +56,7 @@ def hmac_files(host: Host, kernels: list[str], modules: str) -> list[Path]:
 
 def needs_hmac(host: Host, command_line: str, files: list[Path]) -> bool:
     """Return whether the initrd checks a kernel that has these HMAC files."""
-    if not is_fips(command_line):
+    if not is_fips_enabled(command_line):
         return False
     is_skipped = not {"rd.fips.skipkernel", "rd.fips.skipkernel=1"}.isdisjoint(
         command_line.split()

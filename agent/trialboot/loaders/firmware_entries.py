@@ -38,7 +38,7 @@ def read_load_options(host: Host) -> dict[int, LoadOption | Unknown]:
     return {number: option for number, option in options if number is not None}
 
 
-def read_boot_number(host: Host, variable: str) -> int | Unknown | None:
+def read_boot_entry_number(host: Host, variable: str) -> int | Unknown | None:
     """Return the entry that BootNext or BootCurrent names; None without the variable."""
     value = efi_variables.read(host, variable)
     return None if value is None else parse_boot_number(value)
@@ -51,7 +51,7 @@ def read_boot_order_numbers(host: Host) -> tuple[int, ...] | Unknown:
 
 def read_current_boot_entry(host: Host) -> FirmwareEntry | None:
     """Return the entry of this boot; None if it is ours or no longer exists."""
-    number = read_boot_number(host, "BootCurrent")
+    number = read_boot_entry_number(host, "BootCurrent")
     return _read_entry(host, number) if isinstance(number, int) else None
 
 

@@ -11,7 +11,7 @@ from trialboot.loaders.boot_files import path_exists
 from trialboot.loaders.esps import (
     Esp,
     add_cloned_partition,
-    find_esp_for_option,
+    find_esp_for_load_option,
     find_loader_image,
     read_esps,
 )
@@ -40,14 +40,16 @@ def read_boot_order(host: Host) -> BootOrder | None:
         return None
     # An entry that is not in the order was picked for this boot only.
     place = (*numbers, started.number).index(started.number)
-    before = _entries_with_other_grub(host, order[:place], started, esps)
-    after = _entries_with_other_grub(host, order[place:], started, esps)
+    before = _find_entries_starting_other_grub(host, order[:place], started, esps)
+    after = _find_entries_starting_other_grub(host, order[place:], started, esps)
     servers = (e for e in order[:place] if e.option.by_network and e.option.attributes & ACTIVE)
     # A rented server starts its rescue system by network: no advice may put the disk before that.
     ahead = order[:place] if started.number in numbers else takewhile(_is_network_boot, order)
     first = [*(entry.number for entry in ahead if _is_network_boot(entry)), started.number]
     unmounted = (
-        started.option.partition if find_esp_for_option(started.option, esps) is None else None
+        started.option.partition
+        if find_esp_for_load_option(started.option, esps) is None
+        else None
     )
     return BootOrder(
         started=str(started),
@@ -56,7 +58,9 @@ def read_boot_order(host: Host) -> BootOrder | None:
         before=next((str(entry) for entry in before), ""),
         server_before=next(map(str, servers), ""),
         put_first=",".join(f"{n:04X}" for n in dict.fromkeys((*first, *numbers))),
-        other_esp=next((str(e) for e in after if find_esp_for_option(e.option, esps) is None), ""),
+        other_esp=next(
+            (str(e) for e in after if find_esp_for_load_option(e.option, esps) is None), ""
+        ),
     )
 
 
@@ -64,17 +68,17 @@ def _is_network_boot(entry: FirmwareEntry) -> bool:
     return entry.option.by_network
 
 
-def _entries_with_other_grub(
+def _find_entries_starting_other_grub(
     host: Host, entries: Sequence[FirmwareEntry], started: FirmwareEntry, esps: Sequence[Esp]
 ) -> Iterator[FirmwareEntry]:
     """Yield the entries that start a different GRUB than this boot's, if its file exists."""
-    own = find_esp_for_option(started.option, esps)
+    own = find_esp_for_load_option(started.option, esps)
     for entry in entries:
         option = entry.option
         is_loader = is_grub_or_shim(option.file, host.architecture)
         if option.partition is None or not is_loader or not option.attributes & ACTIVE:
             continue
-        esp = find_esp_for_option(option, esps)
+        esp = find_esp_for_load_option(option, esps)
         if esp is None:
             device = f"/dev/disk/by-partuuid/{format_partuuid(option.partition)}"
             is_other = option.partition != started.option.partition and path_exists(host, device)

@@ -16,13 +16,13 @@ from trialboot.host.door import Host
 from trialboot.host.mounts import (
     Mount,
     block_device_kind,
-    device_name,
-    device_path,
+    device_path_to_sysfs_name,
+    find_mount_for_path,
     find_remote_storage,
-    mount_containing,
     read_udev_properties,
+    sysfs_name_to_device_path,
 )
-from trialboot.loaders.boot_files import mounts_or_empty
+from trialboot.loaders.boot_files import read_mounts_or_empty
 
 _PARTITIONS: Final = "/sys/class/block"
 _NO_DISKS: Final = ("loop", "nbd", "rbd")
@@ -34,12 +34,14 @@ _WITH_ID: Final = ("(lvm", "(mduuid/", "(cryptouuid/")
 _ENCODED: Final = regex(rb"\\x([0-9a-f]{2})")
 
 
-def find_mount(host: Host, place: MenuLocation, disk: Path | None) -> Mount | None:
+def find_mount_for_grub_location(
+    host: Host, place: MenuLocation, disk: Path | None
+) -> Mount | None:
     """Return the file system of / or /boot if GRUB finds a file there.
 
     `disk` is the folder in /sys of the disk that GRUB was started from; None if it is not known.
     """
-    mounts = (mount for mount in mounts_or_empty(host) if mount.place in {"/", "/boot"})
+    mounts = (mount for mount in read_mounts_or_empty(host) if mount.place in {"/", "/boot"})
     return next((mount for mount in mounts if matches_grub_search(host, mount, place, disk)), None)
 
 
@@ -48,7 +50,7 @@ def matches_grub_search(
 ) -> bool | None:
     """Return whether GRUB finds this file system; None if that is not known."""
     if place.by == PARTITION:
-        return _is_partition_number(host, mount, place.name, disk)
+        return _has_partition_number(host, mount, place.name, disk)
     words = udev_properties_for_mount(host, mount)
     if place.by == UUID and words.get("ID_FS_UUID"):
         return words["ID_FS_UUID"].lower() == place.name.lower()
@@ -68,7 +70,7 @@ def udev_properties_for_mount(host: Host, mount: Mount) -> Mapping[str, str]:
     """Return udev's properties of a file system, even for btrfs with its own device number."""
     words = read_udev_properties(host, mount.device)
     if isinstance(words, Unknown) and mount.source.startswith("/dev/"):
-        name = device_name(str(host.path(mount.source).resolve()))
+        name = device_path_to_sysfs_name(str(host.path(mount.source).resolve()))
         try:
             number = host.path(f"/sys/class/block/{name}/dev").read_text("ascii").strip()
         except OSError:
@@ -77,7 +79,7 @@ def udev_properties_for_mount(host: Host, mount: Mount) -> Mapping[str, str]:
     return {} if isinstance(words, Unknown) else words
 
 
-def _is_partition_number(host: Host, mount: Mount, number: str, disk: Path | None) -> bool | None:
+def _has_partition_number(host: Host, mount: Mount, number: str, disk: Path | None) -> bool | None:
     """Return whether a file system is the partition of a disk with this number."""
     own = parent_disk_sysfs_path(host, mount)
     if own is None or disk is None:
@@ -95,7 +97,7 @@ def find_device_with_same_uuid(host: Host, folder: str = "/boot") -> str:
     Only plain partitions are compared: the members of an array, and the paths to one disk, have
     the same content by design.
     """
-    home = mount_containing(host, folder)
+    home = find_mount_for_path(host, folder)
     if isinstance(home, Unknown) or block_device_kind(host, home.device) != "partition":
         return ""
     uuid = udev_properties_for_mount(host, home).get("ID_FS_UUID")
@@ -105,12 +107,19 @@ def find_device_with_same_uuid(host: Host, folder: str = "/boot") -> str:
         own = host.path(f"/sys/dev/block/{home.device}").resolve()
         partitions = sorted(host.path(_PARTITIONS).glob("*/partition"))
         others = (file.parent for file in partitions if file.parent.resolve() != own)
-        return next((device_path(each.name) for each in others if _has_uuid(host, each, uuid)), "")
+        return next(
+            (
+                sysfs_name_to_device_path(each.name)
+                for each in others
+                if _has_file_system_uuid(host, each, uuid)
+            ),
+            "",
+        )
     except OSError:  # a disk is being taken out
         return ""
 
 
-def _has_uuid(host: Host, partition: Path, uuid: str) -> bool:
+def _has_file_system_uuid(host: Host, partition: Path, uuid: str) -> bool:
     """Return whether a partition that GRUB may see has a file system with this UUID."""
     if partition.name.startswith(_NO_DISKS) or any(partition.glob("holders/*")):
         return False
@@ -124,13 +133,15 @@ def _has_uuid(host: Host, partition: Path, uuid: str) -> bool:
 # --- the entries of a menu ------------------------------------------------------------------
 
 
-def flag_entries_on_other_disks(host: Host, menu: Menu) -> Menu:
+def mark_foreign_disk_entries_unsure(host: Host, menu: Menu) -> Menu:
     """Put in doubt the entries whose files are on a file system that is not this host's.
 
     The first entry's file system is assumed to be the host's if the host's ids are unknown, or if
     no entry uses an id because all name a device or a file.
     """
-    mounts = {mount.device for mount in mounts_or_empty(host) if mount.place in {"/", "/boot"}}
+    mounts = {
+        mount.device for mount in read_mounts_or_empty(host) if mount.place in {"/", "/boot"}
+    }
     found = {device: read_udev_properties(host, device) for device in mounts}
     words = {device: {} if isinstance(w, Unknown) else w for device, w in found.items()}
     partitions = {w.get("ID_PART_ENTRY_UUID", ""): device for device, w in words.items()}
@@ -141,7 +152,7 @@ def flag_entries_on_other_disks(host: Host, menu: Menu) -> Menu:
         own |= {_file_system_label(w): device for device, w in words.items()}
     else:
         own = {disk: disk for disk in named[:1]}
-    devices = _host_grub_devices(host, menu.entries, partitions | own)
+    devices = _list_host_grub_device_names(host, menu.entries, partitions | own)
 
     def is_own(entry: MenuEntry) -> bool:
         if entry.disk in partitions:
@@ -160,7 +171,7 @@ def flag_entries_on_other_disks(host: Host, menu: Menu) -> Menu:
     return replace(menu, entries=tuple(entries))
 
 
-def _host_grub_devices(
+def _list_host_grub_device_names(
     host: Host, entries: Sequence[MenuEntry], own: Mapping[str, str]
 ) -> set[str]:
     """Return GRUB's names of the devices that certainly hold a file system of this host.

@@ -16,37 +16,41 @@ from trialboot.core.loaders.menu import (
     MenuEntry,
     ResolvedEntry,
     may_have_one_shot,
+    resolve_wanted_entry,
     unattended_boot_obstacles,
-    wanted_entry,
 )
 from trialboot.core.loaders.saved_entry import with_default
-from trialboot.host.files import remove_durably, remove_if_empty
-from trialboot.host.journals import why_grub_sees_writes_late
+from trialboot.host.files import remove_durably, remove_folder_if_empty
+from trialboot.host.journals import why_grub_may_read_stale_data
 from trialboot.loaders import own_entry, own_menu
 from trialboot.loaders.boot_files import GRUB_CFG, GRUB_FOLDER
 from trialboot.loaders.entries import (
     check_bootable,
     check_kept_files_exist,
     require_entry,
-    write_with_rollback,
+    write_entry_or_restore_on_error,
 )
 from trialboot.loaders.errors import naming
 from trialboot.loaders.grub_cfg import (
     GrubCfgDraft,
-    delete_draft,
-    open_draft,
+    delete_leftover_grub_cfg_draft,
+    find_menu_regeneration_obstacles,
+    open_grub_cfg_draft,
     possible_menu_locales,
-    regeneration_obstacles,
 )
 from trialboot.loaders.interface import Loader
-from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE, format_for_grub, with_carrier
+from trialboot.loaders.known_good_file import (
+    KNOWN_GOOD_FILE,
+    format_known_good_file_for_grub,
+    replace_carrier_in_file_content,
+)
 from trialboot.loaders.menu_files import parse_grub_menu, read_menu
 from trialboot.loaders.one_shots.boot_next import BootNext
 from trialboot.loaders.one_shots.carriers import (
     carrier_used_by_menu,
     choose_carrier,
-    installed_extra_carriers,
-    record_if_one_shot_lost,
+    find_installed_extra_carriers,
+    record_carrier_if_one_shot_lost,
     remove_unused_carrier,
 )
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
@@ -72,13 +76,13 @@ class Grub(Loader):
 
     def _set_once(self, menu: Menu, entry: MenuEntry) -> None:
         """Set the one-shot in the carrier that the menu reads, and delete those of others."""
-        record_if_one_shot_lost(self.host, menu)
+        record_carrier_if_one_shot_lost(self.host, menu)
         menu = self._update_carrier(menu)
         carrier = carrier_used_by_menu(self.host, menu)
         super()._set_once(menu, entry)
         if menu.carrier is None and (reasons := self.block.why_unusable()):
             raise LoaderError(f"the menu reads one-shots only from grubenv: {'; '.join(reasons)}")
-        for other in installed_extra_carriers(self.host, menu):
+        for other in find_installed_extra_carriers(self.host, menu):
             if other != carrier:
                 other.clear_one_shot()
         carrier.set(entry.id)
@@ -98,8 +102,8 @@ class Grub(Loader):
         """Delete a one-shot from all carriers. Raises `LoaderError` if one may still be set."""
         self.block.clear_one_shot()
         menu = read_menu(self.host)
-        record_if_one_shot_lost(self.host, menu)
-        for carrier in installed_extra_carriers(self.host, menu):
+        record_carrier_if_one_shot_lost(self.host, menu)
+        for carrier in find_installed_extra_carriers(self.host, menu):
             carrier.clear_one_shot()
         menu = read_menu(self.host)
         if isinstance(menu, Menu) and may_have_one_shot(menu):
@@ -116,7 +120,7 @@ class Grub(Loader):
         carrier = choose_carrier(self.host)
         words = {} if isinstance(carrier, Unknown) else carrier.menu_script_variables()
         check_kept_files_exist(self.host, kept)
-        script = with_carrier(format_for_grub(kept), words)
+        script = replace_carrier_in_file_content(format_known_good_file_for_grub(kept), words)
         menu = read_menu(self.host)
         is_edited = isinstance(menu, Menu) and bool(
             own_entry.find_foreign_edits(self.host, menu, kept)
@@ -126,7 +130,7 @@ class Grub(Loader):
 
     def remove(self) -> None:
         """Restore the host's own menu and default, including its saved default."""
-        for carrier in installed_extra_carriers(self.host, read_menu(self.host)):
+        for carrier in find_installed_extra_carriers(self.host, read_menu(self.host)):
             carrier.remove()
         self.block.restore_host_block()
         path = self.host.path(KNOWN_GOOD_FILE)
@@ -137,17 +141,17 @@ class Grub(Loader):
         if has_entry:
             self._regenerate_menu(Fingerprint(""))
         else:
-            delete_draft(self.host)
-        own_menu.delete_backup(self.host)
+            delete_leftover_grub_cfg_draft(self.host)
+        own_menu.delete_host_menu_backup(self.host)
         clear_failed_carriers(self.host)
-        remove_if_empty(path.parent)
+        remove_folder_if_empty(path.parent)
 
     def refresh(self) -> None:
         """Generate the menu again from the host's settings, check it, and rename it into place."""
         self._regenerate_menu(Fingerprint(self.state().known_good))
 
     def _one_shot_support(self) -> tuple[str, tuple[str, ...]]:
-        carrier, by_hand = choose_carrier(self.host), regeneration_obstacles(self.host)
+        carrier, by_hand = choose_carrier(self.host), find_menu_regeneration_obstacles(self.host)
         if isinstance(carrier, Unknown):
             return "", (*by_hand, *self.block.why_unusable(), carrier.why)
         return carrier.description, by_hand
@@ -159,17 +163,17 @@ class Grub(Loader):
                 f"{own_menu.COPY} is the menu from before trialboot, which update-grub would not "
                 "make; disarming restores it, unless another one was made meanwhile"
             )
-        wanted = wanted_entry(menu)
+        wanted = resolve_wanted_entry(menu)
         lost = (
-            own_menu.read_dropped_items(self.host, wanted.entry)
+            own_menu.read_dropped_args_and_initrds(self.host, wanted.entry)
             if isinstance(wanted, ResolvedEntry)
             else ()
         )
         if lost:
-            notes.append(own_menu.describe_dropped_items(lost))
+            notes.append(own_menu.describe_dropped_args_and_initrds(lost))
         if carrier not in {"", self.block.description}:
             notes.append(f"a candidate is booted once through {carrier}")
-        notes.append(why_grub_sees_writes_late(self.host, GRUB_FOLDER))
+        notes.append(why_grub_may_read_stale_data(self.host, GRUB_FOLDER))
         return tuple(note for note in notes if note)
 
     def _install_entry_if_changed(
@@ -191,7 +195,7 @@ class Grub(Loader):
             return False
         if before is None and isinstance(present, Menu) and not present.known_good:
             self._back_up_host_menu(fingerprint)
-        with write_with_rollback(path, script):
+        with write_entry_or_restore_on_error(path, script):
             self._regenerate_menu(fingerprint)
         used = present.carrier if isinstance(present, Menu) else None
         if used and self.state().carrier != used:
@@ -204,7 +208,9 @@ class Grub(Loader):
         path = self.host.path(KNOWN_GOOD_FILE)
         if isinstance(carrier, Unknown) or not menu.known_good or not path.exists():
             return menu
-        script = with_carrier(path.read_bytes(), carrier.menu_script_variables())
+        script = replace_carrier_in_file_content(
+            path.read_bytes(), carrier.menu_script_variables()
+        )
         has_changed = self._install_entry_if_changed(menu, Fingerprint(menu.known_good), script)
         return self.state() if has_changed else menu
 
@@ -222,15 +228,17 @@ class Grub(Loader):
         missing. If another update-grub has written grub.cfg meanwhile, the draft is generated
         again.
         """
-        with open_draft(self.host) as draft:
+        with open_grub_cfg_draft(self.host) as draft:
             is_published = False
             while not is_published:
-                self._generate_draft(draft, fingerprint, read_menu(self.host))
+                self._generate_draft_menu(draft, fingerprint, read_menu(self.host))
                 if not fingerprint:
-                    draft.replace_text(own_menu.menu_to_restore(self.host, draft.text()))
+                    draft.replace_text(
+                        own_menu.choose_menu_content_to_restore(self.host, draft.text())
+                    )
                 is_published = draft.publish()
 
-    def _generate_draft(
+    def _generate_draft_menu(
         self, draft: GrubCfgDraft, fingerprint: Fingerprint, present: Menu | Unknown
     ) -> Menu | Unknown:
         """Generate a menu, check it and return it.
@@ -255,20 +263,22 @@ class Grub(Loader):
 
     def _back_up_host_menu(self, known_good: Fingerprint) -> None:
         """Keep the host's own menu, before ours replaces it for the first time."""
-        with open_draft(self.host) as draft:
+        with open_grub_cfg_draft(self.host) as draft:
             present = read_menu(self.host)
-            made = self._generate_draft(draft, Fingerprint(""), present)
+            made = self._generate_draft_menu(draft, Fingerprint(""), present)
             if not _has_same_default_kernel(present, made):
                 raise LoaderError(_OTHER_DEFAULT)
             # What the host's default entry has now, and would not have in a menu of ours.
-            wanted = [wanted_entry(menu) for menu in (present, made) if isinstance(menu, Menu)]
+            wanted = [
+                resolve_wanted_entry(menu) for menu in (present, made) if isinstance(menu, Menu)
+            ]
             entries = [found.entry for found in wanted if isinstance(found, ResolvedEntry)]
             lost = (
-                own_menu.diff_dropped_items(*entries)
+                own_menu.find_dropped_args_and_initrds(*entries)
                 if len(entries) == len((present, made))
                 else ()
             )
-            own_menu.save_backup(self.host, draft.text(), known_good, lost)
+            own_menu.save_host_menu_backup(self.host, draft.text(), known_good, lost)
 
     def _check_own_entry(self, menu: Menu | Unknown, fingerprint: Fingerprint) -> None:
         """Raise `LoaderError` if a menu lacks our entry for a boot set, or has one for none."""
@@ -295,21 +305,27 @@ class Grub(Loader):
 
     def _check_entry_unmodified(self, menu: Menu | Unknown) -> None:
         """Raise `LoaderError` if the known-good's entry in a draft differs from known-good.sh."""
-        for why in own_entry.edits_in_draft(self.host, menu) if isinstance(menu, Menu) else ():
+        for why in (
+            own_entry.find_foreign_edits_in_draft_menu(self.host, menu)
+            if isinstance(menu, Menu)
+            else ()
+        ):
             raise LoaderError(f"grub-mkconfig: the known-good is not as it was kept, {why}")
 
 
 def _has_same_default_kernel(present: Menu | Unknown, made: Menu | Unknown) -> bool:
     """Return whether the host's default boots the same kernel; True if `present` is unknown."""
-    return isinstance(present, Unknown) or _wanted_kernel(made) == _wanted_kernel(present)
+    return isinstance(present, Unknown) or _find_host_default_kernel(
+        made
+    ) == _find_host_default_kernel(present)
 
 
-def _wanted_kernel(menu: Menu | Unknown) -> tuple[str, bool]:
+def _find_host_default_kernel(menu: Menu | Unknown) -> tuple[str, bool]:
     """Return the kernel that the host's own default boots, and whether it names an entry.
 
     The kernel is empty if it is not known.
     """
-    wanted = menu if isinstance(menu, Unknown) else wanted_entry(menu)
+    wanted = menu if isinstance(menu, Unknown) else resolve_wanted_entry(menu)
     if isinstance(wanted, Unknown):
         return "", False
     return wanted.entry.kernel, not wanted.fell_back

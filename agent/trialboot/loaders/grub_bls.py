@@ -20,34 +20,37 @@ from trialboot.core.loaders.saved_entry import (
     FALLBACK,
     ONCE,
     with_default,
-    with_fallback,
-    without_fallback,
+    with_known_good_fallback,
+    without_known_good_fallback,
 )
 from trialboot.core.safety import ENVIRONMENT_BLOCK
 from trialboot.host.files import remove_durably
-from trialboot.host.journals import checkpoint_journal, why_grub_sees_writes_late
+from trialboot.host.journals import checkpoint_file_system_journal, why_grub_may_read_stale_data
 from trialboot.loaders.boot_files import (
     BOOT_SETS,
     ENTRIES,
     OTHER_GRUB_CFG,
     OTHER_GRUB_ENVIRONMENT,
-    read_environment,
+    read_grub_environment_block,
 )
 from trialboot.loaders.entries import (
     check_bootable,
     check_kept_files_exist,
-    check_menu_loader,
     require_known_good_entry,
-    write_with_rollback,
+    require_menu_matches_loader,
+    write_entry_or_restore_on_error,
 )
-from trialboot.loaders.errors import naming, require_known
+from trialboot.loaders.errors import naming, raise_if_unknown
 from trialboot.loaders.interface import Loader
-from trialboot.loaders.known_good_file import remove_known_good_file, write_for_hook
-from trialboot.loaders.menu_files import read_menu, to_host_path
+from trialboot.loaders.known_good_file import (
+    remove_known_good_file,
+    write_known_good_file_for_hook,
+)
+from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
 from trialboot.loaders.one_shots.environment_block import (
-    env_block_obstacles,
-    give_back,
-    write_block,
+    find_env_block_obstacles,
+    restore_env_block_from_backup,
+    write_env_block_variables,
 )
 from trialboot.loaders.one_shots.second_block import clear_second_block_one_shot
 
@@ -84,48 +87,48 @@ class GrubBls(Loader):
 
     def _set_once(self, menu: Menu, entry: MenuEntry) -> None:
         super()._set_once(menu, entry)
-        self._write_grubenv({**with_fallback(self._read_grubenv()), ONCE: entry.id})
+        self._write_grubenv({**with_known_good_fallback(self._read_grubenv()), ONCE: entry.id})
 
     def clear_one_shot(self) -> None:
         """Delete a one-shot."""
         values = self._read_grubenv()
         clear_second_block_one_shot(self.host, OTHER_GRUB_CFG, values)
-        left = without_fallback(values)
+        left = without_known_good_fallback(values)
         if left.pop(ONCE, "") or left.get(FALLBACK) != values.get(FALLBACK):
             self._write_grubenv(left)
 
     def install(self, kept: KeptBoot) -> EntryId:
         """Make a kept boot set the known-good entry."""
         path = self.host.path(_ENTRY)
-        with write_with_rollback(path, self._format_known_good_entry(kept)):
+        with write_entry_or_restore_on_error(path, self._format_known_good_entry(kept)):
             with naming(_ENTRY):
-                checkpoint_journal(self.host, path.parent)
-                checkpoint_journal(self.host, self.host.path(BOOT_SETS))
-                write_for_hook(self.host, kept.boot_set)
-            self._check_installed(kept)
+                checkpoint_file_system_journal(self.host, path.parent)
+                checkpoint_file_system_journal(self.host, self.host.path(BOOT_SETS))
+                write_known_good_file_for_hook(self.host, kept.boot_set)
+            self._verify_known_good_entry(kept)
         return KNOWN_GOOD
 
     def remove(self) -> None:
         """Restore the host's own menu and default, including its saved default."""
-        check_menu_loader(read_menu(self.host), GRUB_BLS)
-        give_back(self.host, self._require_grubenv_path())
+        require_menu_matches_loader(read_menu(self.host), GRUB_BLS)
+        restore_env_block_from_backup(self.host, self._require_grubenv_path())
         path = self.host.path(_ENTRY)
         with naming(_ENTRY):
             if remove_durably(path):
-                checkpoint_journal(self.host, path.parent)
+                checkpoint_file_system_journal(self.host, path.parent)
             remove_known_good_file(self.host)
 
     def _one_shot_support(self) -> tuple[str, tuple[str, ...]]:
         # This grub.cfg has no script of ours that guards it: if GRUB could not clear the one-shot,
         # a candidate that fails would boot again and again.
-        return ENVIRONMENT_BLOCK, env_block_obstacles(self.host, self._find_grubenv_path())
+        return ENVIRONMENT_BLOCK, find_env_block_obstacles(self.host, self._find_grubenv_path())
 
     def _protection_notes(self, _menu: Menu, _carrier: str) -> tuple[str, ...]:
         notes = (
             _UNTRIED,
             _ORDER,
             _UNLOADED,
-            why_grub_sees_writes_late(self.host, f"/boot/{ENTRIES}"),
+            why_grub_may_read_stale_data(self.host, f"/boot/{ENTRIES}"),
         )
         return tuple(note for note in notes if note)
 
@@ -142,22 +145,24 @@ class GrubBls(Loader):
         return Unknown(f"{OTHER_GRUB_ENVIRONMENT} is a link that leads nowhere")
 
     def _require_grubenv_path(self) -> str:
-        path = require_known(self._find_grubenv_path())
+        path = raise_if_unknown(self._find_grubenv_path())
         if not self.host.path(path).parent.is_dir():
             raise LoaderError(f"{path}: its folder is not there")
         return path
 
     def _read_grubenv(self) -> dict[str, str]:
-        return require_known(read_environment(self.host, self._require_grubenv_path()))
+        return raise_if_unknown(
+            read_grub_environment_block(self.host, self._require_grubenv_path())
+        )
 
     def _write_grubenv(self, values: Mapping[str, str]) -> None:
-        write_block(self.host, self._require_grubenv_path(), values)
+        write_env_block_variables(self.host, self._require_grubenv_path(), values)
 
     # --- our entry
 
     def _format_known_good_entry(self, kept: KeptBoot) -> bytes:
         check_kept_files_exist(self.host, kept)
-        options = require_known(quote_command_line(kept.command_line))
+        options = raise_if_unknown(quote_command_line(kept.command_line))
         if "$" in kept.command_line or "\n" in kept.command_line:
             raise LoaderError(f"versions of GRUB differ over «$» in: {kept.command_line}")
         boot = self._grub_path_of_boot_dir()
@@ -175,7 +180,7 @@ class GrubBls(Loader):
     def _grub_path_of_boot_dir(self) -> str:
         """Return GRUB's path of /boot, from another entry: empty, /boot, or a subvolume's path."""
         for entry in self.state().entries:
-            path = str(to_host_path(self.host, entry.kernel))
+            path = str(menu_path_to_host_path(self.host, entry.kernel))
             below = path.removeprefix("/boot") if path.startswith("/boot/") else ""
             if entry.id != KNOWN_GOOD and below and entry.kernel.endswith(below):
                 return entry.kernel.removesuffix(below)
@@ -183,7 +188,7 @@ class GrubBls(Loader):
 
     # --- checks
 
-    def _check_installed(self, kept: KeptBoot) -> None:
+    def _verify_known_good_entry(self, kept: KeptBoot) -> None:
         entry = require_known_good_entry(self.state(), kept.boot_set.fingerprint)
         if entry.arguments.split() != kept.command_line.split():
             raise LoaderError(

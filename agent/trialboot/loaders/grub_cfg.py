@@ -12,7 +12,7 @@ from trialboot.core.errors import HostError, LoaderError
 from trialboot.core.regex import regex
 from trialboot.host.door import Host
 from trialboot.host.files import sync_folder
-from trialboot.host.journals import checkpoint_journal
+from trialboot.host.journals import checkpoint_file_system_journal
 from trialboot.loaders.boot_files import BOOT_SETS, GRUB_CFG
 
 _DRAFT: Final = f"{GRUB_CFG}.trialboot"
@@ -35,7 +35,7 @@ _MAX_DRAFTS: Final = 3
 Stamp: TypeAlias = tuple[int, int, int] | None
 
 
-def regeneration_obstacles(host: Host) -> tuple[str, ...]:
+def find_menu_regeneration_obstacles(host: Host) -> tuple[str, ...]:
     """Return why grub.cfg may not be generated; a missing one is reported when it is read."""
     place = host.path(GRUB_CFG)
     try:
@@ -83,25 +83,25 @@ class GrubCfgDraft:
             os.fsync(file.fileno())
         draft.replace(final)
         sync_folder(final.parent)
-        checkpoint_journal(self.host, final.parent)
-        checkpoint_journal(self.host, self.host.path(BOOT_SETS))
+        checkpoint_file_system_journal(self.host, final.parent)
+        checkpoint_file_system_journal(self.host, self.host.path(BOOT_SETS))
         return True
 
 
 @contextmanager
-def open_draft(host: Host) -> Iterator[GrubCfgDraft]:
+def open_grub_cfg_draft(host: Host) -> Iterator[GrubCfgDraft]:
     """Start a draft that may replace grub.cfg. Raises `LoaderError`."""
-    for why in regeneration_obstacles(host):
+    for why in find_menu_regeneration_obstacles(host):
         raise LoaderError(why)
     try:
-        with _locked_draft(host) as draft:
+        with _lock_and_clean_up_draft(host) as draft:
             yield draft
     except (HostError, OSError) as error:
         raise LoaderError(f"{GRUB_CFG} was not changed: {error}") from error
 
 
 @contextmanager
-def _locked_draft(host: Host) -> Iterator[GrubCfgDraft]:
+def _lock_and_clean_up_draft(host: Host) -> Iterator[GrubCfgDraft]:
     """Lock out other drafts of ours, and delete the draft at the end. Raises `OSError`."""
     lock, draft = host.path(_LOCK), host.path(_DRAFT)
     lock.parent.mkdir(parents=True, exist_ok=True)
@@ -114,9 +114,9 @@ def _locked_draft(host: Host) -> Iterator[GrubCfgDraft]:
             draft.with_name(f"{draft.name}.new").unlink(missing_ok=True)
 
 
-def delete_draft(host: Host) -> None:
+def delete_leftover_grub_cfg_draft(host: Host) -> None:
     """Delete the draft that a power cut has left. Raises `OSError`."""
-    with _locked_draft(host):
+    with _lock_and_clean_up_draft(host):
         pass
 
 
@@ -129,13 +129,16 @@ def possible_menu_locales(host: Host) -> tuple[tuple[str, ...], ...]:
     """
     files = [_read_locale_variables(host, file) for file in _LOCALES]
     together = {name: value for file in files for name, value in file.items()}
-    known = [file for file in (together, *reversed(files)) if _message_locale(file)]
+    known = [file for file in (together, *reversed(files)) if _effective_message_locale(file)]
     as_set = [
         tuple(f"{name}={file.get(name, '')}" for name in (*_LOCALE_NAMES, _LANGUAGE))
         for file in known
     ]
     by_hand = [
-        (f"{_LOCALE_NAMES[0]}={_message_locale(file)}", f"{_LANGUAGE}={file.get(_LANGUAGE, '')}")
+        (
+            f"{_LOCALE_NAMES[0]}={_effective_message_locale(file)}",
+            f"{_LANGUAGE}={file.get(_LANGUAGE, '')}",
+        )
         for file in known
     ]
     return tuple(dict.fromkeys((*as_set, *by_hand)))
@@ -150,7 +153,7 @@ def _read_locale_variables(host: Host, file: str) -> dict[str, str]:
     return {match[1]: match[3] for match in map(_LOCALE_LINE.fullmatch, lines) if match}
 
 
-def _message_locale(values: Mapping[str, str]) -> str:
+def _effective_message_locale(values: Mapping[str, str]) -> str:
     """Return the locale of messages; empty if none is set."""
     return next(filter(None, map(values.get, _LOCALE_NAMES)), "")
 

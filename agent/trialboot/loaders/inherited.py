@@ -10,12 +10,12 @@ from typing import Final
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.bls import FILE_LIMIT
 from trialboot.core.loaders.menu import KNOWN_GOOD, Menu
-from trialboot.core.loaders.own_entry import find_copied_argument, strip_copied_arguments
+from trialboot.core.loaders.own_entry import find_known_good_argument, strip_known_good_arguments
 from trialboot.host.door import Host
 from trialboot.host.files import write_durably
 from trialboot.loaders.boot_files import (
     ENTRIES,
-    distinct_folders,
+    deduplicate_folders,
     list_file_names,
     path_exists,
     read_text,
@@ -35,9 +35,10 @@ def strip_inherited_arguments(host: Host) -> tuple[str, ...]:
     """
     return tuple(
         path
-        for folder in distinct_folders(host, ESP_OR_BOOT)
+        for folder in deduplicate_folders(host, ESP_OR_BOOT)
         for path in _list_files(host, f"{folder}/{ENTRIES}", ".conf")
-        if not path.endswith(f"/{KNOWN_GOOD}.conf") and _clean_entry_file(host, path)
+        if not path.endswith(f"/{KNOWN_GOOD}.conf")
+        and _strip_arguments_from_entry_file(host, path)
     )
 
 
@@ -46,10 +47,10 @@ def _list_files(host: Host, folder: str, ending: str) -> Iterator[str]:
     yield from () if isinstance(names, Unknown) else (f"{folder}/{name}" for name in names)
 
 
-def _clean_entry_file(host: Host, path: str) -> bool:
+def _strip_arguments_from_entry_file(host: Host, path: str) -> bool:
     place = host.path(path)
     text = read_text(place, path, limit=FILE_LIMIT)
-    clean = text if isinstance(text, Unknown) else strip_copied_arguments(text)
+    clean = text if isinstance(text, Unknown) else strip_known_good_arguments(text)
     if isinstance(clean, Unknown) or clean == text:
         return False
     with naming(path):
@@ -60,25 +61,25 @@ def _clean_entry_file(host: Host, path: str) -> bool:
 
 def inherited_argument_warnings(host: Host) -> tuple[str, ...]:
     """Return a message for each file that has these arguments and that we must not write."""
-    return (*_settings_file_warnings(host), *_uki_warnings(host))
+    return (*_warn_of_arguments_in_settings(host), *_warn_of_arguments_in_ukis(host))
 
 
-def _settings_file_warnings(host: Host) -> Iterator[str]:
+def _warn_of_arguments_in_settings(host: Host) -> Iterator[str]:
     for path in (*_COMMAND_LINES, *_list_files(host, "/etc/default/grub.d", ".cfg")):
         text = read_text(host.path(path), path, limit=FILE_LIMIT)
-        if word := "" if isinstance(text, Unknown) else find_copied_argument(text):
+        if word := "" if isinstance(text, Unknown) else find_known_good_argument(text):
             yield (
                 f"{path} has «{word}», which is for the known-good's own entry: delete such "
                 "arguments there, because each new kernel gets them"
             )
 
 
-def _uki_warnings(host: Host) -> Iterator[str]:
+def _warn_of_arguments_in_ukis(host: Host) -> Iterator[str]:
     if not any(path_exists(host, f"{folder}/{_IMAGES}") for folder in ESP_OR_BOOT):
         return
     menu = read_systemd_boot_menu(host)
     for entry in menu.entries if isinstance(menu, Menu) else ():
-        if word := entry.image and find_copied_argument(entry.arguments):
+        if word := entry.image and find_known_good_argument(entry.arguments):
             yield (
                 f"the unified kernel image {entry.name} has «{word}», which is for the "
                 "known-good's own entry: write this host's arguments to /etc/kernel/cmdline, and "

@@ -14,12 +14,12 @@ from trialboot.core.safety import assess_protection
 from trialboot.host.door import Host
 from trialboot.loaders.entries import (
     check_bootable,
-    check_menu_loader,
-    check_next_boot_is,
     require_entry,
+    require_menu_matches_loader,
+    require_next_boot_entry,
     truncated_kernel_errors,
 )
-from trialboot.loaders.errors import require_known
+from trialboot.loaders.errors import raise_if_unknown
 from trialboot.loaders.fips import why_running_kernel_would_halt
 from trialboot.loaders.menu_files import read_menu
 from trialboot.loaders.safety_facts import read_safety_facts
@@ -35,8 +35,8 @@ class Loader(ABC):
 
     def state(self) -> Menu:
         """Return the menu, its default and its one-shot as they are on disk now."""
-        menu = require_known(read_menu(self.host))
-        check_menu_loader(menu, self.name)
+        menu = raise_if_unknown(read_menu(self.host))
+        require_menu_matches_loader(menu, self.name)
         return menu
 
     def make_default(self, entry: EntryId) -> None:
@@ -45,7 +45,7 @@ class Loader(ABC):
         wanted = require_entry(menu, entry)
         check_bootable(self.host, wanted)
         self._set_default(menu, wanted)
-        check_next_boot_is(without_one_shot(self.state()), entry)
+        require_next_boot_entry(without_one_shot(self.state()), entry)
 
     def boot_once(self, entry: EntryId) -> None:
         """Boot this entry the next time, and the default after that."""
@@ -53,7 +53,7 @@ class Loader(ABC):
         wanted = require_entry(menu, entry)
         check_bootable(self.host, wanted)
         self._set_once(menu, wanted)
-        check_next_boot_is(self.state(), entry)
+        require_next_boot_entry(self.state(), entry)
 
     def why_cannot_boot_once(self, menu: Menu, entry: EntryId) -> tuple[str, ...]:
         """Return why this entry cannot be booted once on this host; empty if it can."""

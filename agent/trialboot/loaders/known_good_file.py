@@ -12,9 +12,9 @@ from trialboot.core.boot_set import BootSet
 from trialboot.core.loaders.grub_lexer import quote_command_line
 from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.host.door import Host
-from trialboot.host.files import make_folder, remove_durably, remove_if_empty, write_durably
+from trialboot.host.files import make_folder, remove_durably, remove_folder_if_empty, write_durably
 from trialboot.loaders.boot_files import BOOT_SETS
-from trialboot.loaders.errors import require_known
+from trialboot.loaders.errors import raise_if_unknown
 
 KNOWN_GOOD_FILE: Final = f"{BOOT_SETS}/known-good.sh"
 _FOR_HOOK: Final = (
@@ -25,7 +25,7 @@ _FOR_GRUB: Final = (
 )
 
 
-def write_for_hook(host: Host, boot_set: BootSet) -> None:
+def write_known_good_file_for_hook(host: Host, boot_set: BootSet) -> None:
     """Write the file for the hook alone. Raises `OSError`."""
     values = {"RELEASE": boot_set.release, "FINGERPRINT": boot_set.fingerprint}
     path, content = host.path(KNOWN_GOOD_FILE), _FOR_HOOK + _format_shell_variables(values)
@@ -39,10 +39,10 @@ def remove_known_good_file(host: Host) -> None:
     """Remove the file, and its folder if that is empty then. Raises `OSError`."""
     path = host.path(KNOWN_GOOD_FILE)
     remove_durably(path)
-    remove_if_empty(path.parent)
+    remove_folder_if_empty(path.parent)
 
 
-def format_for_grub(kept: KeptBoot) -> bytes:
+def format_known_good_file_for_grub(kept: KeptBoot) -> bytes:
     """Return the file for GRUB's entry: shell variables with quoted values."""
     values = {
         "RELEASE": kept.boot_set.release,
@@ -50,12 +50,12 @@ def format_for_grub(kept: KeptBoot) -> bytes:
         "KERNEL": kept.kernel,
         "INITRDS": " ".join(kept.initrds),
         **({"DEVICETREE": kept.devicetree} if kept.devicetree else {}),
-        "COMMAND_LINE": require_known(quote_command_line(kept.command_line)),
+        "COMMAND_LINE": raise_if_unknown(quote_command_line(kept.command_line)),
     }
     return _FOR_GRUB + _format_shell_variables(values)
 
 
-def with_carrier(content: bytes, words: Mapping[str, str]) -> bytes:
+def replace_carrier_in_file_content(content: bytes, words: Mapping[str, str]) -> bytes:
     """Return the file for GRUB's entry with another carrier of one-shots."""
     kept = (line for line in content.splitlines(keepends=True) if not line.startswith(b"CARRIER"))
     return b"".join(kept) + _format_shell_variables(words)

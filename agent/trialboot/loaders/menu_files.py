@@ -12,7 +12,7 @@ from typing import Final
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.boot_path import MenuDiversion
-from trialboot.core.loaders.grub import Script, parse_menu, sourced_files, uses_blscfg
+from trialboot.core.loaders.grub import Script, list_sourced_files, parse_menu, uses_blscfg
 from trialboot.core.loaders.grub_environment import SECOND_BLOCK
 from trialboot.core.loaders.menu import (
     GRUB,
@@ -21,7 +21,7 @@ from trialboot.core.loaders.menu import (
     SYSTEMD_BOOT,
     Menu,
     MenuEntry,
-    next_entry,
+    resolve_next_boot_entry,
 )
 from trialboot.core.loaders.saved_entry import ONCE
 from trialboot.host.door import Host
@@ -29,10 +29,13 @@ from trialboot.host.mounts import Mount
 from trialboot.loaders.actual_menu import (
     ForeignGrubMenu,
     HostGrubMenu,
-    find_foreign_menu,
+    find_foreign_grub_menu,
     grub_reinstall_command,
 )
-from trialboot.loaders.board_menus import read_board_menu, uses_board_boot_loader
+from trialboot.loaders.board_menus import (
+    read_single_board_boot_menu,
+    uses_single_board_boot_loader,
+)
 from trialboot.loaders.boot_files import (
     BOOT_SETS,
     FIRMWARE,
@@ -40,16 +43,16 @@ from trialboot.loaders.boot_files import (
     GRUB_ENVIRONMENT,
     OTHER_GRUB_CFG,
     OTHER_GRUB_ENVIRONMENT,
-    mounts_or_empty,
     path_exists,
     read_entry_files,
-    read_environment,
+    read_grub_environment_block,
+    read_mounts_or_empty,
     read_text,
 )
-from trialboot.loaders.errors import require_known, unknown_on_loader_error
-from trialboot.loaders.found_disks import flag_entries_on_other_disks
+from trialboot.loaders.errors import raise_if_unknown, return_unknown_on_loader_error
+from trialboot.loaders.found_disks import mark_foreign_disk_entries_unsure
 from trialboot.loaders.one_shots.carriers import read_carrier_one_shot
-from trialboot.loaders.one_shots.second_block import merge_second_block
+from trialboot.loaders.one_shots.second_block import merge_second_env_block
 from trialboot.loaders.systemd_boot_files import (
     ESP_OR_BOOT,
     SETTINGS,
@@ -82,8 +85,12 @@ def read_menu(host: Host) -> Menu | Unknown:
     """Read the menu of this host's boot loader."""
     loader = _detect_loader(host)
     if isinstance(loader, Unknown):
-        return read_board_menu(host) or loader
-    return read_systemd_boot_menu(host) if loader == SYSTEMD_BOOT else _read_grub(host, loader)
+        return read_single_board_boot_menu(host) or loader
+    return (
+        read_systemd_boot_menu(host)
+        if loader == SYSTEMD_BOOT
+        else _read_effective_grub_menu(host, loader)
+    )
 
 
 def kept_boot_sets_dir(host: Host) -> str:
@@ -93,7 +100,7 @@ def kept_boot_sets_dir(host: Host) -> str:
     return f"{boot_partition(host)}/trialboot"
 
 
-def menu_location(host: Host) -> str:
+def find_path_on_menu_file_system(host: Host) -> str:
     """Return a path on the file system that has the boot loader's menu, without links."""
     loader = _detect_loader(host)
     if isinstance(loader, Unknown) or loader == SYSTEMD_BOOT:
@@ -115,7 +122,7 @@ def _detect_loader(host: Host) -> str | Unknown:
     if loader and not loader.startswith("GRUB"):
         return Unknown(f"the boot loader «{loader}» is not understood")
     if grub:
-        return Unknown(f"{grub} was left behind") if uses_board_boot_loader(host) else grub
+        return Unknown(f"{grub} was left behind") if uses_single_board_boot_loader(host) else grub
     others = ", ".join((*_GRUB_FILES[1:], *(f"{f}/{SETTINGS}" for f in ESP_OR_BOOT)))
     return Unknown(f"{GRUB_CFG}: No such file, nor is there any of {others}")
 
@@ -136,24 +143,24 @@ def _find_grub_cfg(host: Host) -> str:
     return first
 
 
-def to_host_path(host: Host, path: str) -> str | Unknown:
+def menu_path_to_host_path(host: Host, path: str) -> str | Unknown:
     """Return the host's path of a file that the menu names.
 
     GRUB's paths start at the file system of /boot: with a separate /boot they lack `/boot`, and on
     btrfs they begin with the subvolume, on ZFS with the dataset and `@`.
     """
-    mounts = mounts_or_empty(host)
+    mounts = read_mounts_or_empty(host)
     places = [f"/boot{path}", path]
     # A unit's sandbox may mount a folder on itself: then its root ends with its name.
     if mounts and all(m.place != _BOOT or m.root.endswith(_BOOT) for m in mounts):
         places.reverse()  # /vmlinuz and /boot/vmlinuz may be links to two kernels
-    for place in chain(places, _subvolume_paths(mounts, path)):
+    for place in chain(places, _iter_host_paths_in_subvolumes(mounts, path)):
         if path.startswith("/") and path_exists(host, place):
             return place
     return Unknown(f"{path} is neither below /boot nor below /")
 
 
-def main_initrd(host: Host, entry: MenuEntry) -> str | Unknown:
+def find_largest_initrd(host: Host, entry: MenuEntry) -> str | Unknown:
     """Return the path of an entry's largest initrd; empty if it has none.
 
     The other initrds, before or after it, add microcode, modules or a few files
@@ -161,7 +168,7 @@ def main_initrd(host: Host, entry: MenuEntry) -> str | Unknown:
     """
     sizes: dict[str, int] = {}
     for path in entry.initrds:
-        place = to_host_path(host, path)
+        place = menu_path_to_host_path(host, path)
         if isinstance(place, Unknown):
             return place
         try:
@@ -171,7 +178,7 @@ def main_initrd(host: Host, entry: MenuEntry) -> str | Unknown:
     return max(sizes, key=sizes.__getitem__, default="")
 
 
-def _subvolume_paths(mounts: Sequence[Mount], path: str) -> Iterator[str]:
+def _iter_host_paths_in_subvolumes(mounts: Sequence[Mount], path: str) -> Iterator[str]:
     """Yield the paths on this host of a file that is named from the root of its file system."""
     for mount in mounts:
         if mount.place in {"/", "/boot"} and path.startswith(f"{mount.root}/"):
@@ -183,7 +190,7 @@ def _subvolume_paths(mounts: Sequence[Mount], path: str) -> Iterator[str]:
 # --- GRUB -------------------------------------------------------------------------------------
 
 
-def _read_grub(host: Host, cfg: str) -> Menu | Unknown:
+def _read_effective_grub_menu(host: Host, cfg: str) -> Menu | Unknown:
     """Read GRUB's menu with the files that it sources, and with its boot entries."""
     if path_exists(host, _PROXMOX):
         why = "proxmox-boot-tool gives GRUB another menu, on a partition that is not mounted"
@@ -191,10 +198,10 @@ def _read_grub(host: Host, cfg: str) -> Menu | Unknown:
     found = _find_effective_menu(host, cfg)
     if isinstance(found, MenuDiversion):
         return Unknown(f"{found.found}; «{found.remedy}» changes that")
-    return _read_cfg(host, found)
+    return _read_grub_cfg_menu(host, found)
 
 
-def read_menu_diversion(host: Host) -> MenuDiversion | None:
+def find_menu_overriding_host_menu(host: Host) -> MenuDiversion | None:
     """Return the menu that GRUB reads instead of the host's own; None if there is none."""
     cfg = _detect_loader(host)
     if isinstance(cfg, Unknown) or cfg == SYSTEMD_BOOT or path_exists(host, _PROXMOX):
@@ -208,7 +215,7 @@ def _find_effective_menu(host: Host, cfg: str) -> str | MenuDiversion:
 
     The result is `cfg` unless GRUB certainly reads another menu.
     """
-    other = find_foreign_menu(HostGrubMenu(host, cfg, to_host_path))
+    other = find_foreign_grub_menu(HostGrubMenu(host, cfg, menu_path_to_host_path))
     if other is None or other.path in _GRUB_FILES:
         return other.path if other else cfg
     found = f"GRUB reads {_describe_foreign_menu(host, other)}, and not {cfg}"
@@ -219,8 +226,8 @@ def _describe_foreign_menu(host: Host, other: ForeignGrubMenu) -> str:
     """Describe a menu by its location, and by what it boots if it is on this host."""
     if not other.path:
         return f"the menu of another system ({other.found_by}), to which {other.led_by} leads"
-    menu = _read_cfg(host, other.path)
-    following = menu if isinstance(menu, Unknown) else next_entry(menu)
+    menu = _read_grub_cfg_menu(host, other.path)
+    following = menu if isinstance(menu, Unknown) else resolve_next_boot_entry(menu)
     if isinstance(following, Unknown):
         return f"{other.path}, of which it is not known what it boots ({following.why})"
     entry = following.entry
@@ -228,48 +235,50 @@ def _describe_foreign_menu(host: Host, other: ForeignGrubMenu) -> str:
     return f"{other.path}, which boots {boots}"
 
 
-@unknown_on_loader_error
-def _read_cfg(host: Host, cfg: str) -> Menu:
+@return_unknown_on_loader_error
+def _read_grub_cfg_menu(host: Host, cfg: str) -> Menu:
     block = _ENVIRONMENTS.get(cfg) or f"{cfg.rpartition('/')[0]}/grubenv"
-    environment = require_known(read_environment(host, block))
-    text = require_known(read_text(host.path(cfg), cfg, limit=_CFG_LIMIT))
-    menu = require_known(parse_grub_menu(host, Script(cfg, text), environment))
+    environment = raise_if_unknown(read_grub_environment_block(host, block))
+    text = raise_if_unknown(read_text(host.path(cfg), cfg, limit=_CFG_LIMIT))
+    menu = raise_if_unknown(parse_grub_menu(host, Script(cfg, text), environment))
     if menu.loader == GRUB and cfg != GRUB_CFG:
         menu = replace(menu, loader=GRUB2)
-    return _with_carrier_one_shot(host, menu, environment)
+    return _add_carrier_one_shot_to_menu(host, menu, environment)
 
 
-@unknown_on_loader_error
+@return_unknown_on_loader_error
 def parse_grub_menu(host: Host, main: Script, environment: Mapping[str, str]) -> Menu:
     """Parse a menu of GRUB with the files of this host that it sources, and its boot entries."""
     scripts = [main]
     for script in scripts:
-        for name in sourced_files(script.text):
+        for name in list_sourced_files(script.text):
             if name not in {each.name.partition(" ")[0] for each in scripts}:
-                scripts.append(_read_sourced(host, main.name, name))
+                scripts.append(_read_sourced_script(host, main.name, name))
         if len(scripts) > _MAX_SOURCED:
             raise LoaderError(f"{main.name} sources more than {_MAX_SOURCED} files")
         if sum(len(each.text) for each in scripts) > _CFG_LIMIT:
             raise LoaderError(f"{main.name} and what it sources have more than {_CFG_LIMIT} bytes")
     has_boot_entries = any(uses_blscfg(script.text) for script in scripts)
-    entries = require_known(read_entry_files(host, [_BOOT])) if has_boot_entries else None
-    variables = require_known(merge_second_block(host, scripts, environment))
+    entries = raise_if_unknown(read_entry_files(host, [_BOOT])) if has_boot_entries else None
+    variables = raise_if_unknown(merge_second_env_block(host, scripts, environment))
     platform = "efi" if path_exists(host, FIRMWARE) else ""
-    menu = require_known(parse_menu(scripts, variables, entries, platform=platform))
-    return flag_entries_on_other_disks(host, menu)
+    menu = raise_if_unknown(parse_menu(scripts, variables, entries, platform=platform))
+    return mark_foreign_disk_entries_unsure(host, menu)
 
 
-def _read_sourced(host: Host, cfg: str, name: str) -> Script:
+def _read_sourced_script(host: Host, cfg: str, name: str) -> Script:
     """Read a file that the menu sources; one that is missing is empty."""
     if "/" in name:
-        place = to_host_path(host, name)
+        place = menu_path_to_host_path(host, name)
         path, shown = (None if isinstance(place, Unknown) else host.path(place)), name
     else:
         path, shown = host.path(cfg).resolve().with_name(name), f"{name} beside {cfg}"
-    return Script(shown, require_known(read_text(path, shown, limit=_CFG_LIMIT)) if path else "")
+    return Script(
+        shown, raise_if_unknown(read_text(path, shown, limit=_CFG_LIMIT)) if path else ""
+    )
 
 
-def _with_carrier_one_shot(host: Host, menu: Menu, environment: Mapping[str, str]) -> Menu:
+def _add_carrier_one_shot_to_menu(host: Host, menu: Menu, environment: Mapping[str, str]) -> Menu:
     """Return the menu with the one-shot of its carrier, if that is not GRUB's own block.
 
     On such a host GRUB cannot write its own block, so a `next_entry` may stay there forever, and
@@ -280,4 +289,4 @@ def _with_carrier_one_shot(host: Host, menu: Menu, environment: Mapping[str, str
         return menu
     once, doubt = read_carrier_one_shot(host, menu.carrier)
     second = menu.once if SECOND_BLOCK in environment and not environment.get(ONCE) else ""
-    return replace(menu, once=require_known(once) or second, once_doubt=doubt)
+    return replace(menu, once=raise_if_unknown(once) or second, once_doubt=doubt)

@@ -32,7 +32,7 @@ from trialboot.core.regex import regex
 from trialboot.host.door import Host
 from trialboot.loaders.boot_files import ENTRIES, GRUB_CFG
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
-from trialboot.loaders.menu_files import to_host_path
+from trialboot.loaders.menu_files import menu_path_to_host_path
 from trialboot.loaders.systemd_boot_files import boot_partition
 
 _ENTRY: Final = "its boot entry now"
@@ -54,41 +54,48 @@ def find_foreign_edits(host: Host, menu: Menu, kept: KeptBoot) -> tuple[str, ...
     Empty if the menu has no such entry. Changes that the boot loader ignores are not reported.
     """
     script = (
-        _known_good_sh_edits(host, kept) if menu.loader == GRUB and _known_good_entry(menu) else ()
+        _describe_known_good_sh_edits(host, kept)
+        if menu.loader == GRUB and _find_known_good_entry(menu)
+        else ()
     )
-    return (*edits_in_menu(host, menu, kept), *script)
+    return (*find_foreign_edits_in_menu(host, menu, kept), *script)
 
 
-def edits_in_menu(host: Host, menu: Menu, kept: KeptBoot) -> tuple[str, ...]:
+def find_foreign_edits_in_menu(host: Host, menu: Menu, kept: KeptBoot) -> tuple[str, ...]:
     """Return what somebody else has changed in the entry that the boot loader reads."""
-    entry = _known_good_entry(menu)
+    entry = _find_known_good_entry(menu)
     if entry is None:
         return ()
-    written = _expected_entry(kept, entry.initrds)
-    return (*_entry_differences(host, entry, written), *_extra_line_edits(host, menu.loader))
+    written = _build_expected_entry(kept, entry.initrds)
+    return (
+        *_describe_entry_differences(host, entry, written),
+        *_describe_edits_in_other_lines(host, menu.loader),
+    )
 
 
-def edits_in_draft(host: Host, menu: Menu) -> tuple[str, ...]:
+def find_foreign_edits_in_draft_menu(host: Host, menu: Menu) -> tuple[str, ...]:
     """Return how our entry in a new GRUB menu differs from the file for 09_trialboot."""
-    entry, written = _known_good_entry(menu), _read_known_good_sh(host)
+    entry, written = _find_known_good_entry(menu), _read_known_good_sh(host)
     if isinstance(written, Unknown):
         return (written.why,)
-    return () if entry is None else tuple(_entry_differences(host, entry, written))
+    return () if entry is None else tuple(_describe_entry_differences(host, entry, written))
 
 
-def _known_good_entry(menu: Menu) -> MenuEntry | None:
+def _find_known_good_entry(menu: Menu) -> MenuEntry | None:
     """Return the entry that the boot loader uses as the known-good: the first with its id."""
     return next((entry for entry in menu.entries if entry.id == KNOWN_GOOD), None)
 
 
-def _expected_entry(kept: KeptBoot, named: Sequence[str]) -> _ExpectedEntry:
+def _build_expected_entry(kept: KeptBoot, named: Sequence[str]) -> _ExpectedEntry:
     """Return what our entry should load. trialboot's second initrd may be missing from `named`."""
     has_second = any(word.startswith((FIRMWARE_WORD, MODULES_WORD)) for word in kept.words)
     initrds = kept.initrds[:-1] if has_second and len(named) < len(kept.initrds) else kept.initrds
     return _ExpectedEntry(kept.kernel, initrds, kept.devicetree, kept.command_line)
 
 
-def _entry_differences(host: Host, entry: MenuEntry, written: _ExpectedEntry) -> Iterator[str]:
+def _describe_entry_differences(
+    host: Host, entry: MenuEntry, written: _ExpectedEntry
+) -> Iterator[str]:
     if entry.doubt:
         yield f"{_ENTRY} is not understood: {entry.doubt}"
         return
@@ -113,13 +120,13 @@ def _are_same_files(host: Host, named: Sequence[str], written: Sequence[str]) ->
 
 
 def _is_same_file(host: Host, named: str, written: str) -> bool:
-    place = to_host_path(host, named)
+    place = menu_path_to_host_path(host, named)
     if isinstance(place, Unknown):
         return not host.exists(written) and written.endswith(named)
     return host.exists(written) and host.path(place).samefile(host.path(written))
 
 
-def _extra_line_edits(host: Host, loader: str) -> Iterator[str]:
+def _describe_edits_in_other_lines(host: Host, loader: str) -> Iterator[str]:
     """Yield the changes to our entry other than to its kernel, initrds and arguments."""
     if loader == GRUB:
         for command in find_foreign_commands(_read_text(host, GRUB_CFG)):
@@ -132,7 +139,7 @@ def _extra_line_edits(host: Host, loader: str) -> Iterator[str]:
         yield f"{_ENTRY} {other}"
 
 
-def _known_good_sh_edits(host: Host, kept: KeptBoot) -> Iterator[str]:
+def _describe_known_good_sh_edits(host: Host, kept: KeptBoot) -> Iterator[str]:
     """Yield what the next update-grub would change; without the file it removes the entry."""
     if not host.exists(KNOWN_GOOD_FILE):
         return
@@ -140,7 +147,7 @@ def _known_good_sh_edits(host: Host, kept: KeptBoot) -> Iterator[str]:
     if isinstance(script, Unknown):
         yield script.why
         return
-    written = _expected_entry(kept, script.initrds)
+    written = _build_expected_entry(kept, script.initrds)
     if difference := describe_argument_changes(script.command_line, written.command_line):
         yield f"{KNOWN_GOOD_FILE} now {difference}"
     if script[:3] != written[:3]:

@@ -13,10 +13,10 @@ import hashlib
 from typing import Final
 
 from trialboot.core.boot_set import BootSet, Fingerprint
-from trialboot.core.command_line import normalize_command_line, removed_arguments
+from trialboot.core.command_line import find_removed_arguments, normalize_command_line
 from trialboot.core.loaders.menu import MenuEntry
 from trialboot.host.door import Host
-from trialboot.host.files import remove_draft, remove_durably, write_durably
+from trialboot.host.files import remove_durably, remove_leftover_temp_file, write_durably
 from trialboot.loaders.boot_files import BOOT_SETS, GRUB_CFG
 from trialboot.loaders.errors import naming
 
@@ -42,35 +42,37 @@ A menu from before the installation lacks this text, which does not count as an 
 """
 
 
-def save_backup(host: Host, made: str, known_good: Fingerprint, lost: tuple[str, ...]) -> None:
+def save_host_menu_backup(
+    host: Host, made: str, known_good: Fingerprint, lost: tuple[str, ...]
+) -> None:
     """Copy grub.cfg, and record the hash of grub-mkconfig's output. Raises `LoaderError`.
 
-    `lost` is the result of `diff_dropped_items`, and may be empty.
+    `lost` is the result of `find_dropped_args_and_initrds`, and may be empty.
     """
     with naming(COPY):
         if lost:
             text = "\n".join((known_good, *lost))
-            write_durably(host.path(_LOST), _encode(text), mode=0o644)
+            write_durably(host.path(_LOST), _encode_utf8(text), mode=0o644)
         else:
             host.path(_LOST).unlink(missing_ok=True)
         own = host.path(GRUB_CFG)
         write_durably(host.path(COPY), own.read_bytes(), mode=own.stat().st_mode & 0o777)
-        write_durably(host.path(_GENERATED_HASH), _hash_menu(_encode(made)), mode=0o644)
+        write_durably(host.path(_GENERATED_HASH), _hash_menu(_encode_utf8(made)), mode=0o644)
 
 
-def diff_dropped_items(before: MenuEntry, after: MenuEntry) -> tuple[str, ...]:
+def find_dropped_args_and_initrds(before: MenuEntry, after: MenuEntry) -> tuple[str, ...]:
     """Return the kernel of `before`, and what `after` lacks of it; empty if nothing is lost.
 
     `root=` is ignored: grub-mkconfig detects it, and may name the device differently than the disk
     image did.
     """
-    words = removed_arguments(normalize_command_line(before.arguments), after.arguments)
+    words = find_removed_arguments(normalize_command_line(before.arguments), after.arguments)
     initrds = (f"{_INITRD}{file}" for file in before.initrds if file not in after.initrds)
     lost = (*(word for word in words if not word.startswith("root=")), *initrds)
     return (before.kernel, *lost) if lost else ()
 
 
-def read_dropped_items(
+def read_dropped_args_and_initrds(
     host: Host, entry: MenuEntry, good: BootSet | None = None
 ) -> tuple[str, ...]:
     """Return what this entry has lost since the host's own menu was replaced by one of ours.
@@ -88,12 +90,12 @@ def read_dropped_items(
     return tuple(
         item
         for item in lost
-        if _entry_lacks_item(item, entry.initrds, entry.arguments)
-        and not (good and _entry_lacks_item(item, None, good.command_line))
+        if _entry_lacks_arg_or_initrd(item, entry.initrds, entry.arguments)
+        and not (good and _entry_lacks_arg_or_initrd(item, None, good.command_line))
     )
 
 
-def describe_dropped_items(lost: tuple[str, ...]) -> str:
+def describe_dropped_args_and_initrds(lost: tuple[str, ...]) -> str:
     """Return a message about what the host's default entry has lost, and how to restore it."""
     is_initrd = all(item.startswith(_INITRD) for item in lost)
     where = "GRUB_EARLY_INITRD_LINUX_CUSTOM" if is_initrd else "GRUB_CMDLINE_LINUX"
@@ -103,10 +105,10 @@ def describe_dropped_items(lost: tuple[str, ...]) -> str:
     )
 
 
-def _entry_lacks_item(item: str, initrds: tuple[str, ...] | None, arguments: str) -> bool:
+def _entry_lacks_arg_or_initrd(item: str, initrds: tuple[str, ...] | None, arguments: str) -> bool:
     """Return whether an entry lacks an argument or an initrd; None stands for any initrds."""
     if not item.startswith(_INITRD):
-        return bool(removed_arguments(item, arguments))
+        return bool(find_removed_arguments(item, arguments))
     return initrds is not None and item.removeprefix(_INITRD) not in initrds
 
 
@@ -118,42 +120,42 @@ def was_edited_by_hand(host: Host) -> bool:
         return False
 
 
-def menu_to_restore(host: Host, made: str) -> bytes:
+def choose_menu_content_to_restore(host: Host, made: str) -> bytes:
     """Return the host's own menu: the copy, if grub-mkconfig's output is unchanged."""
     try:
-        if host.path(_GENERATED_HASH).read_bytes() == _hash_menu(_encode(made)):
+        if host.path(_GENERATED_HASH).read_bytes() == _hash_menu(_encode_utf8(made)):
             return host.path(COPY).read_bytes()
     except OSError:
         pass  # older versions kept no copy
-    return _encode(made)
+    return _encode_utf8(made)
 
 
-def delete_backup(host: Host) -> None:
+def delete_host_menu_backup(host: Host) -> None:
     """Delete the copy, unless it has manual edits that grub.cfg lacks.
 
     It may be called again after a power cut, and without a copy.
     """
     copy = host.path(COPY)
     with naming(COPY):
-        if copy.exists() and _has_unsaved_edits(host):
-            remove_draft(copy)
+        if copy.exists() and _has_edits_only_in_backup(host):
+            remove_leftover_temp_file(copy)
         else:
             remove_durably(copy)
         for path in (_GENERATED_HASH, _LOST):
             remove_durably(host.path(path))
 
 
-def _has_unsaved_edits(host: Host) -> bool:
+def _has_edits_only_in_backup(host: Host) -> bool:
     """Return whether the copy has manual edits that grub.cfg lacks.
 
-    If the hash file is missing, an earlier `delete_backup` kept the copy because of such edits.
+    If the hash file is missing, `delete_host_menu_backup` has kept the copy for such edits.
     """
     if host.path(_GENERATED_HASH).exists() and not was_edited_by_hand(host):
         return False
     return host.path(COPY).read_bytes() != host.path(GRUB_CFG).read_bytes()
 
 
-def _encode(text: str) -> bytes:
+def _encode_utf8(text: str) -> bytes:
     return text.encode("utf-8", "surrogateescape")
 
 

@@ -6,12 +6,12 @@ from typing import Final
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.menu import Menu, MenuEntry, wanted_entry
+from trialboot.core.loaders.menu import Menu, MenuEntry, resolve_wanted_entry
 from trialboot.core.safety import SafetyFacts
 from trialboot.core.trial.drill_boot import ResetFacts
 from trialboot.host.door import Host
-from trialboot.host.mounts import find_remote_storage, mount_containing
-from trialboot.loaders.menu_files import main_initrd
+from trialboot.host.mounts import find_mount_for_path, find_remote_storage
+from trialboot.loaders.menu_files import find_largest_initrd
 
 WATCHDOG_IN_INITRD: Final = "/etc/trialboot/watchdog-in-initrd"
 """The operator's switch: initrds that are built while it exists start the watchdog."""
@@ -25,7 +25,7 @@ def read_safety_facts(
     host: Host, menu: Menu, *, carrier: str, against_once: tuple[str, ...]
 ) -> SafetyFacts:
     """Read the facts for any loader, and add what is known about its one-shot."""
-    wanted = wanted_entry(menu)
+    wanted = resolve_wanted_entry(menu)
     entry = wanted if isinstance(wanted, Unknown) else wanted.entry
     return SafetyFacts(
         carrier=carrier,
@@ -42,7 +42,7 @@ def read_safety_facts(
 
 def read_reset_facts(host: Host, command_line: str | Unknown) -> ResetFacts:
     """Read what decides whether a failure of this boot, on this command line, ends in a reset."""
-    root = mount_containing(host, "/")
+    root = find_mount_for_path(host, "/")
     return ResetFacts(
         command_line=command_line,
         watchdogs=read_watchdog_identities(host),
@@ -59,7 +59,7 @@ def _read_running_command_line(host: Host) -> str | Unknown:
 
 
 def _entry_starts_watchdog(host: Host, entry: MenuEntry) -> bool | Unknown:
-    place = main_initrd(host, entry)
+    place = find_largest_initrd(host, entry)
     return place if isinstance(place, Unknown) else initrd_starts_watchdog(host, place)
 
 

@@ -11,7 +11,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import ClassVar, Final
 
-from trialboot.core.command_line import is_fips
+from trialboot.core.command_line import is_fips_enabled
 from trialboot.core.errors import HostError, LoaderError
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.bls import has_no_tries_left
@@ -23,28 +23,31 @@ from trialboot.core.loaders.systemd_boot import (
     OURS,
     format_known_good_entry,
     format_original_settings,
-    pattern_for_entry,
+    glob_for_entry_id,
 )
 from trialboot.host.efi_variables import VARIABLES
-from trialboot.host.files import make_folder, remove_durably, remove_if_empty, write_durably
-from trialboot.host.mounts import mount_containing, read_mounts
+from trialboot.host.files import make_folder, remove_durably, remove_folder_if_empty, write_durably
+from trialboot.host.mounts import find_mount_for_path, read_mounts
 from trialboot.loaders.after_failure import firmware_fallback_warnings
 from trialboot.loaders.boot_files import ENTRIES, has_dracut
 from trialboot.loaders.entries import (
     check_bootable,
     check_kept_files_exist,
     require_known_good_entry,
-    write_with_rollback,
+    write_entry_or_restore_on_error,
 )
-from trialboot.loaders.errors import naming, require_known
+from trialboot.loaders.errors import naming, raise_if_unknown
 from trialboot.loaders.interface import Loader
-from trialboot.loaders.known_good_file import remove_known_good_file, write_for_hook
+from trialboot.loaders.known_good_file import (
+    remove_known_good_file,
+    write_known_good_file_for_hook,
+)
 from trialboot.loaders.menu_files import kept_boot_sets_dir
 from trialboot.loaders.one_shots.efi_variable import (
     ONE_SHOT,
     clear_one_shot,
     set_one_shot,
-    set_variable,
+    set_systemd_boot_variable,
 )
 from trialboot.loaders.systemd_boot_files import (
     BEFORE_FILE,
@@ -77,13 +80,13 @@ class SystemdBoot(Loader):
     def _set_default(self, _: Menu, entry: MenuEntry) -> None:
         if entry.id == KNOWN_GOOD:
             self._save_original_settings()
-        set_variable(self.host, _DEFAULT, entry.name)
+        set_systemd_boot_variable(self.host, _DEFAULT, entry.name)
         if supports_preferred_entry(self.host):
-            set_variable(self.host, _PREFERRED, entry.name)
+            set_systemd_boot_variable(self.host, _PREFERRED, entry.name)
 
     def _set_once(self, menu: Menu, entry: MenuEntry) -> None:
         super()._set_once(menu, entry)
-        pattern = pattern_for_entry(menu.entries, entry, self._read_variable("LoaderInfo"))
+        pattern = glob_for_entry_id(menu.entries, entry, self._read_variable("LoaderInfo"))
         set_one_shot(self.host, pattern, entry.id)
 
     def clear_one_shot(self) -> None:
@@ -95,10 +98,10 @@ class SystemdBoot(Loader):
         """Make a kept boot set the known-good entry."""
         for why in (*self._partition_obstacles(), *self._fips_obstacles(kept.command_line)):
             raise LoaderError(why)
-        path = self._entry_path()
-        with write_with_rollback(path, self._format_entry_file(kept)):
+        path = self._known_good_entry_path()
+        with write_entry_or_restore_on_error(path, self._format_entry_file(kept)):
             with naming(str(path)):
-                write_for_hook(self.host, kept.boot_set)
+                write_known_good_file_for_hook(self.host, kept.boot_set)
             check_bootable(
                 self.host, require_known_good_entry(self.state(), kept.boot_set.fingerprint)
             )
@@ -107,17 +110,17 @@ class SystemdBoot(Loader):
     def remove(self) -> None:
         """Restore the host's own menu and default: first the variables, then delete our entry."""
         self.state()
-        before = require_known(read_original_settings(self.host))
+        before = raise_if_unknown(read_original_settings(self.host))
         if self._read_variable(_DEFAULT).lower() == OURS:
             if not self._read_variable(_LAST):
-                set_variable(self.host, _LAST, before.last)
-            set_variable(self.host, _DEFAULT, before.default)
+                set_systemd_boot_variable(self.host, _LAST, before.last)
+            set_systemd_boot_variable(self.host, _DEFAULT, before.default)
         if self._read_variable(_PREFERRED).lower() == OURS:
-            set_variable(self.host, _PREFERRED, before.preferred)
+            set_systemd_boot_variable(self.host, _PREFERRED, before.preferred)
         try:
-            for path in (self._entry_path(), self._original_settings_path()):
+            for path in (self._known_good_entry_path(), self._original_settings_path()):
                 remove_durably(path)
-            remove_if_empty(self._original_settings_path().parent)
+            remove_folder_if_empty(self._original_settings_path().parent)
             remove_known_good_file(self.host)
         except OSError as error:
             raise LoaderError(f"{error.filename}: {error.strerror}") from error
@@ -162,7 +165,7 @@ class SystemdBoot(Loader):
 
     def _fips_obstacles(self, command_line: str) -> Iterator[str]:
         """Yield why a kept kernel would halt: systemd-boot passes no `BOOT_IMAGE=` to name it."""
-        if is_fips(command_line) and has_dracut(self.host):
+        if is_fips_enabled(command_line) and has_dracut(self.host):
             yield (
                 "in FIPS mode dracut's initrd finds a kept kernel only under GRUB: under "
                 "systemd-boot the known-good would halt"
@@ -182,7 +185,7 @@ class SystemdBoot(Loader):
 
     def _partition_obstacles(self) -> Iterator[str]:
         folder = boot_partition(self.host)
-        mount = mount_containing(self.host, folder)
+        mount = find_mount_for_path(self.host, folder)
         if isinstance(mount, Unknown):
             yield f"the file system of {folder} is not known: {mount.why}"
         elif mount.place != folder or mount.file_system != _FAT:
@@ -194,12 +197,12 @@ class SystemdBoot(Loader):
 
     def _read_variable(self, name: str) -> str:
         """Return the value of a variable; empty if it is not set."""
-        return require_known(read_variable(self.host, name))
+        return raise_if_unknown(read_variable(self.host, name))
 
     def _save_original_settings(self) -> None:
         """Store the host's own settings on disk, before ours replace them."""
         default, preferred = self._read_variable(_DEFAULT), self._read_variable(_PREFERRED)
-        before = stored = require_known(read_original_settings(self.host))
+        before = stored = raise_if_unknown(read_original_settings(self.host))
         if default.lower() != OURS:
             before = replace(before, default=default, last=self._read_variable(_LAST))
         if preferred.lower() != OURS:
@@ -213,7 +216,7 @@ class SystemdBoot(Loader):
 
     # --- files
 
-    def _entry_path(self) -> Path:
+    def _known_good_entry_path(self) -> Path:
         return self.host.path(f"{boot_partition(self.host)}/{ENTRIES}/{OURS}")
 
     def _original_settings_path(self) -> Path:

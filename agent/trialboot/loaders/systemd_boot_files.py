@@ -21,7 +21,7 @@ from trialboot.core.loaders.systemd_boot import (
     ids_have_boot_counters,
     parse_default_setting,
     parse_entry_ids,
-    parse_features,
+    parse_loader_features,
     parse_original_settings,
     parse_string_variable,
     why_menu_waits,
@@ -42,16 +42,16 @@ from trialboot.loaders.boot_files import (
     BLOCK_LIMIT,
     ENTRIES,
     FIRMWARE,
-    distinct_folders,
+    deduplicate_folders,
     list_file_names,
     list_files_in_folders,
-    mounts_or_empty,
     path_exists,
     read_entry_files,
     read_limited_bytes,
+    read_mounts_or_empty,
     read_text,
 )
-from trialboot.loaders.errors import require_known, unknown_on_loader_error
+from trialboot.loaders.errors import raise_if_unknown, return_unknown_on_loader_error
 
 BEFORE_FILE: Final = "systemd-boot-before.json"
 """In the folder of the kept boot sets: what systemd-boot's variables held before ours."""
@@ -89,7 +89,7 @@ def unmounted_loader_partition(host: Host) -> str:
     A second disk may have an ESP of its own, with other entries. Empty also if it is not known.
     """
     started = read_variable(host, "LoaderDevicePartUUID")
-    devices = {m.place: m.device for m in mounts_or_empty(host) if m.place in ESP_OR_BOOT}
+    devices = {m.place: m.device for m in read_mounts_or_empty(host) if m.place in ESP_OR_BOOT}
     words = [read_udev_properties(host, device) for device in devices.values()]
     ids = ["" if isinstance(w, Unknown) else w.get("ID_PART_ENTRY_UUID", "") for w in words]
     if isinstance(started, Unknown) or not ids or "" in ids or started.lower() in ids:
@@ -102,9 +102,9 @@ def _loader_partitions(host: Host, folders: Sequence[str]) -> list[str]:
 
     /boot on another file system may have the entries of another loader.
     """
-    kinds = {mount.place: mount.file_system for mount in mounts_or_empty(host)}
+    kinds = {mount.place: mount.file_system for mount in read_mounts_or_empty(host)}
     read = [folder for folder in folders if kinds.get(folder) in _READ] if kinds else folders
-    return distinct_folders(host, read)
+    return deduplicate_folders(host, read)
 
 
 def read_loader_info(host: Host) -> str | Unknown:
@@ -116,7 +116,7 @@ def read_loader_features(host: Host) -> int | Unknown:
     """Return LoaderFeatures: one bit for each feature of the loader."""
     shown = f"{VARIABLES}/LoaderFeatures-{LOADER_VENDOR}"
     raw = read_limited_bytes(host.path(shown), shown, limit=VARIABLE_LIMIT)
-    return raw if isinstance(raw, Unknown) else parse_features(raw)
+    return raw if isinstance(raw, Unknown) else parse_loader_features(raw)
 
 
 def has_secure_boot(host: Host) -> bool:
@@ -137,12 +137,12 @@ def read_original_settings(host: Host) -> OriginalLoaderSettings | Unknown:
     return Unknown(f"{shown}: {before.why}") if isinstance(before, Unknown) else before
 
 
-@unknown_on_loader_error
+@return_unknown_on_loader_error
 def read_systemd_boot_menu(host: Host) -> Menu:
     """Read the menu: files of the partition, and the variables that choose among them."""
     folders = [] if unmounted_loader_partition(host) else _loader_partitions(host, ESP_OR_BOOT)
-    files = require_known(read_entry_files(host, folders))
-    images = require_known(list_files_in_folders(host, folders, _IMAGES, ".efi"))
+    files = raise_if_unknown(read_entry_files(host, folders))
+    images = raise_if_unknown(list_files_in_folders(host, folders, _IMAGES, ".efi"))
     choices = _read_selection_settings(host, folders)
     shown = [f for f in files if not (image := entry_image_path(f)) or path_exists(host, image)]
     unified = [_read_uki_file(host, *place) for place in images]
@@ -186,18 +186,18 @@ def _read_uki_headers(host: Host, path: str) -> UnifiedImage | Unknown | None:
 
 def read_loader_conf(host: Host) -> str | Unknown:
     """Return loader.conf; empty without one."""
-    return _read_loader_conf_in(host, _loader_partitions(host, ESP_OR_BOOT))
+    return _read_loader_conf_in_folders(host, _loader_partitions(host, ESP_OR_BOOT))
 
 
-def _read_loader_conf_in(host: Host, folders: Sequence[str]) -> str | Unknown:
+def _read_loader_conf_in_folders(host: Host, folders: Sequence[str]) -> str | Unknown:
     places = [f"{folder}/{SETTINGS}" for folder in folders or ESP_OR_BOOT]
     place = next((place for place in places if path_exists(host, place)), places[-1])
     return read_text(host.path(place), place, limit=FILE_LIMIT)
 
 
 def _read_selection_settings(host: Host, folders: Sequence[str]) -> EntrySelectionSettings:
-    settings = require_known(_read_loader_conf_in(host, folders))
-    values = [require_known(read_variable(host, name)) for name in _VARIABLES]
+    settings = raise_if_unknown(_read_loader_conf_in_folders(host, folders))
+    values = [raise_if_unknown(read_variable(host, name)) for name in _VARIABLES]
     default, once, last, booted, preferred, timeout = values
     follows_preferred = supports_preferred_entry(host)
     return EntrySelectionSettings(
@@ -210,7 +210,7 @@ def _read_selection_settings(host: Host, folders: Sequence[str]) -> EntrySelecti
         once=once,
         last=last,
         booted=booted,
-        before=require_known(read_original_settings(host)),
+        before=raise_if_unknown(read_original_settings(host)),
         waits=why_menu_waits(settings, timeout),
     )
 

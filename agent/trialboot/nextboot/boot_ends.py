@@ -12,7 +12,7 @@ from trialboot.core.facts import BootId
 from trialboot.core.trial.boot_end import EndedBoot, Evidence, record_boot_ends
 from trialboot.core.trial.values import Trial
 from trialboot.host.door import Host
-from trialboot.readers.crashes import read_dumps, was_reset_by_watchdog
+from trialboot.readers.crashes import read_crash_logs, was_reset_by_watchdog
 from trialboot.writers import store
 
 UPTIMES: Final = f"{store.STATE}/uptimes"
@@ -26,7 +26,7 @@ def store_boot_ends(host: Host, trial: Trial) -> None:
     files = [path for path in host.path(UPTIMES).glob("*") if path.stem != boot]
     found = Evidence(
         boots=_read_ended_boots(files),
-        dumps=read_dumps(host),
+        dumps=read_crash_logs(host),
         by_watchdog=was_reset_by_watchdog(host),
         after_drill=trial.drill is not None and trial.drill.entry is not None,
     )

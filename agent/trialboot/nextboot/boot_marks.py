@@ -30,7 +30,7 @@ def read_marks(host: Host, running: BootId) -> tuple[Mark, ...]:
     return tuple(sorted(others, key=lambda mark: mark.at))
 
 
-def marked_boots(host: Host) -> set[BootId]:
+def list_marked_boot_ids(host: Host) -> set[BootId]:
     """Return the boots that left a mark since the last one-shot was set, including this one."""
     return {BootId(path.stem) for path in host.path(MARKS).glob(f"*{_ENDING}")}
 
@@ -54,7 +54,7 @@ def read_boot_prediction(host: Host, running: BootId) -> Foretold | None:
 def save_boot_prediction(host: Host, foretold: Foretold) -> None:
     """Store what is to boot next, and have the next boots leave marks. Raises `StoreError`."""
     FORETOLD.save(host, foretold)
-    _make_folder(host)
+    _create_marks_folder(host)
 
 
 def reset_boot_marks(host: Host) -> None:
@@ -63,7 +63,7 @@ def reset_boot_marks(host: Host) -> None:
     Raises `StoreError`.
     """
     _delete_marks_and_prediction(host)
-    _make_folder(host)
+    _create_marks_folder(host)
 
 
 def disable_boot_marks(host: Host) -> None:
@@ -79,6 +79,6 @@ def _delete_marks_and_prediction(host: Host) -> None:
         store.remove(host, path)
 
 
-def _make_folder(host: Host) -> None:
+def _create_marks_folder(host: Host) -> None:
     with reraise_oserror_as(StoreError, MARKS):
         host.path(MARKS).mkdir(mode=0o700, parents=True, exist_ok=True)

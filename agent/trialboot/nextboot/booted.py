@@ -10,19 +10,23 @@ from typing import Final
 
 from trialboot.config import Mode, read_mode
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.command_line import argument_value, normalize_command_line, without_argument
+from trialboot.core.command_line import (
+    get_argument_value,
+    normalize_command_line,
+    without_argument,
+)
 from trialboot.core.errors import HostError, StoreError
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.loaders.booted_entry import find_booted_entry, is_booted_by_own_entry
+from trialboot.core.loaders.booted_entry import find_booted_entry, is_booted_by_known_good_entry
 from trialboot.core.loaders.menu import (
     BOOT_WORD,
     KEXEC_WORD,
     KNOWN_GOOD,
     Menu,
     MenuEntry,
-    wanted_entry,
+    resolve_wanted_entry,
 )
-from trialboot.core.nextboot.provisional import can_be_provisional
+from trialboot.core.nextboot.provisional import can_be_provisional_known_good
 from trialboot.core.nextboot.snapshot import BootDetail, BootedSet
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Phase
@@ -38,7 +42,7 @@ from trialboot.nextboot.detail import (
 )
 from trialboot.nextboot.read_errors import try_read, unwrap_known
 from trialboot.nextboot.way_back import unmounted_boot_partition
-from trialboot.readers.kernel import parse_build
+from trialboot.readers.kernel import parse_kernel_build_string
 from trialboot.writers import store
 from trialboot.writers.vault import boot_sets
 
@@ -55,7 +59,7 @@ def read_booted_set(
     stored = _load_stored_booted_set(context)
     booted: BootedSet | Unknown
     if stored:
-        booted = _provisional_replacement(context, trial, stored) or stored
+        booted = _find_provisional_replacement(context, trial, stored) or stored
     else:
         booted = try_read(lambda: _find_booted_set(context, trial))
     if remember and isinstance(booted, BootedSet) and booted is not stored:
@@ -74,7 +78,7 @@ def _load_stored_booted_set(context: NextBootContext) -> BootedSet | None:
     return None
 
 
-def _provisional_replacement(
+def _find_provisional_replacement(
     context: NextBootContext, trial: Trial, stored: BootedSet
 ) -> BootedSet | None:
     """Return a provisional boot set for an armed host that can no longer keep what it booted."""
@@ -88,11 +92,11 @@ def _provisional_replacement(
     if isinstance(present, Unknown) or present.boot_set == stored.detail.boot_set:
         return None
     why = f"the files of {present.boot_set.release} have changed since this boot"
-    found = _find_provisional(context, trial, entry.id, present, why)
+    found = _find_provisional_boot_set(context, trial, entry.id, present, why)
     return found and replace(found, settings=stored.settings)
 
 
-def _find_provisional(
+def _find_provisional_boot_set(
     context: NextBootContext, trial: Trial, entry: EntryId, present: BootDetail, why: str
 ) -> BootedSet | None:
     """Return the running entry with its present files, if that is the only way back; or None."""
@@ -100,10 +104,16 @@ def _find_provisional(
         return None
     menu, runs = context.menu, context.kernel
     wanted = try_read(
-        lambda: unwrap_known(read_boot_detail(context, unwrap_known(wanted_entry(menu)).entry))
+        lambda: unwrap_known(
+            read_boot_detail(context, unwrap_known(resolve_wanted_entry(menu)).entry)
+        )
     )
-    if isinstance(wanted, Unknown) or not can_be_provisional(
-        present, wanted, context.snapshot, release=runs.release, build=parse_build(runs.version)
+    if isinstance(wanted, Unknown) or not can_be_provisional_known_good(
+        present,
+        wanted,
+        context.snapshot,
+        release=runs.release,
+        build=parse_kernel_build_string(runs.version),
     ):
         return None
     return replace(_make_booted_set(context, entry, present), provisional=why)
@@ -112,15 +122,15 @@ def _find_provisional(
 def _find_booted_set(context: NextBootContext, trial: Trial) -> BootedSet:
     """Return what this boot loaded. Raises `HostError`."""
     line = _loader_command_line(context)
-    fingerprint = argument_value(line, BOOT_WORD)
+    fingerprint = get_argument_value(line, BOOT_WORD)
     selected = context.menu.booted if isinstance(context.menu, Menu) else ""
-    if isinstance(fingerprint, Unknown) or is_booted_by_own_entry(line, selected) is False:
-        return _find_by_entry(context, line, trial)
-    kept = unwrap_known(boot_sets.load(context.host, Fingerprint(fingerprint)))
+    if isinstance(fingerprint, Unknown) or is_booted_by_known_good_entry(line, selected) is False:
+        return _find_booted_set_by_menu_entry(context, line, trial)
+    kept = unwrap_known(boot_sets.load_kept_boot_set(context.host, Fingerprint(fingerprint)))
     detail, runs = unwrap_known(read_kept_boot_detail(context, kept)), context.kernel
     if kept.release != runs.release:
         raise HostError(f"{runs.release} runs with the command line of the kept {kept.release}")
-    if detail.build and detail.build != parse_build(runs.version):
+    if detail.build and detail.build != parse_kernel_build_string(runs.version):
         raise HostError(f"another build of {runs.release} runs than the kept one")
     return _make_booted_set(context, KNOWN_GOOD, detail)
 
@@ -138,17 +148,19 @@ def _loader_command_line(context: NextBootContext) -> str:
     return without_argument(line, KEXEC_WORD)
 
 
-def _find_by_entry(context: NextBootContext, line: str, trial: Trial) -> BootedSet:
+def _find_booted_set_by_menu_entry(context: NextBootContext, line: str, trial: Trial) -> BootedSet:
     if found := _find_predicted_candidate(context, line, trial):
         return found
     menu_entry = _entry_for_command_line(context, line)
     entry, detail = menu_entry.id, read_boot_detail(context, menu_entry)
     if isinstance(detail, Unknown):
-        return _find_candidate(context, entry, trial) or unwrap_known(detail)
+        return _find_booted_candidate(context, entry, trial) or unwrap_known(detail)
     if why := _describe_change_since_boot(context, menu_entry, detail):
         return (
-            _find_candidate(context, entry, trial)
-            or _find_provisional(context, trial, entry, detail, why.removesuffix(_UNTIL_REBOOT))
+            _find_booted_candidate(context, entry, trial)
+            or _find_provisional_boot_set(
+                context, trial, entry, detail, why.removesuffix(_UNTIL_REBOOT)
+            )
             or unwrap_known(Unknown(why))
         )
     return _make_booted_set(context, entry, detail)
@@ -171,10 +183,12 @@ def _find_predicted_candidate(
     is_alike = normalize_command_line(line) == trial.candidate.boot_set.command_line
     if foretold is None or not foretold.once or not is_alike:
         return None
-    return _find_candidate(context, foretold.entry, trial)
+    return _find_booted_candidate(context, foretold.entry, trial)
 
 
-def _find_candidate(context: NextBootContext, entry: EntryId, trial: Trial) -> BootedSet | None:
+def _find_booted_candidate(
+    context: NextBootContext, entry: EntryId, trial: Trial
+) -> BootedSet | None:
     """Return the armed candidate from the vault, if this boot used its entry, or None.
 
     Its files on disk may have changed since. A trial that we cannot identify would never end.
@@ -201,7 +215,7 @@ def _describe_change_since_boot(
     if detail.boot_set.release != context.kernel.release:
         return f"{entry.kernel} is {detail.boot_set.release}, but {context.kernel.release} runs"
     for path in entry.files:
-        place = bootmenu.to_host_path(context.host, path)
+        place = bootmenu.menu_path_to_host_path(context.host, path)
         if isinstance(place, Unknown):
             return place.why
         if context.host.path(place).stat().st_ctime > context.kernel.boot_time:

@@ -7,7 +7,7 @@ from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
 
 
-def read_contract_obstacle(host: Host) -> str:
+def why_trial_must_wait_for_contract(host: Host) -> str:
     """Return why no change can be tried before a contract is learned; empty if one can."""
     contracts = CONTRACTS.load(host)
     unlearned = store.UNLEARNED.load(host)

@@ -6,7 +6,7 @@ from dataclasses import replace
 from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import VaultError
 from trialboot.core.facts import Unknown
-from trialboot.core.file_tree import tree_identity
+from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.loaders.menu import KNOWN_GOOD, SYSTEMD_BOOT, Menu, why_default_not_pinned
 from trialboot.core.nextboot.snapshot import BootDetail
 from trialboot.core.trial.events import BootPartitionFull
@@ -29,7 +29,7 @@ from trialboot.writers.vault import (
 )
 
 
-def find_damage(
+def find_known_good_damage(
     context: NextBootContext, trial: Trial, base: BootDetail | Unknown
 ) -> tuple[str, ...]:
     """Return what has changed on disk since the boot set in our menu entry was kept.
@@ -44,12 +44,12 @@ def find_damage(
     return tuple(
         why
         for why in (
-            *_boot_file_damage(context, good),
-            *_initrd_damage(context, good),
-            _hmac_damage(context.host, good),
-            _firmware_damage(context, good, base),
-            *_modules_damage(context, good),
-            *_menu_damage(context, good),
+            *_find_boot_file_damage(context, good),
+            *_find_initrd_damage(context, good),
+            _why_hmac_file_damaged(context.host, good),
+            _why_kept_firmware_damaged(context, good, base),
+            *_find_module_tree_damage(context, good),
+            *_find_menu_entry_damage(context, good),
         )
         if why
     )
@@ -63,7 +63,9 @@ def detect_full_boot_partition(context: NextBootContext, trial: Trial) -> BootPa
     good, before = trial.known_good, trial.previous
     if good is None or before is None:
         return None
-    folders = [parts.boot_folder(context.host, kept.fingerprint) for kept in (good, before)]
+    folders = [
+        parts.kept_boot_files_folder(context.host, kept.fingerprint) for kept in (good, before)
+    ]
     has_good, has_before = (try_read(folder.exists) for folder in folders)
     why = try_read(lambda: room.why_no_space_for_updates(*folders))
     if has_good is True and has_before is False:
@@ -82,7 +84,7 @@ def vault_space_obstacles(host: Host, trial: Trial, wanted: BootSet) -> tuple[st
     return () if isinstance(free, Unknown) or free >= lack.enough else (lack.why,)
 
 
-def _boot_file_damage(context: NextBootContext, good: BootSet) -> tuple[str, ...]:
+def _find_boot_file_damage(context: NextBootContext, good: BootSet) -> tuple[str, ...]:
     wanted = parts.boot_file_hashes(context.host, good.fingerprint)
     if isinstance(wanted, Unknown):
         return (wanted.why,)
@@ -98,7 +100,7 @@ def _why_file_damaged(context: NextBootContext, path: str, identity: str) -> str
     return f"{path} has changed since it was kept" if has_changed else ""
 
 
-def _initrd_damage(context: NextBootContext, good: BootSet) -> Iterator[str]:
+def _find_initrd_damage(context: NextBootContext, good: BootSet) -> Iterator[str]:
     """Yield each kept initrd that dracut would overwrite, or that the kernel would not find.
 
     Those that dracut would overwrite are repaired before it runs. The one that the kernel may not
@@ -115,7 +117,7 @@ def _initrd_damage(context: NextBootContext, good: BootSet) -> Iterator[str]:
         yield f"the kernel does not find the kept {parts.SECOND}" if misplaced is True else ""
 
 
-def _hmac_damage(host: Host, good: BootSet) -> str:
+def _why_hmac_file_damaged(host: Host, good: BootSet) -> str:
     why = try_read(
         lambda: fips.why_fips_boot_would_halt(
             host, unwrap_known(parts.read_manifest(host, good.fingerprint))
@@ -124,16 +126,18 @@ def _hmac_damage(host: Host, good: BootSet) -> str:
     return "" if isinstance(why, Unknown) else why
 
 
-def _firmware_damage(context: NextBootContext, good: BootSet, base: BootDetail | Unknown) -> str:
+def _why_kept_firmware_damaged(
+    context: NextBootContext, good: BootSet, base: BootDetail | Unknown
+) -> str:
     folder = layout.kept_firmware_path(good.fingerprint)
     if try_read(lambda: context.host.exists(folder)) is False:
         return f"{folder} is gone"
-    if isinstance(base, Unknown) or tree_identity(base.firmware) == good.firmware:
+    if isinstance(base, Unknown) or hash_file_tree(base.firmware) == good.firmware:
         return ""
     return "the kept firmware files have changed since they were kept"
 
 
-def _modules_damage(context: NextBootContext, good: BootSet) -> Iterator[str]:
+def _find_module_tree_damage(context: NextBootContext, good: BootSet) -> Iterator[str]:
     """Compare the kept modules with what was kept, and the installed tree with the kept one.
 
     By hash: the kept modules are links, and some tools write to files in place.
@@ -147,7 +151,7 @@ def _modules_damage(context: NextBootContext, good: BootSet) -> Iterator[str]:
         )
         yield linked_modules.why_kept_modules_damaged(context.host, good, modules)
     try:
-        lost = module_trees.missing_modules(context.host, good, names)
+        lost = module_trees.list_missing_module_files(context.host, good, names)
     except VaultError as error:
         yield str(error)
     else:
@@ -155,7 +159,7 @@ def _modules_damage(context: NextBootContext, good: BootSet) -> Iterator[str]:
         yield f"/lib/modules/{good.release} lacks {lost[0]}{more}" if lost else ""
 
 
-def _menu_damage(context: NextBootContext, good: BootSet) -> tuple[str, ...]:
+def _find_menu_entry_damage(context: NextBootContext, good: BootSet) -> tuple[str, ...]:
     """Return what is wrong with the known-good's entry, or that it is not the default any more.
 
     Tools that add an argument to every entry add it here too, so an argument that causes a panic
@@ -174,6 +178,6 @@ def _menu_damage(context: NextBootContext, good: BootSet) -> tuple[str, ...]:
     try:
         kept = parts.boot_files(context.host, good.fingerprint)
     except VaultError:
-        return default  # reported by `_boot_file_damage`
+        return default  # reported by `_find_boot_file_damage`
     edits = try_read(lambda: own_entry.find_foreign_edits(context.host, menu, kept))
     return default if isinstance(edits, Unknown) else (*edits, *default)

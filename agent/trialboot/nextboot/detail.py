@@ -3,11 +3,11 @@
 from collections.abc import Iterable
 from dataclasses import field, replace
 
-from trialboot.core.boot_set import BootSet, initrd_identity
+from trialboot.core.boot_set import BootSet, combine_initrd_hashes
 from trialboot.core.command_line import normalize_command_line
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
-from trialboot.core.file_tree import Tree, tree_identity
+from trialboot.core.file_tree import Tree, hash_file_tree
 from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.menu import Menu, MenuEntry
 from trialboot.core.nextboot.facts import ModuleTree
@@ -57,14 +57,14 @@ class _EntryContents:
 
 def read_boot_detail(context: NextBootContext, entry: MenuEntry) -> BootDetail | Unknown:
     """Read and hash the files that a menu entry would load now."""
-    return try_read(lambda: _read_boot_detail(context, entry))
+    return try_read(lambda: _read_boot_detail_or_raise(context, entry))
 
 
-def _read_boot_detail(context: NextBootContext, entry: MenuEntry) -> BootDetail:
+def _read_boot_detail_or_raise(context: NextBootContext, entry: MenuEntry) -> BootDetail:
     firmware = unwrap_known(context.snapshot.firmware)
     loaded = _read_entry_contents(context, entry, firmware, context.kernel.release)
     release, initrds = loaded.boot_set.release, () if entry.image else loaded.files[1:]
-    damages = (initrd.read_initrd_damage(context.host, file, context.cache) for file in initrds)
+    damages = (initrd.why_initrd_damaged(context.host, file, context.cache) for file in initrds)
     return BootDetail(
         boot_set=loaded.boot_set,
         firmware=_ignore_unused_empty_firmware(context, firmware),
@@ -73,7 +73,7 @@ def _read_boot_detail(context: NextBootContext, entry: MenuEntry) -> BootDetail:
         microcode=Unknown("that of a unified kernel image is not read yet")
         if entry.image
         else try_read(lambda: _read_microcode(context, initrds)),
-        build=kernel.parse_build(loaded.banner),
+        build=kernel.parse_kernel_build_string(loaded.banner),
         initrd_damage=next((each for each in damages if each and isinstance(each, str)), ""),
         has_second_start=bool(entry.again),
     )
@@ -83,7 +83,7 @@ def read_boot_set(source: HashingContext, entry: MenuEntry) -> BootSet | Unknown
     """Return the boot set that a menu entry would load now."""
 
     def read() -> BootSet:
-        firmware = firmware_files.read_firmware(source.host, source.cache, source.links)
+        firmware = firmware_files.read_firmware_tree(source.host, source.cache, source.links)
         return _read_entry_contents(source, entry, firmware).boot_set
 
     return try_read(read)
@@ -91,24 +91,24 @@ def read_boot_set(source: HashingContext, entry: MenuEntry) -> BootSet | Unknown
 
 def read_kept_boot_detail(context: NextBootContext, kept: BootSet) -> BootDetail | Unknown:
     """Read a boot set from the vault."""
-    return try_read(lambda: _read_kept_boot_detail(context, kept))
+    return try_read(lambda: _read_kept_boot_detail_or_raise(context, kept))
 
 
-def _read_kept_boot_detail(context: NextBootContext, kept: BootSet) -> BootDetail:
+def _read_kept_boot_detail_or_raise(context: NextBootContext, kept: BootSet) -> BootDetail:
     folder = context.host.path(layout.kept_firmware_path(kept.fingerprint))
     modules_kept = layout.kept_modules_path(kept)
     if not context.host.exists(modules_kept):  # an old version kept it without modules
         modules_kept = f"/lib/modules/{kept.release}"
     initrds = parts.kept_initrd_paths(context.host, kept)
-    image = parts.boot_folder(context.host, kept.fingerprint) / layout.KERNEL
-    banner = kernel_files.read_banner(image, 0, kept.kernel, context.cache)
+    image = parts.kept_boot_files_folder(context.host, kept.fingerprint) / layout.KERNEL
+    banner = kernel_files.read_version_banner(image, 0, kept.kernel, context.cache)
     return BootDetail(
         boot_set=kept,
         firmware=hash_tree(folder, cache=context.cache, links=context.links),
         modules=_read_module_tree(context, kept.release, modules_kept),
         options=kernel_files.read_kernel_config_options(context.host, kept.release),
         microcode=try_read(lambda: _read_microcode(context, unwrap_known(initrds))),
-        build="" if isinstance(banner, Unknown) else kernel.parse_build(banner),
+        build="" if isinstance(banner, Unknown) else kernel.parse_kernel_build_string(banner),
     )
 
 
@@ -129,23 +129,25 @@ def _read_entry_contents(
         hashes = [hash_file(file) for file in files]
     offset = entry.image.linux.offset if entry.image else 0
     banner = unwrap_known(
-        kernel_files.read_banner(source.host.path(files[0]), offset, hashes[0], source.cache)
+        kernel_files.read_version_banner(
+            source.host.path(files[0]), offset, hashes[0], source.cache
+        )
     )
     release = banner.split(" ", 1)[0]
     folder = f"{MODULES}/{release}"
-    if running not in {"", release} and _lacks_modules(source.host, release, folder):
-        modules = tree_identity(Tree(files=()))
+    if running not in {"", release} and _are_kernel_modules_missing(source.host, release, folder):
+        modules = hash_file_tree(Tree(files=()))
     else:
-        modules = _modules_identity(source, release, folder)
+        modules = _compute_module_tree_identity(source, release, folder)
     device_tree = entry.devicetree and unwrap_known(
-        bootmenu.to_host_path(source.host, entry.devicetree)
+        bootmenu.menu_path_to_host_path(source.host, entry.devicetree)
     )
     boot_set = BootSet(
         release=release,
         kernel=hashes[0],
-        initrd=initrd_identity(hashes[1:]),
+        initrd=combine_initrd_hashes(hashes[1:]),
         modules=modules,
-        firmware=tree_identity(firmware),
+        firmware=hash_file_tree(firmware),
         command_line=normalize_command_line(entry.arguments),
         devicetree=hash_file(device_tree) if device_tree else "",
     )
@@ -159,9 +161,9 @@ def entry_file_paths(host: Host, entry: MenuEntry) -> list[str]:
     starts the kernel anyway. An initrd is known to be missing only if its path is in the kernel's
     folder.
     """
-    files = [unwrap_known(bootmenu.to_host_path(host, entry.kernel))]
+    files = [unwrap_known(bootmenu.menu_path_to_host_path(host, entry.kernel))]
     for path in entry.initrds:
-        place = bootmenu.to_host_path(host, path)
+        place = bootmenu.menu_path_to_host_path(host, path)
         is_beside = path.rpartition("/")[0] == entry.kernel.rpartition("/")[0]
         if isinstance(place, Unknown) and is_beside:
             return files[:1]
@@ -176,21 +178,21 @@ def hash_module_files(source: HashingContext, release: str) -> Tree:
     """
     folder = f"{MODULES}/{release}"
     return resolve_external_module_links(
-        source.host, folder, _hash_modules_in(source, folder), source.cache
+        source.host, folder, _hash_modules_in_folder(source, folder), source.cache
     )
 
 
-def _hash_modules_in(source: HashingContext, folder: str) -> Tree:
+def _hash_modules_in_folder(source: HashingContext, folder: str) -> Tree:
     place = source.host.path(folder)
     return hash_tree(place, cache=source.cache, links=source.links, endings=MODULE_ENDINGS)
 
 
-def _modules_identity(source: HashingContext, release: str, folder: str) -> str:
-    tree = _hash_modules_in(source, folder)
+def _compute_module_tree_identity(source: HashingContext, release: str, folder: str) -> str:
+    tree = _hash_modules_in_folder(source, folder)
     whole = resolve_external_module_links(source.host, folder, tree, source.cache)
     if whole is tree:
-        return tree_identity(tree)
-    kept = boot_sets.list_kept(source.host)
+        return hash_file_tree(tree)
+    kept = boot_sets.list_kept_fingerprints(source.host)
     return linked_modules.module_tree_identity(source.host, kept, release, tree, whole)
 
 
@@ -208,7 +210,9 @@ def _ignore_unused_empty_firmware(context: NextBootContext, firmware: Tree) -> T
 
 
 def _read_module_tree(context: NextBootContext, release: str, folder: str) -> ModuleTree:
-    if release != context.kernel.release and _lacks_modules(context.host, release, folder):
+    if release != context.kernel.release and _are_kernel_modules_missing(
+        context.host, release, folder
+    ):
         return ModuleTree(release=release, names=(), builtin=())
     return unwrap_known(
         modules.read_module_tree(
@@ -222,7 +226,7 @@ def _read_module_tree(context: NextBootContext, release: str, folder: str) -> Mo
     )
 
 
-def _lacks_modules(host: Host, release: str, folder: str) -> bool:
+def _are_kernel_modules_missing(host: Host, release: str, folder: str) -> bool:
     """Return whether a kernel was built with modules, and none of them are installed."""
     if host.exists(folder):
         return False
@@ -236,5 +240,5 @@ def _read_microcode(
     """Read the microcode of all initrds. Of two files with one name the kernel uses the first."""
     files: dict[str, str] = {}
     for path in initrds:
-        files = {**dict(unwrap_known(initrd.read_microcode(context.host, path))), **files}
+        files = {**dict(unwrap_known(initrd.read_microcode_hashes(context.host, path))), **files}
     return tuple(sorted(files.items()))

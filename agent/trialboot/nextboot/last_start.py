@@ -1,14 +1,14 @@
 """Reads how the last boot went: what the boot loader started, and what was needed."""
 
-from trialboot.core.command_line import argument_value
+from trialboot.core.command_line import get_argument_value
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.menu import INSTEAD_WORD, Menu
 from trialboot.core.trial.events import FALLBACK, PICKED
 from trialboot.core.trial.marks import (
+    find_other_work_that_used_boot,
     has_candidate_booted,
-    other_work_needing_boot,
     why_loader_uses_other_menu,
     why_one_shot_skipped,
 )
@@ -39,7 +39,7 @@ def read_last_boot_facts(
     if not trial.pinned:
         return LastBootFacts()
     marks = read_marks(host, kernel.boot)
-    reason = argument_value(kernel.command_line, INSTEAD_WORD)
+    reason = get_argument_value(kernel.command_line, INSTEAD_WORD)
     reason = reason if isinstance(reason, str) else why_one_shot_skipped(marks)
     foretold = None if kernel.by_kexec else read_boot_prediction(host, kernel.boot)
     unproven = misled = ""
@@ -55,6 +55,6 @@ def read_last_boot_facts(
     return LastBootFacts(
         instead=reason if reason in {PICKED, FALLBACK} else "",
         unproven=unproven,
-        needed_by=other_work_needing_boot(marks),
+        needed_by=find_other_work_that_used_boot(marks),
         misled=misled,
     )

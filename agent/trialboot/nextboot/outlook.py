@@ -2,21 +2,21 @@
 
 from trialboot.config import read_config
 from trialboot.core.boot_set import UNREAD, BootSet
-from trialboot.core.command_line import argument_value
+from trialboot.core.command_line import get_argument_value
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ConfigError, HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
-from trialboot.core.loaders.booted_entry import is_booted_by_own_entry
+from trialboot.core.loaders.booted_entry import is_booted_by_known_good_entry
 from trialboot.core.loaders.menu import (
     FIRMWARE_WORD,
     KNOWN_GOOD,
     Menu,
     MenuEntry,
     may_have_one_shot,
-    next_entry,
-    one_shot_entry,
-    wanted_entry,
+    resolve_next_boot_entry,
+    resolve_one_shot_entry_id,
+    resolve_wanted_entry,
 )
 from trialboot.core.nextboot.boot_programs import BootPrograms
 from trialboot.core.nextboot.change import Change, truncate_changes
@@ -27,8 +27,11 @@ from trialboot.core.protection import Protection, minimum_protection_errors
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice, Trial
 from trialboot.features.fleet.candidate import read_candidate
-from trialboot.features.rehearsal.last_result import RehearsedChanges, read_rehearsed_changes
-from trialboot.host.bind_mounts import kept_trees_not_mounted, second_initrd_ran
+from trialboot.features.rehearsal.last_result import (
+    RehearsedChanges,
+    read_changes_with_rehearsal_result,
+)
+from trialboot.host.bind_mounts import has_trialboot_initrd_run, list_unmounted_kept_trees
 from trialboot.host.door import Host
 from trialboot.host.hashes import Cache, Links
 from trialboot.loaders import menu_files as bootmenu
@@ -36,17 +39,20 @@ from trialboot.loaders import own_menu
 from trialboot.loaders.choice import is_writable_loader, loader_for_menu
 from trialboot.nextboot import snapshot
 from trialboot.nextboot.booted import read_booted_set
-from trialboot.nextboot.contract import read_contract_obstacle
+from trialboot.nextboot.contract import why_trial_must_wait_for_contract
 from trialboot.nextboot.damage import (
     detect_full_boot_partition,
-    find_damage,
+    find_known_good_damage,
     vault_space_obstacles,
 )
 from trialboot.nextboot.detail import NextBootContext, read_boot_detail, read_kept_boot_detail
-from trialboot.nextboot.kept_boots import read_kept_boots
+from trialboot.nextboot.kept_boots import read_booted_kept_fingerprints
 from trialboot.nextboot.last_start import read_last_boot_facts
 from trialboot.nextboot.read_errors import try_read, unwrap_known
-from trialboot.nextboot.started_programs import read_signed_kernels, read_started_programs
+from trialboot.nextboot.started_programs import (
+    read_kernel_signing_status,
+    read_started_boot_programs,
+)
 from trialboot.nextboot.used_modules import read_used_modules
 from trialboot.nextboot.waiting import is_candidate_waiting
 from trialboot.readers import initrd, modules
@@ -74,7 +80,7 @@ def read_outlook(
         host, taken.kernel, taken, cache, {} if links is None else links, used=used
     )
     booted = read_booted_set(context, trial, remember=remember)
-    started = read_started_programs(context, remember=remember)
+    started = read_started_boot_programs(context, remember=remember)
     runs = booted if isinstance(booted, Unknown) else booted.detail
     loader = loader_for_menu(host, context.menu)
     protection = try_read(lambda: unwrap_known(loader).protection(unwrap_known(context.menu)))
@@ -97,7 +103,9 @@ def read_outlook(
     tried = RehearsedChanges(rows)
     if rows and not isinstance(rows, Unknown) and not isinstance(after, Unknown):
         now = None if isinstance(runs, Unknown) else runs.boot_set.fingerprint
-        tried = read_rehearsed_changes(host, after.boot_set.fingerprint, rows, candidate, runs=now)
+        tried = read_changes_with_rehearsal_result(
+            host, after.boot_set.fingerprint, rows, candidate, runs=now
+        )
     rows = tried.rows
     provisional = _why_provisional(booted, good)
     unseen = (*filter(None, [provisional]), *_describe_unread_parts(context, base, after))
@@ -119,10 +127,12 @@ def read_outlook(
             entry=wanted.entry.id,
             boot_set=wanted.detail.boot_set,
             summary=text,
-            objections=_objections(context, trial, wanted, rows),
-            obstacles=_obstacles(context, trial, protection, wanted, rows),
+            objections=_collect_objections(context, trial, wanted, rows),
+            obstacles=_collect_obstacles(context, trial, protection, wanted, rows),
         ),
-        next_entry=try_read(lambda: unwrap_known(next_entry(unwrap_known(context.menu))).entry.id),
+        next_entry=try_read(
+            lambda: unwrap_known(resolve_next_boot_entry(unwrap_known(context.menu))).entry.id
+        ),
         once_pending=waiting is not None
         or (isinstance(context.menu, Menu) and may_have_one_shot(context.menu)),
         changes=rows if isinstance(rows, Unknown) else truncate_changes(rows),
@@ -136,7 +146,7 @@ def read_outlook(
         unproven=start.unproven,
         needed_by=start.needed_by,
         misled=start.misled,
-        damage=find_damage(context, trial, base),
+        damage=find_known_good_damage(context, trial, base),
         crowded=detect_full_boot_partition(context, trial),
         not_seen=unseen,
         parts=candidate.parts if candidate else (),
@@ -145,11 +155,11 @@ def read_outlook(
         unrehearsed=tried.is_due,
         taken_with=tried.taken_with,
         provisional=provisional,
-        kept_boots=read_kept_boots(host, booted, remember=remember),
+        kept_boots=read_booted_kept_fingerprints(host, booted, remember=remember),
     )
 
 
-def read_outlook_now(host: Host, trial: Trial) -> Outlook:
+def take_snapshot_and_read_outlook(host: Host, trial: Trial) -> Outlook:
     """Read a snapshot and return its outlook; nothing is stored. Raises `HostError`."""
     links: Links = {}
     cache = hash_cache.load(host)
@@ -187,7 +197,7 @@ class _WantedBoot:
 
 def _read_wanted_boot(context: NextBootContext) -> _WantedBoot:
     """Return what the host itself would boot next. Raises `HostError`."""
-    resolved = unwrap_known(wanted_entry(unwrap_known(context.menu)))
+    resolved = unwrap_known(resolve_wanted_entry(unwrap_known(context.menu)))
     lost = resolved.fell_back and resolved.spec
     return _WantedBoot(
         entry=resolved.entry,
@@ -207,7 +217,7 @@ def _one_shot_or_waiting_candidate(
 
     def read_one_shot() -> Choice | None:
         menu = unwrap_known(context.menu)
-        once, found = unwrap_known(one_shot_entry(menu)), next_entry(menu)
+        once, found = unwrap_known(resolve_one_shot_entry_id(menu)), resolve_next_boot_entry(menu)
         if once is None:
             return None
         if isinstance(found, Unknown):
@@ -224,7 +234,7 @@ def _one_shot_or_waiting_candidate(
     return try_read(read_one_shot) or waiting
 
 
-def _objections(
+def _collect_objections(
     context: NextBootContext, trial: Trial, wanted: _WantedBoot, rows: tuple[Change, ...] | Unknown
 ) -> tuple[str, ...]:
     """Return why the wanted boot set must not be tried.
@@ -236,15 +246,15 @@ def _objections(
         return ()
     if trial.known_good is None or not trial.pinned:
         return list_objections(rows)
-    lost = own_menu.read_dropped_items(context.host, wanted.entry, trial.known_good)
+    lost = own_menu.read_dropped_args_and_initrds(context.host, wanted.entry, trial.known_good)
     return (
-        (*list_objections(rows), own_menu.describe_dropped_items(lost))
+        (*list_objections(rows), own_menu.describe_dropped_args_and_initrds(lost))
         if lost
         else list_objections(rows)
     )
 
 
-def _obstacles(
+def _collect_obstacles(
     context: NextBootContext,
     trial: Trial,
     protection: Protection | Unknown,
@@ -256,7 +266,7 @@ def _obstacles(
     if not rows:  # the guard of a probation needs a one-shot, too
         return _loader_obstacles(context, protection, wanted.entry) if trial.probation else lack
     against = _loader_obstacles(context, protection, wanted.entry)
-    no_trial = read_contract_obstacle(context.host)
+    no_trial = why_trial_must_wait_for_contract(context.host)
     return (*against, *lack, *([no_trial] if no_trial else []))
 
 
@@ -297,7 +307,7 @@ def _read_changes(
         once=_foreign_one_shot_title(context.menu, trial, wanted),
         fell_back=wanted.fell_back,
         programs_then=started,
-        signed=read_signed_kernels(context, booted, wanted.entry),
+        signed=read_kernel_signing_status(context, booted, wanted.entry),
         used_modules=context.used_modules,
     )
     return list_boot_changes(base, wanted.detail, taken, ahead)
@@ -307,7 +317,7 @@ def _foreign_one_shot_title(menu: Menu | Unknown, trial: Trial, wanted: _WantedB
     """Return which entry somebody else's one-shot boots before `wanted`; or empty."""
     if isinstance(menu, Unknown) or not menu.once:
         return ""
-    resolved = next_entry(menu)
+    resolved = resolve_next_boot_entry(menu)
     if isinstance(resolved, Unknown):
         return menu.once
     ours = (KNOWN_GOOD, wanted.entry.id, trial.candidate.entry if trial.candidate else "")
@@ -317,7 +327,7 @@ def _foreign_one_shot_title(menu: Menu | Unknown, trial: Trial, wanted: _WantedB
 def _inputs_newer_than_initrd(
     context: NextBootContext, wanted: _WantedBoot
 ) -> tuple[str, ...] | Unknown:
-    place = bootmenu.main_initrd(context.host, wanted.entry)
+    place = bootmenu.find_largest_initrd(context.host, wanted.entry)
     if isinstance(place, Unknown):
         return place
     return (
@@ -368,14 +378,14 @@ def _missing_bind_mount_warnings(context: NextBootContext) -> tuple[str, ...]:
     """Return which trees of the running known-good may not be the kept ones; or nothing."""
     line, menu = context.kernel.command_line, context.menu
     selected = menu.booted if isinstance(menu, Menu) else ""
-    is_ours = is_booted_by_own_entry(line, selected) is not False
-    if not is_ours or isinstance(argument_value(line, FIRMWARE_WORD), Unknown):
+    is_ours = is_booted_by_known_good_entry(line, selected) is not False
+    if not is_ours or isinstance(get_argument_value(line, FIRMWARE_WORD), Unknown):
         return ()
-    if second_initrd_ran(context.host):
+    if has_trialboot_initrd_run(context.host):
         why = "some may be the packages' own (dmesg | grep trialboot)"
         return tuple(
             f"{kind} of the known-good that runs: {why}"
-            for kind in kept_trees_not_mounted(context.host)
+            for kind in list_unmounted_kept_trees(context.host)
         )
     why = "its initrd runs no hook of initramfs-tools or dracut, so they may be the packages' own"
     return (f"firmware and modules of the known-good that runs: {why}",)

@@ -28,8 +28,8 @@ def take_snapshot(host: Host, cache: Cache, links: Links | None = None) -> Snaps
     New hashes are added to `cache`; `links` is passed to `hash_tree`.
     """
     taken_at = host.timestamp()
-    running = kernel.read_kernel(host)
-    database = packages.read_database(host)
+    running = kernel.read_running_kernel_info(host)
+    database = packages.read_dpkg_database(host)
     installed = database.packages
     if not host.exists(packages.STATUS):
         by_rpm = rpmdb.read_rpm_packages(host)
@@ -47,12 +47,12 @@ def take_snapshot(host: Host, cache: Cache, links: Links | None = None) -> Snaps
         taken_at=taken_at,
         kernel=running,
         modules=loaded,
-        firmware=try_read(lambda: firmware_files.read_firmware(host, cache, links)),
+        firmware=try_read(lambda: firmware_files.read_firmware_tree(host, cache, links)),
         packages=installed,
         condition=replace(database.condition, unfinished=rpmdb.read_unfinished_transactions(host)),
-        equipment=inventory.read_equipment(host),
-        dkms=dkms.read_dkms(host),
-        settings=settings.read_settings(host),
+        equipment=inventory.read_hardware_inventory(host),
+        dkms=dkms.read_dkms_modules(host),
+        settings=settings.read_boot_time_settings(host),
         boot_next=efi.read_boot_next(host),
         programs=read_programs(host, cache),
         evidence=evidence.read_next_boot_hints(host),

@@ -13,16 +13,18 @@ from trialboot.core.nextboot.boot_programs import BootPrograms, SignedKernels
 from trialboot.core.nextboot.snapshot import BootedSet, StartedPrograms
 from trialboot.host.hashes import cached_sha256
 from trialboot.host.records import Record
-from trialboot.loaders.menu_files import to_host_path
+from trialboot.loaders.menu_files import menu_path_to_host_path
 from trialboot.nextboot.detail import NextBootContext
 from trialboot.nextboot.read_errors import try_read
-from trialboot.readers.boot_programs import read_is_signed
+from trialboot.readers.boot_programs import has_pe_signature
 from trialboot.writers import store
 
 _RECORD: Final = Record(f"{store.STATE}/started.json", StartedPrograms)
 
 
-def read_started_programs(context: NextBootContext, *, remember: bool) -> BootPrograms | Unknown:
+def read_started_boot_programs(
+    context: NextBootContext, *, remember: bool
+) -> BootPrograms | Unknown:
     """Return what started before this boot's kernel, and store it if `remember` is set."""
     kernel, now = context.kernel, context.snapshot.programs
     stored = _RECORD.load(context.host)
@@ -41,7 +43,7 @@ def read_started_programs(context: NextBootContext, *, remember: bool) -> BootPr
     return now
 
 
-def read_signed_kernels(
+def read_kernel_signing_status(
     context: NextBootContext, booted: BootedSet | Unknown, following: MenuEntry
 ) -> SignedKernels | None:
     """Return whether the running and the next kernel are signed; None without Secure Boot.
@@ -58,24 +60,24 @@ def read_signed_kernels(
     entry = next(
         (each for each in menu.entries if _entry_kernel_hash(context, each) == image), None
     )
-    running = _is_signed(context, entry) if entry else None
-    after = _is_signed(context, following)
+    running = _is_entry_kernel_signed(context, entry) if entry else None
+    after = _is_entry_kernel_signed(context, following)
     if running is None or after is None:
         return None
     return SignedKernels(running=running, following=after)
 
 
 def _entry_kernel_hash(context: NextBootContext, entry: MenuEntry) -> str | Unknown:
-    place = to_host_path(context.host, entry.kernel)
+    place = menu_path_to_host_path(context.host, entry.kernel)
     if isinstance(place, Unknown):
         return place
     part = entry.image.linux if entry.image else None
     return try_read(lambda: cached_sha256(context.host.path(place), context.cache, part))
 
 
-def _is_signed(context: NextBootContext, entry: MenuEntry) -> bool | None:
-    place = to_host_path(context.host, entry.kernel)
-    signed = place if isinstance(place, Unknown) else read_is_signed(context.host, place)
+def _is_entry_kernel_signed(context: NextBootContext, entry: MenuEntry) -> bool | None:
+    place = menu_path_to_host_path(context.host, entry.kernel)
+    signed = place if isinstance(place, Unknown) else has_pe_signature(context.host, place)
     return None if isinstance(signed, Unknown) else signed
 
 

@@ -13,10 +13,10 @@ from trialboot.writers import store
 
 def needs_fleet_permission(host: Host) -> bool:
     """Return whether a reboot needs permission here: a board was seen, or a lock is set."""
-    return reboot_needs_permission(store.load_membership(host), _read_settings(host))
+    return reboot_needs_permission(store.load_fleet_membership(host), _read_fleet_settings(host))
 
 
-def _read_settings(host: Host) -> FleetSettings | Unknown:
+def _read_fleet_settings(host: Host) -> FleetSettings | Unknown:
     try:
         config = read_config(host)
     except ConfigError as error:
@@ -30,5 +30,5 @@ def is_candidate_waiting(host: Host, trial: Trial) -> bool:
         return False
     waiting = store.WAITING.load(host)
     return is_awaiting_permission(
-        trial, waiting, store.load_membership(host), asks=needs_fleet_permission(host)
+        trial, waiting, store.load_fleet_membership(host), asks=needs_fleet_permission(host)
     )

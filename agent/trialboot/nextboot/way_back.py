@@ -15,13 +15,13 @@ from trialboot.core.trial.standstill import why_reset_may_miss_known_good
 from trialboot.core.trial.values import Trial
 from trialboot.host.door import Host
 from trialboot.host.hashes import cached_sha256
-from trialboot.host.mounts import Mount, mount_containing
+from trialboot.host.mounts import Mount, find_mount_for_path
 from trialboot.loaders import own_entry
 from trialboot.loaders.boot_files import list_file_names
-from trialboot.loaders.choice import read_loader
-from trialboot.loaders.menu_files import kept_boot_sets_dir, menu_location
+from trialboot.loaders.choice import read_writable_loader_and_menu
+from trialboot.loaders.menu_files import find_path_on_menu_file_system, kept_boot_sets_dir
 from trialboot.loaders.systemd_boot_files import why_variables_block_known_good
-from trialboot.nextboot.boot_marks import FORETOLD, marked_boots, read_boot_prediction
+from trialboot.nextboot.boot_marks import FORETOLD, list_marked_boot_ids, read_boot_prediction
 from trialboot.nextboot.read_errors import try_read, unwrap_known
 from trialboot.readers.efi import read_boot_next
 from trialboot.writers import hash_cache
@@ -31,9 +31,9 @@ from trialboot.writers.vault import parts
 _AUTOMOUNT: Final = "autofs"
 
 
-def read_loader_menu(host: Host) -> Menu | Unknown:
+def read_menu_of_writable_loader(host: Host) -> Menu | Unknown:
     """Return the menu, if trialboot writes its boot loader."""
-    found = read_loader(host)
+    found = read_writable_loader_and_menu(host)
     return found if isinstance(found, Unknown) else found[1]
 
 
@@ -42,7 +42,7 @@ def why_known_good_damaged(host: Host, trial: Trial | Unknown | None) -> str:
     if not isinstance(trial, Trial) or trial.known_good is None:
         return "there is no known-good"
     try:
-        vault.verify(host, trial.known_good.fingerprint)
+        vault.verify_kept_boot_set(host, trial.known_good.fingerprint)
     except VaultError as error:
         return f"the known-good is not whole: {error}"
     return ""
@@ -54,7 +54,8 @@ def why_known_good_damaged(host: Host, trial: Trial | Unknown | None) -> str:
 def boot_partitions(host: Host) -> tuple[str, ...]:
     """Return where menu and kept boot sets are mounted, unless that is the root file system."""
     mounts = [
-        mount_containing(host, path) for path in (kept_boot_sets_dir(host), menu_location(host))
+        find_mount_for_path(host, path)
+        for path in (kept_boot_sets_dir(host), find_path_on_menu_file_system(host))
     ]
     places = dict.fromkeys(mount.place for mount in mounts if isinstance(mount, Mount))
     return tuple(place for place in places if place != "/")
@@ -85,7 +86,7 @@ def _default_boots_intact_set(host: Host, menu: Menu, good: BootSet) -> bool:
     )
     if any(cached_sha256(host.path(path), cache) != sha256 for path, sha256 in files):
         return False
-    edits = own_entry.edits_in_menu(host, menu, kept)
+    edits = own_entry.find_foreign_edits_in_menu(host, menu, kept)
     return not (edits or why_reset_may_miss_known_good(without_one_shot(menu), "", good))
 
 
@@ -101,13 +102,13 @@ def unmounted_boot_partition(host: Host) -> str:
 
 def _is_unmounted(host: Host, place: str) -> bool:
     list_file_names(host, place, "")  # an automount mounts it now, if it can
-    mount = mount_containing(host, place)
+    mount = find_mount_for_path(host, place)
     if isinstance(mount, Unknown):
         return False
     return mount.place != place or mount.file_system == _AUTOMOUNT
 
 
-def why_blind_rollback_unsafe(host: Host, good: BootSet | None) -> str:
+def why_rollback_unsafe_without_menu(host: Host, good: BootSet | None) -> str:
     """Return why a reboot may not start the known-good, without reading the boot loader's files.
 
     Empty if the last shutdown confirmed that it does. The firmware's variables are read now.
@@ -119,5 +120,5 @@ def why_blind_rollback_unsafe(host: Host, good: BootSet | None) -> str:
         return f"{next_by_firmware} is to be booted once"
     foretold = read_boot_prediction(host, boot)
     return marks.why_rollback_unconfirmed(
-        foretold, good, boot, marked_boots(host)
+        foretold, good, boot, list_marked_boot_ids(host)
     ) or why_variables_block_known_good(host)

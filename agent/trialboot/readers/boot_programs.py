@@ -13,10 +13,14 @@ from trialboot.core.nextboot.boot_programs import BootProgram, BootPrograms, Gru
 from trialboot.host import efi_variables
 from trialboot.host.door import Host
 from trialboot.host.hashes import Cache, cached_sha256
-from trialboot.host.mounts import device_path, disks_below, mount_containing
+from trialboot.host.mounts import (
+    find_mount_for_path,
+    list_underlying_disks,
+    sysfs_name_to_device_path,
+)
 from trialboot.host.sectors import read_sectors_uncached
 from trialboot.loaders.actual_menu import read_grub_core_image
-from trialboot.loaders.esps import find_esp_for_option, read_booted_grub_image, read_esps
+from trialboot.loaders.esps import find_esp_for_load_option, read_booted_grub_image, read_esps
 from trialboot.loaders.firmware_entries import read_boot_order_entries, read_current_boot_entry
 
 _SHIM: Final = "605dab50-e046-4300-abb6-3dd810dd8b23"
@@ -43,7 +47,7 @@ def read_esp_programs(host: Host, cache: Cache) -> BootPrograms | Unknown:
     try:
         is_verified = _is_secure_boot_enforced(host)
         files = _efi_files_started_at_boot(host)
-        programs = tuple(_read_program(host, f, cache, is_verified=is_verified) for f in files)
+        programs = tuple(_read_efi_program(host, f, cache, is_verified=is_verified) for f in files)
         grub = (host, host.architecture.grub, "core.efi", cache, grub_image.efi_image_build_hash)
         modules = _read_grub_modules(*grub) if programs else None
         level = efi_variables.read(host, "SbatLevelRT", _SHIM) or b""
@@ -57,7 +61,7 @@ def read_esp_programs(host: Host, cache: Cache) -> BootPrograms | Unknown:
     )
 
 
-def read_is_signed(host: Host, path: str) -> bool | Unknown:
+def has_pe_signature(host: Host, path: str) -> bool | Unknown:
     """Return whether a kernel or another program has a signature, by any signer."""
     try:
         with host.path(path).open("rb") as file:
@@ -80,7 +84,7 @@ def _efi_files_started_at_boot(host: Host) -> tuple[str, ...]:
         return ()
     started, esps = read_current_boot_entry(host), read_esps(host)
     entries = [started] if started else read_boot_order_entries(host)
-    options = (entry.option for entry in entries if find_esp_for_option(entry.option, esps))
+    options = (entry.option for entry in entries if find_esp_for_load_option(entry.option, esps))
     first = (
         next((option.file for option in options), "")
         or f"/{host.architecture.removable_media_path}"
@@ -90,7 +94,7 @@ def _efi_files_started_at_boot(host: Host) -> tuple[str, ...]:
     return tuple(path for path in paths.values() if host.path(path).is_file())
 
 
-def _read_program(host: Host, place: str, cache: Cache, *, is_verified: bool) -> BootProgram:
+def _read_efi_program(host: Host, place: str, cache: Cache, *, is_verified: bool) -> BootProgram:
     path = host.path(place)
     content, size = cached_sha256(path, cache), path.stat().st_size
     with path.open("rb") as file:
@@ -99,7 +103,7 @@ def _read_program(host: Host, place: str, cache: Cache, *, is_verified: bool) ->
         if headers is None or damage:
             return BootProgram(place=place, content=content, damage=damage)
         texts = pe.FileRange(headers.texts, _MAX_SECTION) if headers.texts else None
-        sections = pe.resolve_long_names(headers.sections, _read_pe_section(file, texts))
+        sections = pe.resolve_long_section_names(headers.sections, _read_pe_section(file, texts))
         about = _read_pe_section(file, sections.get(".sbat")).decode("utf-8", "replace")
         level = _read_pe_section(file, sections.get(".sbatlevel"))
     # The owner may have requested another level for the next boot (mokutil --set-sbat-policy).
@@ -115,7 +119,7 @@ def _read_program(host: Host, place: str, cache: Cache, *, is_verified: bool) ->
         version=sbat.parse_version(about),
         build=_cached_grub_build(content, cache, read_build_hash) if loads_modules else "",
         generations=sbat.parse_generations(about),
-        revokes="" if has_policy else sbat.parse_automatic_level(level),
+        revokes="" if has_policy else sbat.parse_shim_automatic_level(level),
     )
 
 
@@ -140,15 +144,17 @@ def read_bios_grub_programs(host: Host, cache: Cache) -> BootPrograms | Unknown:
     A disk that boots something other than GRUB is left out. Other disks are not read: a pod's
     volume may hold a whole machine, with a GRUB of its own.
     """
-    mount = mount_containing(host, "/boot/grub")
+    mount = find_mount_for_path(host, "/boot/grub")
     if isinstance(mount, Unknown):
         return mount
     try:
         modules = _read_grub_modules(
             host, "i386-pc", "core.img", cache, grub_image.bios_image_build_hash
         )
-        disks = disks_below(host, mount) if modules else ()
-        found = [_read_grub_on_disk(host, device_path(disk), cache) for disk in disks]
+        disks = list_underlying_disks(host, mount) if modules else ()
+        found = [
+            _read_grub_on_disk(host, sysfs_name_to_device_path(disk), cache) for disk in disks
+        ]
     except OSError as error:
         return Unknown(f"{error.filename or 'a boot sector'}: {error.strerror}")
     return BootPrograms(programs=tuple(filter(None, found)), modules=modules)

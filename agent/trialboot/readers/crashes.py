@@ -6,11 +6,11 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.facts import Keepers
-from trialboot.core.formats.panic_log import PANIC, crashed_kernel_release, panic_lines
+from trialboot.core.formats.panic_log import PANIC, crashed_kernel_release, extract_panic_lines
 from trialboot.core.sha256 import sha256
 from trialboot.core.trial.boot_end import Dump
 from trialboot.host.door import Host
-from trialboot.host.reading import read_attribute, read_tail
+from trialboot.host.reading import read_proc_or_sysfs_value, read_tail
 
 _PSTORE: Final = ("/var/lib/systemd/pstore", "/sys/fs/pstore")
 _KDUMP: Final = "/var/crash"
@@ -24,7 +24,7 @@ _CARD_RESET: Final = 0x20
 """WDIOF_CARDRESET of linux/watchdog.h: the watchdog caused the last reset."""
 
 
-def read_dumps(host: Host) -> tuple[Dump, ...]:
+def read_crash_logs(host: Host) -> tuple[Dump, ...]:
     """Return the newest logs of crashes, the oldest first. Unreadable files are no evidence.
 
     pstore also saves an oops that the kernel survives, so its logs count only with a panic.
@@ -44,7 +44,7 @@ def read_dumps(host: Host) -> tuple[Dump, ...]:
                     Dump(
                         identity=identity,
                         release=crashed_kernel_release(log),
-                        lines=panic_lines(log),
+                        lines=extract_panic_lines(log),
                     )
                 )
     return tuple(dumps)
@@ -73,7 +73,7 @@ def _watchdog_boot_statuses(host: Host) -> Iterator[int]:
 
 def _read_sysfs_or_empty(path: Path) -> str:
     try:
-        return read_attribute(path).decode(errors="replace").strip()
+        return read_proc_or_sysfs_value(path).decode(errors="replace").strip()
     except OSError:
         return ""
 

@@ -12,7 +12,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.host.door import Host
 from trialboot.host.file_locks import is_file_locked
-from trialboot.host.processes import find_pids_by_name, truncate_to_comm
+from trialboot.host.processes import find_pids_by_name, truncate_process_name
 
 _PACKAGES: Final = "a package manager"
 _CHECKS: Final = (
@@ -29,7 +29,7 @@ _RPM_LOCKS: Final = ("/var/lib/rpm/.rpm.lock", "/usr/lib/sysimage/rpm/.rpm.lock"
 """librpm holds one of these locks while it installs, whichever program uses it."""
 
 
-def find_critical_work(host: Host) -> str | Unknown:
+def find_running_critical_work(host: Host) -> str | Unknown:
     """Return the work in progress, such as `a file system check (e2fsck)`; empty if none."""
     if any(is_file_locked(host.path(lock)) for lock in _RPM_LOCKS):
         return f"{_PACKAGES} (rpm)"
@@ -37,7 +37,7 @@ def find_critical_work(host: Host) -> str | Unknown:
         found = find_pids_by_name(host, _PROGRAMS)
     except HostError as error:
         return Unknown(str(error))
-    kinds = {truncate_to_comm(name): kind for name, kind in _PROGRAMS.items()}
+    kinds = {truncate_process_name(name): kind for name, kind in _PROGRAMS.items()}
     at_work = (name for pid, name in found.items() if _is_live_host_process(host, pid))
     return next((f"{kinds[name]} ({name})" for name in at_work), "")
 

@@ -11,7 +11,7 @@ from trialboot.host.door import Host
 _FOLDER: Final = "/var/lib/dkms"
 
 
-def read_dkms(host: Host) -> tuple[Dkms, ...] | Unknown:
+def read_dkms_modules(host: Host) -> tuple[Dkms, ...] | Unknown:
     """Read what DKMS has built, sorted; empty without DKMS.
 
     A build is the folder `NAME/VERSION/RELEASE/ARCHITECTURE/module/` (dkms(8)); a source that was

@@ -105,8 +105,8 @@ def read_attachments(
         attached = (
             *_programs_on_interfaces(kernel),
             # Nothing can be attached to a tree that is not mounted.
-            *(_query_file(kernel, host.path(root), _ROOT_CGROUP) if root else ()),
-            *_query_file(kernel, host.path("/proc/self/ns/net"), _OWN_NETNS),
+            *(_query_programs_at_path(kernel, host.path(root), _ROOT_CGROUP) if root else ()),
+            *_query_programs_at_path(kernel, host.path("/proc/self/ns/net"), _OWN_NETNS),
             *_programs_in_netfilter(kernel),
             *_programs_in_sockmaps(kernel),
         )
@@ -119,7 +119,7 @@ def read_attachments(
         return Unknown(f"{why}; needs CAP_NET_ADMIN and CAP_SYS_ADMIN" if is_refused else why)
 
 
-def parse_filter(body: bytes) -> tuple[int, str] | None:
+def parse_tc_bpf_filter(body: bytes) -> tuple[int, str] | None:
     """Return program id and filter name in one RTM_NEWTFILTER message; None if it has no eBPF."""
     message = netlink.parse_attributes(body, 20)
     if netlink.decode_c_string(message.get(1, b"")) != "bpf":
@@ -147,7 +147,7 @@ def parse_cgroup_root(mountinfo: str) -> str | None:
     return None
 
 
-def parse_netfilter(info: bytes) -> tuple[int, str] | None:
+def parse_netfilter_link(info: bytes) -> tuple[int, str] | None:
     """Return program id and hook of a netfilter link (struct bpf_link_info); None for others."""
     kind, program, family, hook = struct.unpack_from("=I4xI4xII", info)
     if kind != _NETFILTER_LINK:
@@ -185,13 +185,13 @@ def _read_tc_bpf_filters(
         if error.errno not in (*bpf.NO_SUCH_PLACE, errno.EINVAL):  # EINVAL: the qdisc went away
             raise
         return
-    yield from filter(None, map(parse_filter, bodies))
+    yield from filter(None, map(parse_tc_bpf_filter, bodies))
 
 
 def _programs_in_netfilter(kernel: _KernelAccess) -> Iterator[_AttachedProgramId]:
     for id_ in bpf.iter_object_ids(kernel.syscall, bpf.LINKS):
-        info = bpf.read_info(kernel.syscall, bpf.LINKS, id_)
-        link = parse_netfilter(info) if info else None
+        info = bpf.read_object_info_by_id(kernel.syscall, bpf.LINKS, id_)
+        link = parse_netfilter_link(info) if info else None
         if link:
             program, hook = link
             yield _AttachedProgramId("netns:self", "netfilter", hook, "netfilter", program)
@@ -199,22 +199,22 @@ def _programs_in_netfilter(kernel: _KernelAccess) -> Iterator[_AttachedProgramId
 
 def _programs_in_sockmaps(kernel: _KernelAccess) -> Iterator[_AttachedProgramId]:
     for id_ in bpf.iter_object_ids(kernel.syscall, bpf.MAPS):
-        info = bpf.read_info(kernel.syscall, bpf.MAPS, id_)
+        info = bpf.read_object_info_by_id(kernel.syscall, bpf.MAPS, id_)
         if info and struct.unpack_from("=I", info)[0] in _SOCKMAPS:
-            name = f"map:{bpf.map_name(info)}"
+            name = f"map:{bpf.map_name_without_number(info)}"
             place = _AttachPoint(name, "sockmap", "sockmap", _SOCKMAP, _NO_SUCH_VERDICT)
-            yield from _query_and_close(
+            yield from _query_programs_and_close_fd(
                 kernel, bpf.open_object(kernel.syscall, bpf.MAPS, id_), place
             )
 
 
-def _query_file(
+def _query_programs_at_path(
     kernel: _KernelAccess, path: Path, place: _AttachPoint
 ) -> list[_AttachedProgramId]:
-    return _query_and_close(kernel, os.open(path, os.O_RDONLY | os.O_CLOEXEC), place)
+    return _query_programs_and_close_fd(kernel, os.open(path, os.O_RDONLY | os.O_CLOEXEC), place)
 
 
-def _query_and_close(
+def _query_programs_and_close_fd(
     kernel: _KernelAccess, descriptor: int | None, place: _AttachPoint
 ) -> list[_AttachedProgramId]:
     if descriptor is None:  # it went away meanwhile
@@ -247,7 +247,7 @@ def _resolve_program_names(
     syscall: bpf.Syscall, attached: tuple[_AttachedProgramId, ...]
 ) -> Iterator[Attachment]:
     programs = {each.program for each in attached}
-    infos = {id_: bpf.read_info(syscall, bpf.PROGRAMS, id_) for id_ in programs}
+    infos = {id_: bpf.read_object_info_by_id(syscall, bpf.PROGRAMS, id_) for id_ in programs}
     names = {id_: bpf.program_name(info) for id_, info in infos.items() if info}
     for place, hook, direction, via, id_, label in attached:
         if id_ in names:

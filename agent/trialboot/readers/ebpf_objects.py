@@ -38,9 +38,13 @@ def read_bpf_objects(host: Host, *, syscall: bpf.Syscall = bpf.bpf) -> BpfObject
         return BpfObjects(
             programs=len(programs),
             largest=_largest_programs(programs),
-            maps=_count_by_name(map(bpf.map_name, _iter_object_infos(syscall, bpf.MAPS))),
-            links=_count_by_name(map(_link_type, _iter_object_infos(syscall, bpf.LINKS))),
-            pins=_read_pins(host.path(_PINS)),
+            maps=_count_by_name(
+                map(bpf.map_name_without_number, _iter_object_infos(syscall, bpf.MAPS))
+            ),
+            links=_count_by_name(
+                map(_parse_bpf_link_type, _iter_object_infos(syscall, bpf.LINKS))
+            ),
+            pins=_read_normalized_pin_paths(host.path(_PINS)),
         )
     except OSError as error:
         return Unknown(f"{error.filename}: {error.strerror}")
@@ -54,7 +58,7 @@ def _largest_programs(programs: Iterable[bytes]) -> tuple[ProgramSize, ...]:
     sizes: dict[str, int] = {}
     for info in programs:
         name = bpf.program_name(info)
-        sizes[name] = max(bpf.verified_instructions(info), sizes.get(name, 0))
+        sizes[name] = max(bpf.verified_instruction_count(info), sizes.get(name, 0))
     largest = sorted(sizes.items(), key=lambda item: (-item[1], item[0]))[:_MAX_PROGRAMS]
     return tuple(ProgramSize(program=name, verified_instructions=n) for name, n in largest)
 
@@ -66,7 +70,11 @@ def normalize_pin_path(path: str) -> str:
 
 def _iter_object_infos(syscall: bpf.Syscall, kind: bpf.ObjectKind) -> Iterator[bytes]:
     return filter(
-        None, (bpf.read_info(syscall, kind, id_) for id_ in bpf.iter_object_ids(syscall, kind))
+        None,
+        (
+            bpf.read_object_info_by_id(syscall, kind, id_)
+            for id_ in bpf.iter_object_ids(syscall, kind)
+        ),
     )
 
 
@@ -74,12 +82,12 @@ def _count_by_name(names: Iterable[str]) -> tuple[tuple[str, int], ...]:
     return tuple(sorted(Counter(names).items()))
 
 
-def _link_type(info: bytes) -> str:
+def _parse_bpf_link_type(info: bytes) -> str:
     (number,) = struct.unpack_from("=I", info)
     return _LINK_TYPES[number] if number < len(_LINK_TYPES) else f"type {number}"
 
 
-def _read_pins(folder: Path) -> tuple[str, ...]:
+def _read_normalized_pin_paths(folder: Path) -> tuple[str, ...]:
     """Return the classes of the pins among at most `MAX_PINS` entries of the bpffs."""
     entries = list(islice(_walk_folder(folder), MAX_PINS + 1))
     paths = (os.path.relpath(path, folder) for path, is_folder in entries if not is_folder)

@@ -4,8 +4,8 @@ from trialboot.core.facts import Unknown
 from trialboot.core.loaders.efi import (
     is_own_load_option,
     parse_boot_number,
-    parse_description,
     parse_load_option,
+    parse_load_option_description,
 )
 from trialboot.host import efi_variables
 from trialboot.host.door import Host
@@ -41,7 +41,7 @@ def read_boot_next(host: Host) -> str | Unknown:
 def _describe_boot_option(name: str, option: bytes | None) -> str | Unknown:
     if option is None:
         return Unknown(f"BootNext names {name}, which the firmware does not have")
-    description = parse_description(option)
+    description = parse_load_option_description(option)
     if isinstance(description, Unknown):
         return Unknown(f"BootNext names {name}: {description.why}")
     return f"{name} «{description}»" if description else name

@@ -41,7 +41,7 @@ def _describe_reboot_required_files(host: Host) -> Iterator[str]:
         seen.append(status)
 
 
-def parse_packages(text: str) -> tuple[str, ...]:
+def parse_reboot_required_packages(text: str) -> tuple[str, ...]:
     """Return the packages in `reboot-required.pkgs`, each once, in their order."""
     lines = ("".join(letter for letter in line if letter.isprintable()) for line in text.split())
     return tuple(dict.fromkeys(line for line in lines if line))
@@ -50,7 +50,7 @@ def parse_packages(text: str) -> tuple[str, ...]:
 def _format_requesting_packages(host: Host, flag: str) -> str:
     try:
         with host.path(f"{flag}.pkgs").open("rb") as file:
-            names = parse_packages(file.read(_MAX_BYTES).decode(errors="replace"))
+            names = parse_reboot_required_packages(file.read(_MAX_BYTES).decode(errors="replace"))
     except FileNotFoundError:
         return ""
     except OSError as error:

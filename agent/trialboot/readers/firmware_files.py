@@ -6,7 +6,7 @@ from trialboot.host.door import Host
 from trialboot.host.hashes import Cache, Links, hash_tree
 
 
-def read_firmware(host: Host, cache: Cache, links: Links | None) -> Tree:
+def read_firmware_tree(host: Host, cache: Cache, links: Links | None) -> Tree:
     """Read the packages' firmware. Without the folder, as in cloud images, there is none.
 
     A link to a missing folder raises `OSError`: the file system may not be mounted.

@@ -22,8 +22,13 @@ from trialboot.core.verify.host_facts import (
 from trialboot.core.verify.host_promises import KERNEL_FAULTS, KERNEL_WARNINGS
 from trialboot.host.bind_mounts import MODULES
 from trialboot.host.door import Host
-from trialboot.host.mounts import devices_below, is_remote_disk, read_mounts, read_udev_properties
-from trialboot.host.raid import raid_members_below
+from trialboot.host.mounts import (
+    is_remote_disk,
+    iter_underlying_devices,
+    read_mounts,
+    read_udev_properties,
+)
+from trialboot.host.raid import list_underlying_raid_members
 
 _T = TypeVar("_T")
 _CONTAINER_MARKS: Final = ("/run/systemd/container", "/run/.containerenv", "/.dockerenv")
@@ -199,16 +204,18 @@ def _read_active_raids(host: Host) -> Iterator[RaidArray]:
             _read_text_or_empty(folder / "dev"),
             _read_text_or_empty(folder / "md/array_state"),
         )
-        uuid = _array_uuid(host, folder, number)
+        uuid = _read_raid_uuid(host, folder, number)
         if not uuid or state in {"", "clear", "inactive"}:
             continue
-        below = devices_below(folder.resolve())
+        below = iter_underlying_devices(folder.resolve())
         yield RaidArray(
             uuid=uuid,
             name=folder.name,
             level=_read_text_or_empty(folder / "md/level"),
             size=_read_leading_number(folder / "md/raid_disks"),
-            in_sync=tuple(one.name for one in raid_members_below(host, number) if one.is_in_sync),
+            in_sync=tuple(
+                one.name for one in list_underlying_raid_members(host, number) if one.is_in_sync
+            ),
             is_rebuilding=_read_text_or_empty(folder / "md/sync_action") == "recover",
             is_on_local_disks=not any(
                 is_remote_disk(disk) or disk.name.startswith(_ATTACHED_DISKS) for disk in below
@@ -216,14 +223,14 @@ def _read_active_raids(host: Host) -> Iterator[RaidArray]:
         )
 
 
-def _array_uuid(host: Host, folder: Path, number: str) -> str:
+def _read_raid_uuid(host: Host, folder: Path, number: str) -> str:
     """Return an array's UUID. udev is asked first: the kernel lacks that of a firmware RAID."""
     words = read_udev_properties(host, number)
     from_udev = "" if isinstance(words, Unknown) else words.get("MD_UUID", "")
-    return parse_uuid(from_udev or _read_text_or_empty(folder / "md/uuid"))
+    return parse_raid_uuid(from_udev or _read_text_or_empty(folder / "md/uuid"))
 
 
-def parse_uuid(text: str) -> str:
+def parse_raid_uuid(text: str) -> str:
     """Return an array's UUID as mdadm prints it; empty if the text is none, or is all zeros."""
     digits = re.sub(r"[^0-9a-f]", "", text.lower())
     if len(digits) != _UUID_DIGITS or not digits.strip("0"):
@@ -236,7 +243,7 @@ def _read_mdadm_conf_uuids(host: Host) -> Iterator[str]:
         for file in (host.path(f"/etc/{name}"), *_list_folder(host.path(f"/etc/{name}.d"))):
             if file.suffix == ".conf":
                 yield from filter(
-                    None, map(parse_uuid, _ARRAY_UUID.findall(_read_text_or_empty(file)))
+                    None, map(parse_raid_uuid, _ARRAY_UUID.findall(_read_text_or_empty(file)))
                 )
 
 

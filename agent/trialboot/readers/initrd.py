@@ -38,7 +38,7 @@ _CONFIGURATION: Final = ("/etc/modprobe.d", "/etc/initramfs-tools", "/etc/dracut
 _REASONS: Final = 3
 
 
-def read_microcode(host: Host, path: str) -> tuple[tuple[str, str], ...] | Unknown:
+def read_microcode_hashes(host: Host, path: str) -> tuple[tuple[str, str], ...] | Unknown:
     """Return name and SHA-256 of each microcode file in the uncompressed archives at the start.
 
     Several archives may follow one another. Reading ends at the first bytes that are not an
@@ -53,7 +53,7 @@ def read_microcode(host: Host, path: str) -> tuple[tuple[str, str], ...] | Unkno
         return Unknown(f"{path}: {error}")
 
 
-def read_initrd_damage(host: Host, path: str, cache: Cache) -> str | Unknown:
+def why_initrd_damaged(host: Host, path: str, cache: Cache) -> str | Unknown:
     """Return `empty` or `cut short` for an initrd as a full /boot leaves it; otherwise "".
 
     The result is cached, because checking a gzip initrd means unpacking it.
@@ -63,13 +63,13 @@ def read_initrd_damage(host: Host, path: str, cache: Cache) -> str | Unknown:
             status = os.fstat(file.fileno())
             key = f"initrd:{file_cache_key(status)}"
             if key not in cache:
-                cache[key] = _detect_damage(file.fileno(), status.st_size)
+                cache[key] = _why_empty_or_truncated(file.fileno(), status.st_size)
             return cache[key]
     except OSError as error:
         return Unknown(f"{path}: {error.strerror}")
 
 
-def _detect_damage(descriptor: int, size: int) -> str:
+def _why_empty_or_truncated(descriptor: int, size: int) -> str:
     if not os.pread(descriptor, _CHUNK, 0).strip(b"\0"):  # zeros are left by a power cut
         return "empty"
     archives = _EarlyCpioReader(descriptor)
@@ -92,14 +92,14 @@ def find_sources_newer_than_initrd(
     """
     try:
         made_ns = host.path(path).stat().st_mtime_ns
-        newer = list(_newer_sources(host, release, made_ns))
+        newer = list(_describe_newer_initrd_sources(host, release, made_ns))
     except OSError as error:
         return Unknown(f"{error.filename}: {error.strerror}")
     more = [f"{len(newer) - _REASONS} more"] if len(newer) > _REASONS else []
     return (*newer[:_REASONS], *more)
 
 
-def _newer_sources(host: Host, release: str, made_ns: int) -> Iterator[str]:
+def _describe_newer_initrd_sources(host: Host, release: str, made_ns: int) -> Iterator[str]:
     lists = os.listdir(host.path(_LISTS)) if host.exists(_LISTS) else []  # noqa: PTH208  no Path: thousands of names
     for name in sorted(filter(_IN_INITRD.fullmatch, lists)):
         if host.path(f"{_LISTS}/{name}").stat().st_mtime_ns > made_ns:
@@ -128,7 +128,7 @@ class _EarlyCpioReader:
     def hash_microcode_files(self) -> dict[str, str]:
         """Hash each microcode file; of duplicate names use the first, as the kernel does."""
         hashes: dict[str, str] = {}
-        for member in self._members():
+        for member in self._iter_cpio_members():
             name = decode_member_name(self._read_within_limit(member.name_at, member.name_size))
             self.has_trailer = name == TRAILER
             vendor_file = name.removeprefix(_MICROCODE)
@@ -136,7 +136,7 @@ class _EarlyCpioReader:
                 hashes[vendor_file] = self._hash_member(member)
         return hashes
 
-    def _members(self) -> Iterator[CpioMember]:
+    def _iter_cpio_members(self) -> Iterator[CpioMember]:
         size, at = os.fstat(self.descriptor).st_size, 0
         for _ in range(_MEMBER_LIMIT):
             header = self._read_within_limit(at, HEADER)

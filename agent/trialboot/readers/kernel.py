@@ -33,10 +33,10 @@ _RELEASE: Final = regex(r"^Linux version ([^\s/\0]{1,64}) ")
 _BUILD: Final = regex(r"(?:^|\s)(#\d.*)")
 
 
-def read_kernel(host: Host) -> Kernel | Unknown:
+def read_running_kernel_info(host: Host) -> Kernel | Unknown:
     """Read the running kernel from `/proc` and `/sys`; no privilege is needed."""
     try:
-        kernel = parse_kernel(
+        kernel = parse_running_kernel_info(
             version=host.read_text("/proc/version"),
             command_line=host.read_text("/proc/cmdline"),
             boot=host.read_text("/proc/sys/kernel/random/boot_id"),
@@ -46,19 +46,21 @@ def read_kernel(host: Host) -> Kernel | Unknown:
         return Unknown(str(error))
     if isinstance(kernel, Unknown):
         return kernel
-    build_id = parse_build_id(_read_optional(host, "/sys/kernel/notes", _MAX_NOTES))
-    loader = _LOADER.fullmatch(_read_optional(host, "/proc/sys/kernel/bootloader_type"))
+    build_id = parse_build_id(_read_file_or_empty(host, "/sys/kernel/notes", _MAX_NOTES))
+    loader = _LOADER.fullmatch(_read_file_or_empty(host, "/proc/sys/kernel/bootloader_type"))
     is_kexec = loader is not None and int(loader[1]) >> 4 == _KEXEC
-    device_tree = _read_optional(host, "/sys/firmware/fdt", _MAX_DEVICE_TREE)
+    device_tree = _read_file_or_empty(host, "/sys/firmware/fdt", _MAX_DEVICE_TREE)
     return replace(
         kernel,
         build_id=build_id if isinstance(build_id, str) else "",
-        kexec_staged=_read_optional(host, "/sys/kernel/kexec_loaded").strip() == b"1",
+        kexec_staged=_read_file_or_empty(host, "/sys/kernel/kexec_loaded").strip() == b"1",
         by_kexec=is_kexec or _BY_KEXEC in device_tree,
     )
 
 
-def parse_kernel(*, version: str, command_line: str, boot: str, stat: str) -> Kernel | Unknown:
+def parse_running_kernel_info(
+    *, version: str, command_line: str, boot: str, stat: str
+) -> Kernel | Unknown:
     """Parse `/proc/version`, `cmdline`, `boot_id` and `stat` (its line btime)."""
     if max(map(len, (version, command_line, boot))) > _MAX_TEXT:
         return Unknown("the kernel information in /proc is too long")
@@ -77,7 +79,7 @@ def parse_kernel(*, version: str, command_line: str, boot: str, stat: str) -> Ke
     )
 
 
-def parse_build(version: str) -> str:
+def parse_kernel_build_string(version: str) -> str:
     """Return the build in `/proc/version` or in a banner: `#1 SMP ... Debian 6.1.1-1 (date)`.
 
     Kernels of the same release but different builds are different kernels (UTS_VERSION of the
@@ -88,7 +90,7 @@ def parse_build(version: str) -> str:
     return build.group(1).partition(" (Ubuntu ")[0].strip() if build else ""
 
 
-def _read_optional(host: Host, path: str, most: int = 64) -> bytes:
+def _read_file_or_empty(host: Host, path: str, most: int = 64) -> bytes:
     """Read a file that not every kernel has; empty without it."""
     with suppress(OSError), host.path(path).open("rb") as file:
         return file.read(most)

@@ -9,7 +9,7 @@ from typing import BinaryIO, Final
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.formats import kernel_image
-from trialboot.core.nextboot.kernel_config import parse_options
+from trialboot.core.nextboot.kernel_config import parse_relevant_kernel_options
 from trialboot.host.door import Host
 from trialboot.host.hashes import Cache
 from trialboot.host.kmod import unpack_gzip, unpack_xz, unpack_zstd
@@ -27,7 +27,7 @@ _UNPACKERS: Final[Mapping[str, Callable[[bytes], memoryview]]] = {
 }
 
 
-def read_banner(image: Path, offset: int, content: str, cache: Cache) -> str | Unknown:
+def read_version_banner(image: Path, offset: int, content: str, cache: Cache) -> str | Unknown:
     """Return the version banner of the kernel at this offset of a file.
 
     `content` is the hash of the kernel. A banner that needs a search is cached by this hash.
@@ -35,11 +35,11 @@ def read_banner(image: Path, offset: int, content: str, cache: Cache) -> str | U
     try:
         with image.open("rb") as file:
             file.seek(offset)
-            offset += kernel_image.kernel_offset(file.read(kernel_image.HEAD))
+            offset += kernel_image.find_kernel_offset(file.read(kernel_image.HEAD))
             file.seek(offset)
             head = file.read(kernel_image.HEAD)
             packed = kernel_image.find_compressed_kernel(head)
-            if packed is None and not kernel_image.is_plain_image(head):
+            if packed is None and not kernel_image.is_uncompressed_kernel(head):
                 return kernel_image.parse_x86_banner(head)
             key = f"banner:{content}"
             if key not in cache:
@@ -95,4 +95,4 @@ def read_kernel_config_options(host: Host, release: str) -> tuple[tuple[str, str
         raw = read_with_size_limit(host.path(place), _MAX_CONFIG)
     except OSError as error:
         return Unknown(f"configuration of kernel {release}: {error.strerror}")
-    return tuple(sorted(parse_options(raw.decode(errors="replace")).items()))
+    return tuple(sorted(parse_relevant_kernel_options(raw.decode(errors="replace")).items()))

@@ -28,7 +28,7 @@ from trialboot.host.door import Host
 from trialboot.host.files import open_fd, reraise_oserror_as
 from trialboot.host.hashes import Cache, file_cache_key, is_kernel_module_path
 from trialboot.host.kmod import MAX_MODULE_BYTES, unpack_gzip, unpack_xz, unpack_zstd
-from trialboot.host.reading import read_attribute, read_with_size_limit
+from trialboot.host.reading import read_proc_or_sysfs_value, read_with_size_limit
 
 _T = TypeVar("_T")
 _FACTS: Final[Any] = tuple[str, str, str, bool, tuple[str, ...], tuple[str, ...], tuple[str, ...]]
@@ -102,7 +102,7 @@ def read_module_tree(
     folder = folder or f"/lib/modules/{release}"
     try:
         paths = _read_module_paths(host, release, folder)
-        builtin = _parse_file(host, f"{folder}/modules.builtin", parse_builtin)
+        builtin = _read_and_parse_file(host, f"{folder}/modules.builtin", parse_modules_builtin)
     except HostError as error:
         return Unknown(str(error))
     read = partial(
@@ -120,7 +120,7 @@ def read_module_tree(
             for path, file in files.items()
             if isinstance(file, Unknown) and path not in lost
         ),
-        drivers=_read_drivers(host.path(folder), release, aliases, cache),
+        drivers=_resolve_drivers_for_aliases(host.path(folder), release, aliases, cache),
     )
 
 
@@ -154,21 +154,25 @@ def parse_proc_modules(text: str) -> dict[str, tuple[int, tuple[str, ...]]]:
 @functools.lru_cache(maxsize=2)  # a kept tree has the same text as the installed one
 def parse_modules_dep(text: str) -> Mapping[str, str]:
     """Return the path of each module in `modules.dep`, below the tree. Raises `HostError`."""
-    return _parse_paths(text, lambda line: line.rpartition(":")[0], "run depmod")
+    return _parse_module_paths_by_name(text, lambda line: line.rpartition(":")[0], "run depmod")
 
 
-def parse_builtin(text: str) -> tuple[str, ...]:
+def parse_modules_builtin(text: str) -> tuple[str, ...]:
     """Return the names of the modules in `modules.builtin`, sorted. Raises `HostError`."""
-    return tuple(sorted(_parse_paths(text, str.strip, "install the kernel's package again")))
+    return tuple(
+        sorted(_parse_module_paths_by_name(text, str.strip, "install the kernel's package again"))
+    )
 
 
-def _parse_paths(text: str, path_in: Callable[[str], str], advice: str) -> dict[str, str]:
+def _parse_module_paths_by_name(
+    text: str, path_in: Callable[[str], str], advice: str
+) -> dict[str, str]:
     """Return the path of each module by its name; `path_in` finds it in a line."""
     paths = {}
     for number, line in enumerate(text.splitlines(), 1):
         path = path_in(line)
         if is_kernel_module_path(path):
-            paths[_module_name(path)] = path
+            paths[_module_name_from_path(path)] = path
         elif line.strip():
             raise HostError(f"line {number} names no module: {advice}")
     return paths
@@ -208,10 +212,10 @@ def _read_module_paths(host: Host, release: str, tree: str) -> Mapping[str, str]
     path = f"{tree}/modules.dep"
     if not host.exists(path):
         raise HostError(f"depmod has not run for {release}: there is no {path}")
-    return _parse_file(host, path, parse_modules_dep)
+    return _read_and_parse_file(host, path, parse_modules_dep)
 
 
-def _parse_file(host: Host, path: str, parse_text: Callable[[str], _T]) -> _T:
+def _read_and_parse_file(host: Host, path: str, parse_text: Callable[[str], _T]) -> _T:
     text = _read_text_file(host, path)
     try:
         return parse_text(text)
@@ -228,7 +232,7 @@ def _read_text_file(host: Host, path: str) -> str:
     return raw.decode(errors="replace")
 
 
-def _module_name(path: str) -> str:
+def _module_name_from_path(path: str) -> str:
     name = path.rpartition("/")[2]
     return name[: name.rindex(".ko")].replace("-", "_")  # .ko, .ko.xz ...
 
@@ -277,7 +281,7 @@ def _find_module_file_path(
 def _read_sysfs_or_empty(path: str) -> bytes:
     """Read one attribute of a module; empty if it has none, as most modules have no version."""
     try:
-        return read_attribute(path)
+        return read_proc_or_sysfs_value(path)
     except OSError:
         return b""
 
@@ -356,7 +360,7 @@ def _parse_cache_entry(text: str, name: str, path: str) -> ModuleFile | None:
 # --- devices ----------------------------------------------------------------------------------
 
 
-def _read_drivers(
+def _resolve_drivers_for_aliases(
     folder: Path, release: str, aliases: Collection[str] | Unknown, cache: Cache | None
 ) -> tuple[Driver, ...] | Unknown:
     if isinstance(aliases, Unknown):
@@ -397,7 +401,7 @@ def _list_sysfs_folder(folder: str, *, is_top: bool) -> list[os.DirEntry[str]]:
 
 def _read_modalias(path: str) -> str:
     try:
-        return read_attribute(path).decode(errors="replace").strip("\n\0 ")
+        return read_proc_or_sysfs_value(path).decode(errors="replace").strip("\n\0 ")
     except OSError as error:
         if error.errno in _WENT_AWAY:
             return ""

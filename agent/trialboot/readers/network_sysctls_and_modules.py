@@ -10,7 +10,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.network_modules import is_network_module
 from trialboot.core.verify.facts import Sysctl
 from trialboot.host.door import Host
-from trialboot.host.reading import read_attribute
+from trialboot.host.reading import read_proc_or_sysfs_value
 
 _FOLDER: Final = "/proc/sys"
 _LOADED: Final = "/proc/modules"
@@ -41,7 +41,9 @@ def read_sysctls(host: Host, links: Sequence[str]) -> tuple[Sysctl, ...] | Unkno
     try:
         for path in _sysctl_paths(links):
             with suppress(FileNotFoundError, NotADirectoryError):
-                value = " ".join(read_attribute(f"{root}/{path}").decode(errors="replace").split())
+                value = " ".join(
+                    read_proc_or_sysfs_value(f"{root}/{path}").decode(errors="replace").split()
+                )
                 # As sysctl(8) writes it: a dot within a part, as in `eth0.100`, becomes `/`.
                 name = path.translate(str.maketrans("./", "/."))
                 settings.append(Sysctl(name=name, value=value))

@@ -33,7 +33,7 @@ class CheckProgram(OperatorProgram):
     level: CheckLevel
 
 
-def read_checks(host: Host) -> tuple[CheckProgram, ...]:
+def list_check_programs(host: Host) -> tuple[CheckProgram, ...]:
     """List the checks, the required ones first. Raises `HostError`."""
     return tuple(
         CheckProgram(
@@ -47,7 +47,7 @@ def read_checks(host: Host) -> tuple[CheckProgram, ...]:
     )
 
 
-def read_notifiers(host: Host) -> tuple[OperatorProgram, ...]:
+def list_notifier_programs(host: Host) -> tuple[OperatorProgram, ...]:
     """List the executable files; other files are their configuration. Raises `HostError`."""
     return tuple(
         OperatorProgram(name=path.name, path=path, refusal=why_program_cannot_run(host, path))

@@ -41,10 +41,10 @@ class DpkgDatabase:
     condition: Condition
 
 
-def read_database(host: Host) -> DpkgDatabase:
+def read_dpkg_database(host: Host) -> DpkgDatabase:
     """Read the packages and the condition of the database; the status file is read once."""
-    raw = _read_status(host)
-    packages, half_done = (raw, raw) if isinstance(raw, Unknown) else parse_status(raw)
+    raw = _read_dpkg_status_file(host)
+    packages, half_done = (raw, raw) if isinstance(raw, Unknown) else parse_dpkg_status(raw)
     return DpkgDatabase(
         packages=packages,
         condition=Condition(
@@ -55,7 +55,7 @@ def read_database(host: Host) -> DpkgDatabase:
     )
 
 
-def _read_status(host: Host) -> bytes | Unknown:
+def _read_dpkg_status_file(host: Host) -> bytes | Unknown:
     try:
         raw = read_with_size_limit(host.path(STATUS), _MAX_STATUS_BYTES)
     except OSError as error:
@@ -65,7 +65,7 @@ def _read_status(host: Host) -> bytes | Unknown:
     return raw
 
 
-def parse_status(raw: bytes) -> tuple[tuple[Package, ...], tuple[HalfDone, ...]]:
+def parse_dpkg_status(raw: bytes) -> tuple[tuple[Package, ...], tuple[HalfDone, ...]]:
     """Return the packages whose files are there, and those in an unfinished state; both sorted.
 
     A package that is only unpacked, or waits for a trigger, has the files of its version. The
@@ -115,7 +115,7 @@ def _read_last_apt_history_record(host: Host) -> HistoryRecord | Unknown | None:
         return None
     except OSError as error:
         return Unknown(f"{HISTORY}: {error.strerror}")
-    return parse_history(tail)
+    return parse_last_apt_history_record(tail)
 
 
 def _read_apt_history_tail(host: Host, size: int) -> bytes:
@@ -127,7 +127,7 @@ def _read_apt_history_tail(host: Host, size: int) -> bytes:
 _START: Final = b"\nStart-Date: "
 
 
-def parse_history(tail: bytes) -> HistoryRecord | Unknown | None:
+def parse_last_apt_history_record(tail: bytes) -> HistoryRecord | Unknown | None:
     """Return the last record of apt's history; None if it has none, as after a rotation."""
     _, start_mark, record = (b"\n" + tail).rpartition(_START)
     if not start_mark:

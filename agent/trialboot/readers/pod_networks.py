@@ -19,9 +19,9 @@ from trialboot.core.verify.cni import NODE_DEVICES, classify_pod_link
 from trialboot.core.verify.proof import Means, Way
 from trialboot.host.door import Host
 from trialboot.host.netlink import send_and_receive
-from trialboot.host.netns import Namespace, namespace_of, own_namespace_inode
+from trialboot.host.netns import Namespace, own_namespace_inode, read_process_namespace
 from trialboot.host.processes import list_pids
-from trialboot.host.rtnetlink import LinkEntry, namespace_id, read_links
+from trialboot.host.rtnetlink import LinkEntry, read_links, read_network_namespace_id
 
 HostEnds: TypeAlias = Mapping[int, tuple[str, int]]
 """The host's ends of pod links: (name, index of the other end) by the other end's namespace.
@@ -59,12 +59,14 @@ class PodNetworkEndpoint:
     """Names of its processes, except `pause`, which only holds the pod's namespaces."""
 
 
-def read_pods(host: Host) -> tuple[PodNetworkEndpoint, ...] | Unknown:
+def read_pod_network_endpoints(host: Host) -> tuple[PodNetworkEndpoint, ...] | Unknown:
     """Read the pods; a CNI's own endpoint comes first, because no network policy applies to it."""
     try:
-        ends = parse_host_ends(read_links(send_and_receive, host.sleep))
-        namespaces = _read_namespaces(host) if ends else {}
-        readings = (_read_pod(host, processes, ends) for processes in namespaces.values())
+        ends = parse_host_side_pod_links(read_links(send_and_receive, host.sleep))
+        namespaces = _group_processes_by_netns(host) if ends else {}
+        readings = (
+            _read_pod_network_endpoint(host, processes, ends) for processes in namespaces.values()
+        )
         pods = [pod for pod in islice(readings, _MAX_NAMESPACES) if pod]
     except OSError as error:
         return Unknown(f"pods: {error.strerror or error}")
@@ -73,7 +75,7 @@ def read_pods(host: Host) -> tuple[PodNetworkEndpoint, ...] | Unknown:
     return tuple(sorted(pods, key=lambda pod: (pod.link not in NODE_DEVICES, pod.link)))
 
 
-def parse_host_ends(links: Iterable[LinkEntry]) -> HostEnds:
+def parse_host_side_pod_links(links: Iterable[LinkEntry]) -> HostEnds:
     """Return the host's ends of the links whose other end is in the namespace of a pod."""
     return {
         link.peer_namespace: (link.name, link.peer)
@@ -83,7 +85,7 @@ def parse_host_ends(links: Iterable[LinkEntry]) -> HostEnds:
     }
 
 
-def parse_gateway(routes: str, routes6: str) -> str:
+def parse_default_gateway(routes: str, routes6: str) -> str:
     """Return the gateway of the first default route that has one; empty if none has.
 
     The arguments are the contents of /proc/net/route and /proc/net/ipv6_route.
@@ -98,7 +100,7 @@ def parse_gateway(routes: str, routes6: str) -> str:
     return ""
 
 
-def parse_address(local: str, routes: str, links: str, index: int) -> str:
+def parse_first_ipv4_address(local: str, routes: str, links: str, index: int) -> str:
     """Return the first IPv4 address that a link gives its namespace; empty if it gives none.
 
     /proc/net/fib_trie names no links, so addresses in the network of another link are left out.
@@ -116,7 +118,7 @@ def parse_address(local: str, routes: str, links: str, index: int) -> str:
     return ""
 
 
-def parse_address6(addresses: str, index: int) -> str:
+def parse_first_global_ipv6_address(addresses: str, index: int) -> str:
     """Return the first global IPv6 address that a link has and may use, by /proc/net/if_inet6."""
     for row in addresses.splitlines():
         address, link, _, scope, flags, _ = row.split()
@@ -146,23 +148,23 @@ def _parse_ipv4_routes(table: str) -> Iterator[tuple[str, IPv4Network, IPv4Addre
             yield link, IPv4Network(f"{first}/{bits}"), hop
 
 
-def _read_namespaces(host: Host) -> dict[int, list[Namespace]]:
+def _group_processes_by_netns(host: Host) -> dict[int, list[Namespace]]:
     """Return the processes of each network namespace except ours, by the namespace's inode."""
     namespaces: dict[int, list[Namespace]] = {}
     for pid in list_pids(host):
         with suppress(FileNotFoundError, ProcessLookupError):  # the process has ended
-            namespace = namespace_of(host, pid)
+            namespace = read_process_namespace(host, pid)
             namespaces.setdefault(namespace.inode, []).append(namespace)
     namespaces.pop(own_namespace_inode(host), None)
     return namespaces
 
 
-def _read_pod(
+def _read_pod_network_endpoint(
     host: Host, processes: Sequence[Namespace], ends: HostEnds
 ) -> PodNetworkEndpoint | None:
     """Read the pod of one namespace; None if it belongs to no pod, or no longer exists."""
     try:
-        number = namespace_id(send_and_receive, processes[0].pid)
+        number = read_network_namespace_id(send_and_receive, processes[0].pid)
     except ProcessLookupError:
         return None
     if number is None or number not in ends:
@@ -178,14 +180,14 @@ def _read_pod(
 
     routes = read_table("route")
     addresses = (
-        parse_address(read_table("fib_trie"), routes, read_table("igmp"), index),
-        parse_address6(read_table("if_inet6"), index),
+        parse_first_ipv4_address(read_table("fib_trie"), routes, read_table("igmp"), index),
+        parse_first_global_ipv6_address(read_table("if_inet6"), index),
     )
     return PodNetworkEndpoint(
         kind=classify_pod_link(link) or link,
         link=link,
         index=index,
-        gateway=parse_gateway(routes, read_table("ipv6_route")),
+        gateway=parse_default_gateway(routes, read_table("ipv6_route")),
         namespace=namespace,
         addresses=tuple(filter(None, addresses)),
         programs=tuple(dict.fromkeys(name for name in names.values() if name != _HOLDER)),

@@ -15,7 +15,7 @@ from itertools import chain
 from typing import Final
 
 from trialboot.core.dataclass import dataclass
-from trialboot.core.formats.dns import build_ptr_query, response_error
+from trialboot.core.formats.dns import build_ptr_query, find_response_error
 from trialboot.core.verify.proof import Means, Way
 from trialboot.host.door import Host
 from trialboot.host.sockets import open_socket
@@ -133,7 +133,7 @@ def _send_dns_query(way: Way, sockets: ExitStack) -> _PendingProbe:
 
 def _read_dns_reply(sock: socket.socket, number: int) -> str | None:
     try:
-        return response_error(sock.recv(_MAX_PACKET), number)
+        return find_response_error(sock.recv(_MAX_PACKET), number)
     except BlockingIOError:  # a datagram with a wrong checksum
         return None
     except OSError as error:
@@ -157,7 +157,7 @@ def _send_icmp_echo(way: Way, address: str, index: int, sockets: ExitStack) -> _
     # A new identifier each time, or connection tracking would apply the NAT of an earlier request.
     packet = struct.pack("!BBH2sH", request, 0, 0, token[:2], 1) + token
     packet = packet.ljust(way.size - _IP_HEADER_BYTES[family], b"\0")
-    summed = packet[:2] + struct.pack("!H", checksum(packet)) + packet[4:]
+    summed = packet[:2] + struct.pack("!H", internet_checksum(packet)) + packet[4:]
     if family is socket.AF_INET:
         sock.sendto(summed, (address, 0))
     else:  # the kernel adds the checksum of ICMPv6; a link-local address needs its link
@@ -177,7 +177,7 @@ def _read_echo_reply(sock: socket.socket, family: int, reply: int, token: bytes)
     return "" if packet[:1] == bytes([reply]) and packet[8:].startswith(token) else None
 
 
-def checksum(packet: bytes) -> int:
+def internet_checksum(packet: bytes) -> int:
     """Return the Internet checksum (RFC 1071)."""
     packet += bytes(len(packet) % 2)
     total: int = sum(struct.unpack(f"!{len(packet) // 2}H", packet))
@@ -189,7 +189,7 @@ def checksum(packet: bytes) -> int:
 def _send_arp_request(way: Way, door: Door, sockets: ExitStack) -> _PendingProbe:
     """Send an ARP request for the gateway: some CNIs use an address that ignores pings."""
     name = socket.if_indextoname(door.index)
-    own, gateway = _source_address_for(door.gateway), socket.inet_aton(door.gateway)
+    own, gateway = _source_address_for_destination(door.gateway), socket.inet_aton(door.gateway)
     sock = sockets.enter_context(open_socket(socket.AF_PACKET, protocol=socket.htons(_ETH_P_ARP)))
     sock.bind((name, _ETH_P_ARP))
     mac = sock.getsockname()[4]
@@ -208,7 +208,7 @@ def _read_arp_reply(sock: socket.socket, gateway: bytes) -> str | None:
     return "" if operation == _REPLY and sender == gateway else None
 
 
-def _source_address_for(address: str) -> bytes:
+def _source_address_for_destination(address: str) -> bytes:
     """Return our own address on the route to `address`, without sending anything."""
     with open_socket(socket.AF_INET) as sock:
         sock.connect((address, 9))

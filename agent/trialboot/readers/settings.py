@@ -37,7 +37,7 @@ _LOADS_NOTHING: Final = regex(r"(?:\S*/)?(?:false|true)")
 _SWAPPED: Final = str.maketrans("./", "/.")
 
 
-def read_settings(host: Host) -> tuple[Setting, ...] | Unknown:
+def read_boot_time_settings(host: Host) -> tuple[Setting, ...] | Unknown:
     """Read what this host's files will set at the next boot, sorted.
 
     | kind | subject | value |

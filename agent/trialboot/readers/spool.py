@@ -38,7 +38,7 @@ class SpooledNotes:
     files: tuple[str, ...]
 
 
-def read_notes(host: Host) -> SpooledNotes:
+def read_package_hook_notes(host: Host) -> SpooledNotes:
     """Read all notes. Remove them once the journal has them; notes read twice count once there."""
     notes, files = [], []
     for path in sorted(host.path(FOLDER).glob("*.ev")):
@@ -46,12 +46,12 @@ def read_notes(host: Host) -> SpooledNotes:
         with suppress(OSError):
             if path.is_file():
                 changed = datetime.fromtimestamp(path.stat().st_mtime, timezone.utc)
-                notes.append(parse_note(_read_note_text(path), to_timestamp(changed)))
+                notes.append(parse_package_hook_note(_read_note_text(path), to_timestamp(changed)))
                 files.append(path.name)
     return SpooledNotes(notes=sort_notes_chronologically(notes), files=tuple(files))
 
 
-def remove_notes(host: Host, files: Iterable[str]) -> None:
+def remove_package_hook_notes(host: Host, files: Iterable[str]) -> None:
     """Remove the files of notes that the journal has, and drafts whose hook was killed."""
     for name in files:
         with suppress(OSError):
@@ -81,7 +81,7 @@ def sort_notes_chronologically(notes: Iterable[HookNote]) -> tuple[HookNote, ...
     return tuple(sorted(known, key=lambda note: (first[note.boot], note.boot, note.at, note.pid)))
 
 
-def parse_note(text: str, time: Timestamp = NEVER) -> HookNote:
+def parse_package_hook_note(text: str, time: Timestamp = NEVER) -> HookNote:
     """Parse the text of a note; `time` is when it was written.
 
     Unknown keys are ignored, and invalid values count as missing. `whole` is false for an
@@ -126,11 +126,11 @@ def find_live_pids(host: Host, processes: Iterable[tuple[int, float]]) -> frozen
     counts as running.
     """
     return frozenset(
-        pid for pid, seen in processes if _is_alive(host.path(f"/proc/{pid}/stat"), seen)
+        pid for pid, seen in processes if _is_process_alive(host.path(f"/proc/{pid}/stat"), seen)
     )
 
 
-def _is_alive(stat: Path, seen: float) -> bool:
+def _is_process_alive(stat: Path, seen: float) -> bool:
     try:
         text = stat.read_text(encoding="utf-8", errors="replace")
     except (FileNotFoundError, ProcessLookupError):

@@ -25,7 +25,7 @@ _QUESTIONS: Final = "/run/systemd/ask-password"
 """Has one file `ask.*` for each password that systemd waits for (systemd's «Password Agents»)."""
 
 
-def is_active(host: Host, unit: str) -> bool | Unknown:
+def is_unit_active(host: Host, unit: str) -> bool | Unknown:
     """Return whether a unit is active; one that is still starting is not."""
     state = _systemctl_show(host, "ActiveState", unit)
     return state if isinstance(state, Unknown) else state == "active"
@@ -65,7 +65,7 @@ def is_offline_update_boot(host: Host) -> bool | Unknown:
 
     Its target is reached at the end: until then there is a job for it.
     """
-    active = is_active(host, _UPDATE)
+    active = is_unit_active(host, _UPDATE)
     return has_pending_job(host, _UPDATE) if active is False else active
 
 
@@ -74,7 +74,7 @@ def is_password_prompt_pending(host: Host) -> bool:
     return any(host.path(_QUESTIONS).glob("ask.*"))
 
 
-def read_special_boot_task(host: Host) -> str:
+def read_next_boot_maintenance_task(host: Host) -> str:
     """Return the special task of the next boot, which is then not a trial; empty if none.
 
     Early in that boot the files still exist, so the result describes the current boot.

@@ -10,13 +10,13 @@ from typing import Any
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.facts import Process, Unit, UnitState
-from trialboot.core.verify.refusals import best_quotes, extract_refusal_quote
+from trialboot.core.verify.refusals import extract_refusal_quote, select_refusal_quotes
 from trialboot.host.door import Host
-from trialboot.host.processes import find_live_processes, truncate_to_comm
-from trialboot.host.systemd import unit_property
+from trialboot.host.processes import find_live_processes, truncate_process_name
+from trialboot.host.systemd import read_unit_property
 
 
-def read_units(host: Host, names: Sequence[str]) -> tuple[Unit, ...] | Unknown:
+def read_unit_states(host: Host, names: Sequence[str]) -> tuple[Unit, ...] | Unknown:
     """Read the state of each unit from systemd; one that does not exist is `inactive`."""
     try:
         return tuple(_read_unit(host, name) for name in names)
@@ -26,12 +26,12 @@ def read_units(host: Host, names: Sequence[str]) -> tuple[Unit, ...] | Unknown:
 
 def _read_unit(host: Host, name: str) -> Unit:
     """Read one unit; a state that we do not know counts as `maintenance`."""
-    state = str(unit_property(host, name, "Unit", "ActiveState"))
+    state = str(read_unit_property(host, name, "Unit", "ActiveState"))
     is_service = name.endswith(".service")
     return Unit(
         name=name,
         state=next((known for known in UnitState if known == state), UnitState.MAINTENANCE),
-        restarts=int(unit_property(host, name, "Service", "NRestarts")) if is_service else 0,
+        restarts=int(read_unit_property(host, name, "Service", "NRestarts")) if is_service else 0,
     )
 
 
@@ -48,13 +48,13 @@ def read_refusals_from_journal(host: Host, names: Sequence[str], signs: Any) -> 
         except HostError:
             continue
         lines += [extract_refusal_quote(line) for line in log.splitlines() if signs.search(line)]
-    return best_quotes(reversed(lines))
+    return select_refusal_quotes(reversed(lines))
 
 
-def read_processes(host: Host, names: Sequence[str]) -> tuple[Process, ...] | Unknown:
+def count_processes_by_name(host: Host, names: Sequence[str]) -> tuple[Process, ...] | Unknown:
     """Count the running processes of each name, as the kernel truncates it; without zombies."""
     try:
         counts = Counter(process.name for process in find_live_processes(host, names))
     except HostError as error:
         return Unknown(str(error))
-    return tuple(Process(name=name, count=counts[truncate_to_comm(name)]) for name in names)
+    return tuple(Process(name=name, count=counts[truncate_process_name(name)]) for name in names)

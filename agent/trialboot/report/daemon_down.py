@@ -43,18 +43,18 @@ def is_shutting_down(host: Host) -> bool:
     """Return whether systemd reports a shutdown, which explains why the daemon has stopped."""
     from trialboot.readers import startup  # noqa: PLC0415  rarely needed
 
-    asked = (startup.has_pending_job(host, _SHUTDOWN), startup.is_active(host, _SHUTDOWN))
+    asked = (startup.has_pending_job(host, _SHUTDOWN), startup.is_unit_active(host, _SHUTDOWN))
     return True in asked
 
 
 def daemon_start_advice(host: Host) -> str:
     """Return how to start the daemon; a mistake in the configuration has to be corrected first."""
-    if mistake := mistake_in_configuration(host):
+    if mistake := why_configuration_invalid(host):
         return f"correct the configuration, then «{START}»: {mistake}"
     return f"«{START}»; why: «journalctl -u trialbootd»"
 
 
-def mistake_in_configuration(host: Host) -> str:
+def why_configuration_invalid(host: Host) -> str:
     """Return the mistake that keeps the daemon from starting; empty if none is known."""
     from trialboot.config import read_config  # noqa: PLC0415  rarely needed
 

@@ -23,7 +23,7 @@ from collections.abc import Callable, Iterable, Sequence
 from enum import Enum
 from typing import Final, NamedTuple, TextIO, TypeAlias
 
-from trialboot.core.plain_text import one_line, with_plain_quotes
+from trialboot.core.plain_text import escape_to_single_line, with_ascii_quotes
 from trialboot.report.wrapping import WIDTH, wrap_text
 
 _GAP: Final = "  "
@@ -96,27 +96,27 @@ class Style(NamedTuple):
     """Applied to each text before it is wrapped. A `Command` is passed in «these quotes»."""
 
 
-def good(word: str, rest: str = "") -> ColoredText:
+def success_text(word: str, rest: str = "") -> ColoredText:
     """Return a word in green: all is well."""
     return ColoredText(Tone.GOOD, word, rest)
 
 
-def warning(word: str, rest: str = "") -> ColoredText:
+def warning_text(word: str, rest: str = "") -> ColoredText:
     """Return a word in yellow: it is waiting, not known, or worth a look."""
     return ColoredText(Tone.WARNING, word, rest)
 
 
-def bad(word: str, rest: str = "") -> ColoredText:
+def error_text(word: str, rest: str = "") -> ColoredText:
     """Return a word in red: it has failed, or needs a person."""
     return ColoredText(Tone.BAD, word, rest)
 
 
-def faint(text: str) -> ColoredText:
+def dimmed_text(text: str) -> ColoredText:
     """Return a text that the reader may skip."""
     return ColoredText(Tone.FAINT, text)
 
 
-def limit_lines(cell: Cell, most: int) -> ColoredText:
+def with_line_limit(cell: Cell, most: int) -> ColoredText:
     """Return a cell that is cut after `most` lines; with 0 it stays whole."""
     return _as_colored_text(cell)._replace(most=most)
 
@@ -133,66 +133,71 @@ def detect_terminal_style(stream: TextIO) -> Style:
     return Style(width, color=not plain)
 
 
-def render(blocks: Iterable[Block], style: Style) -> list[str]:
+def render_blocks(blocks: Iterable[Block], style: Style) -> list[str]:
     """Return the lines of a screen, without blank lines at its ends or next to each other."""
     lines: list[str] = []
     for block in blocks:
-        for line in _block_lines(block, style):
+        for line in _render_block(block, style):
             if line or (lines and lines[-1]):
                 lines.append(line)
     return lines if lines and lines[-1] else lines[:-1]
 
 
-def _block_lines(block: Block, style: Style) -> list[str]:
+def _render_block(block: Block, style: Style) -> list[str]:
     if isinstance(block, Table):
-        return _table_lines(block, style)
+        return _render_table(block, style)
     if isinstance(block, Command):
-        return _command_lines(block, style)
+        return _render_command(block, style)
     if isinstance(block, Headline):
         cell = _sanitize_cell(
             ColoredText(block.tone, block.state, block.text and f": {block.text}"), style
         )
-        return _cell_lines(cell, style, "", _GAP, bold=True)
+        return _render_cell(cell, style, "", _GAP, bold=True)
     cell = _sanitize_cell(block, style)
     word = cell.word.lstrip()
     margin = cell.word.removesuffix(word)
-    return _cell_lines(cell._replace(word=word), style, margin, margin + _GAP)
+    return _render_cell(cell._replace(word=word), style, margin, margin + _GAP)
 
 
-def _command_lines(block: Command, style: Style) -> list[str]:
-    label, command = one_line(block.label), style.edit(f"«{one_line(block.command)}»")[1:-1]
+def _render_command(block: Command, style: Style) -> list[str]:
+    label, command = (
+        escape_to_single_line(block.label),
+        style.edit(f"«{escape_to_single_line(block.command)}»")[1:-1],
+    )
     shown = _colorize(command, Tone.STRONG.value, style)
     if len(label) + len(command) < style.width:
         return [f"{label} {shown}".lstrip()]
     return [*wrap_text(label, style.width), f"{_GAP}{shown}"]
 
 
-def _table_lines(table: Table, style: Style) -> list[str]:
+def _render_table(table: Table, style: Style) -> list[str]:
     header = [[ColoredText(Tone.STRONG, name) for name in table.header]] if table.header else []
     rows = [[_sanitize_cell(cell, style) for cell in row] for row in (*header, *table.rows) if row]
     widths = [
         max(_cell_width(row[column]) for row in rows if column < len(row) - 1)
         for column in range(max(map(len, rows), default=0) - 1)
     ]
-    return [line for row in rows for line in _row_lines(row, widths, table, style)]
+    return [line for row in rows for line in _render_row(row, widths, table, style)]
 
 
-def _row_lines(row: list[ColoredText], widths: list[int], table: Table, style: Style) -> list[str]:
+def _render_row(
+    row: list[ColoredText], widths: list[int], table: Table, style: Style
+) -> list[str]:
     *cells, last = row
     most = last.most or table.most
     start = margin = " " * table.indent
     for cell, width in zip(cells, widths, strict=False):
         text = _colorize(cell.word, cell.tone.value, style) + cell.rest
-        start += with_plain_quotes(text) + " " * (width - _cell_width(cell)) + _GAP
+        start += with_ascii_quotes(text) + " " * (width - _cell_width(cell)) + _GAP
         margin += " " * width + _GAP
     if cells and style.width - len(margin) < min(_NARROWEST, _cell_width(last)):
         below = " " * table.indent + _GAP
-        return [start.rstrip(), *_cell_lines(last, style, below, below, most=most)]
-    first, *others = _cell_lines(last, style, margin, margin, most=most)
+        return [start.rstrip(), *_render_cell(last, style, below, below, most=most)]
+    first, *others = _render_cell(last, style, margin, margin, most=most)
     return [(start + first[len(margin) :]).rstrip(), *others]
 
 
-def _cell_lines(
+def _render_cell(
     cell: ColoredText, style: Style, first: str, others: str, *, most: int = 0, bold: bool = False
 ) -> list[str]:
     """Wrap a cell, and color its word on as many lines as the word takes."""
@@ -206,13 +211,18 @@ def _cell_lines(
         word, rest = text[:left], text[left:]
         left = max(0, left - len(text) - 1)
         margin = line.removesuffix(text)
-        lines.append(with_plain_quotes(margin + _colorize(word, code, style) + rest))
+        lines.append(with_ascii_quotes(margin + _colorize(word, code, style) + rest))
     return lines or [""]
 
 
 def _sanitize_cell(cell: Cell, style: Style) -> ColoredText:
     tone, word, rest, most = _as_colored_text(cell)
-    return ColoredText(tone, style.edit(one_line(word)), style.edit(one_line(rest)), most)
+    return ColoredText(
+        tone,
+        style.edit(escape_to_single_line(word)),
+        style.edit(escape_to_single_line(rest)),
+        most,
+    )
 
 
 def _as_colored_text(cell: Cell) -> ColoredText:

@@ -15,8 +15,8 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 from trialboot.core import words
 from trialboot.core.language import Word
 from trialboot.core.packages.transaction import State
-from trialboot.core.plain_text import one_line
-from trialboot.core.timestamp import seconds_since
+from trialboot.core.plain_text import escape_to_single_line
+from trialboot.core.timestamp import seconds_between
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.core.words import Level, Outcome, Phase, Risk
@@ -54,7 +54,7 @@ class _StaticCollector(NamedTuple):
     collect: Callable[[], Iterable[Any]]
 
 
-def render(state: _State, now: float) -> bytes:
+def render_metrics_page(state: _State, now: float) -> bytes:
     """Return the page in the text format of Prometheus; `now` is Unix time in seconds."""
     families = [_build_metric_family(metric, {**state, "now": now}) for metric in METRICS]
     registry = CollectorRegistry()
@@ -69,7 +69,7 @@ def _build_metric_family(metric: Metric, state: _State) -> Any:
     found = metric.read(state)
     samples = {(): found} if isinstance(found, int | float) else found or {}
     for values, number in samples.items():
-        family.add_metric([*map(one_line, values)], number)
+        family.add_metric([*map(escape_to_single_line, values)], number)
     return family
 
 
@@ -153,9 +153,9 @@ def _fleet_answer_samples(state: _State) -> _Samples:
     )
 
 
-def _fleet_silent_seconds(state: _State) -> float | None:
+def _seconds_awaiting_fleet_result(state: _State) -> float | None:
     since = _get_nested(state, "fleet", "trying_since")  # that node may have ended its trial since
-    return max(0.0, seconds_since(since, state["fleet"]["at"])) if since else None
+    return max(0.0, seconds_between(since, state["fleet"]["at"])) if since else None
 
 
 # --- the metrics, in the order of the page and the manual ---------------------------------------
@@ -270,7 +270,7 @@ METRICS: Final = (
         "trialboot_fleet_silent_seconds",
         "For how long another node had been trying what waits here when the fleet was asked "
         "last; absent if none did",
-        _fleet_silent_seconds,
+        _seconds_awaiting_fleet_result,
     ),
     Metric(
         "trialboot_last_package_transaction",

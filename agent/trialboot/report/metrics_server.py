@@ -85,7 +85,7 @@ def serve(listener: socket.socket, page: Callable[[], bytes]) -> None:
             for key, _ in selector.select(patience):
                 client: _Client | None = key.data
                 if client is None:
-                    _accept(listener, selector, clients)
+                    _accept_client(listener, selector, clients)
                 elif event := client.continue_io(page):
                     selector.modify(client.connection, event, client)
                 else:
@@ -94,7 +94,7 @@ def serve(listener: socket.socket, page: Callable[[], bytes]) -> None:
                 close_client(clients[0])
 
 
-def _accept(
+def _accept_client(
     listener: socket.socket, selector: selectors.BaseSelector, clients: list[_Client]
 ) -> None:
     try:

@@ -43,7 +43,7 @@ def describe_next_boot(state: Mapping[str, Any]) -> str:
     return good or str(state["next"]["sentence"])
 
 
-def is_running_unknown_until_reboot(state: Mapping[str, Any]) -> bool:
+def needs_reboot_to_identify_boot_set(state: Mapping[str, Any]) -> bool:
     """Return whether it is not known what runs, and the next boot will show it."""
     outlook = state["next"]
     if state["running"] or not outlook:
@@ -67,13 +67,13 @@ def waits_for_fleet(state: Mapping[str, Any]) -> bool:
     )
 
 
-def is_reboot_safe_but_useless(state: Mapping[str, Any]) -> bool:
+def is_reboot_safe_but_not_a_trial(state: Mapping[str, Any]) -> bool:
     """Return whether the only reason against a reboot is that it would not try the change."""
     held_back = (state["next"] or {}).get("held_back")
     return bool(held_back) and state["may_reboot"]["reasons"] == [held_back]
 
 
-def waits_for_one_shot(state: Mapping[str, Any]) -> bool:
+def waits_for_foreign_one_shot(state: Mapping[str, Any]) -> bool:
     """Return whether the change is tried as soon as a foreign one-shot has booted."""
     outlook, refused = state["next"], state["refused"]
     if not outlook or not refused or not outlook["once"]:

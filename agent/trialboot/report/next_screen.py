@@ -14,9 +14,9 @@ from trialboot.report.layout import (
     Headline,
     Table,
     Tone,
-    bad,
-    faint,
-    warning,
+    dimmed_text,
+    error_text,
+    warning_text,
 )
 from trialboot.report.next_boot import (
     describe_wait_for_contract,
@@ -31,10 +31,10 @@ from trialboot.report.notice import trial_protection_gaps
 from trialboot.report.rows import (
     AT_REST,
     Row,
-    abridge,
     boot_set_display_name,
+    change_not_tried_rows,
     labeled_rows,
-    refusal_rows,
+    truncate_value_list,
 )
 from trialboot.report.screens import Screen
 from trialboot.report.situation import NEEDS_YOU, most_urgent_situation
@@ -80,7 +80,7 @@ def summarize_next_boot(state: Mapping[str, Any]) -> NextBootSummary:
     """Return what the next boot loads, and why that is not the wanted boot set."""
     outlook = state["next"]
     if not outlook:
-        return _unknown_summary("trialbootd has not looked yet")
+        return _summarize_unknown_next_boot("trialbootd has not looked yet")
     if first := find_default_override(state):
         boots, why = _OVERRIDES[first["subject"]]
         title = first["after"].replace("«", "").replace("»", "")  # so that it can be wrapped
@@ -89,19 +89,19 @@ def summarize_next_boot(state: Mapping[str, Any]) -> NextBootSummary:
         return NextBootSummary(
             Tone.WARNING, "HELD BACK", "the kept boot set", "it is still the default"
         )
-    if outlook["loads"] is not None and (found := _known_good_summary(state)):
+    if outlook["loads"] is not None and (found := _summarize_known_good_boot(state)):
         return found
     if outlook["changes"] is None:
         why = outlook["sentence"].partition("is not known: ")[2].removesuffix(".")
-        return _unknown_summary(why)
-    return _wanted_boot_set_summary(state)
+        return _summarize_unknown_next_boot(why)
+    return _summarize_wanted_boot_set(state)
 
 
-def _unknown_summary(why: str) -> NextBootSummary:
+def _summarize_unknown_next_boot(why: str) -> NextBootSummary:
     return NextBootSummary(Tone.WARNING, "UNKNOWN", "not known", why)
 
 
-def _known_good_summary(state: Mapping[str, Any]) -> NextBootSummary | None:
+def _summarize_known_good_boot(state: Mapping[str, Any]) -> NextBootSummary | None:
     """Return the known-good if it boots in place of what is wanted or running, or is damaged."""
     outlook, good = state["next"], state["known_good"]
     if not good or not state["pinned"]:
@@ -123,7 +123,7 @@ def _known_good_summary(state: Mapping[str, Any]) -> NextBootSummary | None:
     )
 
 
-def _wanted_boot_set_summary(state: Mapping[str, Any]) -> NextBootSummary:
+def _summarize_wanted_boot_set(state: Mapping[str, Any]) -> NextBootSummary:
     outlook = state["next"]
     new = boot_set_display_name(state, outlook["wanted"])
     if not outlook["changes"]:
@@ -145,7 +145,7 @@ def _wanted_boot_set_summary(state: Mapping[str, Any]) -> NextBootSummary:
     )
 
 
-def next_screen(state: Mapping[str, Any], *, verbose: bool = False) -> Screen:
+def build_next_boot_screen(state: Mapping[str, Any], *, verbose: bool = False) -> Screen:
     """Return what boots next, how it differs, and what keeps it from being tried."""
     following, outlook = summarize_next_boot(state), state["next"]
     headline = Headline(following.tone, following.word, f"the next boot is {following.boots}")
@@ -161,7 +161,7 @@ def next_screen(state: Mapping[str, Any], *, verbose: bool = False) -> Screen:
     facts = [*_obstacle_rows(state, following, verbose=verbose)]
     told = "\n".join(_cell_text(value) for _, value in facts)
     changes = [*_change_rows(_pending_changes(state), told, verbose=verbose)]
-    more = [*_trial_rows(state), *_unknown_and_hint_rows(outlook, told, verbose=verbose)]
+    more = [*_trial_rows(state), *_unknown_fact_and_hint_rows(outlook, told, verbose=verbose)]
     width = max((len(_cell_text(label)) for label, _ in (*facts, *changes, *more)), default=0)
     above, diff, below = (
         Table([(_pad_label(label, width), value) for label, value in rows])
@@ -190,13 +190,15 @@ def _obstacle_rows(
 ) -> Iterator[Row]:
     outlook = state["next"]
     if outlook.get("outdated"):  # not in older states
-        yield warning("outdated"), outlook["outdated"]
+        yield warning_text("outdated"), outlook["outdated"]
     if following.why:
         yield "reason", following.why
-    yield from refusal_rows(state, verbose=verbose, lines=0)
-    yield from labeled_rows(bad("damage"), (f"the known-good: {why}" for why in outlook["damage"]))
+    yield from change_not_tried_rows(state, verbose=verbose, lines=0)
     yield from labeled_rows(
-        bad("packages"), (row["what"] for row in state.get("half_installed", ()))
+        error_text("damage"), (f"the known-good: {why}" for why in outlook["damage"])
+    )
+    yield from labeled_rows(
+        error_text("packages"), (row["what"] for row in state.get("half_installed", ()))
     )
 
 
@@ -210,10 +212,10 @@ def _trial_rows(state: Mapping[str, Any]) -> Iterator[Row]:
                 f"{boot_set_display_name(state, state['known_good'])} stays the default",
             )
         if why := state.get("failed_before"):  # not in older states
-            yield "retry", warning("it has failed here before", f": {why}")
+            yield "retry", warning_text("it has failed here before", f": {why}")
         yield from labeled_rows("risk", trial_protection_gaps(state)[:1])
     elif _is_unprotected_by_observe_mode(state):
-        yield "way back", warning("none", " in observe mode")
+        yield "way back", warning_text("none", " in observe mode")
 
 
 def _is_unprotected_by_observe_mode(state: Mapping[str, Any]) -> bool:
@@ -222,12 +224,16 @@ def _is_unprotected_by_observe_mode(state: Mapping[str, Any]) -> bool:
     return state["mode"] == "observe" and not state["pinned"] and bool(areas - _OUTSIDE)
 
 
-def _unknown_and_hint_rows(
+def _unknown_fact_and_hint_rows(
     outlook: Mapping[str, Any], told: str, *, verbose: bool
 ) -> Iterator[Row]:
     unknown = [why for why in (*outlook["unknown"], *outlook["not_seen"]) if why not in told]
-    yield from labeled_rows("not known", abridge(unknown, _MAX_ROWS, verbose=verbose, lines=0))
-    yield from labeled_rows("others say", abridge(outlook["evidence"], _MAX_ROWS, verbose=verbose))
+    yield from labeled_rows(
+        "not known", truncate_value_list(unknown, _MAX_ROWS, verbose=verbose, lines=0)
+    )
+    yield from labeled_rows(
+        "others say", truncate_value_list(outlook["evidence"], _MAX_ROWS, verbose=verbose)
+    )
 
 
 def _advice_blocks(state: Mapping[str, Any]) -> Iterator[Block]:
@@ -259,21 +265,21 @@ def _change_rows(
     """Yield the changes by area, the most dangerous first. Harmless ones are only counted."""
     for area in dict.fromkeys((Area.KERNEL, *(row["area"] for row in changes))):
         rows = [row for row in changes if row["area"] == area]
-        minor = [] if verbose else [row for row in rows if _is_minor(row)]
+        minor = [] if verbose else [row for row in rows if _is_minor_change(row)]
         cells = [
             cell
             for row in rows
-            if verbose or not _is_minor(row)
+            if verbose or not _is_minor_change(row)
             for cell in _format_change_cells(row, told)
         ]
         if area != Area.COMMAND_LINE:
-            cells = abridge(cells, _MAX_ROWS, verbose=verbose, lines=0)
+            cells = truncate_value_list(cells, _MAX_ROWS, verbose=verbose, lines=0)
         yield from labeled_rows(
             _LABELS.get(area, area), [*cells, *_summarize_minor_changes(area, minor)]
         )
 
 
-def _is_minor(change: Mapping[str, str]) -> bool:
+def _is_minor_change(change: Mapping[str, str]) -> bool:
     return change["risk"] == Risk.NOTICE or bool(_module_change_kind(change))
 
 
@@ -293,7 +299,7 @@ def _summarize_minor_changes(area: str, changes: Sequence[Mapping[str, str]]) ->
         rest = _NOT_LISTED.fullmatch(change["subject"])
         counts[_module_change_kind(change) or other] += int(rest[1]) if rest else 1
     text = ", ".join(f"{count} {kind}" for kind, count in counts.items())
-    return [faint(f"{text} (--verbose)")] if changes else []
+    return [dimmed_text(f"{text} (--verbose)")] if changes else []
 
 
 def _format_change_cells(change: Mapping[str, str], told: str) -> list[Cell]:
@@ -305,7 +311,7 @@ def _format_change_cells(change: Mapping[str, str], told: str) -> list[Cell]:
         f"{_format_subject_prefix(change)}"
         f"{_format_before_after(change['before'], change['after'])}{why}"
     )
-    return [bad("DANGER", f" {text}") if change["risk"] == Risk.DANGER else text]
+    return [error_text("DANGER", f" {text}") if change["risk"] == Risk.DANGER else text]
 
 
 def _format_subject_prefix(change: Mapping[str, str]) -> str:

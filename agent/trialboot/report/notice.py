@@ -10,7 +10,7 @@ from trialboot.report.next_boot import (
     describe_wait_for_contract,
     format_boot_set,
     waits_for_fleet,
-    waits_for_one_shot,
+    waits_for_foreign_one_shot,
 )
 from trialboot.report.summary import is_verdict_worse
 from trialboot.report.wrapping import WIDTH, wrap_text
@@ -39,7 +39,7 @@ def protection_warning_lines(state: Mapping[str, Any]) -> list[str]:
     return [f"Protection is {state['next']['protection']['level']}: {first}{more}."]
 
 
-def _damage_lines(state: Mapping[str, Any]) -> list[str]:
+def _known_good_damage_lines(state: Mapping[str, Any]) -> list[str]:
     """Return the known-good's damage, unless the sentence about the next boot mentions it."""
     outlook = state["next"]
     if not outlook:
@@ -48,13 +48,13 @@ def _damage_lines(state: Mapping[str, Any]) -> list[str]:
     return [f"The known-good is not whole: {w}." for w in outlook["damage"] if w not in shown]
 
 
-def _failed_before_lines(state: Mapping[str, Any]) -> list[str]:
+def _previous_failure_lines(state: Mapping[str, Any]) -> list[str]:
     """Return a line if the candidate has failed here before; older state files lack the key."""
     why = state.get("failed_before")
     return [f"It has failed here before: {why}."] if why else []
 
 
-def notice_lines(state: Mapping[str, Any]) -> list[str]:
+def build_login_notice_lines(state: Mapping[str, Any]) -> list[str]:
     """Return a few lines for the login screen and the end of a package run; often none.
 
     They are wrapped here, because nothing wraps them later. Each text is cut after two lines.
@@ -81,9 +81,9 @@ def _notices_by_urgency(state: Mapping[str, Any]) -> Iterator[str]:
     yield from _notices_outside_trial(state) if is_calm else _trial_notices(state)
     if outlook and (outlook["changes"] != [] or outlook["damage"]) and (is_calm or refused):
         yield describe_next_boot(state)
-    yield from _damage_lines(state)
-    yield from _failed_before_lines(state) if state["phase"] == Phase.ARMED else ()
-    if refused and not waits_for_one_shot(state) and not describe_wait_for_contract(state):
+    yield from _known_good_damage_lines(state)
+    yield from _previous_failure_lines(state) if state["phase"] == Phase.ARMED else ()
+    if refused and not waits_for_foreign_one_shot(state) and not describe_wait_for_contract(state):
         head = "It is not tried" if state["pinned"] or refused["obstacles"] else _UNPINNED
         yield f"{head}: {[*refused['obstacles'], *refused['objections']][0]}"
     yield from protection_warning_lines(state)

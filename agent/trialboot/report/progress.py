@@ -6,8 +6,8 @@ from typing import Any, Final, NamedTuple
 
 from trialboot.core.errors import HostError
 from trialboot.core.places import RUN
-from trialboot.core.plain_text import as_json
-from trialboot.core.timestamp import seconds_since
+from trialboot.core.plain_text import to_printable_json
+from trialboot.core.timestamp import seconds_between
 from trialboot.host.door import Host
 from trialboot.host.files import write_durably
 
@@ -36,7 +36,7 @@ class VerifyProgress(NamedTuple):
 
 def write_progress(host: Host, progress: VerifyProgress) -> None:
     """Write the progress. All users may read it."""
-    text = as_json({"at": host.timestamp(), **progress._asdict()})
+    text = to_printable_json({"at": host.timestamp(), **progress._asdict()})
     write_durably(host.path(FILE), f"{text}\n".encode(), mode=0o644)
 
 
@@ -53,5 +53,5 @@ def read_progress(host: Host, state: Mapping[str, Any]) -> VerifyProgress | None
         found = json.loads(host.read_text(FILE))
     except (HostError, ValueError):  # an older version wrote a sentence
         return None
-    age = max(0.0, seconds_since(found["at"], host.timestamp()))
+    age = max(0.0, seconds_between(found["at"], host.timestamp()))
     return VerifyProgress(found["seconds"] + age, found["deadline"], found["checks"])

@@ -5,18 +5,26 @@ from typing import Any, Final, TypeAlias
 
 from trialboot.core.regex import regex
 from trialboot.core.words import Outcome, Phase
-from trialboot.report.layout import Cell, ColoredText, bad, faint, good, limit_lines, warning
+from trialboot.report.layout import (
+    Cell,
+    ColoredText,
+    dimmed_text,
+    error_text,
+    success_text,
+    warning_text,
+    with_line_limit,
+)
 from trialboot.report.next_boot import (
     describe_wait_for_contract,
     is_same_boot_set,
-    waits_for_one_shot,
+    waits_for_foreign_one_shot,
 )
 
 Row: TypeAlias = tuple[Cell, ...]
 ANSWERS: Final[Mapping[str, ColoredText]] = {
-    "fail": bad("FAIL"),
-    "no_verdict": warning("open"),
-    "pass": good("pass"),
+    "fail": error_text("FAIL"),
+    "no_verdict": warning_text("open"),
+    "pass": success_text("pass"),
 }
 """The word for each answer of a check, the worst first."""
 _REFUSAL: Final = regex(r"^the kernel refused |^load test: .* refuse[sd]")
@@ -60,13 +68,15 @@ def labeled_rows(label: Cell, values: Iterable[Cell]) -> Iterator[Row]:
         yield ("" if place else label, value)
 
 
-def abridge(values: Sequence[Cell], most: int, *, verbose: bool, lines: int = 2) -> list[Cell]:
+def truncate_value_list(
+    values: Sequence[Cell], most: int, *, verbose: bool, lines: int = 2
+) -> list[Cell]:
     """Return the first values, cut after some lines, and a count of the rest; or all, whole."""
     if verbose:
         return [*values]
     left = len(values) - most
-    more = [faint(f"… and {left} more (--verbose)")] if left > 0 else []
-    return [*(limit_lines(value, lines) for value in values[:most]), *more]
+    more = [dimmed_text(f"… and {left} more (--verbose)")] if left > 0 else []
+    return [*(with_line_limit(value, lines) for value in values[:most]), *more]
 
 
 def sort_kernel_refusals_first(reasons: Iterable[str]) -> list[str]:
@@ -78,7 +88,7 @@ def sort_kernel_refusals_first(reasons: Iterable[str]) -> list[str]:
     ]
 
 
-def last_trial_start_or_end(state: Mapping[str, Any]) -> Mapping[str, str] | None:
+def last_trial_start_or_end_event(state: Mapping[str, Any]) -> Mapping[str, str] | None:
     """Return the last moment that began or ended a trial; None if the story has none."""
     moments = reversed(state["story"])
     return next((each for each in moments if each["text"].startswith(_TURNING_POINTS)), None)
@@ -89,7 +99,7 @@ def last_failed_boot_set(state: Mapping[str, Any]) -> Mapping[str, Any] | None:
     if not state["condemned"]:
         return None
     failed: Mapping[str, Any] = state["condemned"][-1]
-    turn = last_trial_start_or_end(state)
+    turn = last_trial_start_or_end_event(state)
     if failed.get("recalled"):  # not in older states
         is_last = any(moment["text"] == failed["why"] for moment in state["story"])
         return failed if is_last and (not turn or turn["at"] <= failed["at"]) else None
@@ -112,13 +122,17 @@ def verdict_findings(verdict: Mapping[str, Any] | None) -> list[str]:
     return sort_kernel_refusals_first([*verdict["reasons"], *verdict["evidence"]])
 
 
-def refusal_rows(state: Mapping[str, Any], *, verbose: bool, lines: int = 3) -> Iterator[Row]:
+def change_not_tried_rows(
+    state: Mapping[str, Any], *, verbose: bool, lines: int = 3
+) -> Iterator[Row]:
     """Yield why a change is not tried, unless it only waits."""
     refused = state["refused"]
-    if refused and not describe_wait_for_contract(state) and not waits_for_one_shot(state):
+    if refused and not describe_wait_for_contract(state) and not waits_for_foreign_one_shot(state):
         reasons = [*refused["obstacles"], *refused["objections"]]
         label = "not tried" if state["pinned"] else "pre-check"
-        yield from labeled_rows(label, abridge(reasons, 3, verbose=verbose, lines=lines))
+        yield from labeled_rows(
+            label, truncate_value_list(reasons, 3, verbose=verbose, lines=lines)
+        )
 
 
 def probation_rows(state: Mapping[str, Any]) -> Iterator[Row]:
@@ -132,7 +146,7 @@ def probation_rows(state: Mapping[str, Any]) -> Iterator[Row]:
         f"{others} unexplained reset{'s' * (others > 1)}" if others else "",
     ]
     if so_far := ", ".join(filter(None, counts)):
-        yield "probation", warning(so_far, f"; {until}")
+        yield "probation", warning_text(so_far, f"; {until}")
     else:
         yield "probation", f"{until}; no crash so far"
 
@@ -142,5 +156,5 @@ def describe_cordon(cluster: Mapping[str, Any]) -> Cell:
     if cluster["foreign_cordon"]:
         whose = cluster.get("whose_cordon") or "cordoned by somebody else; left alone"
         word, blank, rest = whose.partition(" ")
-        return warning(word, blank + rest)
-    return warning("cordoned", " by trialboot") if cluster["cordoned"] else "not cordoned"
+        return warning_text(word, blank + rest)
+    return warning_text("cordoned", " by trialboot") if cluster["cordoned"] else "not cordoned"

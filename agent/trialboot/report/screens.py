@@ -5,7 +5,7 @@ from typing import Any, NamedTuple
 
 from trialboot.core.words import Phase
 from trialboot.report.layout import Block, Headline
-from trialboot.report.next_boot import describe_next_boot, is_reboot_safe_but_useless
+from trialboot.report.next_boot import describe_next_boot, is_reboot_safe_but_not_a_trial
 from trialboot.report.notice import protection_warning_lines
 from trialboot.report.situation import NOTHING, Situation, most_urgent_situation
 
@@ -34,7 +34,7 @@ def format_may_reboot_answer(state: Mapping[str, Any]) -> list[str]:
     situation = most_urgent_situation(state)
     command = f" («{situation.command}»)" if situation.command else ""
     todo = [f"to do: {situation.todo or NOTHING}{command}"]
-    if is_reboot_safe_but_useless(state):
+    if is_reboot_safe_but_not_a_trial(state):
         return [
             "no: a reboot is safe, but tries no change",
             f"  {describe_next_boot(state)}",

@@ -10,13 +10,13 @@ from trialboot.core.gate.armed import IN_VAIN
 from trialboot.core.protection import FIRST_REBOOT
 from trialboot.core.words import Answer, Control, Outcome, Phase, Said
 from trialboot.report.blame import last_known_good_comparison
-from trialboot.report.layout import Block, ColoredText, Command, Headline, Tone, good
+from trialboot.report.layout import Block, ColoredText, Command, Headline, Tone, success_text
 from trialboot.report.next_boot import (
     describe_wait_for_contract,
-    is_running_unknown_until_reboot,
     is_same_boot_set,
+    needs_reboot_to_identify_boot_set,
     waits_for_fleet,
-    waits_for_one_shot,
+    waits_for_foreign_one_shot,
 )
 from trialboot.report.progress import VerifyProgress
 from trialboot.report.rows import AT_REST, boot_set_display_name, format_minutes
@@ -68,7 +68,7 @@ class Situation(NamedTuple):
     def advice(self, screen: str) -> Iterator[Block]:
         """Yield the last lines of the command `screen`, which never refers to itself."""
         if self.todo.startswith(NOTHING):
-            yield good("Nothing to do", self.todo.removeprefix(NOTHING))
+            yield success_text("Nothing to do", self.todo.removeprefix(NOTHING))
         elif self.todo:
             yield ColoredText(Tone.STRONG, "To do", f": {self.todo}")
         if self.command and self.command != screen:
@@ -257,7 +257,7 @@ def _probation_situations(state: Mapping[str, Any]) -> Iterator[Situation]:
 
 def _refused_change_situation(state: Mapping[str, Any]) -> Situation:
     new = boot_set_display_name(state, state["refused"])
-    if waits_for_one_shot(state):
+    if waits_for_foreign_one_shot(state):
         return Situation(WAITING, f"{new} is tried after somebody's one-shot", NOTHING, _NEXT)
     if describe_wait_for_contract(state):
         return Situation(WAITING, f"{new} is tried once there is a contract", NOTHING, _NEXT)
@@ -285,15 +285,15 @@ def _steady_situation(state: Mapping[str, Any]) -> Situation:
         return Situation(HELD, "no change is tried", f"{NOTHING}: {end}")
     if drill := state.get("drill"):  # not in older states
         return Situation(WAITING, f"a drill is under way: {drill['text']}")
-    if is_running_unknown_until_reboot(state):
+    if needs_reboot_to_identify_boot_set(state):
         return Situation(ATTENTION, "what runs now is not known", FIRST_REBOOT)
     if state["next"] and state["next"]["changes"] is None:
         todo = "repair what cannot be read"
         return Situation(ATTENTION, "what the next boot changes is not known", todo, _NEXT)
-    return _nothing_pending_situation(state)
+    return _no_pending_change_situation(state)
 
 
-def _nothing_pending_situation(state: Mapping[str, Any]) -> Situation:
+def _no_pending_change_situation(state: Mapping[str, Any]) -> Situation:
     running = boot_set_display_name(state, state["running"]) if state["running"] else "this boot"
     if not state["verdict"]:
         return Situation(WAITING, f"{running} is being checked", command=WATCH)

@@ -14,12 +14,19 @@ from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Asked
 from trialboot.core.nextboot.change import Change
 from trialboot.core.packages.origin import find_boot_set_origin, non_boot_package_changes
-from trialboot.core.packages.transaction import Transaction, changed_count, describe_transaction
+from trialboot.core.packages.transaction import (
+    Transaction,
+    count_changed_packages,
+    describe_transaction,
+)
 from trialboot.core.protection import Protection
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.drill import CUT_OFF
-from trialboot.core.trial.may_reboot import describe_stranded, half_installed_if_current
+from trialboot.core.trial.may_reboot import (
+    current_half_installed_packages,
+    describe_stranded_phase,
+)
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.reboot import next_boot_differs, why_held_back
 from trialboot.core.trial.values import (
@@ -30,7 +37,7 @@ from trialboot.core.trial.values import (
     is_network_drill_active,
     pinned_boot_set,
 )
-from trialboot.core.verify.verdict import CheckAnswer, Verdict, is_idle
+from trialboot.core.verify.verdict import CheckAnswer, Verdict, is_check_idle
 from trialboot.core.words import Control, Outcome, Phase
 from trialboot.report.crashes import crashes_to_json, probation_to_json
 from trialboot.report.fleet_state import fleet_answer_to_json
@@ -118,7 +125,7 @@ def build_state_json(view: StateSources) -> dict[str, Any]:
         "trouble": list(view.trouble),
         "pinned": trial.pinned and not view.being_kept,
         "known_good": _boot_set_to_json(trial.known_good),
-        "kept_entry": _kept_entry_to_json(view),
+        "kept_entry": _entry_boot_history_to_json(view),
         "previous": _boot_set_to_json(trial.previous),
         "probation": probation_to_json(trial, view.probation_seconds),
         "crashes": crashes_to_json(view.ends),
@@ -126,12 +133,12 @@ def build_state_json(view: StateSources) -> dict[str, Any]:
         "hold": to_untagged_json(trial.hold) if trial.hold else None,
         "drill": _drill_to_json(view),
         "drilled": to_untagged_json(trial.drilled) if trial.drilled else None,
-        "running": _choice_to_json(trial.running),
-        "candidate": _choice_to_json(trial.candidate),
+        "running": _boot_choice_to_json(trial.running),
+        "candidate": _boot_choice_to_json(trial.candidate),
         "failed_before": _why_candidate_failed_before(trial),
         "condemned": [_failed_boot_set_to_json(item) for item in trial.condemned],
-        "brought": _culprit_package_run_json(view),
-        "other_packages": _other_package_changes_json(view),
+        "brought": _blamed_package_run_to_json(view),
+        "other_packages": _other_package_changes_to_json(view),
         "refused": to_untagged_json(trial.refused) if trial.refused else None,
         "verdict": _verdict_to_json(trial.judged),
         "verifying": view.verifying,
@@ -141,7 +148,8 @@ def build_state_json(view: StateSources) -> dict[str, Any]:
             "reasons": list(view.against_reboot),
         },
         "half_installed": [
-            to_untagged_json(row) for row in half_installed_if_current(view.outlook, view.outdated)
+            to_untagged_json(row)
+            for row in current_half_installed_packages(view.outlook, view.outdated)
         ],
         "transactions": [
             _transaction_to_json(item) for item in view.transactions[-MAX_TRANSACTIONS:]
@@ -170,11 +178,13 @@ def _describe_phase(view: StateSources) -> str:
         if why_held_back(trial, view.outlook, no_permission=view.no_permission):
             return "a change waits until the fleet lets this node try it"
     control = trial.condemned[-1].control if trial.condemned else None
-    meaning = describe_stranded(trial) if trial.phase is Phase.STRANDED else _PHASES[trial.phase]
+    meaning = (
+        describe_stranded_phase(trial) if trial.phase is Phase.STRANDED else _PHASES[trial.phase]
+    )
     return _COMPARED.get((trial.phase, control), meaning)
 
 
-def _kept_entry_to_json(view: StateSources) -> dict[str, bool] | None:
+def _entry_boot_history_to_json(view: StateSources) -> dict[str, bool] | None:
     """Return whether our menu entry has booted what it holds now, and anything at all."""
     good = pinned_boot_set(view.trial)
     if good is None or not view.trial.pinned or view.being_kept or view.outlook is None:
@@ -215,7 +225,7 @@ def _failed_boot_set_to_json(failed: Condemned) -> dict[str, Any]:
     }
 
 
-def _other_package_changes_json(view: StateSources) -> dict[str, Any] | None:
+def _other_package_changes_to_json(view: StateSources) -> dict[str, Any] | None:
     """Return what else changed since the last sound boot, if the known-good has failed too."""
     trial = view.trial
     if not trial.condemned:
@@ -232,7 +242,7 @@ def _other_package_changes_json(view: StateSources) -> dict[str, Any] | None:
     return {"count": len(rows), "changes": changes, "unknown": ""}
 
 
-def _culprit_package_run_json(view: StateSources) -> dict[str, str] | None:
+def _blamed_package_run_to_json(view: StateSources) -> dict[str, str] | None:
     """Return which package run brought the last failed boot set, and how to undo it.
 
     None while the boot set is not to blame: nobody is advised to remove it then.
@@ -262,7 +272,7 @@ def _transaction_to_json(item: Transaction) -> dict[str, Any]:
         "why": item.why,
         "command": item.command,
         "user": item.user,
-        "changed": changed_count(item),
+        "changed": count_changed_packages(item),
         "text": describe_transaction(item),
     }
 
@@ -273,7 +283,7 @@ def _boot_set_to_json(boot_set: BootSet | None) -> dict[str, str] | None:
     return {"release": boot_set.release, "fingerprint": boot_set.fingerprint}
 
 
-def _choice_to_json(choice: Choice | None) -> dict[str, str] | None:
+def _boot_choice_to_json(choice: Choice | None) -> dict[str, str] | None:
     if choice is None:
         return None
     return {
@@ -296,9 +306,9 @@ def _verdict_to_json(verdict: Verdict | None) -> dict[str, Any] | None:
         "undecided": {
             check.name: list(check.reasons)
             for check in verdict.checks
-            if check.answer is CheckAnswer.NO_VERDICT and not is_idle(check)
+            if check.answer is CheckAnswer.NO_VERDICT and not is_check_idle(check)
         },
-        "idle": [check.name for check in verdict.checks if is_idle(check)],
+        "idle": [check.name for check in verdict.checks if is_check_idle(check)],
     }
 
 
@@ -316,7 +326,9 @@ def _next_boot_to_json(view: StateSources) -> dict[str, Any] | None:
         "once": outlook.once_pending,
         "held_back": why_held_back(trial, outlook, no_permission=no_permission),
         "boots_another": next_boot_differs(trial, outlook, no_permission=no_permission),
-        "wanted": _choice_to_json(outlook.wanted) if isinstance(outlook.wanted, Choice) else None,
+        "wanted": _boot_choice_to_json(outlook.wanted)
+        if isinstance(outlook.wanted, Choice)
+        else None,
         "unknown": list(dict.fromkeys(part.why for part in parts if isinstance(part, Unknown))),
         "changes": (
             None

@@ -7,9 +7,9 @@ from typing import Any, Final
 
 from trialboot.core.errors import HostError
 from trialboot.core.places import RUN, STATE_FILE
-from trialboot.core.plain_text import as_json, one_line, with_plain_quotes
-from trialboot.core.record import plain
-from trialboot.core.timestamp import Timestamp, seconds_since
+from trialboot.core.plain_text import escape_to_single_line, to_printable_json, with_ascii_quotes
+from trialboot.core.record import to_json_value
+from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.host.door import Host
 from trialboot.host.files import write_durably
 from trialboot.report.daemon_down import (
@@ -19,7 +19,7 @@ from trialboot.report.daemon_down import (
     is_daemon_down,
     is_shutting_down,
 )
-from trialboot.report.notice import notice_lines
+from trialboot.report.notice import build_login_notice_lines
 
 FORMAT: Final = 1
 MESSAGE_OF_THE_DAY: Final = f"{RUN}/motd"
@@ -37,7 +37,7 @@ def to_untagged_json(value: Any) -> Any:
             return {key: strip_type_tags(item) for key, item in found.items() if key != "is"}
         return [strip_type_tags(item) for item in found] if isinstance(found, list) else found
 
-    return strip_type_tags(plain(value))
+    return strip_type_tags(to_json_value(value))
 
 
 def stale_state_warning_lines(host: Host, state: Mapping[str, Any]) -> list[str]:
@@ -46,7 +46,7 @@ def stale_state_warning_lines(host: Host, state: Mapping[str, Any]) -> list[str]
         before = (
             "trialbootd has not looked at this boot yet: this is the state of the previous one."
         )
-        return [before, ""] if _is_of_another_boot(host, state) else []
+        return [before, ""] if _is_state_from_another_boot(host, state) else []
     age = format_age(host, state["at"])
     if is_shutting_down(host):
         return [f"{SHUTTING_DOWN}. This is {age} old.", ""]
@@ -57,7 +57,7 @@ def stale_state_warning_lines(host: Host, state: Mapping[str, Any]) -> list[str]
     ]
 
 
-def _is_of_another_boot(host: Host, state: Mapping[str, Any]) -> bool:
+def _is_state_from_another_boot(host: Host, state: Mapping[str, Any]) -> bool:
     try:
         return state["boot"] not in {"", host.boot_id()}
     except HostError:  # no /proc
@@ -66,7 +66,7 @@ def _is_of_another_boot(host: Host, state: Mapping[str, Any]) -> bool:
 
 def format_age(host: Host, at: Timestamp) -> str:
     """Return the age of a timestamp, in words."""
-    minutes = int(seconds_since(at, host.timestamp()) // 60)
+    minutes = int(seconds_between(at, host.timestamp()) // 60)
     if minutes < 1:  # or the clock was set back
         return "less than a minute"
     if minutes < 2 * 60:
@@ -75,27 +75,27 @@ def format_age(host: Host, at: Timestamp) -> str:
     return f"{hours} hours" if hours < 2 * 24 else f"{hours // 24} days"
 
 
-def write_state(host: Host, state: Mapping[str, Any]) -> None:
+def write_state_and_login_message(host: Host, state: Mapping[str, Any]) -> None:
     """Write the state file and the login message. All users may read them: they have no secret."""
     target = host.path(STATE_FILE)
     target.parent.mkdir(parents=True, exist_ok=True)
-    write_durably(target, f"{as_json(state, indent=1)}\n".encode(), mode=0o644)
-    lines = notice_lines(state)
+    write_durably(target, f"{to_printable_json(state, indent=1)}\n".encode(), mode=0o644)
+    lines = build_login_notice_lines(state)
     _write_lines(host, MESSAGE_OF_THE_DAY, lines)
     with suppress(OSError):  # the folder is not ours, and the state must not depend on it
         if host.exists(_MESSAGE_FOR_PAM):
             _write_lines(host, _MESSAGE_FOR_PAM, lines)
 
 
-def write_notice(host: Host, state: Mapping[str, Any]) -> None:
+def write_package_run_notice(host: Host, state: Mapping[str, Any]) -> None:
     """Write the notice that is printed at the end of a package run."""
-    lines = notice_lines(state) or [f"trialboot: {state['next']['sentence']}"]
+    lines = build_login_notice_lines(state) or [f"trialboot: {state['next']['sentence']}"]
     _write_lines(host, NOTICE, lines)
 
 
 def _write_lines(host: Host, path: str, lines: Sequence[str]) -> None:
     target = host.path(path)
-    text = "".join(f"{with_plain_quotes(one_line(line))}\n" for line in lines)
+    text = "".join(f"{with_ascii_quotes(escape_to_single_line(line))}\n" for line in lines)
     write_durably(target, text.encode(), mode=0o644)
 
 

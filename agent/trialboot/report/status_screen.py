@@ -5,7 +5,16 @@ from typing import Any, Final
 
 from trialboot.core.words import Level, Outcome, Phase
 from trialboot.report.blame import is_change_to_blame
-from trialboot.report.layout import Block, Cell, Table, bad, faint, good, limit_lines, warning
+from trialboot.report.layout import (
+    Block,
+    Cell,
+    Table,
+    dimmed_text,
+    error_text,
+    success_text,
+    warning_text,
+    with_line_limit,
+)
 from trialboot.report.next_boot import format_boot_set, is_same_boot_set
 from trialboot.report.next_screen import summarize_next_boot
 from trialboot.report.progress import VerifyProgress
@@ -13,15 +22,15 @@ from trialboot.report.rows import (
     ANSWERS,
     AT_REST,
     Row,
-    abridge,
     boot_set_display_name,
+    change_not_tried_rows,
     describe_cordon,
     failure_reasons,
     format_month_day_time,
     labeled_rows,
     last_failed_boot_set,
     probation_rows,
-    refusal_rows,
+    truncate_value_list,
     verdict_findings,
 )
 from trialboot.report.screens import Screen
@@ -32,7 +41,7 @@ _CHECK_LINES: Final = 13
 """The lines that a console of 24 has left for the checks of a trial."""
 
 
-def status_screen(
+def build_status_screen(
     state: Mapping[str, Any], progress: VerifyProgress | None = None, *, verbose: bool = False
 ) -> Screen:
     """Return how this node is, its facts as rows, the checks that are running, and what to do."""
@@ -43,10 +52,10 @@ def status_screen(
     rows = [
         *_boot_set_rows(state, verbose=verbose),
         *(() if live else _verdict_rows(state, progress, verbose=verbose)),
-        *(_failure_rows(state, verbose=verbose) if is_full else ()),
+        *(_failed_boot_set_rows(state, verbose=verbose) if is_full else ()),
         *(_next_boot_and_obstacle_rows(state, verbose=verbose) if is_full else ()),
         *_cluster_rows(state["cluster"], verbose=verbose),
-        *(_mode_rows(state, verbose=verbose) if is_full else ()),
+        *(_mode_and_protection_rows(state, verbose=verbose) if is_full else ()),
         *trouble_rows(state, verbose=verbose),
     ]
     body: list[Block] = [
@@ -66,14 +75,14 @@ def _boot_set_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
     def format_name(boot_set: Mapping[str, Any]) -> str:
         return format_boot_set(boot_set) if verbose or are_twins else boot_set["release"]
 
-    yield "running", format_name(running) if running else warning("not known")
+    yield "running", format_name(running) if running else warning_text("not known")
     if known_good:
         yield (
             "known-good",
             format_name(known_good) + _known_good_pin_suffix(state, verbose=verbose),
         )
     else:
-        yield "known-good", _why_no_known_good(state)
+        yield "known-good", _describe_missing_known_good(state)
     yield from probation_rows(state)
     before = state.get("previous")  # not in older states
     has_failed = any(is_same_boot_set(before, each) for each in state["condemned"])
@@ -92,14 +101,14 @@ def _known_good_pin_suffix(state: Mapping[str, Any], *, verbose: bool) -> str:
     return ", kept, and the loader's default"
 
 
-def _why_no_known_good(state: Mapping[str, Any]) -> Cell:
+def _describe_missing_known_good(state: Mapping[str, Any]) -> Cell:
     if state["report_only"]:
-        return warning("not known")
+        return warning_text("not known")
     if state["mode"] == "observe":
         return "none in observe mode"
     if state["next"] and state["next"]["wanted"] and not state["running"]:
-        return warning("none yet", ": the next boot becomes it if its checks pass")
-    return warning("none yet", ": this boot becomes it when its checks next pass")
+        return warning_text("none yet", ": the next boot becomes it if its checks pass")
+    return warning_text("none yet", ": this boot becomes it when its checks next pass")
 
 
 def _verdict_rows(
@@ -113,14 +122,14 @@ def _verdict_rows(
         return
     again = "; checking again" if state.get("verifying") else ""  # not in older states
     if verdict["outcome"] == Outcome.SOUND:
-        yield "verdict", good("sound", f": {format_passed_check_count(verdict)}{again}")
+        yield "verdict", success_text("sound", f": {format_passed_check_count(verdict)}{again}")
         reasons = undecided_check_reasons(verdict)
     else:
         failed = ", ".join(name for name, said in verdict["checks"].items() if said == "fail")
-        word = bad if verdict["outcome"] == Outcome.WORSE else warning
+        word = error_text if verdict["outcome"] == Outcome.WORSE else warning_text
         yield "verdict", word(verdict["outcome"], f"{f': {failed}' if failed else ''}{again}")
         reasons = verdict_findings(verdict)
-    yield from labeled_rows("", abridge(reasons, _MAX_REASONS, verbose=verbose))
+    yield from labeled_rows("", truncate_value_list(reasons, _MAX_REASONS, verbose=verbose))
 
 
 def format_passed_check_count(verdict: Mapping[str, Any]) -> str:
@@ -146,16 +155,16 @@ def _check_result_rows(
     passing = [name for name, (said, _) in checks.items() if said == "pass"]
     room = _CHECK_LINES - 2 * (len(checks) - len(passing))
     folded = passing[max(0, room - 1) :] if len(passing) > max(room, 1) and not verbose else []
-    early = {"fail": warning("wait")} if progress and progress.is_early else {}
+    early = {"fail": warning_text("wait")} if progress and progress.is_early else {}
     for answer, word in {**ANSWERS, **early}.items():
         for name, (said, reason) in checks.items():
             if said == answer and name not in folded:
-                yield f"{name:<10}", word, limit_lines(reason, 0 if verbose else 2)
+                yield f"{name:<10}", word, with_line_limit(reason, 0 if verbose else 2)
     if folded:
-        yield f"{len(folded)} others", ANSWERS["pass"], limit_lines(", ".join(folded), 1)
+        yield f"{len(folded)} others", ANSWERS["pass"], with_line_limit(", ".join(folded), 1)
 
 
-def _failure_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
+def _failed_boot_set_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
     """Yield the boot set of the last trial if it failed; with `verbose`, earlier ones too."""
     last, reasons = last_failed_boot_set(state), verdict_findings(state["verdict"])
     for failed in state["condemned"] if verbose else filter(None, [last]):
@@ -166,11 +175,13 @@ def _failure_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
         )
         cause = failure_reasons(failed)[0]
         if cause not in reasons and failed["why"] != state.get("wants_reboot"):
-            yield "", limit_lines(cause, 0 if verbose else 2)
+            yield "", with_line_limit(cause, 0 if verbose else 2)
     if why := state.get("failed_before"):  # not in older states
         yield (
             "retry",
-            limit_lines(warning("it has failed here before", f": {why}"), 2 * (not verbose)),
+            with_line_limit(
+                warning_text("it has failed here before", f": {why}"), 2 * (not verbose)
+            ),
         )
 
 
@@ -182,17 +193,17 @@ def _next_boot_and_obstacle_rows(state: Mapping[str, Any], *, verbose: bool) -> 
     is_plain = state["phase"] == Phase.TRIAL or (is_told and following.is_held_back)
     yield "next boot", following.boots
     if following.why and not is_plain:
-        yield "", limit_lines(following.why, 3 * (not verbose))
+        yield "", with_line_limit(following.why, 3 * (not verbose))
     if outdated := (state["next"] or {}).get("outdated"):  # not in older states
-        yield "", warning("not up to date", f": {outdated}")
-    yield from refusal_rows(state, verbose=verbose)
+        yield "", warning_text("not up to date", f": {outdated}")
+    yield from change_not_tried_rows(state, verbose=verbose)
     if hold := state.get("hold"):  # not in older states
         until = f"until {format_month_day_time(hold['until'])} UTC: " if hold["until"] else ""
         yield "hold", f"{until}{hold['why']}"
     if drill := state.get("drill"):  # not in older states
         yield "drill", drill["text"]
     elif drilled := state.get("drilled"):
-        word = good if drilled["survived"] else bad
+        word = success_text if drilled["survived"] else error_text
         yield "last drill", word(drilled["at"][:10], f": {drilled['text']}")
 
 
@@ -201,7 +212,7 @@ def _cluster_rows(cluster: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]
         wish = "the state of this boot"
         if cluster["cordon_wished"] or cluster["cordoned"]:
             wish = "the cordon" if cluster["cordon_wished"] else "the uncordon"
-        yield "cluster", warning("waiting", f" for the API server to confirm {wish}")
+        yield "cluster", warning_text("waiting", f" for the API server to confirm {wish}")
     elif cluster["cordoned"] is not None:
         yield "cluster", describe_cordon(cluster)
         seen_at = cluster.get("seen_at")  # not in older states, nor before the first check
@@ -209,23 +220,23 @@ def _cluster_rows(cluster: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]
             yield "", f"seen {format_month_day_time(seen_at)} UTC"
 
 
-def _mode_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
+def _mode_and_protection_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
     yield "mode", state["mode"]
     if not state["next"]:
         return
     protection = state["next"]["protection"]
     level, reasons = protection["level"], [*protection["reasons"], *protection["notes"]]
     if level == Level.FULL:
-        yield "protection", good(level)
+        yield "protection", success_text(level)
     else:
-        word = bad if level == Level.NONE else warning
+        word = error_text if level == Level.NONE else warning_text
         yield "protection", word(level, " (see «trialboot doctor»)")
     yield from labeled_rows("", reasons if verbose else ())
     kept = state.get("kept_entry")  # not in older states
     if kept and not kept["ever_booted"]:
         yield "kept entry", "never booted; «trialboot drill» tries it"
     elif kept and not kept["booted"]:
-        yield "kept entry", faint("not booted yet with this known-good")
+        yield "kept entry", dimmed_text("not booted yet with this known-good")
 
 
 def trouble_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
@@ -239,4 +250,6 @@ def trouble_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
         "trouble": others if damage else state["trouble"],
     }
     for label, texts in rows.items():
-        yield from labeled_rows(bad(label), abridge(texts, _MAX_REASONS, verbose=verbose, lines=5))
+        yield from labeled_rows(
+            error_text(label), truncate_value_list(texts, _MAX_REASONS, verbose=verbose, lines=5)
+        )

@@ -40,11 +40,14 @@ def format_one_line_status(state: Mapping[str, Any]) -> str:
     release = running["release"] if running else "what runs is not known"
     judged = verdict["outcome"] if verdict else "no verdict yet"
     return "; ".join(
-        (f"{phase_display_name(state['phase'])}: {release}, {judged}", *_notable_facts(state))
+        (
+            f"{phase_display_name(state['phase'])}: {release}, {judged}",
+            *_short_status_remarks(state),
+        )
     )
 
 
-def _notable_facts(state: Mapping[str, Any]) -> Iterator[str]:
+def _short_status_remarks(state: Mapping[str, Any]) -> Iterator[str]:
     if state["mode"] == "observe":
         yield "only observed"
     if state["phase"] == Phase.ARMED:

@@ -14,27 +14,27 @@ from trialboot.report.layout import (
     ColoredText,
     Table,
     Tone,
-    bad,
-    faint,
-    good,
-    limit_lines,
-    warning,
+    dimmed_text,
+    error_text,
+    success_text,
+    warning_text,
+    with_line_limit,
 )
 from trialboot.report.next_boot import is_same_boot_set
 from trialboot.report.progress import VerifyProgress
 from trialboot.report.rows import (
     Row,
-    abridge,
     boot_set_display_name,
+    change_not_tried_rows,
     describe_cordon,
     failure_reasons,
     format_minutes,
     format_month_day_time,
     labeled_rows,
     last_failed_boot_set,
-    last_trial_start_or_end,
+    last_trial_start_or_end_event,
     probation_rows,
-    refusal_rows,
+    truncate_value_list,
     verdict_findings,
 )
 from trialboot.report.screens import Screen
@@ -60,12 +60,12 @@ _STEPS: Final[Mapping[str, Cell]] = {
     "no longer armed": "withdrawn",
     "not armed yet": "postponed",
     "trial": "trial",
-    "unsure": warning("unsure"),
-    "blessed": good("blessed"),
-    "failed": bad("failed"),
-    "condemned": bad("failed"),  # older releases
-    "recovered": good("recovered"),
-    "stranded": bad("stranded"),
+    "unsure": warning_text("unsure"),
+    "blessed": success_text("blessed"),
+    "failed": error_text("failed"),
+    "condemned": error_text("failed"),  # older releases
+    "recovered": success_text("recovered"),
+    "stranded": error_text("stranded"),
     "retry": "retry",
     "allow": "allow",
     "go-alone": "go-alone",
@@ -82,28 +82,28 @@ _COMPARED: Final[Mapping[str | None, str]] = {
 }
 
 
-def why_screen(
+def build_why_screen(
     state: Mapping[str, Any], progress: VerifyProgress | None = None, *, verbose: bool = False
 ) -> Screen:
     """Return the result of the last trial, its cause and what to do, and then its timeline."""
     situation, failed, turn = (
         most_urgent_situation(state, progress),
         last_failed_boot_set(state),
-        last_trial_start_or_end(state),
+        last_trial_start_or_end_event(state),
     )
     rows: list[Row] = []
     if failed:
         situation = _with_failure_as_headline(situation, state, failed)
-        rows += _failure_rows(state, failed, verbose=verbose)
+        rows += _failed_trial_rows(state, failed, verbose=verbose)
     elif turn and turn["text"].startswith("blessed: ") and situation.word == OK:
         how = "was blessed by hand" if "by the operator" in turn["text"] else "passed its trial"
         name = boot_set_display_name(state, state["known_good"])
         situation = situation._replace(
             text=f"{name} {how} at {format_month_day_time(turn['at'])} UTC"
         )
-        rows += _success_rows(state, turn, verbose=verbose)
+        rows += _passed_trial_rows(state, turn, verbose=verbose)
     else:
-        rows += _finding_rows(verdict_findings(state["verdict"]), verbose=verbose)
+        rows += _cause_and_finding_rows(verdict_findings(state["verdict"]), verbose=verbose)
     rows += [
         *_crash_rows(state, verbose=verbose),
         *probation_rows(state),
@@ -117,7 +117,7 @@ def why_screen(
                 f"{_describe_how_trial_ended(earlier['release'], earlier)} («trialboot history»)",
             )
         )
-    rows += [*refusal_rows(state, verbose=verbose), *trouble_rows(state, verbose=verbose)]
+    rows += [*change_not_tried_rows(state, verbose=verbose), *trouble_rows(state, verbose=verbose)]
     advice = [*situation.advice("trialboot why")]
     if not state["story"]:
         return Screen(situation.headline, [_NO_TRIAL, "", Table(rows)], advice)
@@ -146,24 +146,24 @@ def _describe_how_trial_ended(name: str, failed: Mapping[str, Any]) -> str:
     )
 
 
-def _failure_rows(
+def _failed_trial_rows(
     state: Mapping[str, Any], failed: Mapping[str, Any], *, verbose: bool
 ) -> Iterator[Row]:
     reasons = failure_reasons(failed)
-    yield from _finding_rows(reasons, verbose=verbose)
+    yield from _cause_and_finding_rows(reasons, verbose=verbose)
     yield "result", _describe_rollback_result(state)
     if compared := _COMPARED.get(failed.get("control")):
         yield "compared", compared
     if _is_known_good_running(state):
         own = [why for why in verdict_findings(state["verdict"]) if why not in reasons]
-        yield from labeled_rows("now", abridge(own, 1, verbose=verbose))
+        yield from labeled_rows("now", truncate_value_list(own, 1, verbose=verbose))
     yield from _package_rows(state, verbose=verbose)
 
 
-def _finding_rows(reasons: list[str], *, verbose: bool) -> Iterator[Row]:
+def _cause_and_finding_rows(reasons: list[str], *, verbose: bool) -> Iterator[Row]:
     """Yield the cause, which is never cut, and the first of the other findings."""
     yield from labeled_rows(ColoredText(Tone.STRONG, "cause"), reasons[:1])
-    yield from labeled_rows("also", abridge(reasons[1:], 1, verbose=verbose, lines=1))
+    yield from labeled_rows("also", truncate_value_list(reasons[1:], 1, verbose=verbose, lines=1))
 
 
 def _is_known_good_running(state: Mapping[str, Any]) -> bool:
@@ -174,17 +174,17 @@ def _describe_rollback_result(state: Mapping[str, Any]) -> Cell:
     """Return what trialboot has done about a failure, and how far that has got."""
     name, verdict = boot_set_display_name(state, state["known_good"]), state["verdict"]
     if not state["known_good"]:
-        return bad("no rollback", ": there is no known-good")
+        return error_text("no rollback", ": there is no known-good")
     if not _is_known_good_running(state):
         if state["phase"] == Phase.STRANDED:
-            return bad("no rollback", f": {name} does not run, and the node stays cordoned")
-        return warning("rollback pending", f": {name} boots next")
+            return error_text("no rollback", f": {name} does not run, and the node stays cordoned")
+        return warning_text("rollback pending", f": {name} boots next")
     if not verdict:
-        return warning("rolled back", f" to {name}, which is being checked")
+        return warning_text("rolled back", f" to {name}, which is being checked")
     if verdict["outcome"] == Outcome.SOUND:
-        return good("rolled back", f" to {name}, which is sound")
+        return success_text("rolled back", f" to {name}, which is sound")
     how = "fails too" if verdict["outcome"] == Outcome.WORSE else "is not proven"
-    return bad("rolled back", f" to {name}, which {how}")
+    return error_text("rolled back", f" to {name}, which {how}")
 
 
 def _package_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
@@ -194,7 +194,7 @@ def _package_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
         run = brought["command"] or brought["manager"]
         yield (
             "came with",
-            limit_lines(
+            with_line_limit(
                 f"{run}{by}, {format_month_day_time(brought['time'])} UTC", 2 * (not verbose)
             ),
         )
@@ -225,14 +225,16 @@ def _format_package_change(change: Mapping[str, str]) -> str:
     return f"{change['name']} {versions}"
 
 
-def _success_rows(
+def _passed_trial_rows(
     state: Mapping[str, Any], blessed: Mapping[str, str], *, verbose: bool
 ) -> Iterator[Row]:
     yield "result", "it is the known-good"
     if blessed["boot"] == state["boot"]:  # a later boot's verdict is not about the trial
-        untried = abridge(undecided_check_reasons(state["verdict"]), 3, verbose=verbose)
+        untried = truncate_value_list(
+            undecided_check_reasons(state["verdict"]), 3, verbose=verbose
+        )
         yield from labeled_rows(
-            "verdict", [good("sound", f": {format_passed_check_count(state['verdict'])}")]
+            "verdict", [success_text("sound", f": {format_passed_check_count(state['verdict'])}")]
         )
         yield from labeled_rows("", untried)
 
@@ -250,7 +252,7 @@ def _crash_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
             f"{format_month_day_time(last['at'])} UTC"
         ),
     )
-    yield from labeled_rows("", abridge(last["lines"], 3, verbose=verbose, lines=1))
+    yield from labeled_rows("", truncate_value_list(last["lines"], 3, verbose=verbose, lines=1))
 
 
 def _downtime_and_cordon_rows(state: Mapping[str, Any]) -> Iterator[Row]:
@@ -273,8 +275,8 @@ def _timeline_table(state: Mapping[str, Any], lines: int) -> Block:
             and state["condemned"]
             and not is_change_to_blame(state["condemned"][-1])
         ):
-            step = warning("ended")
-        rows.append((faint(format_short_time(moment["at"])), step, _NOISE.sub("", text)))
+            step = warning_text("ended")
+        rows.append((dimmed_text(format_short_time(moment["at"])), step, _NOISE.sub("", text)))
     if not any(step for _, step, _ in rows):
         rows = [(at, text) for at, _, text in rows]
     return Table(rows, most=lines)

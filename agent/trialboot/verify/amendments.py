@@ -7,7 +7,12 @@ from typing import Final
 
 from trialboot.core.errors import ConfigError
 from trialboot.core.formats.settings import read_settings
-from trialboot.core.formats.toml_file import Document, Mistake, parse_document, raise_first_mistake
+from trialboot.core.formats.toml_file import (
+    Document,
+    Mistake,
+    parse_document,
+    raise_first_config_error,
+)
 from trialboot.core.regex import regex
 from trialboot.core.verify.contract import Amendments, parse_promise_line
 from trialboot.host.door import Host
@@ -19,19 +24,19 @@ _KIND: Final = regex(r"([A-Za-z ]+?) *: *")
 """What a line begins with, as people type it: `Link:usb*` is `link: usb*`."""
 
 
-def read_amendments(host: Host) -> Amendments:
+def read_contract_amendments(host: Host) -> Amendments:
     """Read the operator's amendments; empty if there is no file.
 
     Raises `ConfigError`, naming the line that cannot be parsed.
     """
     with reraise_oserror_as(ConfigError, PATH):
         raw = host.path(PATH).read_bytes() if host.exists(PATH) else b""
-    amendments, mistakes = parse_amendments(parse_document(raw))
-    raise_first_mistake(PATH, mistakes)
+    amendments, mistakes = parse_contract_amendments(parse_document(raw))
+    raise_first_config_error(PATH, mistakes)
     return amendments
 
 
-def parse_amendments(document: Document) -> tuple[Amendments, list[Mistake]]:
+def parse_contract_amendments(document: Document) -> tuple[Amendments, list[Mistake]]:
     """Return the amendments in a file, and its mistakes, which list the valid forms."""
     values, mistakes = read_settings(Amendments, document)
     for line in values.get("add", ()):

@@ -58,13 +58,15 @@ class ClusterPoller:
 def poll_cluster_view(host: Host) -> ClusterView | Unknown:
     """Return the API server's view of this node, with what this host shows of its containers."""
     try:
-        view: ClusterView | Unknown = run_sub_worker(host, WORKER, work, _RECORD, limit=_LIMIT)
+        view: ClusterView | Unknown = run_sub_worker(
+            host, WORKER, poll_and_store_cluster_view, _RECORD, limit=_LIMIT
+        )
     except (OSError, TrialbootError) as error:  # somebody other than root runs «trialboot verify»
         return Unknown(f"the API server cannot be asked: {error}")
     return view if isinstance(view, Unknown) else with_container_age_and_restarts(host, view)
 
 
-def work(host: Host) -> None:
+def poll_and_store_cluster_view(host: Host) -> None:
     """Poll the API server once, and store the result. Raises `TrialbootError`.
 
     No answer is a result too: a failed unit would make systemd call this host degraded.
@@ -82,11 +84,13 @@ def work(host: Host) -> None:
 def _fetch_cluster_view(host: Host) -> ClusterView:
     # Only this service needs TLS and YAML.
     from trialboot.cluster.api import Api  # noqa: PLC0415
-    from trialboot.cluster.node import node_name  # noqa: PLC0415
+    from trialboot.cluster.node import resolve_node_name  # noqa: PLC0415
     from trialboot.cluster.view import read_cluster_view  # noqa: PLC0415
 
     config = read_config_ignoring_errors(host).node
     kept = _SERVICES.load(host)
     before = kept if isinstance(kept, ClusterView) else None
     with Api(host, config.kubeconfig or None, timeout=_SOCKET_SECONDS) as api:
-        return read_cluster_view(api, node_name(api, config.name or None), host.boot_id(), before)
+        return read_cluster_view(
+            api, resolve_node_name(api, config.name or None), host.boot_id(), before
+        )

@@ -17,7 +17,7 @@ from trialboot.core.verify.contract import (
 )
 from trialboot.core.verify.facts import Cni, Observation
 from trialboot.core.verify.learning import (
-    explain_unlearned_contract,
+    explain_why_no_contract_learned,
     has_pod_network,
     is_cni_replaced,
 )
@@ -28,7 +28,7 @@ from trialboot.host.door import Host
 from trialboot.host.output import print_error
 from trialboot.readers import kernel
 from trialboot.verify import proof as proving
-from trialboot.verify.amendments import read_amendments
+from trialboot.verify.amendments import read_contract_amendments
 from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS, CONTRACTS_KEPT
 
@@ -46,7 +46,7 @@ def load_contracts(host: Host) -> tuple[Contract, ...] | Unknown | None:
     return CONTRACTS.load(host)
 
 
-def newest_contract(host: Host) -> Contract | Unknown | None:
+def load_newest_contract(host: Host) -> Contract | Unknown | None:
     """Return the contract that boots are compared with; None if nothing was learned yet."""
     kept = load_contracts(host)
     if isinstance(kept, Unknown):
@@ -54,7 +54,7 @@ def newest_contract(host: Host) -> Contract | Unknown | None:
     return kept[0] if kept else None
 
 
-def is_of_another_cni(
+def is_contract_for_replaced_cni(
     contract: Contract | Unknown | None, cni: Cni, amendments: Amendments
 ) -> bool:
     """Return whether the contract's CNI has been replaced, and the operator has pinned nothing."""
@@ -72,9 +72,9 @@ def repair_contract_records(host: Host) -> None:
                 print_error(text)
     found = load_contracts(host)
     if isinstance(found, Unknown):
-        record_repair.report_loss(host, CONTRACTS, LOST.format(why=found.why))
+        record_repair.store_record_loss_note(host, CONTRACTS, LOST.format(why=found.why))
     else:
-        record_repair.delete_loss_note(host, CONTRACTS)
+        record_repair.delete_record_loss_note(host, CONTRACTS)
 
 
 def learn_and_store_contract(
@@ -87,12 +87,12 @@ def learn_and_store_contract(
     fresh = _learn_fresh_contract(host, judgement, seen)
     if isinstance(fresh, Unknown):
         return fresh
-    kept, amendments = load_contracts(host), read_amendments(host)
+    kept, amendments = load_contracts(host), read_contract_amendments(host)
     if isinstance(kept, Unknown):
         return kept  # this boot was compared with nothing
     older = kept or ()
     fresh = with_non_network_promises(fresh, seen, older[0] if older else None)
-    is_first = not older or is_of_another_cni(older[0], seen.cni, amendments)
+    is_first = not older or is_contract_for_replaced_cni(older[0], seen.cni, amendments)
     contract = fresh if is_first else renew_contract(older[0], fresh, amendments.pin)
     CONTRACTS.save(host, (contract, *older)[:CONTRACTS_KEPT])
     return contract
@@ -101,9 +101,9 @@ def learn_and_store_contract(
 def _learn_fresh_contract(
     host: Host, judgement: Judgement, seen: Observation
 ) -> Contract | Unknown:
-    if why := _why_not_learn(host, judgement, seen):
+    if why := _why_contract_cannot_be_learned(host, judgement, seen):
         return Unknown(why)
-    running, cni = kernel.read_kernel(host), stable_cni_promise(seen.cni)
+    running, cni = kernel.read_running_kernel_info(host), stable_cni_promise(seen.cni)
     if isinstance(running, Unknown):
         return running
     if isinstance(cni, Unknown):
@@ -121,7 +121,7 @@ def _learn_fresh_contract(
     )
 
 
-def _why_not_learn(host: Host, judgement: Judgement, seen: Observation) -> str:
+def _why_contract_cannot_be_learned(host: Host, judgement: Judgement, seen: Observation) -> str:
     """Return why the verdict or the cluster rules out learning from this boot; otherwise ""."""
     if judgement.verdict.outcome is not Outcome.SOUND:
         return f"the verdict is {judgement.verdict.outcome}"
@@ -134,10 +134,14 @@ def _why_not_learn(host: Host, judgement: Judgement, seen: Observation) -> str:
     return _NOT_READY if is_unready else ""
 
 
-def store_why_nothing_learned(host: Host, learned: Contract | Unknown, seen: Observation) -> None:
+def store_reason_for_no_contract(
+    host: Host, learned: Contract | Unknown, seen: Observation
+) -> None:
     """Store why nothing was learned from a sample. No change is tried without a contract."""
     if isinstance(learned, Unknown) and has_pod_network(seen.cni):
-        store.UNLEARNED.save(host, explain_unlearned_contract(learned.why, seen.cni, host.now()))
+        store.UNLEARNED.save(
+            host, explain_why_no_contract_learned(learned.why, seen.cni, host.now())
+        )
     else:
         store.UNLEARNED.remove(host)
 

@@ -6,10 +6,14 @@ from typing import Final
 from trialboot.config import Config, read_config
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.operator_checks import OperatorCheck, judge_result, not_run_result
+from trialboot.core.verify.operator_checks import (
+    OperatorCheck,
+    judge_operator_check_exit,
+    make_not_run_result,
+)
 from trialboot.host.door import Host
 from trialboot.host.records import Record
-from trialboot.readers.operator_programs import CheckProgram, read_checks
+from trialboot.readers.operator_programs import CheckProgram, list_check_programs
 from trialboot.verify.sub_workers import run_sub_worker
 from trialboot.writers import store
 
@@ -23,16 +27,18 @@ _MAX_OUTPUT_BYTES: Final = 4096  # per check
 def run_checks_in_service(host: Host) -> tuple[OperatorCheck, ...] | Unknown | None:
     """Start the service that runs the checks, and return their results; None without checks."""
     try:
-        if not read_checks(host):
+        if not list_check_programs(host):
             return None
     except HostError as error:
         return Unknown(str(error))
-    return run_sub_worker(host, "operator-checks", work, RECORD, limit=MAX_SECONDS + 90)
+    return run_sub_worker(
+        host, "operator-checks", run_checks_and_store_results, RECORD, limit=MAX_SECONDS + 90
+    )
 
 
-def work(host: Host) -> None:
+def run_checks_and_store_results(host: Host) -> None:
     """Run the checks and store the results. Raises `HostError`, `ConfigError`, `StoreError`."""
-    RECORD.save(host, run_checks(host, read_config(host), read_checks(host)))
+    RECORD.save(host, run_checks(host, read_config(host), list_check_programs(host)))
 
 
 def run_checks(
@@ -50,7 +56,7 @@ def run_checks(
         elif not refusal and left <= 0:
             refusal = f"all together they took more than {MAX_SECONDS:.0f} s"
         if refusal:
-            results.append(not_run_result(program.name, program.level, refusal))
+            results.append(make_not_run_result(program.name, program.level, refusal))
         else:
             seconds = min(left, config.verify.check_seconds)
             results.append(_run_one_check(host, program, seconds, environment))
@@ -68,7 +74,7 @@ def _run_one_check(
             environment=environment,
         )
     except HostError as error:
-        return not_run_result(program.name, program.level, f"it {error}")
-    return judge_result(
+        return make_not_run_result(program.name, program.level, f"it {error}")
+    return judge_operator_check_exit(
         program.name, program.level, code=result.code, output=result.output, seconds=result.seconds
     )

@@ -57,24 +57,24 @@ def probe_from_namespace(
     return run_sub_worker(
         host,
         "reach",
-        lambda host: _work_inside_namespace(host, namespace),
+        lambda host: _enter_namespace_and_probe(host, namespace),
         _ANSWERED,
         limit=_MAX_WAIT_SECONDS,
         instance=str(namespace.pid),
     )
 
 
-def _work_inside_namespace(host: Host, namespace: Namespace) -> None:
+def _enter_namespace_and_probe(host: Host, namespace: Namespace) -> None:
     """Do the work of the service in this process. Raises `HostError`, `StoreError`."""
     environment = host.path(f"/proc/{namespace.pid}/environ")
     try:
         with environment.open("rb") as file, enter_namespace(host, namespace):
-            work(host, file)
+            probe_requested_addresses(host, file)
     except OSError as error:
         raise HostError(error.strerror or str(error)) from error
 
 
-def work(host: Host, environment: BinaryIO) -> None:
+def probe_requested_addresses(host: Host, environment: BinaryIO) -> None:
     """Try the requested addresses from this thread's network namespace, and store the result.
 
     `environment` belongs to the process that owns the namespace. Raises `HostError`, `StoreError`.

@@ -9,7 +9,7 @@ from trialboot.config import Config, read_config
 from trialboot.core.errors import HostError, StoreError
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.cni import NODE_DEVICES
-from trialboot.core.verify.facts import or_empty
+from trialboot.core.verify.facts import empty_if_unknown
 from trialboot.core.verify.ping_plan import (
     MAX_MEMBERS,
     LocalPod,
@@ -32,12 +32,12 @@ from trialboot.core.verify.proof import (
 )
 from trialboot.host import systemd
 from trialboot.host.door import Host
-from trialboot.host.netns import namespace_of
+from trialboot.host.netns import read_process_namespace
 from trialboot.host.output import print_line
 from trialboot.host.records import Record
 from trialboot.readers.cilium_nodes import read_cilium_nodes
 from trialboot.readers.network import read_network
-from trialboot.readers.pod_networks import PodNetworkEndpoint, read_pods
+from trialboot.readers.pod_networks import PodNetworkEndpoint, read_pod_network_endpoints
 from trialboot.readers.reachability import SILENCE, Door
 from trialboot.verify.packets import Answered, probe_from_namespace
 from trialboot.verify.sub_workers import run_sub_worker
@@ -63,7 +63,9 @@ def run_proof_in_service(host: Host, config: Config, order: PingOrder) -> Proof 
         return None
     try:
         ORDER.save(host, order)
-        found = run_sub_worker(host, "prove", work, RECORD, limit=4 * 60 + 10)
+        found = run_sub_worker(
+            host, "prove", run_proof_and_store_result, RECORD, limit=4 * 60 + 10
+        )
     except StoreError as error:
         found = Unknown(str(error))
     if isinstance(found, Unknown) and not asked.enabled:
@@ -90,14 +92,14 @@ def clear_reached_targets(host: Host) -> None:
     store.REACHED.save(host, ())
 
 
-def work(host: Host) -> None:
+def run_proof_and_store_result(host: Host) -> None:
     """Try the targets and store the result. Raises `HostError`, `ConfigError`, `StoreError`."""
     RECORD.save(host, run_active_proof(host, read_config(host)))
 
 
 def run_active_proof(host: Host, config: Config) -> Proof:
     """Send all packets that the configuration asks for. Raises `HostError`."""
-    pods = read_pods(host)
+    pods = read_pod_network_endpoints(host)
     if isinstance(pods, Unknown):
         raise HostError(pods.why)
     if config.prove.enabled:
@@ -119,7 +121,7 @@ def _send_pings(
     endpoints = {pod.link: pod.namespace for pod in pods}
     errors: dict[tuple[str, Way], str] = {}
     for sender, ways in probes_by_sender(plan).items():
-        namespace = endpoints[sender] if sender else namespace_of(host, os.getpid())
+        namespace = endpoints[sender] if sender else read_process_namespace(host, os.getpid())
         answered = probe_from_namespace(host, namespace, _NODE, ways, seconds)
         if isinstance(answered, Answered):
             errors |= zip(((sender, way) for way in ways), answered.errors, strict=True)
@@ -142,8 +144,8 @@ def _read_inputs_for_ping_plan(host: Host, pods: Sequence[PodNetworkEndpoint]) -
             )
             for pod in pods
         ),
-        nodes=or_empty(nodes),
-        before=or_empty(load_reached_targets(host) or ()),
+        nodes=empty_if_unknown(nodes),
+        before=empty_if_unknown(load_reached_targets(host) or ()),
     )
 
 

@@ -6,7 +6,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.verify.facts import Network, Observation
 from trialboot.host.door import Host
 from trialboot.readers import ebpf, network, network_sysctls_and_modules
-from trialboot.readers.cni.inventory import read_cni
+from trialboot.readers.cni.inventory import read_cni_inventory
 from trialboot.readers.host_state import read_host_state
 
 
@@ -14,7 +14,7 @@ def sample_host(host: Host) -> Observation:
     """Take one sample. A part that cannot be read is Unknown; the others are not affected."""
     return Observation(
         network=sample_network(host),
-        cni=read_cni(host),
+        cni=read_cni_inventory(host),
         modules=network_sysctls_and_modules.read_network_modules(host),
         host=read_host_state(host),
     )

@@ -7,22 +7,22 @@ from trialboot.config import Config, ProveConfig
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.cluster_view import ClusterView
-from trialboot.core.verify.contract import line_matches
-from trialboot.core.verify.facts import or_empty
+from trialboot.core.verify.contract import line_matches_any_pattern
+from trialboot.core.verify.facts import empty_if_unknown
 from trialboot.core.verify.operator_checks import combine_operator_checks
 from trialboot.core.verify.ping_plan import (
     PingOrder,
-    awaits_dns_pods,
     build_ping_request,
     describe_untried_groups,
+    is_waiting_for_dns_pods,
 )
 from trialboot.core.verify.pings import Group, ping_group_subjects
-from trialboot.core.verify.proof import TARGETS, Proof, answers_by_traffic_kind, proof_check
+from trialboot.core.verify.proof import TARGETS, Proof, answers_by_traffic_kind, check_active_proof
 from trialboot.core.verify.verdict import NOT_TRIED, Check, CheckAnswer, Verdict
 from trialboot.host.door import Host
 from trialboot.verify import operator_checks
 from trialboot.verify import proof as proving
-from trialboot.verify.amendments import read_amendments
+from trialboot.verify.amendments import read_contract_amendments
 
 
 class SlowChecks:
@@ -38,7 +38,7 @@ class SlowChecks:
         """`before` is the last verdict on this boot. Raises `ConfigError`."""
         self._host = host
         self._config = config
-        self._ignore = read_amendments(host).ignore
+        self._ignore = read_contract_amendments(host).ignore
         self._last: tuple[Check, ...] = ()
         self._order = PingOrder()
         """The order with which the proof last ran."""
@@ -51,7 +51,7 @@ class SlowChecks:
             if check.name == CheckName.PROOF
             for kind in check.broken
             if kind in {TARGETS, *ping_group_subjects(*Group)}
-            and not line_matches(kind, self._ignore)
+            and not line_matches_any_pattern(kind, self._ignore)
         }
         """Kinds of traffic that failed in this boot, and have not succeeded since."""
 
@@ -59,8 +59,11 @@ class SlowChecks:
         self, others: tuple[Check, ...], cluster: ClusterView | Unknown | None = None
     ) -> tuple[Check, ...]:
         """Return their last answers; run them first if they are due and have not passed yet."""
-        due = all(check.answer is CheckAnswer.PASS or _is_only_waiting(check) for check in others)
-        waiting = any(map(_is_only_waiting, others))
+        due = all(
+            check.answer is CheckAnswer.PASS or _is_waiting_for_pods_or_agent(check)
+            for check in others
+        )
+        waiting = any(map(_is_waiting_for_pods_or_agent, others))
         passed = self._last and all(check.answer is CheckAnswer.PASS for check in self._last)
         if due and (not passed or (self._was_waiting and not waiting)):
             operator = combine_operator_checks(operator_checks.run_checks_in_service(self._host))
@@ -76,26 +79,32 @@ class SlowChecks:
         self._order = build_ping_request(cluster, self._ignore)
         proof = proving.run_proof_in_service(self._host, self._config, self._order)
         before = proving.load_reached_targets(self._host)
-        check = _with_notes_on_unsent_proof(proof_check(proof, before), proof, self._config.prove)
+        check = _with_skipped_probe_notes(
+            check_active_proof(proof, before), proof, self._config.prove
+        )
         if proof is None:
             return check
         if isinstance(cluster, ClusterView) and not self._order.dns:
             # Its pods were going away. They may be unable to start until this node is uncordoned.
             self._silent -= set(ping_group_subjects(Group.DNS))
         if isinstance(proof, Unknown):
-            return self._track_failed_traffic(check, {})
-        check = self._track_failed_traffic(check, answers_by_traffic_kind(proof, before))
+            return self._mark_undecided_if_unrecovered(check, {})
+        check = self._mark_undecided_if_unrecovered(check, answers_by_traffic_kind(proof, before))
         if not self._config.prove.pings or proof.untried:
             return check
-        known = or_empty(before or ())
+        known = empty_if_unknown(before or ())
         groups = describe_untried_groups(proof.pings, cluster, known, self._ignore)
         check = replace(check, untried=(*check.untried, *groups))
-        if check.answer is CheckAnswer.PASS and awaits_dns_pods(cluster, known, self._ignore):
+        if check.answer is CheckAnswer.PASS and is_waiting_for_dns_pods(
+            cluster, known, self._ignore
+        ):
             reasons = tuple(line.removeprefix(NOT_TRIED) for line in check.untried)
             return replace(check, answer=CheckAnswer.NO_VERDICT, reasons=reasons, waits=True)
         return check
 
-    def _track_failed_traffic(self, check: Check, answers: Mapping[str, CheckAnswer]) -> Check:
+    def _mark_undecided_if_unrecovered(
+        self, check: Check, answers: Mapping[str, CheckAnswer]
+    ) -> Check:
         """Return the check, undecided if traffic that failed earlier has not succeeded since."""
         self._silent -= {kind for kind, answer in answers.items() if answer is CheckAnswer.PASS}
         self._silent |= {kind for kind, answer in answers.items() if answer is CheckAnswer.FAIL}
@@ -109,7 +118,7 @@ class SlowChecks:
         return replace(check, answer=CheckAnswer.NO_VERDICT, reasons=reasons, broken=silent)
 
 
-def _is_only_waiting(check: Check) -> bool:
+def _is_waiting_for_pods_or_agent(check: Check) -> bool:
     """Return whether a check only waits for pods, or for an agent to have run long enough.
 
     The settling time begins with the first answers of the slow checks, so they do not wait.
@@ -117,7 +126,7 @@ def _is_only_waiting(check: Check) -> bool:
     return check.waits or (check.may_recover and check.answer is CheckAnswer.NO_VERDICT)
 
 
-def _with_notes_on_unsent_proof(
+def _with_skipped_probe_notes(
     check: Check, proof: Proof | Unknown | None, asked: ProveConfig
 ) -> Check:
     """Add to the check what the active proof should have sent but did not."""
@@ -127,4 +136,4 @@ def _with_notes_on_unsent_proof(
     if isinstance(proof, Proof) and asked.enabled and not proof.pods:
         why = "the active proof, because there is no pod here to connect from"
         return replace(check, untried=(f"{NOT_TRIED}{why}",))
-    return check  # `proof_check` covers the other cases
+    return check  # `check_active_proof` covers the other cases

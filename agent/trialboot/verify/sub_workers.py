@@ -29,12 +29,12 @@ def run_sub_worker(
     is the maximum wait in seconds; the service's own limit is a little shorter.
     """
     host.path(record).unlink(missing_ok=True)
-    store.clear_trouble(host, worker)  # the worker does so itself, if it is started at all
+    store.clear_worker_trouble(host, worker)  # the worker does so itself, if it is started at all
     unit = f"trialboot-{worker}{instance and f'@{instance}'}.service"
     ended = "success"
     try:
         if systemd.is_booted_with_systemd(host):
-            ended = systemd.run_unit(host, unit, limit)
+            ended = systemd.run_oneshot_service(host, unit, limit)
         else:
             work(host)
     except TrialbootError as error:
@@ -42,7 +42,7 @@ def run_sub_worker(
     found = record.load(host)
     if found is not None:
         return found
-    trouble = store.trouble_record(worker).load(host)
+    trouble = store.worker_trouble_record(worker).load(host)
     # systemd forgets at once how an instance ended, and then reports «success».
     why = "no result" if ended == "success" else f"no result, it ended with «{ended}»"
     return Unknown(f"{unit}: {trouble.why if isinstance(trouble, store.Trouble) else why}")

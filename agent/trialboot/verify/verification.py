@@ -17,13 +17,13 @@ from trialboot.core.verify.checks import (
     compare_with_contract,
     missing_modules,
 )
-from trialboot.core.verify.cluster_checks import mark_as_waiting
+from trialboot.core.verify.cluster_checks import mark_checks_as_waiting
 from trialboot.core.verify.cluster_view import ClusterView
 from trialboot.core.verify.cni import REFUSAL
 from trialboot.core.verify.comparison import has_cni_changed
 from trialboot.core.verify.contract import Amendments, Contract, current_cni_promise
-from trialboot.core.verify.earlier_failures import BrokenPromise, broken_promises_in
-from trialboot.core.verify.facts import BpfObjects, Observation, or_empty
+from trialboot.core.verify.earlier_failures import BrokenPromise, broken_promises_at_last_verdict
+from trialboot.core.verify.facts import BpfObjects, Observation, empty_if_unknown
 from trialboot.core.verify.judging import (
     STANDING,
     Sample,
@@ -39,30 +39,30 @@ from trialboot.core.verify.reach import (
     mark_packet_loss_as_certain,
 )
 from trialboot.core.verify.running import (
-    agent_check,
     check_agents_without_contract,
+    check_cni_agents,
+    check_processes_running,
+    check_units_running,
     is_unit_unhealthy,
-    process_check,
-    refusals_of_missing_programs,
-    unit_check,
+    refusals_for_missing_programs,
     unreported_refusals,
 )
-from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, is_idle, make_check
+from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, is_check_idle, make_check
 from trialboot.core.words import Outcome, Phase
 from trialboot.features.load_test import load_test
 from trialboot.features.load_test.rules.result import (
     Manifest,
     downgrade_harmless_refusal,
-    verifier_limit_note,
+    format_verifier_limit_warning,
 )
 from trialboot.host.door import Host
 from trialboot.readers import units
-from trialboot.readers.cni.inventory import read_cni
+from trialboot.readers.cni.inventory import read_cni_inventory
 from trialboot.readers.cni.logs import read_verifier_kernel_warnings
 from trialboot.readers.network import trigger_gateway_resolution
-from trialboot.verify.amendments import read_amendments
+from trialboot.verify.amendments import read_contract_amendments
 from trialboot.verify.cluster_poll import ClusterPoller
-from trialboot.verify.contract_store import is_of_another_cni, newest_contract
+from trialboot.verify.contract_store import is_contract_for_replaced_cni, load_newest_contract
 from trialboot.verify.sample import sample_host
 from trialboot.verify.slow_checks import SlowChecks
 from trialboot.writers import store
@@ -85,7 +85,7 @@ class PendingVerdict(NamedTuple):
         waiting = (
             check
             for check in self.sample.checks
-            if check.answer is not CheckAnswer.PASS and not is_idle(check)
+            if check.answer is not CheckAnswer.PASS and not is_check_idle(check)
         )
         reasons = "; ".join(f"{check.name}: {check.reasons[0]}" for check in waiting)
         return f"waiting for {reasons}" if reasons else "passing, settling"
@@ -123,8 +123,10 @@ def read_baseline(host: Host, config: Config) -> Baseline:
         or is_network_drill_active(trial)
     )
     is_candidate = trial.phase is Phase.TRIAL
-    contract, amendments = newest_contract(host), read_amendments(host)
-    if not on_trial and is_of_another_cni(contract, read_cni(host), amendments):
+    contract, amendments = load_newest_contract(host), read_contract_amendments(host)
+    if not on_trial and is_contract_for_replaced_cni(
+        contract, read_cni_inventory(host), amendments
+    ):
         contract = None
     # The API server knows this node if a delivery record exists, even an unreadable one.
     delivered = store.load_delivered_state(host) if config.node.enabled else None
@@ -146,7 +148,7 @@ def _candidate_never_reached_api(trial: Trial) -> bool:
     return trial.phase is Phase.CONDEMNED and CheckName.CLUSTER in last_candidate_faults(trial)
 
 
-def verify(
+def verify_this_boot(
     host: Host,
     config: Config,
     progress: Callable[[PendingVerdict], None],
@@ -171,11 +173,11 @@ def verify(
         logged = unreported_refusals(seen.cni, verdict.reasons)
         verdict = replace(verdict, evidence=(*verdict.evidence, *logged, *modules, *splats))
     if verdict.outcome is Outcome.WORSE:
-        verdict = replace(verdict, refused_programs=_refused_programs(host, verdict))
+        verdict = replace(verdict, refused_programs=_identify_refused_cni_programs(host, verdict))
     return Judgement(boot=host.boot_id(), at=host.timestamp(), verdict=verdict), seen
 
 
-def _refused_programs(host: Host, verdict: Verdict) -> str:
+def _identify_refused_cni_programs(host: Host, verdict: Verdict) -> str:
     """Return which set of the CNI's programs this kernel refuses; empty if not conclusive."""
     is_conclusive = any(
         check.name == CheckName.LOAD and check.answer is CheckAnswer.FAIL and check.conclusive
@@ -204,14 +206,14 @@ def _sample_until_verdict(
     progress: Callable[[PendingVerdict], None],
     look: Look,
 ) -> tuple[Verdict, Observation]:
-    patience = settle_times_from_config(config.verify)
+    patience = verdict_time_limits_from_config(config.verify)
     began = host.monotonic()
     # The machine's uptime counts towards settling, never towards the deadline: a run in the middle
     # of a boot waits as long as the first one.
     credit = min(host.uptime(), patience.minimum_settle)
     samples: list[Sample] = []
     known: set[str] = set()
-    failures = broken_promises_in(baseline.before)
+    failures = broken_promises_at_last_verdict(baseline.before)
     slow_checks = SlowChecks(host, config, baseline.before)
     cluster = ClusterPoller(host, is_enabled=config.node.enabled, on_trial=baseline.on_trial)
     was_ready = isinstance(baseline.contract, Contract) and bool(baseline.contract.node_ready)
@@ -220,15 +222,16 @@ def _sample_until_verdict(
         seen = look(host)
         view = cluster.view(is_cluster_node=was_ready or has_pod_network(seen.cni), last=checks)
         at = host.monotonic() - began + credit  # the slow checks take none of the settling time
-        links = {link.name for link in or_empty(seen.network.links)}
+        links = {link.name for link in empty_if_unknown(seen.network.links)}
         # No link of the first sample is young: the node may have been up for long.
         seen = replace(seen, cluster=view, young=frozenset(links - known if known else ()))
         known |= links
         checks, failures = run_sample_checks(host, config, baseline, seen, failures)
         checks += mark_packet_loss_as_certain(
-            slow_checks.run_if_due(mark_as_waiting(checks), view), mark_as_waiting(checks)
+            slow_checks.run_if_due(mark_checks_as_waiting(checks), view),
+            mark_checks_as_waiting(checks),
         )
-        refusals = refusals_of_missing_programs(checks, seen.cni)
+        refusals = refusals_for_missing_programs(checks, seen.cni)
         samples.append(Sample(at=at, checks=checks, refusals=refusals))
         verdict = judge_samples(samples, patience)
         if verdict is not None:
@@ -239,7 +242,7 @@ def _sample_until_verdict(
         host.sleep(config.verify.interval_seconds)
 
 
-def settle_times_from_config(settings: VerifyConfig) -> VerdictTimeLimits:
+def verdict_time_limits_from_config(settings: VerifyConfig) -> VerdictTimeLimits:
     """Return how long a node may take to settle."""
     return VerdictTimeLimits(
         minimum_settle=settings.minimum_settle_seconds,
@@ -264,17 +267,17 @@ def run_sample_checks(
 
     `failures` is that result for the previous sample.
     """
-    contract, load = baseline.contract, load_test.judge_stored_result(host)
+    contract, load = baseline.contract, load_test.judge_stored_load_test(host)
     running = _check_units_and_processes(host, config)
     if baseline.asks_cluster:
         server = _load_api_server_status(host, baseline, seen)
         running = (check_api_server(server, answered_before=baseline.answered_before), *running)
     if not isinstance(contract, Contract):
         # There is nothing to compare with, but an agent that has run in this boot must stay up.
-        agents = agent_check(current_cni_promise(seen.cni), seen.cni)
+        agents = check_cni_agents(current_cni_promise(seen.cni), seen.cni)
         if baseline.on_trial and agents.answer is CheckAnswer.PASS:
             agents = check_agents_without_contract(seen.cni)
-        return (_check_without_contract(baseline, seen), agents, *running, load), failures
+        return (_check_network_without_contract(baseline, seen), agents, *running, load), failures
     learned, failures = compare_with_contract(
         contract, seen, baseline.amendments, failures, on_trial=baseline.on_trial
     )
@@ -284,7 +287,7 @@ def run_sample_checks(
     return (*learned, *running, load), failures
 
 
-def _check_without_contract(baseline: Baseline, seen: Observation) -> Check:
+def _check_network_without_contract(baseline: Baseline, seen: Observation) -> Check:
     """Check a network without a contract.
 
     The check is undecided if the contract is lost, or if a candidate runs with a pod network,
@@ -301,12 +304,12 @@ def _check_without_contract(baseline: Baseline, seen: Observation) -> Check:
 
 def _check_units_and_processes(host: Host, config: Config) -> tuple[Check, ...]:
     """Check the services and processes that the operator named."""
-    services = units.read_units(host, config.verify.units)
+    services = units.read_unit_states(host, config.verify.units)
     # Only the logs of failing services are read, because each read starts a process.
-    ill = [unit.name for unit in or_empty(services) if is_unit_unhealthy(unit)]
+    ill = [unit.name for unit in empty_if_unknown(services) if is_unit_unhealthy(unit)]
     return (
-        unit_check(services, units.read_refusals_from_journal(host, ill, REFUSAL)),
-        process_check(units.read_processes(host, config.verify.processes)),
+        check_units_running(services, units.read_refusals_from_journal(host, ill, REFUSAL)),
+        check_processes_running(units.count_processes_by_name(host, config.verify.processes)),
     )
 
 
@@ -315,6 +318,8 @@ def with_verifier_limit_notes(judgement: Judgement, objects: BpfObjects | Unknow
     if isinstance(objects, Unknown):
         return judgement
     verdict, largest = judgement.verdict, objects.largest[:MAX_HEADROOM]
-    near = (verifier_limit_note(size.program, size.verified_instructions) for size in largest)
+    near = (
+        format_verifier_limit_warning(size.program, size.verified_instructions) for size in largest
+    )
     notes = (*verdict.notes, *filter(None, near))
     return replace(judgement, verdict=replace(verdict, notes=notes, headroom=largest))

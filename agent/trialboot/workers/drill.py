@@ -16,7 +16,7 @@ from trialboot.core.trial.values import Decision, Failure, Trial
 from trialboot.host.door import Host
 from trialboot.loaders import safety_facts
 from trialboot.nextboot.drill import ORDER
-from trialboot.nextboot.way_back import read_loader_menu, why_known_good_damaged
+from trialboot.nextboot.way_back import read_menu_of_writable_loader, why_known_good_damaged
 from trialboot.readers import efi, kernel
 from trialboot.workers import service
 from trialboot.writers import failing, store
@@ -26,8 +26,8 @@ _PATIENCE: Final = 120.0
 _JOURNAL_SECONDS: Final = 2.0
 """Seconds for journald to pass the announcement to the console; a panic would lose it."""
 _FAIL: Final = {
-    Failure.PANIC: failing.panic,
-    Failure.HANG: failing.hang,
+    Failure.PANIC: failing.trigger_kernel_panic,
+    Failure.HANG: failing.stop_all_processes,
     Failure.NETWORK: failing.unbind_network_cards,
 }
 
@@ -41,15 +41,15 @@ def work(host: Host) -> None:
         host, trial
     )
     if why or not isinstance(trial, Trial) or not trial.drill or not isinstance(order, Order):
-        service.announce(f"the drill makes nothing fail: {why}")
+        service.print_to_journal_and_console(f"the drill makes nothing fail: {why}")
         return
     failure = trial.drill.failure
     if missing := _wait_for_required_hardware(host, failure):
-        service.announce(f"the drill makes nothing fail: {missing}")
+        service.print_to_journal_and_console(f"the drill makes nothing fail: {missing}")
         return
     failed = replace(order, failed_at=host.timestamp(), failed=host.boot_id())
     ORDER.save(host, failed)
-    service.announce(
+    service.print_to_journal_and_console(
         f"this is a drill: a {failure.display_name} on purpose; the machine has to come back "
         "by itself"
     )
@@ -85,7 +85,7 @@ def _has_active_watchdog(host: Host) -> bool:
 def _read_drill_facts(
     host: Host, trial: Trial | Unknown | None, order: Order | Unknown | None
 ) -> DrillBootFacts:
-    running = kernel.read_kernel(host)
+    running = kernel.read_running_kernel_info(host)
     return DrillBootFacts(
         armed=is_armed(host),
         trial=trial,
@@ -94,10 +94,10 @@ def _read_drill_facts(
         reset=safety_facts.read_reset_facts(
             host, running if isinstance(running, Unknown) else running.command_line
         ),
-        menu=read_loader_menu(host),
+        menu=read_menu_of_writable_loader(host),
         boot_next=efi.read_boot_next(host),
     )
 
 
 if __name__ == "__main__":  # pragma: no cover
-    sys.exit(service.run("drill", work))
+    sys.exit(service.run_worker_main("drill", work))

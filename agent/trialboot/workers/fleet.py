@@ -6,4 +6,4 @@ from trialboot.features.fleet.poll_worker import work
 from trialboot.workers import service
 
 if __name__ == "__main__":
-    sys.exit(service.run("fleet", work))
+    sys.exit(service.run_worker_main("fleet", work))

@@ -2,8 +2,8 @@
 
 import sys
 
-from trialboot.features.rehearsal.qemu_worker import work
+from trialboot.features.rehearsal.qemu_worker import run_stored_guest
 from trialboot.workers import service
 
 if __name__ == "__main__":
-    sys.exit(service.run("guest", work))
+    sys.exit(service.run_worker_main("guest", run_stored_guest))

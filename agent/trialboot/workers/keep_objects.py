@@ -30,4 +30,4 @@ def work(host: Host) -> None:
 
 
 if __name__ == "__main__":
-    sys.exit(service.run("keep-objects", work))
+    sys.exit(service.run_worker_main("keep-objects", work))

@@ -19,7 +19,7 @@ from trialboot.host.hashes import Cache
 from trialboot.host.output import print_error
 from trialboot.host.trees import copy_byte_range
 from trialboot.loaders.interface import Loader
-from trialboot.loaders.menu_files import to_host_path
+from trialboot.loaders.menu_files import menu_path_to_host_path
 from trialboot.loaders.systemd_boot_files import has_secure_boot
 from trialboot.writers import store
 from trialboot.writers.vault import boot_sets, remains
@@ -31,31 +31,33 @@ _UNPACKED: Final = f"{store.STATE}/unpacked"
 def keep_entry_boot_set(host: Host, loader: Loader, choice: Choice, cache: Cache) -> None:
     """Keep what a menu entry boots. Raises `VaultError`."""
     boot_set = choice.boot_set
-    if boot_set.fingerprint in boot_sets.list_kept(host):
+    if boot_set.fingerprint in boot_sets.list_kept_fingerprints(host):
         with suppress(VaultError):  # a damaged one is kept again, from the entry's files
-            boot_sets.verify(host, boot_set.fingerprint)
+            boot_sets.verify_kept_boot_set(host, boot_set.fingerprint)
             return
     entry = next((each for each in loader.state().entries if each.id == choice.entry), None)
     if entry is None:
         raise VaultError(f"the boot menu has no entry «{choice.entry}» any more: nothing to keep")
     with reraise_oserror_as(VaultError), _kernel_and_initrd_paths(host, entry) as files:
-        sources = _host_sources(host, entry, files, boot_set.release)
-        _keep_evicting_others(host, loader, boot_set, sources, cache)
+        sources = _boot_set_sources_on_host(host, entry, files, boot_set.release)
+        _keep_boot_set_with_eviction(host, loader, boot_set, sources, cache)
 
 
-def _keep_evicting_others(
+def _keep_boot_set_with_eviction(
     host: Host, loader: Loader, boot_set: BootSet, sources: BootSetSources, cache: Cache
 ) -> None:
     """Keep a boot set. If space runs out, delete others, but never the one the menu boots."""
     try:
         boot_sets.keep_boot_set(host, boot_set, sources, cache)
     except VaultRoomError as error:
-        other = boot_set_to_evict(boot_sets.list_kept(host), boot_set.fingerprint, loader.state())
+        other = boot_set_to_evict(
+            boot_sets.list_kept_fingerprints(host), boot_set.fingerprint, loader.state()
+        )
         if other is None:
             raise
         print_error(f"{error}; deleting the boot set {short_fingerprint(other)}")
         boot_sets.delete_boot_set(host, other, cache)
-        _keep_evicting_others(host, loader, boot_set, sources, cache)
+        _keep_boot_set_with_eviction(host, loader, boot_set, sources, cache)
 
 
 @contextmanager
@@ -67,7 +69,7 @@ def _kernel_and_initrd_paths(host: Host, entry: MenuEntry) -> Iterator[list[str]
     missing = why_entry_file_missing(host, entry)
     if missing:
         raise VaultError(missing)
-    paths = (to_host_path(host, file) for file in (entry.kernel, *entry.initrds))
+    paths = (menu_path_to_host_path(host, file) for file in (entry.kernel, *entry.initrds))
     files = [path for path in paths if isinstance(path, str)]
     if entry.image is None:
         yield files
@@ -90,15 +92,17 @@ def _kernel_and_initrd_paths(host: Host, entry: MenuEntry) -> Iterator[list[str]
 
 def why_entry_file_missing(host: Host, entry: MenuEntry) -> str:
     """Return which file of an entry cannot be found, or an empty string."""
-    paths = (to_host_path(host, file) for file in entry.files)
+    paths = (menu_path_to_host_path(host, file) for file in entry.files)
     return next((path.why for path in paths if isinstance(path, Unknown)), "")
 
 
-def _host_sources(
+def _boot_set_sources_on_host(
     host: Host, entry: MenuEntry | None, files: list[str], release: str
 ) -> BootSetSources:
     """Return where the parts of a boot set are now: these files, and the packages' own trees."""
-    devicetree = to_host_path(host, entry.devicetree) if entry and entry.devicetree else ""
+    devicetree = (
+        menu_path_to_host_path(host, entry.devicetree) if entry and entry.devicetree else ""
+    )
     modules = f"{MODULES}/{release}"
     return BootSetSources(
         kernel=files[0],
@@ -141,11 +145,11 @@ def _rebuild_from_intact_parts(
         except (VaultError, OSError) as error:
             return str(error)
         places = (
-            remains.kept_sources(host, boot_set),
-            _host_sources(host, entry, files, boot_set.release),
+            remains.boot_set_sources_in_vault(host, boot_set),
+            _boot_set_sources_on_host(host, entry, files, boot_set.release),
         )
         sources = remains.find_intact_sources(host, boot_set, places, hashes)
         if isinstance(sources, Unknown):
             return sources.why
-        _keep_evicting_others(host, loader, boot_set, sources, hashes)
+        _keep_boot_set_with_eviction(host, loader, boot_set, sources, hashes)
     return ""

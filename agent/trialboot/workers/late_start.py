@@ -22,12 +22,12 @@ _TIMER: Final = "trialboot-late-start.timer"
 
 def work(host: Host) -> None:
     """Start the daemon without its dependencies; if that is impossible, leave the trial."""
-    if startup.is_active(host, _DAEMON) is True:
+    if startup.is_unit_active(host, _DAEMON) is True:
         host.run(["systemctl", "stop", "--no-block", _TIMER])
         return
     # A daemon that the operator has stopped, or that has died, has no job and is left alone. The
     # daemon's record is on one of the file systems that sysinit.target waits for.
-    is_mounted = startup.is_active(host, "sysinit.target") is True
+    is_mounted = startup.is_unit_active(host, "sysinit.target") is True
     if is_mounted and startup.has_pending_job(host, _DAEMON) is True:
         print_line(f"{_DAEMON} is started now: what it waits for has not come up yet")
         host.run(["systemctl", "start", "--no-block", "--job-mode=ignore-dependencies", _DAEMON])
@@ -36,4 +36,4 @@ def work(host: Host) -> None:
 
 
 if __name__ == "__main__":
-    sys.exit(service.run("late-start", work))
+    sys.exit(service.run_worker_main("late-start", work))

@@ -16,4 +16,4 @@ def work(host: Host) -> None:
 
 
 if __name__ == "__main__":
-    sys.exit(service.run("load-test", work))
+    sys.exit(service.run_worker_main("load-test", work))

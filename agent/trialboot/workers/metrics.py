@@ -13,11 +13,11 @@ FIRST_SOCKET = 3
 MAX_PAGE = 1 << 20
 
 
-def read_page() -> bytes:
+def read_metrics_page() -> bytes:
     """Return the page, at most 1 MiB of it. Raises `OSError`."""
     with open(PAGE, "rb") as file:  # noqa: PTH123  pathlib would double this process's memory
         return file.read(MAX_PAGE)
 
 
 if __name__ == "__main__":
-    serve(socket.socket(fileno=FIRST_SOCKET), read_page)
+    serve(socket.socket(fileno=FIRST_SOCKET), read_metrics_page)

@@ -17,9 +17,9 @@ from trialboot.cluster.api import SOCKET_SECONDS, Api
 from trialboot.cluster.drain import DrainProgress, PodsSeen, poll_pods_for_drain
 from trialboot.cluster.node import (
     NodeUpdate,
-    node_name,
     reconcile_node,
     remove_condition_and_labels,
+    resolve_node_name,
 )
 from trialboot.config import Config, read_config
 from trialboot.core.errors import (
@@ -74,7 +74,7 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
         Api(host, config.node.kubeconfig or None, timeout=timeout) as api,
         _record_api_reachability(host, api),
     ):
-        name = node_name(api, config.node.name or None)
+        name = resolve_node_name(api, config.node.name or None)
         result = reconcile_node(
             api,
             name,
@@ -87,7 +87,7 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
         )
         is_look = isinstance(before, store.Delivered) and before.desired == desired
         _record_downtime(host, desired, result, now=api.server_time(), is_look=is_look)
-    _handle_update_result(host, result)
+    _handle_node_update_result(host, result)
     notices = (*sent, *sorted(result.notices))[-store.NOTICES_REMEMBERED :]
     why = "; ".join(str(error) for error in result.trouble)
     if not all(isinstance(error, RefusedError) for error in result.trouble):
@@ -117,7 +117,7 @@ def remove_labels_and_condition(host: Host) -> None:
         if not config.enabled or not host.exists(store.DELIVERED):
             return
         with Api(host, config.kubeconfig or None, timeout=_LEAVING_SECONDS) as api:
-            name = node_name(api, config.name or None)
+            name = resolve_node_name(api, config.name or None)
             if remove_condition_and_labels(api, name):
                 print_error(f"the node stays cordoned; «kubectl uncordon {name}» ends that")
     except TrialbootError as error:
@@ -138,7 +138,7 @@ def _read_node_summary(host: Host, config: Config, desired: DesiredState) -> Nod
     )
 
 
-def _handle_update_result(host: Host, result: NodeUpdate) -> None:
+def _handle_node_update_result(host: Host, result: NodeUpdate) -> None:
     """Pass a request for a retry on to the daemon, and end the watch for a drain."""
     if result.unlabelled:
         print_error(f"the Node's labels were not written: {result.unlabelled}")
@@ -248,4 +248,4 @@ def _is_local_api_server(host: Host, address: str) -> bool:
 
 
 if __name__ == "__main__":
-    sys.exit(service.run("node", work))
+    sys.exit(service.run_worker_main("node", work))

@@ -6,4 +6,6 @@ from trialboot.verify import operator_checks
 from trialboot.workers import service
 
 if __name__ == "__main__":
-    sys.exit(service.run("operator-checks", operator_checks.work))
+    sys.exit(
+        service.run_worker_main("operator-checks", operator_checks.run_checks_and_store_results)
+    )

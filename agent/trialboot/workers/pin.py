@@ -21,7 +21,7 @@ from trialboot.core.errors import (
 )
 from trialboot.core.facts import Unknown
 from trialboot.core.gate import one_shot
-from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, wanted_entry, without_one_shot
+from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, resolve_wanted_entry, without_one_shot
 from trialboot.core.trial import pinning, rollback_check
 from trialboot.core.trial.actions import (
     Action,
@@ -42,13 +42,13 @@ from trialboot.host.output import print_error
 from trialboot.loaders import inherited, own_entry
 from trialboot.loaders.choice import NO_ENTRY, find_loader_to_unpin, loader_for_menu
 from trialboot.loaders.entries import check_bootable
-from trialboot.loaders.errors import require_known
+from trialboot.loaders.errors import raise_if_unknown
 from trialboot.loaders.interface import Loader
 from trialboot.loaders.menu_files import read_menu
 from trialboot.nextboot import way_back
 from trialboot.nextboot.boot_marks import disable_boot_marks, reset_boot_marks
 from trialboot.nextboot.waiting import needs_fleet_permission
-from trialboot.readers.critical_work import find_critical_work
+from trialboot.readers.critical_work import find_running_critical_work
 from trialboot.workers import service
 from trialboot.workers.keeping import (
     keep_entry_boot_set,
@@ -72,24 +72,24 @@ def work(host: Host) -> None:
     if not isinstance(decision, Decision):
         # Without it no boot set would count as needed, and all would be deleted.
         raise StoreError(decision.why if decision else "there is no record of what to do")
-    actions = pinning.pin_actions(decision)
+    actions = pinning.leading_pin_worker_actions(decision)
     if partition := way_back.unmounted_boot_partition(host):
-        _perform_while_unmounted(host, partition, decision.trial, actions)
+        _perform_actions_while_unmounted(host, partition, decision.trial, actions)
         return
-    gives_back = pinning.has_unpin(actions)
+    gives_back = pinning.has_unpin_action(actions)
     find = find_loader_to_unpin if gives_back else loader_for_menu
     loader = find(host, read_menu(host))
     if isinstance(loader, Unknown):
         raise (NotGivenBackError if gives_back else LoaderError)(loader.why)
     cache = hash_cache.load(host)
     loaded = dict(cache)
-    _clean_inherited_arguments(host)
+    _remove_inherited_kernel_arguments(host)
     with suppress(OSError):  # a vault that cannot be read is reported when it is needed
         _unshare_kept_initrds(host, decision.trial)
-    if not one_shot.keeps_waiting_record(decision.trial):
+    if not one_shot.should_keep_waiting_record(decision.trial):
         _delete_waiting_record(host)
     for action in actions:
-        _perform_with_safeguards(host, loader, decision.trial, action, cache)
+        _perform_action_with_fallback(host, loader, decision.trial, action, cache)
     with suppress(OSError):  # the next run tries again
         _delete_unneeded_boot_sets(host, decision.trial, cache)
     if cache != loaded:
@@ -97,7 +97,7 @@ def work(host: Host) -> None:
             hash_cache.save(host, cache)
 
 
-def _perform_while_unmounted(
+def _perform_actions_while_unmounted(
     host: Host, partition: str, trial: Trial, actions: Sequence[Action]
 ) -> None:
     """Perform actions although the boot loader's files are not mounted."""
@@ -107,12 +107,12 @@ def _perform_while_unmounted(
             raise refusal
         if isinstance(action, Secure):
             _check_no_critical_work(host)
-        if why := way_back.why_blind_rollback_unsafe(host, trial.known_good):
+        if why := way_back.why_rollback_unsafe_without_menu(host, trial.known_good):
             raise LoaderError(f"{lost}, and {rollback_check.uncertain_restart_message(why)}")
         print_error(f"{lost}: a restart ends on the known-good, as the last shutdown saw")
 
 
-def _clean_inherited_arguments(host: Host) -> None:
+def _remove_inherited_kernel_arguments(host: Host) -> None:
     """Remove our kernel arguments from the host's own entries, before one is kept or booted.
 
     An entry inherits them if the known-good was running when kernel-install wrote it.
@@ -126,15 +126,17 @@ def _clean_inherited_arguments(host: Host) -> None:
 
 def _unshare_kept_initrds(host: Host, trial: Trial) -> None:
     """Copy kept initrds that are hard links, if dracut is new here and would write into them."""
-    for fingerprint in pinning.sort_known_good_first(boot_sets.list_kept(host), trial):
+    for fingerprint in pinning.sort_known_good_first(
+        boot_sets.list_kept_fingerprints(host), trial
+    ):
         with suppress(VaultError):  # a damaged boot set is reported when it is needed
-            own_files.unshare_initrds(host, fingerprint)
+            own_files.copy_hard_linked_initrds(host, fingerprint)
 
 
 def _delete_unneeded_boot_sets(host: Host, trial: Trial, cache: Cache) -> None:
     """Delete the boot sets that the trial no longer needs."""
-    needed = pinning.needed_boot_sets(trial)
-    for fingerprint in boot_sets.list_including_partial(host):
+    needed = pinning.boot_sets_to_keep(trial)
+    for fingerprint in boot_sets.list_all_fingerprints(host):
         if fingerprint not in needed:
             with suppress(VaultError):  # the next run tries again
                 boot_sets.delete_boot_set(host, fingerprint, cache)
@@ -142,23 +144,27 @@ def _delete_unneeded_boot_sets(host: Host, trial: Trial, cache: Cache) -> None:
         boot_sets.clean_up_after_interruption(host)
 
 
-def _perform_with_safeguards(
+def _perform_action_with_fallback(
     host: Host, loader: Loader, trial: Trial, action: Action, cache: Cache
 ) -> None:
     """Perform an action. If the known-good cannot be repaired, give the host's default back."""
     if isinstance(action, BootOnce):
-        if other := one_shot.new_foreign_one_shot(loader.state(), store.OUTLOOK.load(host), trial):
+        if other := one_shot.find_new_foreign_one_shot(
+            loader.state(), store.OUTLOOK.load(host), trial
+        ):
             reset_boot_marks(host)
             print_error(f"somebody has set «{other}» to boot once meanwhile: our one-shot waits")
             return
-        if waiting := one_shot.deferred_one_shot(trial, asks=needs_fleet_permission(host)):
+        if waiting := one_shot.waiting_record_if_deferred(
+            trial, asks=needs_fleet_permission(host)
+        ):
             loader.clear_one_shot()  # like a one-shot that is set at once, it replaces any other
             store.WAITING.save(host, waiting)
             return
     try:
         perform_action(host, loader, action, cache)
     except VaultError as error:
-        if not pinning.may_give_back(trial, action):
+        if not pinning.may_restore_host_default(trial, action):
             raise
         raise VaultError(f"{error}{_unpin_if_default_is_broken(host, loader, trial)}") from error
 
@@ -174,20 +180,20 @@ def perform_action(host: Host, loader: Loader, action: Action, cache: Cache) -> 
         case Keep(boot_set, entry):
             keep_entry_boot_set(host, loader, Choice(entry=entry, boot_set=boot_set), cache)
         case PinKnownGood(boot_set):
-            boot_sets.verify(host, boot_set.fingerprint)
+            boot_sets.verify_kept_boot_set(host, boot_set.fingerprint)
             _pin_kept_boot_set(host, loader, boot_set)
         case Repair(boot_set):
             _repair_known_good(host, loader, boot_set, cache)
         case Secure(boot_set):
-            _ensure_boots_known_good(host, loader, boot_set)
+            _ensure_known_good_boots_next(host, loader, boot_set)
         case GiveUp(boot_set):
             with suppress(VaultError):  # the next run deletes what the record does not name
                 boot_sets.delete_boot_set(host, boot_set.fingerprint, cache)
         case _:
-            _perform_on_loader(host, loader, action)
+            _perform_loader_action(host, loader, action)
 
 
-def _perform_on_loader(host: Host, loader: Loader, action: Action) -> None:
+def _perform_loader_action(host: Host, loader: Loader, action: Action) -> None:
     match action:
         case BootOnce(entry):
             store.WAITING.remove(host)
@@ -199,12 +205,12 @@ def _perform_on_loader(host: Host, loader: Loader, action: Action) -> None:
             _delete_waiting_record(host)
             loader.clear_one_shot()
         case Unpin():
-            _unpin(host, loader)
+            _unpin_boot_loader(host, loader)
         case _:
             raise LoaderError(f"{type(action).__name__} is not the pin worker's")
 
 
-def _unpin(host: Host, loader: Loader) -> None:
+def _unpin_boot_loader(host: Host, loader: Loader) -> None:
     """Give the boot loader back to the host. Raises `NotGivenBackError`."""
     if pinning.is_menu_empty(read_menu(host)):  # our files on its partition would stay
         raise NotGivenBackError(NO_ENTRY)
@@ -223,18 +229,18 @@ def _repair_known_good(host: Host, loader: Loader, boot_set: BootSet, cache: Cac
     """Put back what the known-good has lost: its kept files, modules, menu entry and default."""
     boot_sets.clean_up_after_interruption(host)
     try:
-        boot_sets.verify(host, boot_set.fingerprint)
+        boot_sets.verify_kept_boot_set(host, boot_set.fingerprint)
     except VaultError as error:
         print_error(
             f"{error}: the boot set {short_fingerprint(boot_set.fingerprint)} is kept again"
         )
         repair_kept_boot_set(host, loader, boot_set, cache, str(error))
-        boot_sets.verify(host, boot_set.fingerprint)
+        boot_sets.verify_kept_boot_set(host, boot_set.fingerprint)
     with ExitStack() as stack:
         # All five steps run even if one fails: without its modules it still has its initrd.
         stack.callback(_pin_kept_boot_set, host, loader, boot_set)
-        stack.callback(own_files.unshare_initrds, host, boot_set.fingerprint)
-        stack.callback(linked_modules.keep_linked_modules, host, boot_set, cache)
+        stack.callback(own_files.copy_hard_linked_initrds, host, boot_set.fingerprint)
+        stack.callback(linked_modules.keep_symlinked_modules, host, boot_set, cache)
         stack.callback(second_initrd.compress_if_misaligned, host, boot_set.fingerprint)
         restored = module_trees.restore_modules(host, boot_set, cache)
         if restored:
@@ -248,20 +254,20 @@ def _unpin_if_default_is_broken(host: Host, loader: Loader, trial: Trial) -> str
     """
     try:
         menu = without_one_shot(loader.state())
-        if not _missing_file_of_known_good(host, menu):
+        if not _find_missing_known_good_file(host, menu):
             return ""
-        own = require_known(wanted_entry(menu)).entry
+        own = raise_if_unknown(resolve_wanted_entry(menu)).entry
         check_bootable(host, own)
-        _perform_on_loader(host, loader, pinning.cleanup_before_giving_back(trial))
+        _perform_loader_action(host, loader, pinning.one_shot_cleanup_before_unpin(trial))
         loader.remove()
     except LoaderError as error:
         return f"; the default names a file that is gone, and stays: {error}"
     return f"; until then the boot loader is the host's own again, with «{own.id}»"
 
 
-def _missing_file_of_known_good(host: Host, menu: Menu) -> str:
+def _find_missing_known_good_file(host: Host, menu: Menu) -> str:
     """Return which file of our entry is missing, if that entry boots next; or an empty string."""
-    ours = pinning.our_next_entry(menu)
+    ours = pinning.known_good_entry_if_next(menu)
     return why_entry_file_missing(host, ours) if ours else ""
 
 
@@ -276,7 +282,7 @@ def _clear_spent_one_shot(loader: Loader) -> None:
         print_error(f"something is left of the one-shot: {error}")
 
 
-def _ensure_boots_known_good(host: Host, loader: Loader, boot_set: BootSet) -> None:
+def _ensure_known_good_boots_next(host: Host, loader: Loader, boot_set: BootSet) -> None:
     """Make sure that the next boot is this kept boot set, before an automatic reboot.
 
     Damaged files (`VaultError`) always prevent the reboot, because whatever would boot instead has
@@ -287,7 +293,7 @@ def _ensure_boots_known_good(host: Host, loader: Loader, boot_set: BootSet) -> N
         loader.state()
     ):  # not a VaultError, which would end all rollback attempts
         raise LoaderError(rollback_check.uncertain_restart_message(NO_ENTRY))
-    boot_sets.verify(host, boot_set.fingerprint)
+    boot_sets.verify_kept_boot_set(host, boot_set.fingerprint)
     boot_kept: Callable[[], None] = partial(_pin_kept_boot_set, host, loader, boot_set)
     failed = dict.fromkeys(
         filter(None, map(_try_loader_write, (loader.clear_one_shot, boot_kept)))
@@ -296,15 +302,15 @@ def _ensure_boots_known_good(host: Host, loader: Loader, boot_set: BootSet) -> N
         print_error(f"before the rollback: {why}")
     menu = loader.state()
     kept = parts.boot_files(host, boot_set.fingerprint)
-    edits = own_entry.edits_in_menu(host, menu, kept) if failed else ()
-    faults = (_missing_file_of_known_good(host, menu), *edits)
-    if why := rollback_check.why_no_rollback(menu, boot_set, faults):
+    edits = own_entry.find_foreign_edits_in_menu(host, menu, kept) if failed else ()
+    faults = (_find_missing_known_good_file(host, menu), *edits)
+    if why := rollback_check.why_restart_may_miss_boot_set(menu, boot_set, faults):
         raise LoaderError(why)
 
 
 def _check_no_critical_work(host: Host) -> None:
     """Raise `HostError` if a reset would interrupt other work."""
-    if why := rollback_check.why_rollback_waits(find_critical_work(host)):
+    if why := rollback_check.why_rollback_waits(find_running_critical_work(host)):
         raise HostError(why)
 
 
@@ -329,4 +335,4 @@ def _pin_kept_boot_set(host: Host, loader: Loader, boot_set: BootSet) -> None:
 
 
 if __name__ == "__main__":  # pragma: no cover
-    sys.exit(service.run("pin", work))
+    sys.exit(service.run_worker_main("pin", work))

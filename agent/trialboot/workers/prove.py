@@ -6,4 +6,4 @@ from trialboot.verify import proof as proving
 from trialboot.workers import service
 
 if __name__ == "__main__":
-    sys.exit(service.run("prove", proving.work))
+    sys.exit(service.run_worker_main("prove", proving.run_proof_and_store_result))

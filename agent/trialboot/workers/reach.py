@@ -9,4 +9,8 @@ from trialboot.verify import packets
 from trialboot.workers import service
 
 if __name__ == "__main__":
-    sys.exit(service.run("reach", lambda host: packets.work(host, sys.stdin.buffer)))
+    sys.exit(
+        service.run_worker_main(
+            "reach", lambda host: packets.probe_requested_addresses(host, sys.stdin.buffer)
+        )
+    )

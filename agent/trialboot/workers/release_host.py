@@ -16,7 +16,7 @@ def restore_host_configuration(host: Host) -> None:
     """Delete our one-shot, our menu entry, our default and our apt configuration."""
     try:
         _restore_boot_loader(host)
-        service.save_if_possible(lambda: _repin_on_reinstall(host))
+        service.save_if_possible(lambda: _request_repin_after_reinstall(host))
     except LoaderError:
         if _was_ever_armed(host):
             raise
@@ -24,7 +24,7 @@ def restore_host_configuration(host: Host) -> None:
         apt_protection.unprotect_kernel_packages(host)
 
 
-def _repin_on_reinstall(host: Host) -> None:
+def _request_repin_after_reinstall(host: Host) -> None:
     """Record that a reinstalled trialboot must first make the known-good the default again."""
     if decision := removal.decision_for_reinstall(store.read_decision(host)):
         store.save_decision(host, decision)

@@ -5,7 +5,7 @@ import sys
 from trialboot.core.errors import HostError
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as, write_durably
-from trialboot.report.metrics import render
+from trialboot.report.metrics import render_metrics_page
 from trialboot.report.state_file import read_state
 from trialboot.workers import service
 from trialboot.writers.store import RUN
@@ -15,10 +15,10 @@ PAGE = f"{RUN}/metrics.prom"
 
 def work(host: Host) -> None:
     """Write the page so that the metrics responder, another user, can read it."""
-    page = render(read_state(host), host.now().timestamp())
+    page = render_metrics_page(read_state(host), host.now().timestamp())
     with reraise_oserror_as(HostError, PAGE):
         write_durably(host.path(PAGE), page, mode=0o644)
 
 
 if __name__ == "__main__":
-    sys.exit(service.run("render", work))
+    sys.exit(service.run_worker_main("render", work))

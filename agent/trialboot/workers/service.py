@@ -9,11 +9,11 @@ from trialboot.host.output import print_error, print_line
 from trialboot.writers import store
 
 
-def run(worker: str, work: Callable[[Host], None]) -> int:
+def run_worker_main(worker: str, work: Callable[[Host], None]) -> int:
     """Do the work of a worker on this host; if it fails, store why for the daemon."""
     host = Host()
     # A worker killed at its time limit stores no reason, and an older one must not be read then.
-    store.clear_trouble(host, worker)
+    store.clear_worker_trouble(host, worker)
     try:
         work(host)
     except TrialbootError as error:
@@ -34,10 +34,10 @@ def _store_trouble(host: Host, worker: str, error: Exception, why: str) -> None:
     trouble = store.Trouble(kind=type(error).__name__, why=why)
     if isinstance(error, VaultRoomError):
         trouble = replace(trouble, place=error.place, lacks=error.lacks)
-    save_if_possible(lambda: store.trouble_record(worker).save(host, trouble))
+    save_if_possible(lambda: store.worker_trouble_record(worker).save(host, trouble))
 
 
-def announce(text: str) -> None:
+def print_to_journal_and_console(text: str) -> None:
     """Print a line while the machine goes down, for both the journal and the console."""
     print_line(f"trialboot: {text}")
 

@@ -33,7 +33,9 @@ def work(host: Host) -> None:
         # On a slow disk the unit's time may not be enough; the next run continues from here.
         service.save_if_possible(lambda: hash_cache.save(host, cache))
     outlook = replace(
-        outlook, packages=_changed_packages(host, taken.packages), condition=taken.condition
+        outlook,
+        packages=_diff_and_store_package_list(host, taken.packages),
+        condition=taken.condition,
     )
     store.OUTLOOK.save(host, outlook)
     service.save_if_possible(lambda: SNAPSHOT.save(host, taken))
@@ -44,7 +46,7 @@ def exit_on_sigterm() -> None:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("stopped before its end"))
 
 
-def _changed_packages(
+def _diff_and_store_package_list(
     host: Host, packages: tuple[Package, ...] | Unknown
 ) -> tuple[PackageChange, ...] | Unknown:
     """Compare the packages with the list that the daemon last accepted; store the new list."""
@@ -62,4 +64,4 @@ def _changed_packages(
 
 if __name__ == "__main__":
     exit_on_sigterm()
-    sys.exit(service.run("snapshot", work))
+    sys.exit(service.run_worker_main("snapshot", work))

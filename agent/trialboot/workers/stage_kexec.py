@@ -16,11 +16,11 @@ from trialboot.config import is_armed
 from trialboot.core.errors import HostError, LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import KEXEC_WORD, MenuEntry
-from trialboot.core.trial.kexec_staging import KexecFacts, candidate_to_start
+from trialboot.core.trial.kexec_staging import KexecFacts, select_kexec_entry
 from trialboot.core.trial.values import Decision
 from trialboot.host import efi_variables, kexec_load
 from trialboot.host.door import Host
-from trialboot.loaders.menu_files import read_menu, to_host_path
+from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
 from trialboot.loaders.one_shots.kexec import KexecCarrier
 from trialboot.readers import efi, kernel, startup
 from trialboot.workers import service
@@ -40,20 +40,20 @@ def work(
     """Stage the candidate that is to be booted once, or print why this is an ordinary reboot."""
     if KexecCarrier(host).read_once() == "":
         return
-    entry = candidate_to_start(_read_kexec_facts(host))
+    entry = select_kexec_entry(_read_kexec_facts(host))
     try:
         token = entry if isinstance(entry, Unknown) else _load_candidate_kernel(host, entry, stage)
         if isinstance(token, Unknown):
-            service.announce(f"an ordinary reboot: {token.why}")
+            service.print_to_journal_and_console(f"an ordinary reboot: {token.why}")
             return
-        _delete_one_shot(host, token, unstage)
+        _write_mark_and_delete_one_shot(host, token, unstage)
     except OSError as error:
         raise HostError(f"an ordinary reboot: kexec cannot load the candidate: {error}") from error
-    service.announce("the candidate is staged: this reboot starts it by kexec")
+    service.print_to_journal_and_console("the candidate is staged: this reboot starts it by kexec")
 
 
 def _read_kexec_facts(host: Host) -> KexecFacts:
-    running = kernel.read_kernel(host)
+    running = kernel.read_running_kernel_info(host)
     decision = store.read_decision(host)
     return KexecFacts(
         rebooting=startup.is_rebooting(host),
@@ -82,7 +82,7 @@ def _load_candidate_kernel(
     """Load the candidate into the kernel; return the token by which its boot is recognized."""
     files = []
     for file in (entry.kernel, *entry.initrds):
-        path = to_host_path(host, file)
+        path = menu_path_to_host_path(host, file)
         if isinstance(path, Unknown):
             return path
         files.append(host.path(path))
@@ -92,7 +92,7 @@ def _load_candidate_kernel(
     return token
 
 
-def _delete_one_shot(host: Host, token: str, unstage: Callable[[], None]) -> None:
+def _write_mark_and_delete_one_shot(host: Host, token: str, unstage: Callable[[], None]) -> None:
     """Write the mark, then delete the one-shot. On failure undo the staging: it still waits."""
     mark = host.path(MARK)
     try:
@@ -105,4 +105,4 @@ def _delete_one_shot(host: Host, token: str, unstage: Callable[[], None]) -> Non
 
 
 if __name__ == "__main__":  # pragma: no cover
-    sys.exit(service.run("stage-kexec", work))
+    sys.exit(service.run_worker_main("stage-kexec", work))

@@ -13,13 +13,13 @@ from typing import Final
 from trialboot.config import is_armed
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
-from trialboot.core.trial.standstill import StuckBootFacts, why_not_reboot
+from trialboot.core.trial.standstill import StuckBootFacts, why_not_reboot_stalled_boot
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.host.door import Host
 from trialboot.loaders.one_shots.kexec import KexecCarrier
 from trialboot.nextboot import way_back
 from trialboot.readers import efi, kernel, startup
-from trialboot.readers.critical_work import find_critical_work
+from trialboot.readers.critical_work import find_running_critical_work
 from trialboot.workers import service
 from trialboot.writers import power, store
 
@@ -33,42 +33,44 @@ def work(host: Host) -> None:
     """Announce the reboot, wait, and reboot; or print why there is no reboot."""
     why = _why_not_reboot(host)
     if why:
-        service.announce(f"this boot is stuck, and trialboot does nothing: {why}")
+        service.print_to_journal_and_console(
+            f"this boot is stuck, and trialboot does nothing: {why}"
+        )
         return
-    service.announce(
+    service.print_to_journal_and_console(
         f"this boot is a trial, and it is stuck: in {GRACE:.0f} s the machine reboots "
         f"into the known-good. To stay here: systemctl stop {UNIT}"
     )
     host.sleep(GRACE)
     why = _why_not_reboot(host)  # an operator may have solved the problem meanwhile
     if why:
-        service.announce(f"no reboot: {why}")
+        service.print_to_journal_and_console(f"no reboot: {why}")
         return
-    service.announce("rebooting into the known-good")
+    service.print_to_journal_and_console("rebooting into the known-good")
     power.reboot_without_logind(host)
 
 
 def _why_not_reboot(host: Host) -> str:
     decision = store.read_decision(host)
     trial = decision.trial if isinstance(decision, Decision) else decision
-    running = kernel.read_kernel(host)
+    running = kernel.read_running_kernel_info(host)
     out_of_reach = None
     if isinstance(trial, Trial) and way_back.unmounted_boot_partition(host):
-        out_of_reach = way_back.why_blind_rollback_unsafe(host, trial.known_good)
+        out_of_reach = way_back.why_rollback_unsafe_without_menu(host, trial.known_good)
     now = StuckBootFacts(
         armed=is_armed(host),
         trial=trial,
         kernel=running,
         by_kexec=_is_foreign_kexec_boot(host, running),
-        menu=way_back.read_loader_menu(host),
+        menu=way_back.read_menu_of_writable_loader(host),
         boot_next=efi.read_boot_next(host),
-        judged_here=startup.is_active(host, _DAEMON) is True,
+        judged_here=startup.is_unit_active(host, _DAEMON) is True,
         came_up=startup.has_finished_booting(host),
         password_asked=startup.is_password_prompt_pending(host),
         at_work=_read_critical_work(host),
         out_of_reach=out_of_reach,
     )
-    return why_not_reboot(now) or (
+    return why_not_reboot_stalled_boot(now) or (
         way_back.why_known_good_damaged(host, trial) if out_of_reach is None else ""
     )
 
@@ -78,7 +80,7 @@ def _read_critical_work(host: Host) -> str | Unknown:
     updating = startup.is_offline_update_boot(host)
     if isinstance(updating, Unknown):
         return updating
-    return "an offline update" if updating else find_critical_work(host)
+    return "an offline update" if updating else find_running_critical_work(host)
 
 
 def _is_foreign_kexec_boot(host: Host, running: Kernel | Unknown) -> bool | Unknown:
@@ -90,4 +92,4 @@ def _is_foreign_kexec_boot(host: Host, running: Kernel | Unknown) -> bool | Unkn
 
 
 if __name__ == "__main__":  # pragma: no cover
-    sys.exit(service.run("standstill", work))
+    sys.exit(service.run_worker_main("standstill", work))

@@ -16,15 +16,15 @@ from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.errors import HostError, LoaderError, StoreError, TrialbootError
 from trialboot.core.facts import Unknown
 from trialboot.core.gate import shutdown
-from trialboot.core.gate.armed import pinned_armed_candidate
+from trialboot.core.gate.armed import armed_candidate_if_pinned
 from trialboot.core.gate.board import Asked
-from trialboot.core.gate.one_shot import waiting_record
-from trialboot.core.gate.turn import OneShotAction, ShutdownFacts, decide_at_shutdown
-from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, MenuEntry, one_shot_entry
-from trialboot.core.trial.pinning import decision_if_pinned, has_unpin
+from trialboot.core.gate.one_shot import make_waiting_record
+from trialboot.core.gate.turn import OneShotAction, ShutdownFacts, decide_candidate_at_shutdown
+from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, MenuEntry, resolve_one_shot_entry_id
+from trialboot.core.trial.pinning import decision_if_pinned, has_unpin_action
 from trialboot.core.trial.values import Choice, Decision, Trial
 from trialboot.host.door import Host
-from trialboot.loaders.choice import read_loader
+from trialboot.loaders.choice import read_writable_loader_and_menu
 from trialboot.loaders.interface import Loader
 from trialboot.nextboot import way_back
 from trialboot.nextboot.boot_marks import (
@@ -36,7 +36,7 @@ from trialboot.nextboot.boot_marks import (
 from trialboot.nextboot.detail import HashingContext, read_boot_set
 from trialboot.nextboot.waiting import is_candidate_waiting, needs_fleet_permission
 from trialboot.readers.efi import read_boot_next
-from trialboot.readers.startup import read_special_boot_task
+from trialboot.readers.startup import read_next_boot_maintenance_task
 from trialboot.workers import service
 from trialboot.writers import hash_cache, store
 
@@ -48,14 +48,14 @@ def work(host: Host) -> None:
     decision = decision_if_pinned(store.read_decision(host))
     if decision is None:
         return
-    found = read_loader(host)
+    found = read_writable_loader_and_menu(host)
     if isinstance(found, Unknown):
         asks, waits = needs_fleet_permission(host), is_candidate_waiting(host, decision.trial)
-        if shutdown.needs_loader(decision, asks=asks, waits=waits):
+        if shutdown.requires_readable_loader(decision, asks=asks, waits=waits):
             raise LoaderError(f"what this reboot boots is not known: {found.why}")
         return
     loader, menu = found
-    if not has_unpin(decision.todo):
+    if not has_unpin_action(decision.todo):
         menu = ensure_known_good_default(host, loader, menu, decision.trial)
     menu = _clear_guard_if_entry_changed(host, loader, menu, decision.trial)
     menu = _update_candidate_one_shot(
@@ -74,19 +74,25 @@ def ensure_known_good_default(host: Host, loader: Loader, menu: Menu, trial: Tri
     try:
         loader.make_default(KNOWN_GOOD)
         menu = loader.state()
-        service.announce("the boot loader had another default: it is the known-good again")
+        service.print_to_journal_and_console(
+            "the boot loader had another default: it is the known-good again"
+        )
     except (LoaderError, OSError) as error:
-        service.announce(f"the boot loader's default may not be the known-good: {error}")
+        service.print_to_journal_and_console(
+            f"the boot loader's default may not be the known-good: {error}"
+        )
     return menu
 
 
 def _clear_guard_if_entry_changed(host: Host, loader: Loader, menu: Menu, trial: Trial) -> Menu:
     """Delete the one-shot of a probation if packages have changed what its entry boots."""
-    entry = shutdown.guard_entry(trial, menu)
+    entry = shutdown.find_guard_one_shot_entry(trial, menu)
     if entry is None or shutdown.is_guard_intact(trial, _read_boot_set(host, entry)):
         return menu
     loader.clear_one_shot()
-    service.announce(f"«{entry.id}» has changed and is not armed yet: the default boots")
+    service.print_to_journal_and_console(
+        f"«{entry.id}» has changed and is not armed yet: the default boots"
+    )
     return loader.state()
 
 
@@ -94,42 +100,42 @@ def _update_candidate_one_shot(
     host: Host, loader: Loader, menu: Menu, decision: Decision, answer: Asked | None
 ) -> Menu:
     """Set the one-shot if this reboot tries the candidate; return the resulting menu."""
-    candidate = pinned_armed_candidate(decision)
+    candidate = armed_candidate_if_pinned(decision)
     if candidate is None:
         return menu
-    turn = decide_at_shutdown(
+    turn = decide_candidate_at_shutdown(
         ShutdownFacts(
             armed=is_armed(host),
             asks=needs_fleet_permission(host),
             waits=is_candidate_waiting(host, decision.trial),
             decision=decision,
             answer=answer,
-            once=one_shot_entry(menu),
+            once=resolve_one_shot_entry_id(menu),
             against_default=shutdown.why_wrong_default(menu, decision.trial.known_good),
             loads=_candidate_entry_fingerprint(host, menu, candidate, answer),
-            needed_by=_read_work_needing_next_boot(host),
+            needed_by=_why_next_boot_is_reserved(host),
             learned=decision.trial.boot == host.boot_id(),
         )
     )
     _apply_one_shot_action(host, loader, turn.move, candidate)
     if turn.words:
-        service.announce(turn.words)
+        service.print_to_journal_and_console(turn.words)
     return menu if turn.move is OneShotAction.STAY else loader.state()
 
 
-def _read_work_needing_next_boot(host: Host) -> str:
+def _why_next_boot_is_reserved(host: Host) -> str:
     """Return what needs the next boot for other work; empty if nothing does."""
     by_firmware = read_boot_next(host)
     if isinstance(by_firmware, str) and by_firmware:
         return f"{by_firmware}, which the firmware starts first,"
-    return read_special_boot_task(host)
+    return read_next_boot_maintenance_task(host)
 
 
 def _record_expected_boot(host: Host, menu: Menu, trial: Trial) -> None:
     """Store which entry should boot next, if that is known."""
     boot = host.boot_id()
     before = read_boot_prediction(host, boot)
-    if shutdown.keeps_prediction(trial, boot, before):
+    if shutdown.should_keep_boot_prediction(trial, boot, before):
         return
     foretold = shutdown.predict_next_entry(menu, trial, boot, before)
     if foretold is None:
@@ -145,7 +151,7 @@ def _candidate_entry_fingerprint(
     host: Host, menu: Menu, candidate: Choice, answer: Asked | None
 ) -> Fingerprint | Unknown:
     """Return the fingerprint of what the candidate's entry loads; Unknown without permission."""
-    entry = shutdown.permitted_entry(menu, candidate, answer)
+    entry = shutdown.candidate_entry_if_permitted(menu, candidate, answer)
     found = entry if isinstance(entry, Unknown) else _read_boot_set(host, entry)
     return found if isinstance(found, Unknown) else found.fingerprint
 
@@ -186,9 +192,9 @@ def _set_one_shot(host: Host, loader: Loader, candidate: Choice) -> None:
 def _withdraw_one_shot(host: Host, loader: Loader, candidate: Choice) -> None:
     """Store that the candidate waits, then delete its one-shot."""
     # If this cannot be stored it still waits, because it never had permission.
-    service.save_if_possible(lambda: store.WAITING.save(host, waiting_record(candidate)))
+    service.save_if_possible(lambda: store.WAITING.save(host, make_waiting_record(candidate)))
     loader.clear_one_shot()
 
 
 if __name__ == "__main__":  # pragma: no cover
-    sys.exit(service.run("take-turn", work))
+    sys.exit(service.run_worker_main("take-turn", work))

@@ -15,4 +15,4 @@ def work(host: Host) -> None:
 
 
 if __name__ == "__main__":
-    sys.exit(service.run("uninstall", work))
+    sys.exit(service.run_worker_main("uninstall", work))

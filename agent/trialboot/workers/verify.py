@@ -10,7 +10,7 @@ from trialboot.core.errors import ConfigError
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.events import Judgement
 from trialboot.core.verify.facts import BpfObjects, Observation
-from trialboot.core.verify.verdict import is_idle
+from trialboot.core.verify.verdict import is_check_idle
 from trialboot.core.words import Outcome
 from trialboot.host.door import Host
 from trialboot.host.output import print_line
@@ -43,7 +43,9 @@ def work(host: Host) -> None:
         config = read_config(host)
     except ConfigError as error:
         config, mistake = read_config_ignoring_errors(host), error
-    judgement, observation = verification.verify(host, config, partial(report_progress, host))
+    judgement, observation = verification.verify_this_boot(
+        host, config, partial(report_progress, host)
+    )
     with suppress(OSError):
         delete_progress(host)
     if mistake and judgement.verdict.outcome is not Outcome.WORSE:
@@ -67,7 +69,7 @@ def report_progress(host: Host, pending: verification.PendingVerdict) -> None:
             "".join(sort_kernel_refusals_first(check.reasons)[:1]),
         )
         for check in sample.checks
-        if check.reasons or not (check.idle or is_idle(check))
+        if check.reasons or not (check.idle or is_check_idle(check))
     }
     with suppress(OSError):  # on a full disk it is still in the journal
         write_progress(host, VerifyProgress(sample.at, deadline, checks))
@@ -77,8 +79,8 @@ def _learn_contract(host: Host, judgement: Judgement, observation: Observation) 
     contract = contract_store.learn_and_store_contract(host, judgement, observation)
     if isinstance(contract, Unknown):
         print_line(f"nothing was learned from this boot: {contract.why}")
-    contract_store.store_why_nothing_learned(host, contract, observation)
+    contract_store.store_reason_for_no_contract(host, contract, observation)
 
 
 if __name__ == "__main__":
-    sys.exit(service.run("verify", work))
+    sys.exit(service.run_worker_main("verify", work))

@@ -80,11 +80,15 @@ def _find_owning_packages(lists: Path, release: str) -> tuple[str, ...]:
     files = tuple(
         text.encode() for text in (f"/lib/modules/{release}/", f"/boot/vmlinuz-{release}\n")
     )
-    names = (name for name, content in _package_lists(lists) if any(f in content for f in files))
+    names = (
+        name
+        for name, content in _read_package_file_lists(lists)
+        if any(f in content for f in files)
+    )
     return tuple(sorted({name for name in names if not named.search(name)}))
 
 
-def _package_lists(folder: Path) -> Iterator[tuple[str, bytes]]:
+def _read_package_file_lists(folder: Path) -> Iterator[tuple[str, bytes]]:
     """Yield the name of each installed package with the list of its files."""
     for path in folder.glob("*.list"):
         name = path.stem.partition(":")[0]  # libc6:amd64

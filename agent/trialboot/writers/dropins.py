@@ -64,7 +64,7 @@ def write_drop_in(host: Host, setting: DoctorSetting) -> bool:
     try:
         if path.exists() and path.read_bytes() == content:
             return False
-        _check_written_by_us(host, drop_in.path)
+        _require_written_by_trialboot(host, drop_in.path)
         path.parent.mkdir(parents=True, exist_ok=True)
         write_durably(path, content, mode=0o644)
     except OSError as error:
@@ -72,25 +72,25 @@ def write_drop_in(host: Host, setting: DoctorSetting) -> bool:
     return True
 
 
-def remove(host: Host, setting: DoctorSetting) -> bool:
+def remove_drop_in(host: Host, setting: DoctorSetting) -> bool:
     """Delete the file of a setting; return whether there was one. Raises `HostError`."""
     drop_in = DROP_INS[setting]
     path = host.path(drop_in.path)
     try:
         if not path.exists():
             return False
-        _check_written_by_us(host, drop_in.path)
+        _require_written_by_trialboot(host, drop_in.path)
         remove_durably(path)
     except OSError as error:
         raise HostError(f"{drop_in.path}: {error.strerror}; are you root?") from error
     return True
 
 
-def is_set(host: Host, setting: DoctorSetting) -> bool:
+def drop_in_exists(host: Host, setting: DoctorSetting) -> bool:
     """Return whether the file of a setting exists."""
     return host.exists(DROP_INS[setting].path)
 
 
-def _check_written_by_us(host: Host, path: str) -> None:
+def _require_written_by_trialboot(host: Host, path: str) -> None:
     if host.exists(path) and not host.read_text(path).startswith(MARK):
         raise HostError(f"{path} was not written by trialboot: it is left alone")

@@ -15,13 +15,13 @@ _LATE_CARD_SECONDS: Final = 5.0
 """How long to wait for more cards to appear, in seconds."""
 
 
-def panic(host: Host) -> None:
+def trigger_kernel_panic(host: Host) -> None:
     """Make the kernel panic (sysrq `c`). It returns only if that has failed, with `HostError`."""
-    _write(host.path("/proc/sysrq-trigger"), "c")
+    _write_kernel_control_file(host.path("/proc/sysrq-trigger"), "c")
     raise HostError("the kernel did not panic: /proc/sysrq-trigger has done nothing")
 
 
-def hang(host: Host) -> None:
+def stop_all_processes(host: Host) -> None:
     """Stop all processes for good, this one last. Raises `HostError` if systemd does not stop.
 
     systemd is stopped first, so that it stops feeding the watchdog. Signals do not stop PID 1; the
@@ -33,17 +33,17 @@ def hang(host: Host) -> None:
     if root is None:
         raise HostError("this kernel cannot freeze systemd's control group: no hang was caused")
     first = root / "init.scope"
-    _write(first / "cgroup.freeze", "1")
+    _write_kernel_control_file(first / "cgroup.freeze", "1")
     until = host.monotonic() + _FREEZE_SECONDS
     while "frozen 1" not in host.read_text(f"/{(first / 'cgroup.events').relative_to(host.root)}"):
         if host.monotonic() > until:
-            _write(first / "cgroup.freeze", "0")
+            _write_kernel_control_file(first / "cgroup.freeze", "0")
             raise HostError("systemd did not stop: no hang was caused")
         host.sleep(0.1)
     own = host.read_text("/proc/self/cgroup").rpartition("0::/")[2].partition("/")[0].strip()
     groups = sorted(root.glob("*/cgroup.freeze"), key=lambda path: path.parent.name == own)
     for group in groups:
-        _write(group, "1")
+        _write_kernel_control_file(group, "1")
 
 
 def has_network_card(host: Host) -> bool:
@@ -60,7 +60,7 @@ def unbind_network_cards(host: Host) -> None:
     until = host.monotonic() + _LATE_CARD_SECONDS
     while host.monotonic() < until:
         for card in set(_network_card_devices(host)) - done:
-            _write((card / "driver").resolve() / "unbind", card.name)
+            _write_kernel_control_file((card / "driver").resolve() / "unbind", card.name)
             done.add(card)
             until = host.monotonic() + _LATE_CARD_SECONDS
         host.sleep(1)
@@ -72,6 +72,6 @@ def _network_card_devices(host: Host) -> list[Path]:
     return sorted({device.resolve() for device in devices if (device / "driver").exists()})
 
 
-def _write(path: Path, text: str) -> None:
+def _write_kernel_control_file(path: Path, text: str) -> None:
     with reraise_oserror_as(HostError, str(path)):
         path.write_text(text, encoding="ascii")

@@ -26,7 +26,7 @@ _KEXEC_SCRIPTS: Final = ("kexec-load", "kexec")
 """Below /etc/init.d: the first stages a kernel, the second starts it instead of a reboot."""
 
 
-def shutdown_locks(host: Host) -> tuple[ShutdownLock, ...]:
+def list_shutdown_inhibitors(host: Host) -> tuple[ShutdownLock, ...]:
     """Return the locks that block a shutdown. Raises `HostError`."""
     listed = host.call(*_LOGIND_MANAGER, "ListInhibitors")
     return tuple(
@@ -36,7 +36,7 @@ def shutdown_locks(host: Host) -> tuple[ShutdownLock, ...]:
     )
 
 
-def reboot(host: Host, *, past_locks: bool = False) -> None:
+def request_reboot_from_logind(host: Host, *, past_locks: bool = False) -> None:
     """Request a reboot through the boot loader from logind.
 
     Raises `HostError` with the text of its refusal.

@@ -18,37 +18,37 @@ _MESSAGE: Final = "*** System restart required: a changed boot waits for its tri
 _PACKAGE: Final = "trialboot\n"
 
 
-def is_set_by_others(host: Host) -> bool:
+def is_reboot_requested_by_others(host: Host) -> bool:
     """Return whether somebody else asks for a reboot."""
-    return _exists(host, FLAG) and not _has_our_content(host, FLAG, _MESSAGE)
+    return _path_or_symlink_exists(host, FLAG) and not _file_has_content(host, FLAG, _MESSAGE)
 
 
 def set_reboot_required(host: Host) -> None:
     """Request a reboot, unless one is already requested. Raises `HostError`."""
-    if _exists(host, FLAG):
+    if _path_or_symlink_exists(host, FLAG):
         return
     with reraise_oserror_as(HostError, f"{FLAG} cannot be written"):
-        if not _exists(host, PACKAGES):
+        if not _path_or_symlink_exists(host, PACKAGES):
             write_durably(host.path(PACKAGES), _PACKAGE.encode(), mode=0o644)
         write_durably(host.path(FLAG), _MESSAGE.encode(), mode=0o644)
 
 
 def clear_reboot_required(host: Host) -> None:
     """Withdraw the reboot request if it is ours. Raises `HostError`."""
-    if not _has_our_content(host, FLAG, _MESSAGE):
+    if not _file_has_content(host, FLAG, _MESSAGE):
         return
     with reraise_oserror_as(HostError, f"{FLAG} cannot be deleted"):
         host.path(FLAG).unlink(missing_ok=True)
-        if _has_our_content(host, PACKAGES, _PACKAGE):
+        if _file_has_content(host, PACKAGES, _PACKAGE):
             host.path(PACKAGES).unlink(missing_ok=True)
 
 
-def _exists(host: Host, path: str) -> bool:
+def _path_or_symlink_exists(host: Host, path: str) -> bool:
     """Return whether anything has this name, even a dangling link."""
     return os.path.lexists(host.path(path))
 
 
-def _has_our_content(host: Host, path: str, text: str) -> bool:
+def _file_has_content(host: Host, path: str, text: str) -> bool:
     try:
         return host.read_text(path) == text
     except HostError:

@@ -14,7 +14,7 @@ from trialboot.core.errors import StoreError
 from trialboot.core.facts import ApiServer, BootId, Package, Unknown
 from trialboot.core.gate.board import Asked, Membership, Waiting
 from trialboot.core.regex import regex
-from trialboot.core.trial.after_downgrade import is_placeholder_record, restore_decision
+from trialboot.core.trial.after_downgrade import is_placeholder_record, restore_set_aside_decision
 from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.downtime import Absence
 from trialboot.core.trial.events import Judgement
@@ -121,7 +121,7 @@ def save_decision(host: Host, decision: Decision) -> None:
     host.path(_VOLATILE_DECISION).unlink(missing_ok=True)
 
 
-def save_decision_for_this_boot(host: Host, decision: Decision) -> None:
+def save_volatile_decision(host: Host, decision: Decision) -> None:
     """Store a decision until the next boot, because the disk cannot be written."""
     _VOLATILE_DECISION.save(host, decision)
 
@@ -135,7 +135,7 @@ def read_decision(host: Host) -> Decision | Unknown | None:
     held = _VOLATILE_DECISION.load(host)
     if isinstance(held, Decision):
         return held
-    return records.load_file(host.path(_DECISION), Decision, _DECISION)
+    return records.load_record_without_backup(host.path(_DECISION), Decision, _DECISION)
 
 
 def load_boot_ends(host: Host) -> Ends | None:
@@ -181,10 +181,10 @@ def _recover_set_aside_decision(host: Host, decision: Decision) -> Decision:
     named = _SET_ASIDE.search(decision.trial.report_only)
     if not named or not is_placeholder_record(decision.trial):
         return decision
-    older = records.load_file(host.path(named[1]), Decision, named[1])
+    older = records.load_record_without_backup(host.path(named[1]), Decision, named[1])
     if not isinstance(older, Decision):
         return decision
-    again = restore_decision(older, host.timestamp(), host.boot_id())
+    again = restore_set_aside_decision(older, host.timestamp(), host.boot_id())
     with suppress(StoreError):  # on a full disk the next start recalls it once more
         save_decision(host, again)
     return again
@@ -250,7 +250,7 @@ def is_desired_state_delivered(host: Host) -> bool:
     return desired is None or (isinstance(delivered, Delivered) and delivered.desired == desired)
 
 
-def load_membership(host: Host) -> Membership:
+def load_fleet_membership(host: Host) -> Membership:
     """Return what this node remembers of its fleet.
 
     If the file cannot be read, the board counts as seen, so a missing answer is a refusal.
@@ -270,9 +270,9 @@ def commit_package_baseline(host: Host) -> None:
 
 
 @reraise_oserror_as(StoreError)
-def clear_trouble(host: Host, worker: str) -> None:
+def clear_worker_trouble(host: Host, worker: str) -> None:
     """Delete the stored reason why a worker failed, so that it does not explain a later exit."""
-    host.path(trouble_record(worker)).unlink(missing_ok=True)
+    host.path(worker_trouble_record(worker)).unlink(missing_ok=True)
 
 
 @reraise_oserror_as(StoreError)
@@ -281,6 +281,6 @@ def delete_judgement(host: Host) -> None:
     host.path(JUDGEMENT).unlink(missing_ok=True)
 
 
-def trouble_record(worker: str) -> Record[Trouble]:
+def worker_trouble_record(worker: str) -> Record[Trouble]:
     """Return the record in which a worker stores why it failed."""
     return Record(f"{RUN}/{worker}.trouble", Trouble, mode=0o644)

@@ -19,7 +19,7 @@ EQUIVALENT = {
     "daemon.reboots.RollbackRebooter._is_cancelled_by_disarm: return False -> pass": (
         "None is false, too"
     ),
-    "daemon.trial.TrialRunner._build_keep_failed_event: without not error.place": (
+    "daemon.trial.TrialRunner._build_vault_failure_event: without not error.place": (
         "the trial ignores the free space of an event without a place"
     ),
 }

@@ -24,14 +24,21 @@ EQUIVALENT = {
         "a draft with our entry never has the hash of the host's own menu, so it stays as it is"
     ),
     "loaders.grub.Grub._check_entry_unmodified: isinstance(menu, Menu) -> True": _FOR_MYPY,
-    "loaders.inherited._clean_entry_file: without isinstance(clean, Unknown)": _FOR_MYPY,
     (
-        "loaders.inherited._uki_warnings: not any((path_exists(host, f'{folder}/{_IMAGES}')"
-        " for folder in ESP_OR_BOOT)) -> False"
+        "loaders.inherited._strip_arguments_from_entry_file: without isinstance(clean, Unknown)"
+    ): _FOR_MYPY,
+    (
+        "loaders.inherited._warn_of_arguments_in_ukis: not any((path_exists(host, "
+        "f'{folder}/{_IMAGES}') for folder in ESP_OR_BOOT)) -> False"
     ): _SLOWER,
-    "loaders.one_shots.boot_next.BootNext._find_grub: isinstance(current, int) -> True": _FOR_MYPY,
-    "loaders.one_shots.boot_next.BootNext._own_entries: "
-    "without isinstance(o, LoadOption)": _FOR_MYPY,
+    (
+        "loaders.one_shots.boot_next.BootNext._find_grub_image_and_partition: "
+        "isinstance(current, int) -> True"
+    ): _FOR_MYPY,
+    (
+        "loaders.one_shots.boot_next.BootNext._read_own_firmware_entries: without "
+        "isinstance(o, LoadOption)"
+    ): _FOR_MYPY,
     "loaders.one_shots.boot_next._have_same_content: without len(sizes) == 1": _SLOWER,
     "loaders.one_shots.environment_block._read_if_exists: return None -> pass": (
         "it returns None as well"
@@ -43,5 +50,7 @@ EQUIVALENT = {
         "`set` needs a serial number from udev, and `clear_one_shot` writes only a block that "
         "is present"
     ),
-    "loaders.one_shots.raid_member._is_readable: return False -> pass": "None is false as well",
+    "loaders.one_shots.raid_member._are_boot_sectors_readable: return False -> pass": (
+        "None is false as well"
+    ),
 }

@@ -22,20 +22,20 @@ _FOR_MYPY = "a part that was not found counts as lost before; it only narrows a 
 _FALSE = "None is false as well"
 _ROOT = "an empty path is the root folder, which exists, and never has the hash of a kept tree"
 _EQUIVALENT = {
-    "boot_sets.keep_boot_set: fingerprint in list_kept(host) -> True": (
+    "boot_sets.keep_boot_set: fingerprint in list_kept_fingerprints(host) -> True": (
         "verify refuses a boot set that is not kept, and that error is suppressed"
     ),
-    "fips.keep_hmac: not is_fips(boot_set.command_line) -> False": _NOT_FIPS,
-    "fips.why_fips_boot_would_halt: without not is_fips(boot_set.command_line)": _NOT_FIPS,
+    "fips.write_hmac_file: not is_fips_enabled(boot_set.command_line) -> False": _NOT_FIPS,
+    "fips.why_fips_boot_would_halt: without not is_fips_enabled(boot_set.command_line)": _NOT_FIPS,
     (
-        "linked_modules.resolve_links_in_draft: tree_identity(resolve_external_module_links("
-        "host, source, tree, cache)) == added -> True"
+        "linked_modules.resolve_links_in_draft: "
+        "hash_file_tree(resolve_external_module_links(host, source, tree, cache)) == added -> True"
     ): "verify_hashes compares the draft with this identity next, and refuses it either way",
-    "module_trees.missing_modules: without bool(missing)": _SLOWER,
-    "module_trees._restore_tree: remove_folder(draft) -> pass": (
+    "module_trees.list_missing_module_files: without bool(missing)": _SLOWER,
+    "module_trees._restore_whole_module_tree: remove_folder(draft) -> pass": (
         "delete_module_drafts has deleted it before"
     ),
-    "module_trees._link_file: above.is_relative_to(used) -> True": (
+    "module_trees._try_hard_link_file: above.is_relative_to(used) -> True": (
         "the folders above the tree exist, so none of them is created"
     ),
     "remains.find_intact_sources: without ''": _FOR_MYPY,

@@ -46,19 +46,21 @@ _NARROWS = "why_not_fail gives a reason in this case; the test only narrows a ty
 _CHECKED = "missing_file has refused an entry with a missing file; the test only narrows a type"
 EQUIVALENT = {
     (
-        "workers.pin._repair_known_good: boot_sets.verify(host, boot_set.fingerprint) -> "
-        "pass (the 2th)"
+        "workers.pin._repair_known_good: boot_sets.verify_kept_boot_set(host, "
+        "boot_set.fingerprint) -> pass (the 2th)"
     ): ("a second read: the files were checked by hash just before they were renamed into place"),
-    "workers.pin._ensure_boots_known_good: failed -> True": (
+    "workers.pin._ensure_known_good_boots_next: failed -> True": (
         "an entry that was written has been read back"
     ),
     (
         "workers.keeping.keep_entry_boot_set: boot_set.fingerprint in "
-        "boot_sets.list_kept(host) -> True"
+        "boot_sets.list_kept_fingerprints(host) -> True"
     ): ("verify refuses a boot set that is not kept, and that error is suppressed"),
     "workers.keeping._kernel_and_initrd_paths: isinstance(path, str) -> True": _CHECKED,
-    "workers.keeping._host_sources: isinstance(devicetree, str) -> True": _CHECKED,
-    "workers.keeping._host_sources: without entry.devicetree": "host_path finds no empty path",
+    "workers.keeping._boot_set_sources_on_host: isinstance(devicetree, str) -> True": _CHECKED,
+    "workers.keeping._boot_set_sources_on_host: without entry.devicetree": (
+        "host_path finds no empty path"
+    ),
     (
         "workers.take_turn._update_candidate_one_shot: turn.move is OneShotAction.STAY -> False"
     ): "it only saves a read",

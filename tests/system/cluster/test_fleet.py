@@ -98,7 +98,7 @@ def test_recall_rolls_nodes_back_one_at_a_time_via_kured(cluster: Cluster) -> No
     assert [cluster.nodes[name].ask("next", "--exit-code")[0] for name in names] == [0, 0]
 
 
-def test_only_control_plane_node_reserves_its_turn_and_is_rebooted_once(cluster: Cluster) -> None:
+def test_sole_control_plane_node_reserves_turn_and_reboots_once(cluster: Cluster) -> None:
     release, node = cluster.new_release(), cluster.nodes["n3"]
     cluster.server.kubectl("label", "node", "n3", f"{CONTROL_PLANE}=")
     try:
@@ -139,7 +139,7 @@ def test_rollout_waits_while_first_node_is_frozen_during_soak(cluster: Cluster) 
     assert cluster.booted["n2"][-1] == release
 
 
-def test_two_pods_with_failing_volumes_block_soak_but_one_does_not(
+def test_volume_failures_block_soak_for_two_pods_but_not_for_one(
     cluster: Cluster,
 ) -> None:
     release, applications = cluster.new_release(), ("database", "queue")

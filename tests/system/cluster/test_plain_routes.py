@@ -10,7 +10,7 @@ from tests.system.cluster.trials import arm, follow
 pytestmark = pytest.mark.long
 
 
-def test_kernel_breaking_cross_node_traffic_fails_and_healthy_kernel_passes(
+def test_cross_node_traffic_loss_fails_only_the_faulty_kernel(
     package: Path, tmp_path: Path
 ) -> None:
     with running.cluster(package, tmp_path, tunnel=False) as cluster:

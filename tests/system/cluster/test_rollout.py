@@ -55,7 +55,7 @@ def is_proven(entry: dict, release: str) -> bool:
     return any(one.get("is") == "sound" and release in one["parts"][0] for one in reports)
 
 
-def test_good_update_is_tried_by_one_node_while_the_next_waits(cluster: Cluster) -> None:
+def test_second_node_waits_while_first_node_tries_good_update(cluster: Cluster) -> None:
     release, first, old = cluster.new_release(), cluster.nodes["n1"], known_good(cluster, "n2")
     for name in ("n1", "n2"):
         cluster.install(name, toys.kernel(release))
@@ -120,7 +120,7 @@ def test_good_update_rolls_out_to_all_nodes_one_at_a_time(cluster: Cluster) -> N
 
 
 @pytest.mark.long
-def test_cordon_of_drain_blocked_by_pdb_survives_end_of_trial(cluster: Cluster) -> None:
+def test_node_stays_cordoned_after_trial_if_pdb_blocks_drain(cluster: Cluster) -> None:
     image = cluster.get("/api/v1/namespaces/default/pods/steady")["spec"]["containers"][0]["image"]
     spec = json.dumps({"spec": {"nodeName": "n3", "terminationGracePeriodSeconds": 1}})
     options = f"--image={image} --overrides='{spec}'"

@@ -18,7 +18,7 @@ def ask(cluster: Cluster, path: str) -> dict[str, Any]:
     return dict(answer["data"]) if status == 200 else {}
 
 
-def test_five_commands_arm_all_nodes_and_put_them_on_the_board(cluster: Cluster) -> None:
+def test_documented_setup_commands_arm_all_nodes_and_join_fleet(cluster: Cluster) -> None:
     commands = commands_of_manual()
     assert len(commands) <= MOST_COMMANDS
     table = cluster.type(commands[-1])

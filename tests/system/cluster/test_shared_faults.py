@@ -47,7 +47,7 @@ def test_shared_fault_is_not_blamed_on_kernel_and_leaves_no_cordon(trials, name:
     assert not trial.is_cordoned
 
 
-def test_node_is_judged_again_as_soon_as_its_api_server_answers(trials, started: Cluster) -> None:
+def test_node_returns_to_service_after_api_server_recovers(trials, started: Cluster) -> None:
     trial = trials["n3"]
     assert trial.booted == [trial.release, trial.known_good]
     assert trial.state["verdict"]["outcome"] != "sound"

@@ -96,7 +96,7 @@ class Shell(Screen):
         self.write(PATH, text)
 
     def knows(self, made: dict[str, Any]) -> None:
-        state_file.write_state(self.host, made)
+        state_file.write_state_and_login_message(self.host, made)
 
     def config(self) -> Config:
         return read_config(self.host)

@@ -36,7 +36,7 @@ def raid(node: Shell) -> None:
 
 
 @pytest.mark.parametrize("lacks", ["boot/vmlinuz-6.12.117-amd64", "proc/version", "proc/stat"])
-def test_a_host_whose_boot_sets_cannot_be_read_is_not_armed(node: Shell, lacks: str) -> None:
+def test_arm_fails_if_no_boot_set_is_readable(node: Shell, lacks: str) -> None:
     node.configure("# mine\n")
     node.write(lacks, "of a form that nobody knows")
     assert node.run("arm") == LoaderError.exit_code
@@ -68,7 +68,7 @@ def test_arm_preserves_config_symlink_owner_and_mode(node: Shell) -> None:
     assert (status.st_mode & 0o777, status.st_uid, status.st_gid) == (0o604, 1234, 4321)
 
 
-def test_config_masked_by_dev_null_symlink_leaves_device_intact(node: Shell) -> None:
+def test_arm_does_not_overwrite_dev_null_behind_config_symlink(node: Shell) -> None:
     nothing = node.root / "null"
     os.mknod(nothing, stat.S_IFCHR | 0o600, os.makedev(1, 3))
     node.host.path(DROP_INS).mkdir(parents=True)
@@ -81,7 +81,7 @@ def test_config_masked_by_dev_null_symlink_leaves_device_intact(node: Shell) -> 
     assert nothing.is_char_device()
 
 
-def test_arm_refuses_config_symlink_that_daemon_cannot_follow(node: Shell) -> None:
+def test_arm_rejects_config_symlink_inaccessible_to_daemon(node: Shell) -> None:
     real = node.write("/home/ann/managed.toml", 'mode = "observe"\n')
     node.file.parent.mkdir(parents=True)
     node.file.symlink_to(real)
@@ -108,7 +108,7 @@ def test_arm_removes_override_drop_in_written_by_disarm(node: Shell) -> None:
     assert node.config().mode is Mode.ARMED
 
 
-def test_arm_fails_and_names_drop_in_that_sets_observe_mode(
+def test_arm_fails_and_names_drop_in_forcing_observe_mode(
     node: Shell,
 ) -> None:
     node.configure("# mine\n")
@@ -121,7 +121,7 @@ def test_arm_fails_and_names_drop_in_that_sets_observe_mode(
     assert node.asked == []
 
 
-def test_arm_only_reloads_daemon_if_drop_in_already_sets_armed(node: Shell) -> None:
+def test_arm_writes_no_config_if_drop_in_already_sets_armed(node: Shell) -> None:
     node.write(DROP_IN, 'mode = "armed"\n')
     assert node.run("arm") == 0
     assert not node.host.exists(PATH)
@@ -135,7 +135,7 @@ def test_accept_protection_fails_if_drop_in_sets_least_protection(node: Shell) -
     assert not node.host.exists(PATH)
 
 
-def test_doctor_shows_only_blockers_on_host_that_cannot_be_armed(node: Shell) -> None:
+def test_doctor_shows_only_blockers_if_arming_is_impossible(node: Shell) -> None:
     raid(node)
     assert node.run("doctor") == 0
     lines = node.out.splitlines()
@@ -173,7 +173,7 @@ def test_doctor_as_non_root_does_not_crash_on_unreadable_directories(
         assert ("Permission denied" in node.err) is (code == 74)
 
 
-def test_doctors_json_has_every_row(node: Shell) -> None:
+def test_doctor_json_includes_all_rows(node: Shell) -> None:
     assert node.run("doctor", "--json") == 0
     found = json.loads(node.out)
     assert set(found) == {"format", "level", "reasons", "notes", "as_root", "rows"}
@@ -184,7 +184,7 @@ def test_doctors_json_has_every_row(node: Shell) -> None:
         assert row["subject"] in ROWS
 
 
-def test_doctor_verbose_shows_hints_that_do_not_lower_protection(node: Shell) -> None:
+def test_doctor_verbose_shows_informational_hints(node: Shell) -> None:
     node.write("/proc/self/mountinfo", "22 1 8:2 / / rw - xfs /dev/sda2 rw\n")
     assert node.run("doctor", "--verbose") == 0
     assert "  hint     boot loader: GRUB does not replay the log of xfs" in node.out
@@ -223,7 +223,7 @@ def test_doctor_writes_nothing(node: Shell) -> None:
 # --- arm ----------------------------------------------------------------------------------------
 
 
-def test_arm_lists_failures_that_host_cannot_recover_from(node: Shell) -> None:
+def test_arm_lists_unrecoverable_failure_types(node: Shell) -> None:
     assert node.run("arm") == 0
     said = node.err
     assert "protection panic-only" in said
@@ -231,7 +231,7 @@ def test_arm_lists_failures_that_host_cannot_recover_from(node: Shell) -> None:
     assert node.config().mode is Mode.ARMED
 
 
-def test_arm_reports_when_contract_will_be_learned(node: Shell) -> None:
+def test_arm_reports_expected_contract_learning_time(node: Shell) -> None:
     young = Unlearned(why="its agents are young", until="12:05 UTC")
     store.save(node.host, store.UNLEARNED, young)
     assert node.run("arm") == 0
@@ -245,7 +245,7 @@ def test_arm_advises_manual_reboot_if_running_boot_set_is_unknown(node: Shell) -
 
 
 @pytest.mark.parametrize("accept", [[], ["--accept-protection", "userspace-only"]])
-def test_a_host_without_a_one_shot_is_never_armed(node: Shell, accept: list[str]) -> None:
+def test_arm_always_fails_without_one_shot_support(node: Shell, accept: list[str]) -> None:
     raid(node)
     assert node.run("arm", *accept) == 74
     said = node.err
@@ -267,7 +267,7 @@ def test_arm_reports_why_protection_level_is_unknown(node: Shell) -> None:
     assert "/boot/grub/grubenv: Is a directory" in node.err
 
 
-def test_set_and_unset_exclude_each_other(node: Shell) -> None:
+def test_doctor_set_and_unset_options_are_mutually_exclusive(node: Shell) -> None:
     with pytest.raises(SystemExit):
         node.run("doctor", "--set", "panic", "--unset", "panic")
 
@@ -311,7 +311,7 @@ def test_arm_fails_if_protection_is_below_accepted_level(node: Shell) -> None:
     assert node.file.read_text() == ASKING
 
 
-def test_accept_protection_keeps_configured_minimum_that_is_already_met(node: Shell) -> None:
+def test_accept_protection_does_not_lower_already_met_minimum(node: Shell) -> None:
     node.configure('[boot]\nleast_protection = "panic-only"\n')
     assert node.run("arm", "--accept-protection", "userspace-only") == 0
     assert node.config().boot.least_protection is MinimumProtection.PANIC_ONLY
@@ -335,9 +335,7 @@ def test_arm_prompts_on_terminal_before_lowering_least_protection(
 
 
 @pytest.mark.parametrize("word", ["disarm", "observe"])
-def test_disarm_only_reloads_daemon_and_lists_remaining_doctor_settings(
-    shell: Shell, word: str
-) -> None:
+def test_disarm_reloads_daemon_and_lists_leftover_doctor_settings(shell: Shell, word: str) -> None:
     systemd_boot(shell.root)
     shell.configure('mode = "armed"\n')
     shell.write("/etc/default/grub.d/trialboot-panic.cfg", "x")
@@ -439,7 +437,7 @@ CUSTOM: Final = "source $prefix/custom.cfg\n"
         ),
     ],
 )
-def test_arm_fails_if_default_menu_entry_cannot_be_tried(
+def test_arm_fails_if_default_menu_entry_is_unsupported(
     node: Shell, default: str, custom: str, why: str
 ) -> None:
     menu = node.host.path("/boot/grub/grub.cfg")

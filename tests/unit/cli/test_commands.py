@@ -27,10 +27,10 @@ from trialboot.core.errors import HostError
 from trialboot.core.nextboot.change import Change
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Area, Outcome, Phase
-from trialboot.report.layout import Style, render
-from trialboot.report.next_screen import next_screen
-from trialboot.report.status_screen import status_screen
-from trialboot.report.why_screen import why_screen
+from trialboot.report.layout import Style, render_blocks
+from trialboot.report.next_screen import build_next_boot_screen
+from trialboot.report.status_screen import build_status_screen
+from trialboot.report.why_screen import build_why_screen
 from trialboot.verify.proof import load_reached_targets
 from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
@@ -52,7 +52,7 @@ def test_missing_state_file_exits_74_with_hint(
 
 
 @pytest.mark.parametrize(("command", "code"), [("status", 3), ("next", 2)], ids=["status", "next"])
-def test_missing_state_file_gives_unknown_code_with_exit_code_option(
+def test_missing_state_file_exits_as_unknown_with_exit_code_option(
     shell: Shell, command: str, code: int
 ) -> None:
     assert shell.run(command, "--exit-code") == code
@@ -65,22 +65,22 @@ def test_missing_state_file_gives_unknown_code_with_exit_code_option(
 @pytest.mark.parametrize(
     ("command", "screen"),
     [
-        ("status", status_screen),
-        ("next", next_screen),
-        ("why", why_screen),
+        ("status", build_status_screen),
+        ("next", build_next_boot_screen),
+        ("why", build_why_screen),
     ],
 )
-def test_read_only_commands_print_screen_without_dbus_calls(
+def test_read_only_commands_print_output_without_dbus_calls(
     shell: Shell, command: str, screen: Any
 ) -> None:
     made = state(trial(Phase.ARMED, candidate=NEW))
     shell.knows(made)
     assert shell.run(command) == 0
-    assert shell.out.splitlines() == render(screen(made).blocks(), Style())
+    assert shell.out.splitlines() == render_blocks(screen(made).blocks(), Style())
     assert (shell.err, shell.calls) == ("", [])
 
 
-def test_status_omits_checking_again_if_daemon_is_not_running(shell: Shell) -> None:
+def test_status_hides_running_verification_if_daemon_is_stopped(shell: Shell) -> None:
     shell.knows(state(trial(Phase.STEADY, judged=PROVEN), verifying=True))
     assert shell.run("status") == 0
     assert "sound: 1 check passed; checking again\n" in shell.out
@@ -121,7 +121,9 @@ def test_status_short_and_exit_code_options_reflect_state(shell: Shell) -> None:
         ),
     ],
 )
-def test_json_is_one_object_with_a_format(shell: Shell, command: str, keys: set[str]) -> None:
+def test_json_output_is_single_object_with_format_version(
+    shell: Shell, command: str, keys: set[str]
+) -> None:
     made = state(trial(Phase.RECOVERED, condemned=condemned("r"), story=told("«é»")))
     shell.knows(made)
     assert shell.run(command, "--json") == 0
@@ -142,7 +144,7 @@ def test_json_is_one_object_with_a_format(shell: Shell, command: str, keys: set[
         (("a", "b"), ["--exit-code", "--json"], 1),
     ],
 )
-def test_next_exits_1_on_changes_only_with_exit_code_option(
+def test_next_command_exits_1_on_changes_only_with_exit_code_option(
     shell: Shell, rows: tuple[str, ...], option: list[str], code: int
 ) -> None:
     changes = tuple(Change(area=Area.INITRD, subject=s, before="a", after="b") for s in rows)
@@ -178,7 +180,7 @@ def test_verify_json_prints_verdict_and_writes_no_state(shell: Shell) -> None:
 
 
 @pytest.mark.host
-def test_run_once_changes_nothing_and_leaves_nothing_behind(shell: Shell) -> None:
+def test_run_once_leaves_host_unchanged(shell: Shell) -> None:
     host = debian(shell.root)
     shell.configure(AT_ONCE)
     before = contents(shell.root / "boot")
@@ -209,7 +211,7 @@ def test_run_once_reports_unreadable_running_kernel(shell: Shell) -> None:
     assert "UNKNOWN: the next boot is not known" in out
 
 
-def test_next_now_reads_host_directly_and_stores_nothing(shell: Shell) -> None:
+def test_next_now_option_reads_host_directly_without_saving_state(shell: Shell) -> None:
     host = debian(shell.root)
     assert shell.main(host.host, "next", "--now", "--exit-code") == 0
     assert shell.out.startswith("NO CHANGE: the next boot is the same as this boot, as far as")
@@ -227,7 +229,7 @@ def test_next_now_reads_host_directly_and_stores_nothing(shell: Shell) -> None:
 # --- may it be rebooted -------------------------------------------------------------------------
 
 
-def test_may_reboot_answers_by_its_exit_code(shell: Shell) -> None:
+def test_may_reboot_exit_code_shows_whether_reboot_is_safe(shell: Shell) -> None:
     shell.daemon = state(trial(Phase.STEADY))
     assert shell.run("may-reboot") == 0
     assert shell.out == "yes: nothing speaks against a reboot\n"
@@ -246,7 +248,7 @@ def test_may_reboot_fails_instead_of_using_stale_state_of_dead_daemon(shell: She
     assert "whether a reboot is safe is not known" in shell.err
 
 
-def test_allow_succeeds_only_for_an_objection_without_obstacles(shell: Shell) -> None:
+def test_allow_command_overrides_objection_but_not_obstacle(shell: Shell) -> None:
     shell.knows(state(trial(Phase.STEADY)))
     assert shell.run("allow") == 74
     assert "nothing to allow" in shell.err
@@ -306,7 +308,7 @@ def test_arm_changes_only_the_mode_line_in_config(
 
 
 @pytest.mark.parametrize("command", ["arm", "disarm", "observe"])
-def test_mode_commands_make_daemon_reload_config(node: Shell, command: str) -> None:
+def test_arm_and_disarm_trigger_daemon_config_reload(node: Shell, command: str) -> None:
     assert node.run(command) == 0
     assert node.asked == ["Reload"]
     assert node.out == ""
@@ -357,7 +359,7 @@ def test_invalid_port_is_rejected(shell: Shell, port: str) -> None:
         (trial(Phase.STEADY), "nothing has failed here: there is nothing to retry\n"),
     ],
 )
-def test_retry_reports_what_it_has_reset(shell: Shell, made: Trial, said: str) -> None:
+def test_retry_prints_summary_of_cleared_failures(shell: Shell, made: Trial, said: str) -> None:
     shell.daemon = state(made)
     assert shell.run("retry") == 0
     assert shell.asked == ["Retry"]
@@ -381,12 +383,12 @@ def test_keyboard_interrupt_exits_130(shell: Shell) -> None:
 
 
 def test_single_command_parser_has_same_help_as_full_parser() -> None:
-    whole = verbs_of(cli.parser_of())
-    assert {name: verbs_of(cli.parser_of(name))[name] for name in whole} == whole
+    whole = verbs_of(cli.build_command_parser())
+    assert {name: verbs_of(cli.build_command_parser(name))[name] for name in whole} == whole
 
 
 @pytest.mark.parametrize("command", cli.COMMANDS, ids=lambda command: command.names[0])
-def test_command_function_parameters_match_its_options(command: Any) -> None:
+def test_command_handler_parameters_match_cli_options(command: Any) -> None:
     module, _, name = command.function.rpartition(".")
     function = getattr(import_module(f"trialboot.{module}"), name)
     parser = argparse.ArgumentParser(add_help=False)
@@ -433,7 +435,7 @@ def test_unhandled_exception_exits_70(
     assert capsys.readouterr().err.splitlines()[-1] == r"ZeroDivisionError: a\x1b[31m"
 
 
-def test_contract_forget_also_clears_previously_reached_targets(shell: Shell) -> None:
+def test_contract_forget_option_also_clears_reached_targets(shell: Shell) -> None:
     store.save(shell.host, CONTRACTS, (contract(),))
     store.save(shell.host, store.REACHED, ("gateway",))
     assert shell.run("contract", "--forget") == 0

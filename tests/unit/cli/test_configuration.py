@@ -6,7 +6,7 @@ import os
 import pytest
 
 from tests.fakes.folder import folder_host, write
-from trialboot.cli.configuration import show_or_check
+from trialboot.cli.configuration import config_command
 from trialboot.config import DROP_INS, PATH, Config
 from trialboot.core.errors import ConfigError
 from trialboot.core.formats.settings import flatten_settings
@@ -21,10 +21,10 @@ def host_with(root, files):
     return folder_host(root)
 
 
-def test_each_value_is_shown_with_the_file_that_it_comes_from(tmp_path, capsys):
+def test_config_show_prints_source_file_of_each_value(tmp_path, capsys):
     files = {PATH: 'mode = "armed"\nnode.name = "n"', DROP_IN: '[verify]\nunits = ["frr"]'}
     host = host_with(tmp_path, files)
-    assert show_or_check(host, check=None, as_json=False) == 0
+    assert config_command(host, check=None, as_json=False) == 0
     rows = [line.split("  # ") for line in capsys.readouterr().out.splitlines()]
     shown = {row[0].rstrip(): row[1] for row in rows}
     assert len(shown) == len(dict(flatten_settings(Config())))
@@ -34,7 +34,7 @@ def test_each_value_is_shown_with_the_file_that_it_comes_from(tmp_path, capsys):
         'node.name = "n"': PATH,
     }
     assert shown[f"verify.settle_seconds = {Config().verify.settle_seconds}"] == "default"
-    assert show_or_check(host, check=None, as_json=True) == 0
+    assert config_command(host, check=None, as_json=True) == 0
     values = json.loads(capsys.readouterr().out)["values"]
     assert values["verify.units"] == {"value": ["frr.service"], "from": DROP_IN}
     assert values["prove.enabled"] == {"value": False, "from": "default"}
@@ -42,21 +42,21 @@ def test_each_value_is_shown_with_the_file_that_it_comes_from(tmp_path, capsys):
 
 def test_showing_invalid_configuration_raises_config_error(tmp_path):
     with pytest.raises(ConfigError):
-        show_or_check(host_with(tmp_path, {PATH: "x = 1"}), check=None, as_json=False)
+        config_command(host_with(tmp_path, {PATH: "x = 1"}), check=None, as_json=False)
 
 
-def test_check_validates_a_file_at_any_path(tmp_path, capsys):
+def test_check_option_validates_file_at_any_path(tmp_path, capsys):
     host = host_with(tmp_path, {"/tmp/a b": 'Mode = "armed"\n[verify]\nsettle_seconds = "3"\n'})
-    assert show_or_check(host, check="/tmp/a b", as_json=False) == 78
+    assert config_command(host, check="/tmp/a b", as_json=False) == 78
     said = capsys.readouterr()
     assert said.err.splitlines() == [
         "/tmp/a b:1: unknown key: Mode; write mode",
         '/tmp/a b:3: verify.settle_seconds must be a number of seconds, not "3"; write 3',
     ]
     assert said.out == ""
-    assert show_or_check(host, check="/tmp/none", as_json=False) == 78
+    assert config_command(host, check="/tmp/none", as_json=False) == 78
     assert capsys.readouterr().err == "/tmp/none:1: No such file or directory\n"
-    assert show_or_check(host, check="", as_json=False) == 78  # a script's empty variable
+    assert config_command(host, check="", as_json=False) == 78  # a script's empty variable
 
 
 @pytest.mark.parametrize(
@@ -67,14 +67,14 @@ def test_check_validates_a_file_at_any_path(tmp_path, capsys):
     ],
 )
 def test_check_recognizes_and_validates_contract_file(tmp_path, capsys, path, text, told):
-    assert show_or_check(host_with(tmp_path, {path: text}), check=path, as_json=False) == 78
+    assert config_command(host_with(tmp_path, {path: text}), check=path, as_json=False) == 78
     assert capsys.readouterr().err.startswith(f"{path}:{told}")
 
 
 def test_check_without_path_validates_all_config_files(tmp_path, capsys):
     files = {PATH: "", DROP_IN: "x = 1", CONTRACT: "y = 1"}
     host = host_with(tmp_path, files)
-    assert show_or_check(host, check=True, as_json=True) == 78
+    assert config_command(host, check=True, as_json=True) == 78
     found = json.loads(capsys.readouterr().out)["files"]
     assert {path: [each["line"] for each in found[path]] for path in found} == {
         PATH: [], CONTRACT: [1], DROP_IN: [1],
@@ -82,10 +82,10 @@ def test_check_without_path_validates_all_config_files(tmp_path, capsys):
 
 
 def test_check_of_valid_configuration_reports_success(tmp_path, capsys):
-    assert show_or_check(folder_host(tmp_path), check=True, as_json=False) == 0
+    assert config_command(folder_host(tmp_path), check=True, as_json=False) == 0
     assert capsys.readouterr().out == "no file: each key has its default\n"
     host = host_with(tmp_path, {PATH: "", DROP_IN: ""})
-    assert show_or_check(host, check=True, as_json=False) == 0
+    assert config_command(host, check=True, as_json=False) == 0
     assert capsys.readouterr().out == f"no mistake in {PATH}, {DROP_IN}\n"
 
 
@@ -103,24 +103,24 @@ def test_check_reports_file_unreadable_by_daemon(tmp_path, capsys, owner, mode, 
     host = host_with(tmp_path, {PATH: ""})
     os.chown(host.path(PATH), *owner)
     host.path(PATH).chmod(mode)
-    assert show_or_check(host, check=True, as_json=False) == code
+    assert config_command(host, check=True, as_json=False) == code
     assert ("trialbootd may not read this file" in capsys.readouterr().err) is bool(code)
 
 
 def test_check_reports_dangling_or_inaccessible_symlink(tmp_path, capsys):
     host = host_with(tmp_path, {"/root/mine.toml": "", DROP_IN: ""})
     host.path(PATH).symlink_to(tmp_path / "root/mine.toml")
-    assert show_or_check(host, check=True, as_json=False) == 78
+    assert config_command(host, check=True, as_json=False) == 78
     assert f"{PATH}:1: the services cannot see " in capsys.readouterr().err
     host.path(PATH).unlink()
     host.path(PATH).symlink_to("nowhere")
-    assert show_or_check(host, check=True, as_json=False) == 78
+    assert config_command(host, check=True, as_json=False) == 78
     assert capsys.readouterr().err == f"{PATH}:1: No such file or directory\n"
 
 
 def test_check_fails_if_drop_in_path_is_not_a_directory(tmp_path):
     with pytest.raises(ConfigError, match="Not a directory"):
-        show_or_check(host_with(tmp_path, {DROP_INS: ""}), check=True, as_json=False)
+        config_command(host_with(tmp_path, {DROP_INS: ""}), check=True, as_json=False)
 
 
 def test_check_reports_operator_script_with_windows_line_endings(tmp_path, capsys):
@@ -128,8 +128,8 @@ def test_check_reports_operator_script_with_windows_line_endings(tmp_path, capsy
     host = host_with(tmp_path, {check: "#!/bin/sh\r\n", notifier: "#!/bin/sh\n"})
     for path in (check, notifier):
         host.path(path).chmod(0o755)
-    assert show_or_check(host, check=True, as_json=False) == 78
+    assert config_command(host, check=True, as_json=False) == 78
     assert capsys.readouterr().err.startswith(f"{check}:1: it has Windows line endings: sed")
     host.path(check).write_text("#!/bin/sh\n")
-    assert show_or_check(host, check=True, as_json=False) == 0
+    assert config_command(host, check=True, as_json=False) == 0
     assert capsys.readouterr().out == f"no mistake in {check}, {notifier}\n"

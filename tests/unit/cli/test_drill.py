@@ -57,7 +57,7 @@ def with_drill(drill: Drill | None, *story: Moment) -> dict[str, Any]:
     return armed(trial(Phase.STEADY, judged=PROVEN, drill=drill, story=story))
 
 
-def test_the_host_reboots_once_the_boot_loader_is_ready(node: Node) -> None:
+def test_drill_reboots_host_after_boot_loader_is_prepared(node: Node) -> None:
     node.becomes = [with_drill(WAITS), with_drill(READY)]
     assert node.run("--yes") == 0
     assert node.asked == ["Drill panic", "RebootWithFlags 1"]
@@ -98,7 +98,7 @@ def test_drill_is_cancelled_if_preparation_or_reboot_fails(
         (STEADY, {"against_reboot": ("a package run is under way (apt)",)}, "a package run is"),
     ],
 )
-def test_unmet_precondition_refuses_drill_with_reason(
+def test_drill_is_refused_with_reason_if_precondition_is_unmet(
     node: Node, made: Trial, other: dict[str, Any], why: str
 ) -> None:
     node.knows(armed(made, **other))

@@ -52,7 +52,7 @@ def test_wait_option_polls_until_reboot_is_allowed(says: str) -> None:
 
 
 @pytest.mark.parametrize(("says", "code"), [(FIRST, 3), (AWAY, 74)])
-def test_wait_timeout_returns_the_current_answer(says: str, code: int) -> None:
+def test_wait_option_returns_last_answer_on_timeout(says: str, code: int) -> None:
     daemon = Daemon(yes_after=3600, says=says)
     assert daemon.run("may-reboot", "--wait", "1m") == code
     assert daemon.clock.seconds == 60
@@ -136,7 +136,7 @@ def test_may_reboot_reserves_turn_if_node_needs_a_reservation(tmp_path: Path) ->
     assert daemon.answer.reserved_at
 
 
-def test_answer_is_no_if_the_turn_cannot_be_reserved(tmp_path: Path) -> None:
+def test_may_reboot_exits_1_if_reservation_fails(tmp_path: Path) -> None:
     daemon = ControlPlane(tmp_path, reaches_board=False)
     assert daemon.run("may-reboot") == 1
     assert daemon.clock.seconds == RESERVE_PATIENCE

@@ -31,7 +31,7 @@ def test_help_lists_the_commands_in_groups(shell: Shell, word: str) -> None:
 
 
 @pytest.mark.parametrize("command", COMMANDS, ids=lambda command: command.names[0])
-def test_help_of_a_command_has_an_example_that_parses(shell: Shell, command: Subcommand) -> None:
+def test_command_help_includes_valid_example(shell: Shell, command: Subcommand) -> None:
     assert exit_code_of(shell, "help", command.names[0]) == 0
     assert shell.out.startswith(f"usage: trialboot {command.names[0]} ")
     assert shell.out.endswith(f"\nexample:\n  {command.example}\n")
@@ -44,7 +44,7 @@ def test_help_of_a_command_has_an_example_that_parses(shell: Shell, command: Sub
     assert command.function in used
 
 
-def test_version_is_a_command_too(shell: Shell) -> None:
+def test_version_subcommand_prints_version(shell: Shell) -> None:
     assert exit_code_of(shell, "version") == 0
     assert shell.out == f"trialboot {__version__}\n"
 

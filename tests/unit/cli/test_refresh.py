@@ -34,7 +34,7 @@ def ask(shell: Shell, *becomes: dict[str, Any]) -> tuple[int, float]:
     return shell.run("next", "--exit-code"), shell.clock.seconds
 
 
-def test_next_waits_for_outdated_snapshot_to_be_refreshed(shell: Shell) -> None:
+def test_next_command_waits_for_refresh_of_outdated_snapshot(shell: Shell) -> None:
     old = seen(outdated=NOT_LOOKED_AT)
     code, waited = ask(shell, old, old, seen(CHANGE))
     assert (code, waited < 1) == (1, True)
@@ -43,21 +43,21 @@ def test_next_waits_for_outdated_snapshot_to_be_refreshed(shell: Shell) -> None:
     assert shell.err.splitlines() == ["waiting: the next boot is being looked at"]
 
 
-def test_next_waits_for_first_snapshot_after_daemon_start(shell: Shell) -> None:
+def test_next_command_waits_for_first_snapshot_after_daemon_start(shell: Shell) -> None:
     started = {**seen(), "next": None}
     code, waited = ask(shell, started, started, seen(CHANGE))
     assert (code, waited < 1) == (1, True)
     assert "kernel  6.1 → 6.2" in shell.out
 
 
-def test_next_reports_outdated_if_no_snapshot_arrives_in_60_seconds(shell: Shell) -> None:
+def test_next_command_reports_outdated_after_60_second_timeout(shell: Shell) -> None:
     code, waited = ask(shell, seen(outdated=NOT_LOOKED_AT))
     assert (code, round(waited)) == (2, 60)
     assert shell.out.startswith("OUTDATED: ")
     assert NOT_LOOKED_AT in shell.out
 
 
-def test_next_reports_outdated_immediately_during_package_run(shell: Shell) -> None:
+def test_next_command_reports_outdated_immediately_during_package_run(shell: Shell) -> None:
     assert ask(shell, seen(outdated=PACKAGE_RUN)) == (2, 0)
     assert shell.out.startswith("OUTDATED: ")
     assert PACKAGE_RUN in shell.out
@@ -71,7 +71,7 @@ def test_status_marks_next_boot_as_outdated_during_package_run(shell: Shell) -> 
     assert lines[first + 1].strip() == f"not up to date: {PACKAGE_RUN}"
 
 
-def test_next_refreshes_stale_fleet_permission(tmp_path: Path) -> None:
+def test_next_command_refreshes_stale_fleet_permission(tmp_path: Path) -> None:
     """Who reboots nodes asks this first, and no more often than once an hour."""
     clock, armed = folder_host(tmp_path), trial(Phase.ARMED, candidate=CANDIDATE)
 
@@ -84,7 +84,7 @@ def test_next_refreshes_stale_fleet_permission(tmp_path: Path) -> None:
             "no_permission": "" if go else permission.why,
         }
         found = state(armed, outlook=outlook(changes=(CHANGE,)), is_member=True, **view)
-        state_file.write_state(clock, found)
+        state_file.write_state_and_login_message(clock, found)
 
     def call(*words: object, **_options: object) -> None:
         assert words[3] == "LookAtBoard"

@@ -33,7 +33,7 @@ def test_command_without_terminal_requires_yes_option(shell: Shell) -> None:
     )
 
 
-def test_each_command_calls_daemon_with_its_reason(shell: Shell) -> None:
+def test_operator_commands_pass_reason_to_daemon(shell: Shell) -> None:
     shell.knows(state(trial(Phase.TRIAL, running=NEW, candidate=NEW, judged=UNSURE)))
     assert shell.run("hold", "--yes", "freeze", "until", "Monday") == 0
     assert shell.run("release", "--yes") == 0
@@ -106,7 +106,7 @@ def test_command_refused_by_daemon_prints_only_the_refusal(
         ("2026-12-24T06:00:00Z", "2026-12-24T06:00:00Z"),
     ],
 )
-def test_hold_until_accepts_duration_or_timestamp(text: str, end: str) -> None:
+def test_hold_until_option_accepts_duration_or_timestamp(text: str, end: str) -> None:
     assert hold_end_timestamp(HOST, parse_end(text)) == end
 
 
@@ -119,12 +119,12 @@ def test_hold_until_accepts_duration_or_timestamp(text: str, end: str) -> None:
         ("2026-12-01T00:00:00Z", "has passed"),
     ],
 )
-def test_hold_until_rejects_invalid_or_past_time(text: str, why: str) -> None:
+def test_hold_until_option_rejects_invalid_or_past_time(text: str, why: str) -> None:
     with pytest.raises((HostError, ArgumentTypeError), match=why):
         hold_end_timestamp(HOST, parse_end(text))
 
 
-def test_invalid_hold_until_fails_before_calling_daemon(shell: Shell) -> None:
+def test_invalid_hold_end_time_fails_before_calling_daemon(shell: Shell) -> None:
     with pytest.raises(SystemExit) as left:
         shell.run("hold", "--until", "soon", "--yes", "freeze")
     assert left.value.code == 2
@@ -140,14 +140,14 @@ def test_invalid_hold_until_fails_before_calling_daemon(shell: Shell) -> None:
     ("until", "ends"),
     [("", ""), ("2027-01-04T08:00:00Z", "until 01-04 08:00 UTC: ")],
 )
-def test_status_shows_hold_with_reason_and_end(shell: Shell, until: str, ends: str) -> None:
+def test_status_shows_hold_reason_and_end_time(shell: Shell, until: str, ends: str) -> None:
     held = Hold(at="", why="holidays", until=until)
     shell.knows(state(trial(Phase.STEADY, running=GOOD, hold=held)))
     assert shell.run("status") == 0
     assert f"  hold        {ends}holidays\n" in shell.out
 
 
-def test_go_alone_shows_the_fleet_denial_that_it_overrides(shell: Shell) -> None:
+def test_go_alone_prompt_shows_overridden_fleet_denial(shell: Shell) -> None:
     armed = trial(Phase.ARMED, candidate=NEW)
     shell.knows(state(armed, no_permission="it failed on worker-1", is_member=True))
     assert shell.run("go-alone", "--yes", "a fix", "in a hurry") == 0

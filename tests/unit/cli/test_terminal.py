@@ -13,7 +13,7 @@ from typing import Final
 import pytest
 
 from tests.unit.screens.reader import Terminal, as_nobody
-from trialboot.cli.terminal import log, print_lines
+from trialboot.cli.terminal import print_lines, print_message_to_stderr
 from trialboot.report.wrapping import wrap_text
 
 LONG: Final = (
@@ -47,7 +47,7 @@ def test_output_to_pipe_is_not_wrapped() -> None:
     pipe = StringIO()
     with redirect_stdout(pipe), redirect_stderr(pipe):
         print_lines([LONG])
-        log(LONG)
+        print_message_to_stderr(LONG)
     assert pipe.getvalue() == f"{LONG}\n" * 2
 
 
@@ -97,7 +97,7 @@ RED = "\x1b[31mno\x1b[m:\n  condemned: indented\nstranded: no way back\nnote: fi
         (StringIO(), "xterm", "", False),
     ],
 )
-def test_colour_is_used_only_on_capable_terminal_without_no_color(
+def test_colour_requires_capable_terminal_and_unset_no_color_variable(
     monkeypatch: pytest.MonkeyPatch,
     screen: StringIO,
     term: str,

@@ -2,7 +2,7 @@
 
 from tests.unit.core.verify.samples import contract
 from tests.unit.report.shown import lines_of
-from trialboot.cli.verdict_report import contract_lines, verdict_screen
+from trialboot.cli.verdict_report import format_contract_lines, render_verdict_screen
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.contract import Amendments
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
@@ -22,7 +22,7 @@ def test_verbose_verdict_lists_each_check_with_reasons_and_notes() -> None:
         checks=(ROLES, RULES, PODS),
         evidence=("module vxlan was loaded and is not",),
     )
-    assert lines_of(verdict_screen(verdict, verbose=True)) == [
+    assert lines_of(render_verdict_screen(verdict, verbose=True)) == [
         "WORSE: 1 of 3 checks failed",
         "roles FAIL cil_x is missing",
         "note: new y",
@@ -30,21 +30,21 @@ def test_verbose_verdict_lists_each_check_with_reasons_and_notes() -> None:
         "rules pass",
         "evidence module vxlan was loaded and is not",
     ]
-    assert "note: new y" not in lines_of(verdict_screen(verdict))
+    assert "note: new y" not in lines_of(render_verdict_screen(verdict))
 
 
-def test_reason_not_tied_to_a_check_is_shown_first() -> None:
+def test_general_verdict_reason_is_shown_before_checks() -> None:
     verdict = Verdict(
         outcome=Outcome.UNSURE, reasons=("not the same long enough",), checks=(RULES,)
     )
-    assert lines_of(verdict_screen(verdict))[1] == "reason not the same long enough"
+    assert lines_of(render_verdict_screen(verdict))[1] == "reason not the same long enough"
 
 
 def test_contract_lines_are_marked_as_pinned_ignored_or_added() -> None:
     said = Amendments(
         pin=("role: cgroup:root|*",), ignore=("remote routes: *",), add=("link: wg0",)
     )
-    assert contract_lines(contract(), said) == [
+    assert format_contract_lines(contract(), said) == [
         "learned 2026-01-01T00:00:00Z in boot boot-0, kernel 6.1-old",
         "CNI: no configuration seen",
         "role: cgroup:root|cgroup|inet4_connect|cil_sock4_connect  (pinned)",
@@ -62,20 +62,20 @@ def test_contract_lines_are_marked_as_pinned_ignored_or_added() -> None:
 def test_reached_ping_targets_are_listed_as_ignorable_contract_lines() -> None:
     reached = ("gateway", "ping api IPv4 connects", "ping dns IPv4 from any pod")
     amendments = Amendments(ignore=("reach: cluster DNS over IPv4",))
-    assert contract_lines(contract(), amendments, reached)[-2:] == [
+    assert format_contract_lines(contract(), amendments, reached)[-2:] == [
         "reach: API Service over IPv4: connects",
         "reach: cluster DNS over IPv4: from any pod  (ignored)",
     ]
-    lost = contract_lines(contract(), amendments, Unknown("torn"))
+    lost = format_contract_lines(contract(), amendments, Unknown("torn"))
     assert lost[-1] == "What answered this node's pings cannot be read: torn."
 
 
 def test_missing_or_unreadable_contract_is_explained() -> None:
-    assert contract_lines(None, Amendments())[0].startswith("Nothing was learned yet")
+    assert format_contract_lines(None, Amendments())[0].startswith("Nothing was learned yet")
     locked = Unknown("contracts.json: [Errno 13] Permission denied: 'contracts.json'")
-    assert contract_lines(locked, Amendments()) == [
+    assert format_contract_lines(locked, Amendments()) == [
         "Only root may read the contract: run it with sudo."
     ]
-    told = contract_lines(Unknown("contracts.json: not JSON"), Amendments())
+    told = format_contract_lines(Unknown("contracts.json: not JSON"), Amendments())
     assert told[0] == "The contract cannot be read: contracts.json: not JSON."
     assert "--forget" in told[1]

@@ -9,7 +9,7 @@ from tests.unit.cli.shell import Shell
 from tests.unit.report.states import NEW, PROVEN, state, trial
 from tests.unit.screens.reader import Terminal
 from trialboot.cli import commands
-from trialboot.cli.terminal import progress_line
+from trialboot.cli.terminal import open_progress_line
 from trialboot.core.words import Phase
 from trialboot.report.progress import FILE, VerifyProgress, write_progress
 
@@ -26,7 +26,7 @@ def node(shell: Shell) -> Shell:
     return shell
 
 
-def test_terminal_is_redrawn_until_the_verdict(
+def test_watch_redraws_terminal_until_verdict(
     node: Shell, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("TERM", "xterm")
@@ -68,7 +68,7 @@ def test_watch_does_not_wait_for_a_dead_daemon(node: Shell) -> None:
     assert "FAILING" not in node.out
 
 
-def test_progress_of_an_older_version_is_ignored(node: Shell) -> None:
+def test_progress_file_in_old_format_is_ignored(node: Shell) -> None:
     node.write(FILE, "70 s of 600 s: passing, settling\n")
     assert node.run("status") == 0
     assert node.out.startswith("ON TRIAL: 6.1-new is being checked\n")
@@ -81,11 +81,11 @@ def test_progress_of_an_older_version_is_ignored(node: Shell) -> None:
         (StringIO(), "0:01  a\n0:03  b\\x1b\n"),
     ],
 )
-def test_progress_is_one_line_on_a_terminal_and_each_change_elsewhere(
+def test_progress_redraws_on_terminal_and_prints_only_changes_to_pipe(
     monkeypatch: pytest.MonkeyPatch, stream: StringIO, shown: str
 ) -> None:
     monkeypatch.setenv("TERM", "xterm")
-    with redirect_stderr(stream), progress_line() as show:
+    with redirect_stderr(stream), open_progress_line() as show:
         for clock, text in (("0:01", "a"), ("0:02", "a"), ("0:03", "b\x1b")):
             show(clock, text)
     assert stream.getvalue() == shown

@@ -19,9 +19,9 @@ from trialboot.cluster.api import (
     Api,
     ConflictError,
     Response,
+    create_tls_context,
     parse_body,
     raise_for_status,
-    tls_context,
 )
 from trialboot.cluster.credential import read_credential
 from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
@@ -60,7 +60,7 @@ def test_kubeconfig_with_inline_certificates_authenticates(
         assert api.common_name() == "system:node:node-a"
 
 
-def test_a_token_file_is_read_for_each_request(host: Host, server: ApiServer) -> None:
+def test_token_file_is_reread_for_each_request(host: Host, server: ApiServer) -> None:
     server.tokens = dict.fromkeys(("first", "second"), "system:node:node-a")
     token = host.path("/etc/kubernetes/token")
     token.write_text("first\n")
@@ -121,7 +121,7 @@ def test_ca_without_key_identifier_is_accepted(tmp_path: Path) -> None:
 
 def test_tls_context_verifies_certificate_and_hostname_without_strict_flag(host: Host) -> None:
     credential = read_credential(host, PurePosixPath(kubelet.KUBECONFIG))
-    context = tls_context(host, credential.kubeconfig)
+    context = create_tls_context(host, credential.kubeconfig)
     assert context.verify_mode is ssl.CERT_REQUIRED
     assert context.check_hostname
     assert context.minimum_version is ssl.TLSVersion.TLSv1_2
@@ -136,7 +136,7 @@ def test_tls_context_verifies_certificate_and_hostname_without_strict_flag(host:
         ("soon", "2026-01-01T12:00:00Z"),
     ],
 )
-def test_time_comes_from_date_header_with_host_clock_as_fallback(
+def test_server_time_uses_date_header_and_falls_back_to_host_clock(
     host: Host, server: ApiServer, date: str, moment: str
 ) -> None:
     server.date = date
@@ -154,7 +154,7 @@ def test_connection_is_reused_across_requests(api: Api) -> None:
     assert api._connection is line
 
 
-def test_a_rotated_certificate_is_used_without_a_401(
+def test_rotated_certificate_is_loaded_before_server_returns_401(
     api: Api, host: Host, keys: PKI, server: ApiServer
 ) -> None:
     kubelet.rotate(host, keys, name="brief")
@@ -179,7 +179,7 @@ def test_certificate_expiring_on_open_connection_is_reloaded(
     assert [request.status for request in server.log] == [200, 401, 401, 200]
 
 
-def test_the_first_401_reconnects_and_repeats_once(api: Api, server: ApiServer) -> None:
+def test_first_http_401_triggers_reconnect_and_one_retry(api: Api, server: ApiServer) -> None:
     api.get(NODE)
     line = api._connection
     server.fail_next(401)
@@ -215,7 +215,7 @@ def test_persistent_http_429_gives_up_within_20_seconds(
     ("error", "status"),
     [*((ClusterAwayError, s) for s in (500, 503, 504)), *((RefusedError, s) for s in (403, 422))],
 )
-def test_5xx_raises_cluster_away_and_4xx_raises_refused_without_retry(
+def test_http_5xx_raises_cluster_away_error_and_4xx_refused_error(
     api: Api, server: ApiServer, error: type[ClusterError], status: int
 ) -> None:
     server.fail_next(status)
@@ -280,6 +280,6 @@ def test_any_response_body_is_parsed_without_error(raw: bytes, body: dict[str, A
     assert parse_body(raw) == body
 
 
-def test_a_redirect_is_refused() -> None:
+def test_http_redirect_raises_cluster_error() -> None:
     with pytest.raises(ClusterError, match="answered 302"):
         raise_for_status(Response(302, {}))

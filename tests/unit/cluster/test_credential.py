@@ -14,7 +14,7 @@ from tests.fakes.pki import PKI
 from trialboot.cluster.credential import (
     KNOWN_PATHS,
     find_kubeconfig,
-    is_rotated,
+    is_credential_rotated,
     read_credential,
 )
 from trialboot.cluster.kubeconfig import Kubeconfig, parse_kubeconfig
@@ -71,7 +71,7 @@ def test_corrupt_kubeconfig_is_reported_and_not_skipped(bare: Host) -> None:
         read_credential(bare, find_kubeconfig(bare))
 
 
-def test_k0s_controller_worker_prefers_direct_kubeconfig(bare: Host) -> None:
+def test_k0s_direct_kubeconfig_is_preferred_over_regular_kubeconfig(bare: Host) -> None:
     kubelet.write(bare, cluster=CLUSTER, path="/var/lib/k0s/kubelet.conf")
     kubelet.write(bare, cluster=CLUSTER, path="/run/k0s/kubelet-direct.conf")
     assert find_kubeconfig(bare) == PurePosixPath("/run/k0s/kubelet-direct.conf")
@@ -104,7 +104,7 @@ def test_credentials_writable_by_microk8s_group_are_trusted(microk8s: Host, grou
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a file to a group")
 @pytest.mark.parametrize("change", ["group", "mode", "place", "plugin"])
-def test_microk8s_exception_excludes_other_writers_paths_and_exec_plugins(
+def test_microk8s_group_trust_excludes_other_writers_paths_and_plugins(
     microk8s: Host, change: str
 ) -> None:
     path = PurePosixPath("/var/snap/microk8s/current/credentials/kubelet.config")
@@ -123,7 +123,7 @@ def test_microk8s_exception_excludes_other_writers_paths_and_exec_plugins(
         read_credential(microk8s, path)
 
 
-def test_two_kubeconfigs_are_rejected_with_hint_at_config_key(bare: Host) -> None:
+def test_ambiguous_kubeconfigs_raise_error_naming_config_key(bare: Host) -> None:
     kubelet.write(bare, cluster=CLUSTER)
     kubelet.write(bare, cluster=CLUSTER, path="/var/lib/k0s/kubelet.conf")
     with pytest.raises(ClusterError, match=r"kubelet\.conf, /var/lib/k0s.*`kubeconfig`"):
@@ -154,7 +154,7 @@ def test_world_writable_credential_is_not_trusted(host: Host, place: str) -> Non
         read_credential(host, PurePosixPath(kubelet.KUBECONFIG))
 
 
-def test_paths_are_relative_to_the_kubeconfig() -> None:
+def test_relative_paths_resolve_against_kubeconfig_directory() -> None:
     read = parse_kubeconfig(kubelet.kubeconfig(CLUSTER, USER), BASE)
     assert read.server == "https://10.0.0.1:6443"
     assert read.files() == (
@@ -173,7 +173,7 @@ def test_inline_data_wins_over_paths() -> None:
     assert read.tls_server_name == "kubernetes"
 
 
-def test_tokens_are_read() -> None:
+def test_token_and_token_file_are_parsed_from_kubeconfig() -> None:
     user = {"token": "t", "tokenFile": "token"}
     read = parse_kubeconfig(kubelet.kubeconfig(CLUSTER, user), BASE)
     assert (read.token, read.token_file) == ("t", BASE / "token")
@@ -295,7 +295,7 @@ def test_oversized_kubeconfig_is_rejected_before_parsing(host: Host) -> None:
         ("{current-context: x, contexts: [{name: x, context: [1]}]}", "context x is not a table"),
     ],
 )
-def test_a_broken_kubeconfig_is_refused(text: str, told: str) -> None:
+def test_malformed_kubeconfig_raises_cluster_error(text: str, told: str) -> None:
     with pytest.raises(ClusterError, match=told):
         parse_kubeconfig(text, BASE)
 
@@ -309,15 +309,15 @@ def test_yaml_error_does_not_leak_client_key(value: str) -> None:
 
 def test_certificate_rotation_is_detected(host: Host, keys: Any) -> None:
     credential = read_credential(host, PurePosixPath(kubelet.KUBECONFIG))
-    assert not is_rotated(host, credential)
+    assert not is_credential_rotated(host, credential)
     kubelet.rotate(host, keys, name="brief")
-    assert is_rotated(host, credential)
+    assert is_credential_rotated(host, credential)
 
 
 def test_deleted_key_file_counts_as_rotation(host: Host) -> None:
     credential = read_credential(host, PurePosixPath(kubelet.KUBECONFIG))
     host.path("/var/lib/kubelet/pki/client.key").unlink()
-    assert is_rotated(host, credential)
+    assert is_credential_rotated(host, credential)
 
 
 def test_missing_certificate_is_reported_with_its_path(host: Host) -> None:
@@ -345,7 +345,9 @@ def with_inline_pair(host: Host, keys: PKI, name: str, current: str = "") -> Kub
 def test_renewed_kubelet_certificate_replaces_inline_certificate(bare: Host, keys: PKI) -> None:
     found = with_inline_pair(bare, keys, "brief", "client")
     assert (found.certificate, found.key) == (PurePosixPath(CURRENT),) * 2
-    assert not is_rotated(bare, read_credential(bare, PurePosixPath(kubelet.KUBECONFIG)))
+    assert not is_credential_rotated(
+        bare, read_credential(bare, PurePosixPath(kubelet.KUBECONFIG))
+    )
 
 
 @pytest.mark.parametrize(

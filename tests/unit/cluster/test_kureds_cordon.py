@@ -7,8 +7,8 @@ import pytest
 
 from tests.fakes.apiserver import ApiServer
 from tests.fakes.folder import folder_host, write
-from trialboot.cli.kured import kured
-from trialboot.cluster.kured import has_recent_cordon
+from trialboot.cli.kured import kured_command
+from trialboot.cluster.kured import has_recent_kured_cordon
 from trialboot.config import PATH
 from trialboot.core.errors import HostError
 from trialboot.core.timestamp import Timestamp
@@ -45,7 +45,7 @@ def wait(host: Host, *answers: dict[str, Any] | None, uncordon: bool = True) -> 
         return json.dumps(answer)
 
     patient = folder_host(host.root, call=call)
-    assert kured(patient, step="wait", uncordon=uncordon) == 0
+    assert kured_command(patient, step="wait", uncordon=uncordon) == 0
     assert left == []
     return called
 
@@ -80,7 +80,7 @@ def test_kured_cordon_is_removed_after_sound_trial_or_recovery(
         pytest.param((TRIAL, state("steady", "sound", cordon=True)), id="a cordon is desired"),
     ],
 )
-def test_kured_cordon_stays_unless_trial_ended_sound(host, server, answers) -> None:
+def test_kured_cordon_is_kept_without_sound_verdict(host, server, answers) -> None:
     cordon(server)
     wait(host, *answers)
     assert is_cordoned(server)
@@ -129,8 +129,13 @@ def test_kured_wait_returns_while_node_awaits_its_rollback_turn(host) -> None:
         ([], NOW, False),
     ],
 )
-def test_cordon_must_be_recent_and_owned_only_by_kured(managers, time, is_recent) -> None:
+def test_cordon_counts_as_kureds_only_if_recent_and_solely_owned(
+    managers, time, is_recent
+) -> None:
     owned = {"f:spec": {"f:unschedulable": {}}}
     entries = [{"manager": name, "time": time, "fieldsV1": owned} for name in managers]
     other = {"manager": "kubelet", "time": NOW, "fieldsV1": {"f:status": {}}}
-    assert has_recent_cordon({"metadata": {"managedFields": [other, *entries]}}, NOW) is is_recent
+    assert (
+        has_recent_kured_cordon({"metadata": {"managedFields": [other, *entries]}}, NOW)
+        is is_recent
+    )

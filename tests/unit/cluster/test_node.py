@@ -13,7 +13,13 @@ from tests.fakes.pki import PKI
 from tests.unit.cluster.desired_states import AT, NOTICE, OURS, PROVEN, TRIAL, condition_of
 from trialboot.cluster.api import Api, Body
 from trialboot.cluster.cordon import OWNERSHIP
-from trialboot.cluster.node import CONDITION, NodeUpdate, is_ready, node_name, reconcile_node
+from trialboot.cluster.node import (
+    CONDITION,
+    NodeUpdate,
+    is_node_ready,
+    reconcile_node,
+    resolve_node_name,
+)
 from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
 from trialboot.core.trial.node import DesiredState, next_desired_state
 from trialboot.host.door import Host
@@ -39,17 +45,17 @@ def _node(server: ApiServer) -> tuple[bool, str | None]:
 
 
 def test_node_name_comes_from_the_credential(api: Api) -> None:
-    assert node_name(api) == "node-a"
-    assert node_name(api, "node-a") == "node-a"
+    assert resolve_node_name(api) == "node-a"
+    assert resolve_node_name(api, "node-a") == "node-a"
 
 
 def test_configured_name_differing_from_credential_is_rejected(api: Api) -> None:
     with pytest.raises(ClusterError, match="'node-b', but the credential is that of 'node-a'"):
-        node_name(api, "node-b")
+        resolve_node_name(api, "node-b")
 
 
 def test_node_name_is_read_from_certificate_without_a_request(api: Api, server: ApiServer) -> None:
-    assert node_name(api) == "node-a"
+    assert resolve_node_name(api) == "node-a"
     assert server.log == []
 
 
@@ -64,7 +70,7 @@ def token(host: Host, server: ApiServer) -> Iterator[Api]:
 
 
 def test_node_name_for_token_comes_from_selfsubjectreview(token: Api, server: ApiServer) -> None:
-    assert node_name(token) == "node-a"
+    assert resolve_node_name(token) == "node-a"
     assert [request.path.rpartition("/")[2] for request in server.log] == ["selfsubjectreviews"]
 
 
@@ -73,19 +79,19 @@ def test_node_name_for_token_fails_if_selfsubjectreview_is_forbidden(
 ) -> None:
     server.fail_next(403, path="selfsubjectreviews")
     with pytest.raises(RefusedError, match="no client certificate"):
-        node_name(token)
+        resolve_node_name(token)
 
 
 def test_node_name_fails_on_corrupt_client_certificate(host: Host) -> None:
     host.path("/var/lib/kubelet/pki/client.crt").write_text("scribble")
     with Api(host) as api, pytest.raises(ClusterError, match="certificates cannot be used"):
-        node_name(api)
+        resolve_node_name(api)
 
 
 def test_credential_without_system_node_prefix_is_rejected(host: Host, keys: PKI) -> None:
     kubelet.rotate(host, keys, name="no-prefix")
     with Api(host) as api, pytest.raises(ClusterError, match="that of 'node-a', not of a node"):
-        node_name(api)
+        resolve_node_name(api)
 
 
 @pytest.mark.parametrize(
@@ -102,7 +108,7 @@ def test_credential_without_system_node_prefix_is_rejected(host: Host, keys: PKI
 def test_readiness_comes_from_ready_condition(
     conditions: list[Body] | None, *, ready: bool | None
 ) -> None:
-    assert is_ready({"status": {"conditions": conditions}}) is ready
+    assert is_node_ready({"status": {"conditions": conditions}}) is ready
 
 
 # The whole delivery
@@ -151,7 +157,9 @@ def test_other_node_conditions_are_preserved(api: Api, server: ApiServer) -> Non
     assert kinds == {"Ready", CONDITION}
 
 
-def test_existing_event_counts_as_delivered(api: Api, server: ApiServer) -> None:
+def test_already_existing_kubernetes_event_counts_as_delivered(
+    api: Api, server: ApiServer
+) -> None:
     desired = replace(TRIAL, notices=(NOTICE,))
     _send(api, desired)
     assert _send(api, desired).notices == {NOTICE.key}
@@ -205,7 +213,7 @@ def test_own_cordon_is_removed_after_sound_verdict(api: Api, server: ApiServer) 
     assert _node(server) == (False, None)
 
 
-def test_manual_cordon_on_top_of_own_cordon_does_not_prevent_uncordon(
+def test_own_cordon_is_removed_despite_redundant_manual_cordon(
     api: Api, server: ApiServer
 ) -> None:
     _send(api, TRIAL)
@@ -305,7 +313,7 @@ def test_uncordon_count_is_reset_on_each_boot(api: Api, server: ApiServer) -> No
             assert _send(api, failed, boot=boot).cordoned
 
 
-def test_own_cordon_is_set_once_kured_removes_its_cordon(api: Api, server: ApiServer) -> None:
+def test_own_cordon_is_set_after_kured_uncordons(api: Api, server: ApiServer) -> None:
     server.cordon_as("kured")
     assert _send(api, TRIAL).whose
     server.uncordon_as("kured")
@@ -328,13 +336,15 @@ def test_reregistered_node_gets_cordon_condition_and_event_again(
     assert len(server.events) == 1
 
 
-def test_first_sync_takes_four_requests_and_repeat_takes_one(api: Api, server: ApiServer) -> None:
+def test_first_sync_sends_four_requests_and_second_sync_sends_one(
+    api: Api, server: ApiServer
+) -> None:
     """And a look at one that stands takes one."""
     desired = replace(TRIAL, notices=(NOTICE,))
-    done = reconcile_node(api, node_name(api), desired, boot="6f1c", done=NOBODY).notices
+    done = reconcile_node(api, resolve_node_name(api), desired, boot="6f1c", done=NOBODY).notices
     assert [request.method for request in server.log] == ["GET", "PATCH", "PATCH", "POST"]
     server.log.clear()
-    reconcile_node(api, node_name(api), desired, boot="6f1c", done=done)
+    reconcile_node(api, resolve_node_name(api), desired, boot="6f1c", done=done)
     assert [request.method for request in server.log] == ["GET"]
 
 
@@ -366,14 +376,14 @@ def test_sync_gives_up_after_five_conflicts(api: Api, server: ApiServer) -> None
     assert len(server.log) == 10
 
 
-def test_timed_out_write_that_was_applied_is_not_repeated(api: Api, server: ApiServer) -> None:
+def test_applied_patch_is_not_repeated_after_timeout(api: Api, server: ApiServer) -> None:
     server.fail_next(504, method="PATCH", applied=True)
     assert _send(api, TRIAL).cordoned
     cordons = [one for one in server.writes if one.path.endswith("/node-a")]
     assert len(cordons) == 1
 
 
-def test_a_write_that_got_lost_is_repeated_once(api: Api, server: ApiServer) -> None:
+def test_unapplied_patch_is_retried_once_after_timeout(api: Api, server: ApiServer) -> None:
     server.fail_next(504, method="PATCH")
     assert _send(api, TRIAL).cordoned
     server.fail_next(504, method="PATCH", times=2)
@@ -381,9 +391,7 @@ def test_a_write_that_got_lost_is_repeated_once(api: Api, server: ApiServer) -> 
         _send(api, PROVEN)
 
 
-def test_response_that_is_not_a_node_raises_cluster_away_error(
-    api: Api, server: ApiServer
-) -> None:
+def test_non_node_response_raises_cluster_away_error(api: Api, server: ApiServer) -> None:
     server.fail_next(200, answer=Refused(200, {"kind": "Status", "metadata": {}}))
     with pytest.raises(ClusterAwayError, match="sent no Node"):
         _send(api, TRIAL)

@@ -8,7 +8,7 @@ import pytest
 
 from tests.unit.cluster.desired_states import AT, OURS, PROVEN, TRIAL
 from trialboot.cluster.cordon import OWNERSHIP, decide_cordon_patch
-from trialboot.cluster.node import CONDITION, decide_condition_patch, event_name
+from trialboot.cluster.node import CONDITION, build_event_name, decide_condition_patch
 from trialboot.core.trial.node import DesiredState
 
 OLD = OURS.replace(AT, "2026-11-20T12:00:00Z")
@@ -135,4 +135,4 @@ def test_unchanged_condition_is_not_patched() -> None:
     ],
 )
 def test_event_name_is_sanitized_to_a_dns_name(key: str, name: str) -> None:
-    assert event_name("n", key) == name
+    assert build_event_name("n", key) == name

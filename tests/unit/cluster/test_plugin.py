@@ -15,7 +15,7 @@ from trialboot.cluster.api import Api
 from trialboot.cluster.plugin import KEPT
 from trialboot.core.errors import ClusterAwayError, ClusterError
 from trialboot.host.door import Host
-from trialboot.host.programs import ProgramResult, run_check
+from trialboot.host.programs import ProgramResult, run_program_with_limits
 
 NODE = "/api/v1/nodes/node-a"
 KUBELET = "system:node:node-a"
@@ -83,7 +83,7 @@ def clock() -> Clock:
 @pytest.fixture
 def node(host: Host, clock: Clock) -> Host:
     """The host of the other tests, with programs, a bus and a clock that stands still."""
-    return folder_host(host.root, run_check=run_check, call=Systemd(), now=clock.now)
+    return folder_host(host.root, run_check=run_program_with_limits, call=Systemd(), now=clock.now)
 
 
 @pytest.fixture
@@ -166,7 +166,7 @@ def test_plugin_runs_for_each_worker_if_cache_is_unwritable(eks: Host) -> None:
     assert runs(eks) == 2
 
 
-def test_a_client_certificate_of_gke_is_used(node: Host, server: ApiServer) -> None:
+def test_client_certificate_from_gke_plugin_authenticates(node: Host, server: ApiServer) -> None:
     install(node, GKE, GKE_SCRIPT)
     name_plugin(node, server, command=GKE, args=["--cache-dir", str(node.path(CACHE))])
     with Api(node, timeout=5) as api:
@@ -180,7 +180,7 @@ def seen_environment(host: Host) -> Mapping[str, str]:
     return {name: value for name, _, value in (line.partition("=") for line in lines)}
 
 
-def test_plugin_gets_exec_info_and_environment_as_from_kubectl(
+def test_plugin_receives_kubectl_compatible_exec_info_and_environment(
     eks: Host, server: ApiServer
 ) -> None:
     name_plugin(
@@ -217,7 +217,7 @@ def test_plugin_inherits_environment_of_kubelet_unit(eks: Host, clock: Clock) ->
         ("PATH=/opt/cloud/bin:/usr/bin:/bin", "HTTPS_PROXY=of-the-kubelet"),
         ("/etc/eks/kubelet/environment", "/etc/sysconfig/missing"),
     )
-    host = folder_host(eks.root, run_check=run_check, call=systemd, now=clock.now)
+    host = folder_host(eks.root, run_check=run_program_with_limits, call=systemd, now=clock.now)
     get(host)
     text = host.path("/opt/cloud/bin/environment").read_text()
     assert "\nHTTPS_PROXY=of-the-kubelet\n" in f"\n{text}"
@@ -226,7 +226,7 @@ def test_plugin_inherits_environment_of_kubelet_unit(eks: Host, clock: Clock) ->
 
 
 def test_plugin_runs_when_systemd_is_unavailable(eks: Host, clock: Clock) -> None:
-    get(folder_host(eks.root, run_check=run_check, now=clock.now))
+    get(folder_host(eks.root, run_check=run_program_with_limits, now=clock.now))
 
 
 @pytest.mark.parametrize("place", [AWS, kubelet.KUBECONFIG])
@@ -245,7 +245,7 @@ def test_world_writable_environment_file_is_rejected(eks: Host, clock: Clock) ->
     file.chmod(0o666)
     systemd = Systemd(files=("/etc/default/kubelet",))
     with pytest.raises(ClusterError, match="/etc/default/kubelet is not trusted"):
-        get(folder_host(eks.root, run_check=run_check, call=systemd, now=clock.now))
+        get(folder_host(eks.root, run_check=run_program_with_limits, call=systemd, now=clock.now))
 
 
 def test_failing_plugin_raises_retryable_error_with_last_stderr_line(
@@ -273,7 +273,7 @@ def test_server_address_is_available_even_if_plugin_fails(eks: Host, server: Api
 def test_hanging_plugin_is_killed_after_30_seconds(eks: Host, clock: Clock) -> None:
     def impatient(argv: Any, *, seconds: float, **options: Any) -> ProgramResult:
         assert seconds == 30
-        return run_check(argv, seconds=0.3, **options)
+        return run_program_with_limits(argv, seconds=0.3, **options)
 
     install(eks, AWS, "#!/bin/sh\nexec sleep 60\n")
     with pytest.raises(ClusterAwayError, match="took more than 30 s"):

@@ -24,7 +24,7 @@ def poll(api: Api, before: ClusterView | None = None) -> ClusterView:
 
 
 @pytest.mark.usefixtures("compared")
-def test_only_the_first_poll_of_a_boot_reads_the_services(server: ApiServer, api: Api) -> None:
+def test_services_are_fetched_only_on_first_poll_of_boot(server: ApiServer, api: Api) -> None:
     server.cluster.report_boot("node-a", BOOT)
     server.cluster.pods.add("csi", "node-a", owner="DaemonSet")
     server.cluster.set_dns("10.96.0.10", "10.244.2.5")
@@ -39,7 +39,7 @@ def test_only_the_first_poll_of_a_boot_reads_the_services(server: ApiServer, api
 
 
 @pytest.mark.usefixtures("compared")
-def test_a_dns_service_that_was_created_again_is_read_again(server: ApiServer, api: Api) -> None:
+def test_recreated_dns_service_is_fetched_again(server: ApiServer, api: Api) -> None:
     server.cluster.report_boot("node-a", BOOT)
     assert poll(api).dns_service is None
     server.cluster.set_dns("10.96.0.10", "10.244.2.5")
@@ -112,12 +112,12 @@ def parsed(one: Body) -> NodePod | None:
 DAEMON = {"ownerReferences": [{"kind": "DaemonSet", "name": "csi"}]}
 
 
-def test_a_static_pod_has_the_kubelets_uid_and_a_name_without_the_node() -> None:
+def test_static_pod_uses_mirror_hash_as_uid_and_drops_node_suffix() -> None:
     found = parsed(pod({"annotations": {"kubernetes.io/config.mirror": "hash"}}))
     assert (found.uid, found.workload) == ("hash", "static ns/etcd")
 
 
-def test_the_revision_follows_image_and_template_but_not_the_pod() -> None:
+def test_pod_revision_depends_on_image_and_template_not_pod_identity() -> None:
     first = parsed(pod(DAEMON)).revision
     assert parsed(pod({**DAEMON, "uid": "v", "name": "other"})).revision == first
     assert parsed(pod(DAEMON, {"containers": [{"image": "etcd:4"}]})).revision != first
@@ -134,7 +134,9 @@ def test_the_revision_follows_image_and_template_but_not_the_pod() -> None:
         (pod(DAEMON, phase="Failed"), True),
     ],
 )
-def test_only_pods_that_are_meant_to_run_count(one: Body, counts: bool) -> None:
+def test_terminating_one_off_and_failed_non_daemonset_pods_are_skipped(
+    one: Body, counts: bool
+) -> None:
     assert (parsed(one) is not None) is counts
 
 
@@ -153,7 +155,7 @@ def test_init_container_waiting_for_trialboot_is_recognized(words: Body, is_gate
     assert [one.is_gate for one in found.containers] == [False, is_gate]
 
 
-def test_a_container_in_back_off_has_the_message_of_its_last_run() -> None:
+def test_crash_looping_container_reports_last_termination_message() -> None:
     done = {"name": "init", "state": {"terminated": {"exitCode": 0, "reason": "Completed"}}}
     crashed = {
         "name": "main",
@@ -178,7 +180,7 @@ def test_a_container_in_back_off_has_the_message_of_its_last_run() -> None:
     ("name", "address", "port"),
     [("dns", "None", 53), ("dns", "10.96.0.10", 9153), ("../secrets", "10.96.0.10", 53)],
 )
-def test_a_service_that_cannot_answer_dns_is_skipped(name: str, address: str, port: int) -> None:
+def test_service_unusable_for_dns_is_skipped(name: str, address: str, port: int) -> None:
     spec = {"clusterIP": address, "ports": [{"port": port}]}
     assert parse_service({"metadata": {"name": name}, "spec": spec}, 53) is None
 

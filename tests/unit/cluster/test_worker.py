@@ -41,9 +41,7 @@ def test_desired_state_from_another_boot_is_not_sent(host: Host, server: ApiServ
     assert not store.is_desired_state_delivered(host)
 
 
-def test_api_server_stays_recorded_as_answered_after_later_outage(
-    host: Host, server: ApiServer
-) -> None:
+def test_api_server_answered_flag_survives_later_outage(host: Host, server: ApiServer) -> None:
     node.work(host)
     server.refuse_connections()
     with pytest.raises(ClusterAwayError):
@@ -51,7 +49,7 @@ def test_api_server_stays_recorded_as_answered_after_later_outage(
     assert met(host) == Met(address=server.url, answered=True, is_own=True)
 
 
-def test_http_403_counts_as_api_server_having_answered(host: Host, server: ApiServer) -> None:
+def test_http_403_marks_api_server_as_reachable(host: Host, server: ApiServer) -> None:
     server.fail_next(403, times=9)
     with pytest.raises(ClusterError):
         node.work(host)
@@ -96,7 +94,7 @@ def test_forbidden_event_is_retried_only_with_next_desired_state(
     assert len(server.events) == 1
 
 
-def test_an_event_that_did_not_arrive_is_sent_again(host: Host, server: ApiServer) -> None:
+def test_event_is_resent_after_http_503(host: Host, server: ApiServer) -> None:
     store.save_desired_state(host, replace(TRIAL, notices=(NOTICE,)))
     server.fail_next(503, method="POST")
     with pytest.raises(ClusterAwayError, match="event Condemned"):
@@ -121,7 +119,7 @@ def test_new_event_is_sent_once_even_if_list_of_sent_events_is_full(
 
 
 @pytest.mark.parametrize("status", [0, 500, 503])
-def test_connection_failure_or_5xx_counts_as_not_answered(
+def test_connection_failure_or_5xx_marks_api_server_as_unreachable(
     host: Host, server: ApiServer, status: int
 ) -> None:
     if status:
@@ -227,7 +225,7 @@ def test_drain_blocked_by_disruption_budget_keeps_the_cordon(
     assert OWNERSHIP not in server.nodes["node-a"]["metadata"]["annotations"]
 
 
-def test_single_eviction_delays_the_uncordon_for_a_limited_time(
+def test_single_eviction_delays_uncordon_only_until_timeout(
     host: Host, server: ApiServer, cordoned: Pods
 ) -> None:
     _hold_up_drain(host, cordoned)
@@ -238,7 +236,7 @@ def test_single_eviction_delays_the_uncordon_for_a_limited_time(
     assert not host.exists(PODS)
 
 
-def test_operator_can_end_the_wait_for_a_drain(
+def test_manual_uncordon_ends_wait_for_blocked_drain(
     host: Host, server: ApiServer, cordoned: Pods
 ) -> None:
     _hold_up_drain(host, cordoned)
@@ -294,7 +292,7 @@ def test_expired_pod_watch_is_logged_and_node_is_uncordoned(
 
 
 @pytest.mark.parametrize("answer", [None, Refused(200, {"kind": "Table"})], ids=["403", "odd"])
-def test_a_node_that_cannot_list_its_pods_is_uncordoned(
+def test_node_is_uncordoned_if_pod_listing_fails(
     host: Host,
     server: ApiServer,
     cordoned: Pods,

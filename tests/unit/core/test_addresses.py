@@ -2,7 +2,7 @@
 
 import pytest
 
-from trialboot.core.addresses import address_errors
+from trialboot.core.addresses import iter_address_setting_errors
 
 SERVER = "http://10.0.0.1:3333/"
 
@@ -24,6 +24,6 @@ SERVER = "http://10.0.0.1:3333/"
 def test_invalid_address_setting_is_reported_with_key_and_item(
     key: str, value: object, wrong: list[object]
 ) -> None:
-    found = list(address_errors(key, value))
+    found = list(iter_address_setting_errors(key, value))
     assert [item for item, _ in found] == wrong
     assert all(why.startswith(key) for _, why in found)

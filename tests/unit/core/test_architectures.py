@@ -7,7 +7,7 @@ import pytest
 from trialboot.core.architecture import ARCHITECTURES, X86_64, Architecture, lookup_architecture
 from trialboot.core.loaders.efi import LoadOption, Partition
 from trialboot.core.loaders.esp_images import LoaderImage, find_booted_grub_image, is_grub_or_shim
-from trialboot.features.rehearsal.rules.guest import Guest, qemu_command
+from trialboot.features.rehearsal.rules.guest import Guest, build_qemu_command
 
 ARM64 = ARCHITECTURES["aarch64"]
 OPTIONAL = {"disk_controller", "words"}
@@ -39,15 +39,15 @@ def test_machine_code_for_exit_syscall_is_correct() -> None:
 
 
 def test_qemu_command_matches_host_architecture() -> None:
-    arm = " ".join(qemu_command(GUEST, "/f", ARM64))
+    arm = " ".join(build_qemu_command(GUEST, "/f", ARM64))
     assert arm.startswith("qemu-system-aarch64 -machine virt,gic-version=max -accel tcg")
     assert "-cpu cortex-a72" in arm
     assert "-device pci-serial,chardev=result" in arm
     assert "-device ahci,id=ide" in arm
     assert "console=ttyAMA0 " in arm
-    native = " ".join(qemu_command(replace(GUEST, native=True), "/f", ARM64))
+    native = " ".join(build_qemu_command(replace(GUEST, native=True), "/f", ARM64))
     assert "-accel kvm -cpu host" in native
-    x86 = " ".join(qemu_command(GUEST, "/f"))
+    x86 = " ".join(build_qemu_command(GUEST, "/f"))
     assert x86.startswith("qemu-system-x86_64 -machine q35 -accel tcg")
     assert "-device ahci" not in x86
     assert "console=ttyS0 " in x86

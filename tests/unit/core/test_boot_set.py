@@ -5,12 +5,16 @@ from dataclasses import fields, replace
 import pytest
 
 from tests.unit.core.verify.samples import boot_set
-from trialboot.core.boot_set import BootSet, initrd_identity
-from trialboot.core.command_line import argument_value, normalize_command_line, removed_arguments
+from trialboot.core.boot_set import BootSet, combine_initrd_hashes
+from trialboot.core.command_line import (
+    find_removed_arguments,
+    get_argument_value,
+    normalize_command_line,
+)
 from trialboot.core.facts import Unknown
-from trialboot.core.file_tree import Tree, tree_identity
+from trialboot.core.file_tree import Tree, hash_file_tree
 from trialboot.core.loaders.kept_boot import KeptBoot
-from trialboot.core.record import parse_record, plain
+from trialboot.core.record import parse_record, to_json_value
 from trialboot.core.words import short_fingerprint
 
 
@@ -23,10 +27,10 @@ def test_each_part_is_in_the_fingerprint(part: str) -> None:
 def test_record_omits_devicetree_key_when_unset() -> None:
     """A release that does not know the field refuses it."""
     with_one = replace(boot_set(), devicetree="tree")
-    assert "devicetree" not in plain(boot_set())
-    assert plain(with_one)["devicetree"] == "tree"
+    assert "devicetree" not in to_json_value(boot_set())
+    assert to_json_value(with_one)["devicetree"] == "tree"
     for each in (boot_set(), with_one):
-        assert parse_record(BootSet, plain(each)) == each
+        assert parse_record(BootSet, to_json_value(each)) == each
 
 
 def test_named_files_pairs_each_path_with_its_bls_key() -> None:
@@ -60,12 +64,12 @@ def test_fingerprint_is_stable_across_releases() -> None:
 )
 def test_tree_identity_changes_with_path_or_content(files: tuple[tuple[str, str], ...]) -> None:
     tree = Tree(files=(("a", "1"), ("b", "2")))
-    assert tree_identity(Tree(files=files)) != tree_identity(tree)
+    assert hash_file_tree(Tree(files=files)) != hash_file_tree(tree)
 
 
 def test_tree_identity_ignores_change_time() -> None:
     files = (("a", "1"),)
-    assert tree_identity(Tree(files=files, newest_change=7)) == tree_identity(Tree(files=files))
+    assert hash_file_tree(Tree(files=files, newest_change=7)) == hash_file_tree(Tree(files=files))
 
 
 @pytest.mark.parametrize(
@@ -90,24 +94,26 @@ def test_cmdline_normalization_drops_only_loader_and_trialboot_arguments(
 
 
 def test_last_occurrence_of_kernel_argument_wins() -> None:
-    assert argument_value("root=a panic=1 root=b=c", "root") == "b=c"
+    assert get_argument_value("root=a panic=1 root=b=c", "root") == "b=c"
 
 
 def test_absent_kernel_argument_is_unknown_not_empty() -> None:
-    assert argument_value("root=a", "panic") == Unknown("panic= is not on the command line")
-    assert argument_value("panic=", "panic") == ""
+    assert get_argument_value("root=a", "panic") == Unknown("panic= is not on the command line")
+    assert get_argument_value("panic=", "panic") == ""
 
 
 def test_non_utf8_names_and_cmdlines_can_be_hashed() -> None:
     odd = b"caf\xe9".decode("utf-8", "surrogateescape")
-    assert tree_identity(Tree(files=((odd, "1"),))) != tree_identity(Tree(files=(("cafe", "1"),)))
+    assert hash_file_tree(Tree(files=((odd, "1"),))) != hash_file_tree(
+        Tree(files=(("cafe", "1"),))
+    )
     plain = boot_set()
     assert replace(plain, command_line=odd).fingerprint != plain.fingerprint
 
 
 def test_initrd_identity_is_single_hash_or_order_dependent_combination() -> None:
-    assert [initrd_identity(()), initrd_identity(["a"])] == ["", "a"]
-    assert len({initrd_identity(names) for names in ("ab", "ba", "abc", "a")}) == 4
+    assert [combine_initrd_hashes(()), combine_initrd_hashes(["a"])] == ["", "a"]
+    assert len({combine_initrd_hashes(names) for names in ("ab", "ba", "abc", "a")}) == 4
 
 
 def test_trialboot_arguments_of_kept_boot_do_not_change_its_boot_set() -> None:
@@ -119,5 +125,5 @@ def test_trialboot_arguments_of_kept_boot_do_not_change_its_boot_set() -> None:
 
 def test_arguments_removed_from_cmdline_are_listed() -> None:
     before = 'ro a=1 "dyndbg=file x.c +p" quiet'
-    assert removed_arguments(before, "quiet ro") == ("a=1", '"dyndbg=file x.c +p"')
-    assert removed_arguments(before, f"{before} more") == ()
+    assert find_removed_arguments(before, "quiet ro") == ("a=1", '"dyndbg=file x.c +p"')
+    assert find_removed_arguments(before, f"{before} more") == ()

@@ -2,7 +2,7 @@
 
 import pytest
 
-from trialboot.core.command_line import is_fips
+from trialboot.core.command_line import is_fips_enabled
 
 
 @pytest.mark.parametrize(
@@ -17,4 +17,4 @@ from trialboot.core.command_line import is_fips
     ],
 )
 def test_last_fips_argument_wins(line: str, *, expected: bool) -> None:
-    assert is_fips(line) is expected
+    assert is_fips_enabled(line) is expected

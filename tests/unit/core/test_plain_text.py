@@ -7,11 +7,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from trialboot.core.plain_text import (
-    as_json,
+    escape_to_single_line,
     escape_unprintable,
-    one_line,
     sanitize_user_reason,
-    with_plain_quotes,
+    to_printable_json,
+    with_ascii_quotes,
 )
 
 RED = "\x1b[31m"
@@ -30,7 +30,7 @@ RED = "\x1b[31m"
     ],
 )
 def test_unprintable_characters_are_escaped_or_replaced_by_spaces(text, shown):
-    assert one_line(text) == shown
+    assert escape_to_single_line(text) == shown
 
 
 def test_allowed_control_characters_are_not_escaped():
@@ -44,15 +44,15 @@ def test_typed_reason_is_flattened_and_truncated_to_1000_characters():
 
 
 def test_guillemets_are_converted_to_ascii_quotes():
-    assert with_plain_quotes("see «trialboot why»; «grep 'a b'»") == (
+    assert with_ascii_quotes("see «trialboot why»; «grep 'a b'»") == (
         "see 'trialboot why'; \"grep 'a b'\""
     )
 
 
 def test_json_escapes_unprintable_characters_losslessly():
-    assert as_json(["é", 1]) == '["é", 1]'
+    assert to_printable_json(["é", 1]) == '["é", 1]'
     value = {"why": f"{RED}\x9b\u202e\U000e0001\udce9é\n"}
-    text = as_json(value, indent=1)
+    text = to_printable_json(value, indent=1)
     assert "é" in text
     assert text.replace("\n", "").isprintable()
     assert json.loads(text) == value
@@ -60,6 +60,6 @@ def test_json_escapes_unprintable_characters_losslessly():
 
 @given(st.text().filter(lambda text: "\u200c" not in text and "\u200d" not in text))
 def test_arbitrary_text_becomes_printable_and_round_trips_through_json(text):
-    assert one_line(text).isprintable()
-    assert json.loads(as_json([text])) == [text]
-    assert as_json([text]).isprintable()
+    assert escape_to_single_line(text).isprintable()
+    assert json.loads(to_printable_json([text])) == [text]
+    assert to_printable_json([text]).isprintable()

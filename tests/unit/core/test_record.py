@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from tests.unit.core.verify.samples import NETWORK, boot_set, contract
 from trialboot.core.facts import BootId, EntryId, Unknown
-from trialboot.core.record import parse_record, plain
+from trialboot.core.record import parse_record, to_json_value
 from trialboot.core.trial.actions import BootOnce, ForgetOnce, Reboot, Unpin
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.outlook import Outlook
@@ -23,7 +23,7 @@ from trialboot.core.words import Outcome, Phase
 
 
 def through_json(value: object) -> Any:
-    return json.loads(json.dumps(plain(value)))
+    return json.loads(json.dumps(to_json_value(value)))
 
 
 def refused(kind: type, value: object) -> str:
@@ -64,7 +64,7 @@ def test_unknown_keys_are_ignored_in_contract_but_rejected_in_its_links() -> Non
 
 def test_serialized_decision_has_documented_format() -> None:
     decision = Decision(trial=Trial(), todo=(BootOnce(EntryId("a>b")), Reboot("why", BootId("1"))))
-    record = plain(decision)
+    record = to_json_value(decision)
     assert record["is"] == "Decision"
     assert record["trial"]["phase"] == "steady"
     assert record["trial"]["known_good"] is None
@@ -75,11 +75,11 @@ def test_serialized_decision_has_documented_format() -> None:
 
 
 def test_a_frozenset_is_written_as_a_list() -> None:
-    assert plain(frozenset({Phase.ARMED})) == ["armed"]
+    assert to_json_value(frozenset({Phase.ARMED})) == ["armed"]
 
 
 def test_native_json_values_are_serialized_unchanged() -> None:
-    assert plain((1, None, {"a": [True]})) == [1, None, {"a": [True]}]
+    assert to_json_value((1, None, {"a": [True]})) == [1, None, {"a": [True]}]
 
 
 def test_missing_optional_key_gets_default() -> None:
@@ -175,7 +175,7 @@ def test_parse_error_names_problem_and_field_path(value: object, told: str) -> N
 
 
 def test_object_with_wrong_type_tag_is_rejected() -> None:
-    assert "Unpin" in refused(ForgetOnce, plain(Unpin()))
+    assert "Unpin" in refused(ForgetOnce, to_json_value(Unpin()))
 
 
 def test_parse_error_includes_given_file_name() -> None:
@@ -196,7 +196,7 @@ def test_unknown_is_read_back_as_unknown_and_never_as_empty() -> None:
 @given(st.from_type(Decision), st.floats(0, 1, exclude_max=True))
 @settings(suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large])
 def test_truncated_file_raises_value_error(decision: Decision, part: float) -> None:
-    text = json.dumps(plain(decision))
+    text = json.dumps(to_json_value(decision))
     with pytest.raises(ValueError, match=r"."):
         parse_record(Decision, json.loads(text[: int(len(text) * part)]))
 
@@ -231,7 +231,7 @@ def test_enum_member_round_trips_through_json(outcome: Outcome) -> None:
 def test_union_type_accepts_each_alternative_including_list() -> None:
     kind: Any = tuple[str, ...] | Unknown
     assert parse_record(kind, ["a"]) == ("a",)
-    assert parse_record(kind, plain(Unknown("why"))) == Unknown("why")
+    assert parse_record(kind, to_json_value(Unknown("why"))) == Unknown("why")
     assert parse_record(int | None, None) is None
     assert parse_record(int | None, 5) == 5
 

@@ -7,7 +7,7 @@ from trialboot.core.timestamp import (
     Timestamp,
     add_seconds,
     format_short_time,
-    seconds_since,
+    seconds_between,
     to_timestamp,
 )
 
@@ -31,5 +31,5 @@ def test_timestamp_is_formatted_in_utc_without_fractions():
 
 
 def test_seconds_are_counted_between_two_times():
-    assert seconds_since(NOON, Timestamp("2026-01-31T13:00:01Z")) == 3601
-    assert seconds_since(NEVER, NOON) == 0
+    assert seconds_between(NOON, Timestamp("2026-01-31T13:00:01Z")) == 3601
+    assert seconds_between(NEVER, NOON) == 0

@@ -61,10 +61,10 @@ class Desk:
 
     def result(self) -> str:
         """Have the worker run, and give how its job has ended."""
-        store.clear_trouble(self.host, self.worker)
+        store.clear_worker_trouble(self.host, self.worker)
         if self.error:
             trouble = store.Trouble(kind=type(self.error).__name__, why=str(self.error))
-            store.save(self.host, store.trouble_record(self.worker), trouble)
+            store.save(self.host, store.worker_trouble_record(self.worker), trouble)
             return "failed"
         self.work()
         return "done"

@@ -175,7 +175,7 @@ class Rig:
     def leave_trouble(self, worker: str, error: TrialbootError) -> None:
         """Store why a worker has failed, as its service does."""
         trouble = store.Trouble(kind=type(error).__name__, why=str(error), **vars(error))
-        store.trouble_record(worker).save(self.host, trouble)
+        store.worker_trouble_record(worker).save(self.host, trouble)
 
     def configure(self, mode: str) -> None:
         """Write the configuration, which the daemon has not read then."""

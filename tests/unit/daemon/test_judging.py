@@ -232,7 +232,7 @@ def test_first_verification_waits_for_startup_while_that_delays_no_verdict(start
     rig = start(STEADY)
     rig.bus.starting = True
     rig.set_uptime(5)
-    rig.judging.verifications.start_first()
+    rig.judging.verifications.start_first_verification()
     assert rig.starts_after(TIMES.minimum_settle_seconds - TIMES.settle_seconds - 5, "verify")
 
 
@@ -243,5 +243,5 @@ def test_first_verification_does_not_wait_after_startup_or_for_boot_check(
     rig = start(STEADY)
     rig.bus.starting, rig.bus.running = starting, running
     rig.set_uptime(5)
-    rig.judging.verifications.start_first()
+    rig.judging.verifications.start_first_verification()
     assert rig.later() == ["verify"]

@@ -87,20 +87,20 @@ def test_event_burst_postpones_timer_only_up_to_a_limit(loop: Loop, clock: Clock
     for _ in range(2):
         timer.set(300)
         for _ in range(int(LONGEST_BURST)):
-            timer.set_after_burst(5)
+            timer.debounce(5)
             clock.now += 1
             assert run_due(loop) == []
         clock.now += 4
-        timer.set_after_burst(5)
+        timer.debounce(5)
         assert run_due(loop) == ["a"]
 
 
 def test_cancelling_timer_resets_its_burst_limit(loop: Loop, clock: Clock) -> None:
     timer = loop.timer(print)
-    timer.set_after_burst(5)
+    timer.debounce(5)
     timer.cancel()
     clock.now += LONGEST_BURST
-    timer.set_after_burst(5)
+    timer.debounce(5)
     assert timer.is_set
 
 

@@ -14,7 +14,7 @@ from trialboot.core.facts import BootId, Unknown
 from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.transaction import State
 from trialboot.daemon.package_runs import JOURNAL, MAX_BYTES, PackageRuns
-from trialboot.host.record_repair import read_loss_messages
+from trialboot.host.record_repair import read_record_loss_messages
 from trialboot.readers.spool import FOLDER
 from trialboot.writers import store
 
@@ -197,10 +197,10 @@ def test_oversized_journal_is_moved_aside(place: Place) -> None:
     path = place.root / JOURNAL.lstrip("/")
     path.write_bytes(path.read_bytes().ljust(MAX_BYTES))
     place.runs()
-    assert read_loss_messages(place.host) == ()
+    assert read_record_loss_messages(place.host) == ()
     path.write_bytes(path.read_bytes() + b" ")
     place.runs()
-    assert f"has {MAX_BYTES + 1} bytes" in read_loss_messages(place.host)[0]
+    assert f"has {MAX_BYTES + 1} bytes" in read_record_loss_messages(place.host)[0]
     assert not path.exists()
 
 
@@ -208,7 +208,7 @@ def test_a_journal_that_cannot_be_read_is_set_aside(place: Place) -> None:
     place.write(JOURNAL, json.dumps({"format": 9}))
     runs = place.runs()
     assert runs.journal == ()
-    assert "it was set aside as" in read_loss_messages(place.host)[0]
+    assert "it was set aside as" in read_record_loss_messages(place.host)[0]
     assert list((place.root / "var/lib/trialboot").glob("transactions.json.unreadable-*"))
 
 
@@ -218,4 +218,4 @@ def test_failure_to_move_corrupt_journal_aside_does_not_crash(place: Place) -> N
     place.write(f"{JOURNAL}.unreadable-{stamp}/in-its-way", "")
     runs = place.runs()
     assert runs.journal == ()
-    assert f"{JOURNAL} cannot be set aside: " in read_loss_messages(place.host)[0]
+    assert f"{JOURNAL} cannot be set aside: " in read_record_loss_messages(place.host)[0]

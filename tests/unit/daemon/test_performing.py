@@ -12,7 +12,7 @@ import pytest
 from tests.unit.core.verify.samples import boot_set
 from trialboot.core.errors import HostError, NotGivenBackError, StoreError, TrialbootError
 from trialboot.core.facts import BootId, EntryId
-from trialboot.core.record import parse_record, plain
+from trialboot.core.record import parse_record, to_json_value
 from trialboot.core.trial.actions import (
     PIN_ACTIONS,
     Action,
@@ -38,7 +38,7 @@ from trialboot.core.trial.events import (
     RolledBack,
     Seen,
 )
-from trialboot.core.trial.loader_release import remaining_decision
+from trialboot.core.trial.loader_release import without_completed_actions
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.values import Choice, Condemned, Decision, Policy, Trial
@@ -80,11 +80,11 @@ class World:
 
     def save(self, decision: Decision) -> None:
         self._effect("save")
-        self.disk, self.held = json.dumps(plain(decision)), ""
+        self.disk, self.held = json.dumps(to_json_value(decision)), ""
 
     def save_for_this_boot(self, decision: Decision) -> None:
         self._effect("hold")
-        self.held = json.dumps(plain(decision))
+        self.held = json.dumps(to_json_value(decision))
 
     def pin(self, actions: Sequence[Action]) -> None:
         # The pin worker reads them from the disk, so they must be the next ones there.
@@ -157,7 +157,7 @@ class Case:
         if self.trial.pinned and self.trial.known_good:
             vault.add(self.trial.known_good.release)
         return World(
-            disk=json.dumps(plain(Decision(trial=self.trial))),
+            disk=json.dumps(to_json_value(Decision(trial=self.trial))),
             once="left over",
             default="known-good" if self.trial.pinned else "",
             vault=vault,
@@ -246,7 +246,9 @@ def test_generated_cases_cover_every_acting_event_and_every_phase() -> None:
 def test_all_actions_are_performed_and_none_stays_pending(case: Case) -> None:
     world = case.world()
     decision = case.told(world)
-    assert decision == world.stored() == remaining_decision(step(*parts(case)), len(case.todo))
+    assert (
+        decision == world.stored() == without_completed_actions(step(*parts(case)), len(case.todo))
+    )
     assert len(world.reboots) == sum(isinstance(action, Reboot) for action in case.todo)
 
 
@@ -341,7 +343,7 @@ def test_failed_action_stays_stored_and_is_completed_on_resume(case: Case, hand:
             case.told(world)
         first = concerned[0] - (hand == "reboot")  # what secures a reboot is part of it
         assert world.stored().todo == case.todo[first:]
-        assert remaining_decision(world.stored(), len(case.todo)) == whole.stored()
+        assert without_completed_actions(world.stored(), len(case.todo)) == whole.stored()
     world.broken.clear()
     assert perform_remaining_actions(world.stored(), world) == whole.stored()
     assert world.end() == whole.end()
@@ -446,7 +448,9 @@ def test_reboot_decision_is_stored_before_rebooting() -> None:
         pinned=True,
         phase=Phase.TRIAL,
     )
-    world = World(disk=json.dumps(plain(Decision(trial=trial))), vault={GOOD.boot_set.release})
+    world = World(
+        disk=json.dumps(to_json_value(Decision(trial=trial))), vault={GOOD.boot_set.release}
+    )
     world.broken["reboot"] = HostError("an inhibitor holds it")
     worse = Judgement(at=AT, boot=NOW, verdict=Verdict(outcome=Outcome.WORSE, reasons=("gone",)))
     with pytest.raises(HostError, match="inhibitor"):

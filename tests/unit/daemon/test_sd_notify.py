@@ -14,7 +14,7 @@ def test_message_is_sent_as_one_line(monkeypatch: pytest.MonkeyPatch) -> None:
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as supervisor:
         supervisor.bind(f"\0{name}")
         monkeypatch.setenv("NOTIFY_SOCKET", f"@{name}")
-        journal.notify_supervisor("STATUS=«held»\nREADY=1")
+        journal.notify_systemd("STATUS=«held»\nREADY=1")
         (line,) = supervisor.recv(4096, socket.MSG_DONTWAIT).decode().splitlines()
     assert line.startswith("STATUS=«held»")
 
@@ -23,5 +23,5 @@ def test_failed_message_is_ignored(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     monkeypatch.setenv("NOTIFY_SOCKET", f"@trialboot-test-{os.getpid()}-nobody")
-    journal.notify_supervisor("WATCHDOG=1")
+    journal.notify_systemd("WATCHDOG=1")
     assert not caplog.records

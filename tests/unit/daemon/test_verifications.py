@@ -45,7 +45,7 @@ class VerifyDesk(Desk):
         self.starts.clear()
 
     def hear(self, *units: str) -> str:
-        return self.verifications.request_after_jobs(units, ())
+        return self.verifications.request_after_network_jobs(units, ())
 
 
 @pytest.fixture
@@ -54,24 +54,24 @@ def desk(tmp_path: Path) -> VerifyDesk:
 
 
 def test_first_verification_starts_only_once(desk: VerifyDesk) -> None:
-    desk.verifications.start_first()
+    desk.verifications.start_first_verification()
     desk.verifications.record_end(PAUSE)
-    desk.verifications.start_first()
+    desk.verifications.start_first_verification()
     assert len(desk.starts) == 1
 
 
 def test_first_verification_waits_for_system_startup_to_finish(desk: VerifyDesk) -> None:
     desk.early = 40.0
-    desk.verifications.start_first()
+    desk.verifications.start_first_verification()
     desk.later(5)
-    desk.verifications.start_first()  # after a second look
+    desk.verifications.start_first_verification()  # after a second look
     desk.later(5)
     assert desk.starts == []
-    desk.verifications.end_first_delay()
+    desk.verifications.end_startup_delay()
     desk.later(1)
     assert desk.starts == [1011.0]
     desk.verifications.record_end(PAUSE)
-    desk.verifications.end_first_delay()
+    desk.verifications.end_startup_delay()
     desk.later(PAUSE - 1)
     assert len(desk.starts) == 1
 
@@ -80,7 +80,7 @@ def test_network_restart_before_first_verification_adds_no_extra_run(
     desk: VerifyDesk,
 ) -> None:
     desk.early = 40.0
-    desk.verifications.start_first()
+    desk.verifications.start_first_verification()
     desk.hear(NETWORKD)
     desk.later(39)
     assert desk.starts == []

@@ -55,19 +55,19 @@ def test_listing_ids_without_privilege_raises_permission_error() -> None:
 
 @pytest.mark.parametrize("kind", KINDS)
 def test_read_info_returns_none_for_removed_object(kind: bpf.ObjectKind) -> None:
-    assert bpf.read_info(KINDS[kind].syscall, kind, 8) is None
+    assert bpf.read_object_info_by_id(KINDS[kind].syscall, kind, 8) is None
 
 
 def test_read_info_returns_none_for_link_still_being_created() -> None:
     kernel = FakeKernel(bpf_links={7: b"7"}, refused={-bpf.LINKS.open: errno.EAGAIN})
 
-    assert bpf.read_info(kernel.syscall, bpf.LINKS, 7) is None
+    assert bpf.read_object_info_by_id(kernel.syscall, bpf.LINKS, 7) is None
 
 
 def test_read_info_returns_info_and_closes_descriptor() -> None:
     kernel = FakeKernel({2: "in"})
 
-    info = bpf.read_info(kernel.syscall, bpf.PROGRAMS, 2)
+    info = bpf.read_object_info_by_id(kernel.syscall, bpf.PROGRAMS, 2)
 
     assert info is not None
     assert (len(info), bpf.program_name(info)) == (240, "in")
@@ -79,7 +79,7 @@ def test_descriptor_is_closed_when_read_info_fails() -> None:
     kernel = FakeKernel({2: "in"}, refused={-bpf.OBJ_GET_INFO_BY_FD: errno.EPERM})
 
     with pytest.raises(PermissionError):
-        bpf.read_info(kernel.syscall, bpf.PROGRAMS, 2)
+        bpf.read_object_info_by_id(kernel.syscall, bpf.PROGRAMS, 2)
     with pytest.raises(OSError, match="Bad file descriptor"):
         os.fstat(kernel.descriptors[0])
 
@@ -97,7 +97,7 @@ def test_descriptor_is_closed_when_read_info_fails() -> None:
     ],
 )
 def test_map_name_strips_numeric_suffix(told: bytes, base: str) -> None:
-    assert bpf.map_name(bytes(24) + told.ljust(16, b"\0") + bytes(48)) == base
+    assert bpf.map_name_without_number(bytes(24) + told.ljust(16, b"\0") + bytes(48)) == base
 
 
 def test_unknown_cpu_architecture_raises_enosys() -> None:

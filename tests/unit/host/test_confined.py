@@ -18,12 +18,15 @@ NETWORK = Path("/proc/self/ns/net")
 def test_empty_short_and_long_results_are_returned() -> None:
     for answer in (b"", b"yes", bytes(300_000)):
         assert (
-            confined.call_in_child(lambda answer=answer: answer, seconds=20, memory=ROOM) == answer
+            confined.call_in_child_process(lambda answer=answer: answer, seconds=20, memory=ROOM)
+            == answer
         )  # type: ignore[misc]
 
 
 def test_function_runs_in_separate_process() -> None:
-    there = confined.call_in_child(lambda: str(os.getpid()).encode(), seconds=20, memory=ROOM)
+    there = confined.call_in_child_process(
+        lambda: str(os.getpid()).encode(), seconds=20, memory=ROOM
+    )
     assert int(there) != os.getpid()
 
 
@@ -64,7 +67,7 @@ def test_child_failure_raises_error_with_cause(
     function: confined.Function, seconds: float, why: str
 ) -> None:
     with pytest.raises(HostError, match=why):
-        confined.call_in_child(function, seconds=seconds, memory=ROOM)
+        confined.call_in_child_process(function, seconds=seconds, memory=ROOM)
 
 
 def test_child_that_ignores_sigalrm_is_killed(
@@ -76,7 +79,7 @@ def test_child_that_ignores_sigalrm_is_killed(
 
     monkeypatch.setattr(confined, "_GRACE", 0.1)
     with pytest.raises(HostError, match="it took more than 0 s"):
-        confined.call_in_child(deaf, seconds=0.1, memory=ROOM)
+        confined.call_in_child_process(deaf, seconds=0.1, memory=ROOM)
 
 
 def test_child_gets_its_own_network_namespace() -> None:
@@ -87,12 +90,14 @@ def test_child_gets_its_own_network_namespace() -> None:
     def look() -> bytes:
         return str(NETWORK.readlink()).encode()
 
-    there = confined.call_in_child(look, seconds=20, memory=ROOM, namespaces=confined.NEW_NETWORK)
+    there = confined.call_in_child_process(
+        look, seconds=20, memory=ROOM, namespaces=confined.NEW_NETWORK
+    )
     assert there.decode() != here
     assert str(NETWORK.readlink()) == here
 
 
-def test_no_child_is_left_behind() -> None:
+def test_finished_call_leaves_no_child_process() -> None:
     before = psutil.Process().children()  # of other tests
-    confined.call_in_child(lambda: b"", seconds=20, memory=ROOM)
+    confined.call_in_child_process(lambda: b"", seconds=20, memory=ROOM)
     assert set(psutil.Process().children()) <= set(before)

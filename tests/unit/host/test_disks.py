@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from trialboot.host.door import Host
-from trialboot.host.mounts import Mount, disks_below
+from trialboot.host.mounts import Mount, list_underlying_disks
 from trialboot.host.sectors import read_sectors_uncached, write_sectors
 
 PARTITIONS = {
@@ -61,12 +61,12 @@ def test_backing_disks_are_found_through_partitions_raid_and_lvm(
     if device:
         link(host.root, "sys/dev/block/8:1", host.root / "sys/devices" / device)
     mount = Mount(root="/", place="/", file_system="ext4", device="8:1", source=source)
-    assert disks_below(host, mount) == disks
+    assert list_underlying_disks(host, mount) == disks
 
 
 def test_no_backing_disks_on_host_without_block_devices(tmp_path: Path) -> None:
     mount = Mount(root="/", place="/", file_system="ext4", device="8:1", source="/dev/sda1")
-    assert disks_below(Host(root=tmp_path), mount) == ()
+    assert list_underlying_disks(Host(root=tmp_path), mount) == ()
 
 
 def test_sectors_are_read_across_pages_and_up_to_the_end(tmp_path: Path) -> None:

@@ -35,7 +35,7 @@ def test_exists_is_false_for_dangling_symlink(tmp_path: Path) -> None:
     assert not Host(root=tmp_path).exists("/link")
 
 
-def test_the_clock_is_utc() -> None:
+def test_utc_now_has_zero_utc_offset() -> None:
     assert utc_now().utcoffset() is not None
     assert not utc_now().utcoffset()
 
@@ -72,7 +72,7 @@ def test_exists_is_false_for_overlong_name_and_symlink_loop(tmp_path: Path) -> N
     ],
     ids=["run", "run_check", "call", "now", "sleep", "monotonic"],
 )
-def test_fake_root_host_rejects_calls_that_were_not_injected(
+def test_fake_root_host_raises_if_dependency_was_not_injected(
     tmp_path: Path, ask: Callable[[Host], object]
 ) -> None:
     with pytest.raises(NotHandedInError):

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.efi import LoadOption, format_load_option
+from trialboot.core.loaders.efi import LoadOption, encode_load_option
 from trialboot.host import efi_variables
 from trialboot.host.door import Host
 
@@ -72,7 +72,7 @@ def test_write_rejected_by_firmware_leaves_no_file(
     assert not place.exists()
 
 
-def test_a_folder_in_place_of_a_variable_is_an_error(tmp_path: Path) -> None:
+def test_directory_in_place_of_efi_variable_raises_oserror(tmp_path: Path) -> None:
     host = Host(root=tmp_path)
     file(tmp_path, "BootNext").mkdir()
     for act in (efi_variables.read, efi_variables.remove):
@@ -87,7 +87,7 @@ def test_host_without_uefi_has_no_boot_options(tmp_path: Path) -> None:
 def test_boot_options_are_listed_by_exact_variable_name(tmp_path: Path) -> None:
     known = LoadOption(description="x")
     for name in ("Boot000a", "Boot000A"):
-        file(tmp_path, name).write_bytes(struct.pack("<I", 7) + format_load_option(known))
+        file(tmp_path, name).write_bytes(struct.pack("<I", 7) + encode_load_option(known))
     file(tmp_path, "Boot0001").write_bytes(b"")
     for other in ("BootOrder", "OsIndications", "Boot00001"):
         file(tmp_path, other).write_bytes(b"\7\0\0\0x")

@@ -11,7 +11,7 @@ from trialboot.core.errors import VaultError
 from trialboot.host.files import (
     make_folder,
     remove_durably,
-    remove_if_empty,
+    remove_folder_if_empty,
     reraise_oserror_as,
     write_durably,
 )
@@ -44,7 +44,7 @@ def test_durable_write_is_atomic_across_power_cut(tmp_path: Path, effects: int) 
     assert [path.name for path in tmp_path.iterdir()] == ["a"]
 
 
-def test_content_is_synced_before_the_rename_and_the_folder_after_it(
+def test_durable_write_syncs_file_before_rename_and_folder_after(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     file, synced = tmp_path / "a", []
@@ -95,13 +95,13 @@ def test_fsync_and_read_errors_include_file_name(
 # --- folders ------------------------------------------------------------------------------------
 
 
-def test_only_an_empty_folder_is_removed(tmp_path: Path) -> None:
+def test_remove_if_empty_removes_only_empty_folders(tmp_path: Path) -> None:
     empty, full, link = (tmp_path / name for name in ("parent/empty", "full", "link"))
     for _ in range(2):
         make_folder(empty)
     (full / "x").mkdir(parents=True)
     link.symlink_to(empty)
     for folder in (full, link, tmp_path / "gone", empty):
-        remove_if_empty(folder)
+        remove_folder_if_empty(folder)
     assert {path.name for path in tmp_path.iterdir()} == {"parent", "full", "link"}
     assert list(empty.parent.iterdir()) == []

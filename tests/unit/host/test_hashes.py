@@ -9,14 +9,14 @@ import pytest
 
 from tests.unit.host.file_trees import make_tree
 from trialboot.host.hashes import Links, file_sha256, hash_tree
-from trialboot.host.trees import link_tree, list_tree_files
+from trialboot.host.trees import hard_link_tree, list_tree_files
 
 
 def sha(text: str) -> str:
     return hashlib.sha256(text.encode()).hexdigest()
 
 
-def test_read_tree_hashes_files_and_symlinks(tmp_path: Path) -> None:
+def test_hash_tree_hashes_files_and_symlinks(tmp_path: Path) -> None:
     make_tree(tmp_path)
     tree = hash_tree(tmp_path)
     assert tree.files == (("a", sha("2")), ("b/c/one.ko.xz", sha("1")), ("z", sha("-> b")))
@@ -56,7 +56,7 @@ def test_hard_link_cache_gives_same_result_as_uncached_read(tmp_path: Path) -> N
     (tmp_path / "one").mkdir()
     (tmp_path / "one/alone").write_text("1", encoding="utf-8")
     (tmp_path / "one/shared").write_text("2", encoding="utf-8")
-    link_tree(tmp_path / "one", tmp_path / "two")
+    hard_link_tree(tmp_path / "one", tmp_path / "two")
     (tmp_path / "one/alone").unlink()
     (tmp_path / "two/new").write_text("3", encoding="utf-8")
     links: Links = {}

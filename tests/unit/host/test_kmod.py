@@ -96,7 +96,7 @@ def test_xz_stream_exceeding_memory_limit_is_rejected() -> None:
 
 @settings(deadline=None)  # what a damaged head claims, up to 64 MiB, is made room for
 @given(st.binary(max_size=200), st.sampled_from(MAGICS))
-def test_hostile_bytes_are_unpacked_or_refused(tail: bytes, magic: bytes) -> None:
+def test_arbitrary_bytes_unpack_or_raise_host_error(tail: bytes, magic: bytes) -> None:
     for unpack in UNPACK.values():
         assert is_answer(unpack, magic + tail)
 
@@ -104,7 +104,7 @@ def test_hostile_bytes_are_unpacked_or_refused(tail: bytes, magic: bytes) -> Non
 @pytest.mark.parametrize("ending", ENDINGS)
 @settings(deadline=None)  # as above
 @given(data=st.data())
-def test_a_damaged_stream_is_unpacked_or_refused(ending: str, data: st.DataObject) -> None:
+def test_corrupted_stream_unpacks_or_raises_host_error(ending: str, data: st.DataObject) -> None:
     packed = bytearray(PACKED[ending])
     for place in data.draw(st.lists(st.integers(0, len(packed) - 1), min_size=1, max_size=4)):
         packed[place] = data.draw(st.integers(0, 255))

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from trialboot.core.errors import HostError
-from trialboot.host.programs import ProgramResult, run_check, run_command
+from trialboot.host.programs import ProgramResult, run_command, run_program_with_limits
 
 
 def test_run_command_returns_stdout() -> None:
@@ -53,7 +53,7 @@ def test_command_gets_empty_stdin_and_minimal_environment() -> None:
 
 
 def checked(script: str, seconds: float = 20.0, most_bytes: int = 64) -> ProgramResult:
-    ran = run_check(
+    ran = run_program_with_limits(
         ["/bin/sh", "-c", script],
         seconds=seconds,
         most_bytes=most_bytes,
@@ -108,7 +108,7 @@ def test_check_with_huge_output_uses_bounded_memory() -> None:
     assert resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before < 4096  # KiB
 
 
-def test_children_that_outlive_a_check_are_killed_and_not_waited_for() -> None:
+def test_leftover_children_of_check_are_killed_without_waiting() -> None:
     ran = checked("sleep 60 & echo $!; (trap '' TERM; sleep 61) & echo $!; exit 0")
     assert (ran.code, ran.seconds < 3) == (0, True)
     pids = [int(word) for word in ran.output.split()]
@@ -118,7 +118,7 @@ def test_children_that_outlive_a_check_are_killed_and_not_waited_for() -> None:
         assert time.monotonic() < until
 
 
-def test_a_child_in_a_session_of_its_own_is_not_waited_for() -> None:
+def test_check_does_not_wait_for_child_in_new_session() -> None:
     ran = checked("setsid sleep 5 & echo $!; exit 2")
     assert (ran.code, ran.seconds < 3) == (2, True)
 
@@ -146,4 +146,4 @@ def test_unstartable_check_raises_error_with_reason(
         program.write_bytes(content)
         program.chmod(mode)
     with pytest.raises(HostError, match=f"^cannot be started: {told}$"):
-        run_check([str(program)], seconds=1, most_bytes=1, environment={})
+        run_program_with_limits([str(program)], seconds=1, most_bytes=1, environment={})

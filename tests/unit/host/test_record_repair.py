@@ -49,7 +49,7 @@ def test_critical_records_have_backup_copy() -> None:
     } == records.COPIED
 
 
-def test_value_that_could_not_be_stored_does_not_reach_the_copy(host: Host) -> None:
+def test_failed_save_leaves_backup_copy_unchanged(host: Host) -> None:
     records.save(host, REACHED, ("old",))
     with (
         refused_below(file_of(host).parent, errno.EIO, elsewhere="copies"),
@@ -76,8 +76,8 @@ def test_missing_or_corrupt_record_is_restored_from_copy(host: Host, damage: str
 
     text = record_repair.repair_record(host, REACHED, WORDS)
     assert text.endswith("; its copy took its place")
-    assert records.load_file(file_of(host), WORDS, "") == ("a", "b")
-    (told,) = record_repair.read_loss_messages(host)
+    assert records.load_record_without_backup(file_of(host), WORDS, "") == ("a", "b")
+    (told,) = record_repair.read_record_loss_messages(host)
     assert told == f"{text}. Nothing else is lost: look for errors of this disk"
     aside = [path.read_text() for path in records.list_set_aside_files(host, REACHED)]
     assert aside == ([] if damage is None else [damage]), "what could not be read is kept"
@@ -88,7 +88,7 @@ def test_stale_copy_is_refreshed_from_intact_record(host: Host) -> None:
     file_of(host).write_bytes(records.serialize_record(("older release",)))
     assert record_repair.repair_record(host, REACHED, WORDS) == ""
     assert copy_of(host).read_bytes() == file_of(host).read_bytes()
-    assert record_repair.read_loss_messages(host) == ()
+    assert record_repair.read_record_loss_messages(host) == ()
 
 
 def test_copy_with_io_error_is_rewritten(host: Host) -> None:
@@ -110,7 +110,7 @@ def test_corrupt_record_with_corrupt_copy_is_unknown_and_left_in_place(host: Hos
     assert file_of(host).read_text() == "{"
 
 
-def test_missing_record_with_corrupt_copy_is_unknown_not_absent(host: Host) -> None:
+def test_missing_record_with_corrupt_copy_loads_as_unknown(host: Host) -> None:
     records.save(host, REACHED, ("a",))
     file_of(host).unlink()
     copy_of(host).write_text("[")
@@ -146,7 +146,7 @@ def test_record_without_any_file_loads_as_none(host: Host) -> None:
     assert records.load(host, REACHED, WORDS) is None
 
 
-def test_copy_is_deleted_when_its_update_fails(host: Host) -> None:
+def test_stale_backup_copy_is_deleted_if_update_fails(host: Host) -> None:
     records.save(host, REACHED, ("old",))
     copy_of(host).with_name(".reached.json.draft").mkdir()  # as on a full disk
     records.save(host, REACHED, ("new",))
@@ -169,21 +169,21 @@ def test_failed_restore_raises_error_and_copy_is_still_read(host: Host) -> None:
 def test_repair_notice_expires_but_loss_notice_stays_until_cleared(
     host: Host, tmp_path: Path
 ) -> None:
-    record_repair.report_loss(host, REACHED, "repaired", is_repaired=True)
-    record_repair.report_loss(host, CONTRACTS, "lost")
-    assert record_repair.read_loss_messages(host) == ("lost", "repaired")
+    record_repair.store_record_loss_note(host, REACHED, "repaired", is_repaired=True)
+    record_repair.store_record_loss_note(host, CONTRACTS, "lost")
+    assert record_repair.read_record_loss_messages(host) == ("lost", "repaired")
     up(tmp_path, 100 + record_repair.SHOWN + 1)
-    assert record_repair.read_loss_messages(host) == ("lost",)
-    record_repair.delete_loss_note(host, CONTRACTS)
-    assert record_repair.read_loss_messages(host) == ()
+    assert record_repair.read_record_loss_messages(host) == ("lost",)
+    record_repair.delete_record_loss_note(host, CONTRACTS)
+    assert record_repair.read_record_loss_messages(host) == ()
 
 
-def test_forget_does_not_clear_repair_notice(host: Host) -> None:
-    record_repair.report_loss(host, REACHED, "repaired", is_repaired=True)
-    record_repair.delete_loss_note(host, REACHED)
-    assert record_repair.read_loss_messages(host) == ("repaired",)
+def test_deleting_loss_note_keeps_repair_notice(host: Host) -> None:
+    record_repair.store_record_loss_note(host, REACHED, "repaired", is_repaired=True)
+    record_repair.delete_record_loss_note(host, REACHED)
+    assert record_repair.read_record_loss_messages(host) == ("repaired",)
 
 
 def test_report_loss_without_uptime_is_silently_skipped(tmp_path: Path) -> None:
-    record_repair.report_loss(folder_host(tmp_path), REACHED, "without an uptime")
+    record_repair.store_record_loss_note(folder_host(tmp_path), REACHED, "without an uptime")
     assert list(tmp_path.iterdir()) == []

@@ -28,7 +28,7 @@ class Kernel:
         return self._answer
 
 
-def test_link_has_its_kind_and_the_xdp_programs_of_all_modes() -> None:
+def test_parse_link_returns_kind_and_xdp_programs_of_all_modes() -> None:
     xdp = attribute(2, b"\x04") + attribute(5, number(7)) + attribute(6, number(8))
     veth, loopback = map(rtnetlink.parse_link, (device(2, "eth0", "veth", xdp), device(1, "lo")))
     assert (veth.number, veth.name, veth.kind, veth.xdp) == (2, "eth0", "veth", (7, 8))
@@ -52,11 +52,11 @@ def test_resolving_a_neighbour_sets_neither_state_nor_mac(family: int, address: 
 @pytest.mark.parametrize(("answer", "expected"), [(0, 0), (5, 5), (-1, None)])
 def test_namespace_id_is_none_if_unassigned(answer: int, expected: int | None) -> None:
     kernel = Kernel(bytes(4) + attribute(1, struct.pack("=i", answer)))
-    assert rtnetlink.namespace_id(kernel, 77) == expected
+    assert rtnetlink.read_network_namespace_id(kernel, 77) == expected
     assert kernel.requests == [bytes(4) + attribute(2, number(77))]
 
 
-def test_workers_load_pyroute2_and_psutil_only_when_they_call_them() -> None:
+def test_workers_import_pyroute2_and_psutil_lazily() -> None:
     workers = [path.stem for path in (AGENT / "trialboot/workers").glob("[a-z]*.py")]
     imports = ", ".join(f"trialboot.workers.{name}" for name in workers)
     done = subprocess.run(

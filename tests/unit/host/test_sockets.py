@@ -29,4 +29,4 @@ def test_unprivileged_ping_raises_error_instead_of_reporting_no_reply() -> None:
         return b"it was called silent"
 
     with pytest.raises(HostError, match=r"no socket of AF_INET: .*not permitted"):
-        confined.call_in_child(ask_as_nobody, seconds=10, memory=1 << 32)
+        confined.call_in_child_process(ask_as_nobody, seconds=10, memory=1 << 32)

@@ -40,7 +40,7 @@ def words(path: Path) -> list[str] | Unknown:
     return read_rows(path, "SELECT word FROM words", lambda rows: [word for (word,) in rows])
 
 
-def test_reading_changes_and_creates_no_files(path: Path) -> None:
+def test_reading_database_does_not_modify_or_create_files(path: Path) -> None:
     with closing(sqlite3.connect(path)) as base:
         base.execute("PRAGMA journal_mode = WAL")
     before = path.read_bytes()
@@ -49,7 +49,7 @@ def test_reading_changes_and_creates_no_files(path: Path) -> None:
     assert path.read_bytes() == before
 
 
-def test_only_committed_rows_of_active_writer_are_read(
+def test_uncommitted_changes_of_active_writer_are_not_read(
     path: Path, writer: sqlite3.Connection
 ) -> None:
     writer.execute("BEGIN IMMEDIATE")
@@ -83,7 +83,7 @@ def test_database_modified_during_read_is_unknown(path: Path) -> None:
     )
 
 
-def test_a_query_that_never_ends_is_stopped(path: Path) -> None:
+def test_endless_query_is_interrupted(path: Path) -> None:
     endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i FROM n"
     assert read_rows(path, f"{endless} WHERE i < 0", list) == Unknown("interrupted")
 

@@ -9,7 +9,7 @@ import pytest
 from tests.fakes.folder import folder_host
 from trialboot.core.errors import HostError
 from trialboot.host.door import Host
-from trialboot.host.systemd import is_booted_with_systemd, run_unit, why_unit_failed
+from trialboot.host.systemd import is_booted_with_systemd, run_oneshot_service, why_unit_failed
 
 UNIT = "trialboot-prove.service"
 
@@ -55,7 +55,7 @@ class Systemd:
 @pytest.mark.parametrize(("lasts", "result"), [(0, "success"), (9, "exit-code"), (30, "timeout")])
 def test_run_unit_waits_for_job_and_returns_result(lasts: float, result: str) -> None:
     systemd = Systemd(lasts=lasts, result=result)
-    assert run_unit(systemd.host, UNIT, 60) == result
+    assert run_oneshot_service(systemd.host, UNIT, 60) == result
     assert lasts <= systemd.clock <= lasts + 1
     assert systemd.called[0] == ("StartUnit", UNIT, "replace")
     assert {*systemd.called[1:]} == {("LoadUnit", UNIT)}
@@ -64,7 +64,7 @@ def test_run_unit_waits_for_job_and_returns_result(lasts: float, result: str) ->
 def test_service_is_stopped_on_timeout() -> None:
     systemd = Systemd(lasts=1e9)
     with pytest.raises(HostError, match=r"^trialboot-prove\.service did not end within 60 s$"):
-        run_unit(systemd.host, UNIT, 60)
+        run_oneshot_service(systemd.host, UNIT, 60)
     assert systemd.called[-1] == ("StopUnit", UNIT, "replace")
     assert 60 <= systemd.clock <= 61
 
@@ -74,7 +74,7 @@ def test_start_unit_error_is_propagated() -> None:
         raise HostError("org.freedesktop.systemd1 StartUnit: Unit not found.")
 
     with pytest.raises(HostError, match=r"Unit not found\.$"):
-        run_unit(Host(call=refuse), UNIT, 60)
+        run_oneshot_service(Host(call=refuse), UNIT, 60)
 
 
 def test_systemd_is_detected_by_run_directory(tmp_path: Path) -> None:

@@ -7,13 +7,13 @@ import pytest
 
 from tests.unit.host.file_trees import make_tree
 from trialboot.host.hashes import file_sha256, hash_tree
-from trialboot.host.trees import link_file, link_tree, remove_tree
+from trialboot.host.trees import hard_link_file, hard_link_tree, remove_tree
 
 
 def test_hard_linked_tree_has_same_files_and_modes(tmp_path: Path) -> None:
     make_tree(tmp_path / "from")
     (tmp_path / "from/b").chmod(0o711)
-    assert link_tree(tmp_path / "from", tmp_path / "to") == []
+    assert hard_link_tree(tmp_path / "from", tmp_path / "to") == []
     assert hash_tree(tmp_path / "to").files == hash_tree(tmp_path / "from").files
     assert (tmp_path / "to/a").samefile(tmp_path / "from/a")
     assert (tmp_path / "to/b").stat().st_mode & 0o777 == 0o711
@@ -24,9 +24,9 @@ def test_linking_does_not_overwrite_existing_files(tmp_path: Path) -> None:
     (tmp_path / "to").mkdir()
     (tmp_path / "to/a").write_text("mine", encoding="utf-8")
     with pytest.raises(FileExistsError):
-        link_tree(tmp_path / "from", tmp_path / "to")
+        hard_link_tree(tmp_path / "from", tmp_path / "to")
     with pytest.raises(FileExistsError):
-        link_file(tmp_path / "from/a", tmp_path / "to/a", {})
+        hard_link_file(tmp_path / "from/a", tmp_path / "to/a", {})
     assert (tmp_path / "to/a").read_text(encoding="utf-8") == "mine"
 
 
@@ -35,7 +35,7 @@ def test_cached_hashes_survive_adding_and_removing_hard_links(tmp_path: Path) ->
     cache: dict[str, str] = {}
     tree = hash_tree(tmp_path / "from", cache=cache)
     marked = {key: f"known {content}" for key, content in cache.items()}
-    link_tree(tmp_path / "from", tmp_path / "to", marked)
+    hard_link_tree(tmp_path / "from", tmp_path / "to", marked)
     for place in ("to", "from"):
         read = dict(hash_tree(tmp_path / place, cache=marked).files)
         assert read["a"] == f"known {dict(tree.files)['a']}"
@@ -52,20 +52,20 @@ def test_cached_hash_is_dropped_for_file_modified_before_linking(tmp_path: Path)
     cache = dict.fromkeys(cache, "remembered")
     with (tmp_path / "from/a").open("a", encoding="utf-8") as file:
         file.write("more")
-    link_tree(tmp_path / "from", tmp_path / "to", cache)
+    hard_link_tree(tmp_path / "from", tmp_path / "to", cache)
     assert dict(hash_tree(tmp_path / "to", cache=cache).files)["a"] == file_sha256(
         tmp_path / "from/a"
     )
 
 
 @pytest.mark.skipif(not Path("/dev/shm").is_dir(), reason="no second file system at hand")
-def test_link_tree_returns_files_that_cannot_be_hard_linked(tmp_path: Path) -> None:
+def test_link_tree_returns_unlinkable_files_across_file_systems(tmp_path: Path) -> None:
     far = Path(f"/dev/shm/trialboot-content-{os.getpid()}")
     if far.parent.stat().st_dev == tmp_path.stat().st_dev:
         pytest.skip("no second file system at hand")
     make_tree(far)
     try:
-        refused = link_tree(far, tmp_path / "to")
+        refused = hard_link_tree(far, tmp_path / "to")
     finally:
         remove_tree(far, {})
     assert {target.relative_to(tmp_path).as_posix() for _, target in refused} == {

@@ -2,8 +2,8 @@
 
 from tests.unit.answers import known
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.menu import next_entry
-from trialboot.loaders.menu_files import read_menu, to_host_path
+from trialboot.core.loaders.menu import resolve_next_boot_entry
+from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
 
 
 def against(loader, entry):
@@ -18,6 +18,6 @@ def protection_of(loader):
 
 def boots(loader):
     """Return what would boot now; fail if its files are missing."""
-    entry = next_entry(loader.state()).entry
-    assert all(isinstance(to_host_path(loader.host, file), str) for file in entry.files)
+    entry = resolve_next_boot_entry(loader.state()).entry
+    assert all(isinstance(menu_path_to_host_path(loader.host, file), str) for file in entry.files)
     return entry

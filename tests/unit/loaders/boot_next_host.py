@@ -2,7 +2,7 @@
 
 from tests.unit.answers import known
 from tests.unit.loaders.efi_host import DEBIAN, ESP, MOUNTS, UDEV, uefi_node
-from trialboot.core.loaders.efi import TRIAL_ENTRY, LoadOption, Partition, format_load_option
+from trialboot.core.loaders.efi import TRIAL_ENTRY, LoadOption, Partition, encode_load_option
 from trialboot.core.loaders.grub import format_environment, parse_environment
 
 OURS = LoadOption(description=TRIAL_ENTRY, partition=ESP, file="/EFI/trialboot/shimx64.efi")
@@ -32,7 +32,7 @@ def mirrored(root):
     BootOrder has an entry for each disk.
     """
     node, firmware = uefi_node(root)
-    firmware.put("Boot0002", format_load_option(DEBIAN_ON_SECOND))
+    firmware.put("Boot0002", encode_load_option(DEBIAN_ON_SECOND))
     mounts = MOUNTS.replace("8:1 / /boot/efi rw - vfat /dev/sda1", "9:1 / /boot/efi rw - vfat md1")
     node.write("/proc/self/mountinfo", mounts)
     node.partition("sdb1", "8:17", UDEV.replace("UUID=03020100", "UUID=03020109"))

@@ -8,9 +8,9 @@ from tests.unit.loaders.host_folder import SIMPLE, make_node, pinned
 from trialboot.core.loaders.efi import (
     LoadOption,
     Partition,
-    format_boot_number,
-    format_boot_order,
-    format_load_option,
+    encode_boot_number,
+    encode_boot_order,
+    encode_load_option,
     parse_boot_number,
     parse_boot_order,
     parse_boot_variable_name,
@@ -89,11 +89,11 @@ def uefi_node(root):
     for name in ("shimx64", "grubx64", "mmx64", "fbx64"):
         node.write(f"/boot/efi/EFI/debian/{name}.efi", f"{name} 1")
     firmware = Firmware(root)
-    firmware.put("Boot0000", format_load_option(DEBIAN))
-    firmware.put("Boot0001", format_load_option(OTHER))
+    firmware.put("Boot0000", encode_load_option(DEBIAN))
+    firmware.put("Boot0001", encode_load_option(OTHER))
     firmware.put("Boot000a", b"odd")
-    firmware.put("BootOrder", format_boot_order([0, 1, 2, 1]))
-    firmware.put("BootCurrent", format_boot_number(0))
+    firmware.put("BootOrder", encode_boot_order([0, 1, 2, 1]))
+    firmware.put("BootCurrent", encode_boot_number(0))
     return node, firmware
 
 

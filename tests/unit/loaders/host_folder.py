@@ -15,8 +15,8 @@ import pytest
 from tests.fakes.folder import folder_host
 from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import HostError
-from trialboot.core.file_tree import tree_identity
-from trialboot.core.loaders.menu import KNOWN_GOOD, next_entry
+from trialboot.core.file_tree import hash_file_tree
+from trialboot.core.loaders.menu import KNOWN_GOOD, resolve_next_boot_entry
 from trialboot.host.door import Host
 from trialboot.host.hashes import file_sha256, hash_tree
 from trialboot.loaders.grub import Grub
@@ -135,7 +135,7 @@ class Node:
             kernel=file_sha256(self.root / f"boot/vmlinuz-{release}"),
             initrd=file_sha256(self.root / f"boot/initrd.img-{release}"),
             modules="m",
-            firmware=tree_identity(hash_tree(self.root / "lib/firmware")),
+            firmware=hash_file_tree(hash_tree(self.root / "lib/firmware")),
             command_line=OLD_LINE,
         )
 
@@ -192,7 +192,7 @@ def pinned(node):
 
 def reached(node):
     """Return the entry that would boot now."""
-    return next_entry(read_menu(node.host)).entry.id
+    return resolve_next_boot_entry(read_menu(node.host)).entry.id
 
 
 class PowerCutError(BaseException):

@@ -16,7 +16,7 @@ from tests.unit.loaders.asked import boots
 from tests.unit.loaders.host_folder import OLD as OLD_BY_GRUB
 from tests.unit.loaders.host_folder import SIMPLE, make_node
 from trialboot.core.boot_set import BootSet
-from trialboot.core.file_tree import tree_identity
+from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.core.loaders.menu import KNOWN_GOOD, MenuEntry
 from trialboot.host.door import Host
@@ -116,7 +116,7 @@ def boot_set_of(host, release, sources, line):
         kernel=file_sha256(host.path(sources.kernel)),
         initrd=file_sha256(host.path(sources.initrds[0])),
         modules="m",
-        firmware=tree_identity(hash_tree(host.path("/lib/firmware"))),
+        firmware=hash_file_tree(hash_tree(host.path("/lib/firmware"))),
         command_line=line,
     )
 

@@ -9,9 +9,9 @@ from tests.unit.loaders.asked import protection_of
 from tests.unit.loaders.efi_host import ESP, OTHER, Firmware
 from trialboot.core.loaders.efi import (
     LoadOption,
-    format_boot_number,
-    format_boot_order,
-    format_load_option,
+    encode_boot_number,
+    encode_boot_order,
+    encode_load_option,
 )
 from trialboot.loaders.systemd_boot import SystemdBoot
 
@@ -35,9 +35,9 @@ def start(host, *options):
     """Have the firmware try these options one after the other; the first was started."""
     firmware = Firmware(host.root)
     for number, option in enumerate(options):
-        firmware.put(f"Boot{number:04X}", format_load_option(option))
-    firmware.put("BootOrder", format_boot_order(range(len(options))))
-    firmware.put("BootCurrent", format_boot_number(0))
+        firmware.put(f"Boot{number:04X}", encode_load_option(option))
+    firmware.put("BootOrder", encode_boot_order(range(len(options))))
+    firmware.put("BootCurrent", encode_boot_number(0))
 
 
 def told(host):
@@ -91,9 +91,7 @@ def test_unreadable_efi_variables_make_next_boot_option_unknown(host, name, valu
     ("setting", "reboots"),
     [("", False), ("auto", False), ("no", False), ("YES", True), ("yes\nreboot-on-error x", True)],
 )
-def test_systemd_boot_258_is_advised_to_enable_reboot_on_error_unless_set(
-    host, setting, *, reboots
-):
+def test_reboot_on_error_is_advised_for_systemd_boot_258_unless_set(host, setting, *, reboots):
     host.efi(LoaderInfo=NEWER)
     start(host, LOADER, OTHER)
     host.write("/boot/efi/loader/loader.conf", f"timeout 3\nreboot-on-error {setting}\n")

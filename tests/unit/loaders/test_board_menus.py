@@ -11,7 +11,7 @@ from trialboot.core.architecture import ARCHITECTURES
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.booted_entry import find_booted_entry
 from trialboot.core.loaders.extlinux import EXTLINUX
-from trialboot.core.loaders.menu import next_entry
+from trialboot.core.loaders.menu import resolve_next_boot_entry
 from trialboot.daemon.snapshots import WATCHED
 from trialboot.features.doctor.examination import read_host_facts
 from trialboot.features.doctor.rules.diagnosis import arming_obstacles, diagnose
@@ -135,7 +135,7 @@ def test_booted_entry_is_unknown_after_tryboot(board):
     assert found == Unknown("this boot was started by tryboot.txt")
 
 
-def test_raspberry_pi_that_chainloads_u_boot_uses_extlinux_menu(board):
+def test_raspberry_pi_chainloading_u_boot_uses_extlinux_menu(board):
     pi(board, "kernel=u-boot.bin\n")
     board.write("/boot/extlinux/extlinux.conf", LABEL.format(OLD))
     assert menu_of(board).loader == EXTLINUX
@@ -155,7 +155,7 @@ def test_unsupported_oversized_or_empty_menu_file_gives_unknown(board):
     board.write("/boot/extlinux/extlinux.conf", "x" * 300_000)
     assert isinstance(read_menu(board.host), Unknown)
     board.write("/boot/extlinux/extlinux.conf", "")
-    assert isinstance(next_entry(menu_of(board)), Unknown)
+    assert isinstance(resolve_next_boot_entry(menu_of(board)), Unknown)
     for name in ("cmdline.txt", "config.txt"):
         pi(board)
         board.write(f"/boot/firmware/{name}", "x" * 300_000)

@@ -41,13 +41,13 @@ def test_fallback_is_deleted_after_grub_has_cleared_the_one_shot(tmp_path):
     assert "fallback" not in environment(loader.host)
 
 
-def test_notes_have_no_empty_line(tmp_path):
+def test_protection_notes_contain_no_empty_string(tmp_path):
     machine = fedora(tmp_path)
     mount(tmp_path, "/boot rw - ext2 /dev/sda2 rw")
     assert all(protection_of(machine.loader).notes)
 
 
-def test_block_on_an_unmounted_esp_is_an_error(tmp_path):
+def test_clearing_one_shot_fails_if_grubenv_is_on_unmounted_esp(tmp_path):
     loader, link = fedora(tmp_path).loader, tmp_path / "boot/grub2/grubenv"
     link.unlink()
     link.symlink_to("../efi/EFI/fedora/grubenv")
@@ -62,7 +62,7 @@ def test_line_break_in_the_command_line_is_refused(tmp_path):
         machine.loader.install(files)
 
 
-def test_entry_is_removed_although_the_menu_is_unreadable(tmp_path):
+def test_known_good_entry_is_removed_even_if_menu_is_unreadable(tmp_path):
     machine = fedora(tmp_path)
     loader = machine.install()
     make_too_large(tmp_path / "boot/grub2/grub.cfg")
@@ -70,7 +70,7 @@ def test_entry_is_removed_although_the_menu_is_unreadable(tmp_path):
     assert not machine.entry.exists()
 
 
-def test_path_of_boot_is_not_taken_from_an_entry_without_its_kernel(tmp_path):
+def test_boot_path_prefix_ignores_entry_with_missing_kernel(tmp_path):
     machine = fedora(tmp_path)
     (tmp_path / f"boot/vmlinuz-{FEDORA_NEW}").unlink()
     machine.pin()
@@ -80,7 +80,7 @@ def test_path_of_boot_is_not_taken_from_an_entry_without_its_kernel(tmp_path):
 @pytest.mark.parametrize(
     ("kernel", "file"), [("/opt/vmlinuz", "/opt/vmlinuz"), ("/k@/vmlinuz", "/boot/k/vmlinuz")]
 )
-def test_path_of_boot_needs_another_entry_on_its_file_system(tmp_path, kernel, file):
+def test_install_fails_if_no_entry_reveals_grub_path_of_boot_folder(tmp_path, kernel, file):
     machine = fedora(tmp_path)
     loader, files = machine.install(), machine.files
     for release in (FEDORA_OLD, FEDORA_NEW):
@@ -95,7 +95,7 @@ def test_path_of_boot_needs_another_entry_on_its_file_system(tmp_path, kernel, f
 # --- systemd-boot -------------------------------------------------------------------------------
 
 
-def test_hosts_default_is_saved_only_when_ours_replaces_one(tmp_path):
+def test_no_default_backup_is_written_if_host_had_no_default(tmp_path):
     machine = systemd_boot(tmp_path)
     machine.pin()
     assert not (tmp_path / BEFORE).exists()
@@ -105,7 +105,7 @@ def test_hosts_default_is_saved_only_when_ours_replaces_one(tmp_path):
     assert not (tmp_path / BEFORE).exists()
 
 
-def test_hosts_default_is_saved_although_our_folder_is_gone(tmp_path):
+def test_host_default_is_backed_up_even_if_trialboot_folder_is_missing(tmp_path):
     machine = systemd_boot(tmp_path)
     BootHost(tmp_path).efi(LoaderEntryDefault=machine.old)
     machine.entry.write_text(machine.entry.with_name(machine.old).read_text())
@@ -127,7 +127,7 @@ def test_preferred_entry_is_restored_after_repeated_pins(tmp_path):
     assert variable(machine.host, "LoaderEntryPreferred") == machine.old
 
 
-def test_variables_set_by_others_survive_the_removal(tmp_path):
+def test_efi_variables_set_by_others_survive_loader_removal(tmp_path):
     machine, names = systemd_boot(tmp_path), ("LoaderEntryLastBooted", "LoaderEntryPreferred")
     BootHost(tmp_path).efi(LoaderEntryLastBooted=machine.old)
     loader = machine.pin()
@@ -136,14 +136,14 @@ def test_variables_set_by_others_survive_the_removal(tmp_path):
     assert [variable(machine.host, name) for name in names] == 2 * [machine.new]
 
 
-def test_entry_that_cannot_be_removed_is_an_error(tmp_path):
+def test_removing_entry_on_read_only_boot_raises_loader_error(tmp_path):
     loader = systemd_boot(tmp_path).install()
     read_only = refused_below(tmp_path / "boot", errno.EROFS)
     with read_only, pytest.raises(LoaderError, match=f"{OURS}: Read-only"):
         loader.remove()
 
 
-def test_secure_boot_and_other_entries_are_no_obstacle(tmp_path):
+def test_secure_boot_and_unrelated_entries_do_not_block_one_shot(tmp_path):
     machine = systemd_boot(tmp_path)
     Firmware(tmp_path).put("SecureBoot", b"\1")
     old = machine.entry.with_name(machine.old)
@@ -164,7 +164,7 @@ def test_unreadable_loader_info_prevents_a_one_shot(tmp_path):
 
 @pytest.mark.parametrize("line", ["ro", "ro fips=1"])
 @pytest.mark.parametrize("tool", ["dracut", "mkinitramfs"])
-def test_only_fips_with_dracut_prevents_a_one_shot(tmp_path, line, tool):
+def test_one_shot_is_blocked_only_if_fips_and_dracut_are_both_used(tmp_path, line, tool):
     machine = systemd_boot(tmp_path)
     write(tmp_path, "/proc/cmdline", line)
     write(tmp_path, f"/usr/bin/{tool}")
@@ -172,7 +172,7 @@ def test_only_fips_with_dracut_prevents_a_one_shot(tmp_path, line, tool):
 
 
 @pytest.mark.parametrize("mounts", ["/ rw - vfat", "/boot/efi rw - autofs"])
-def test_partition_must_be_mounted_vfat(tmp_path, mounts):
+def test_install_fails_unless_boot_partition_is_mounted_vfat(tmp_path, mounts):
     machine = systemd_boot(tmp_path)
     files = machine.kept()
     write(tmp_path, "/proc/self/mountinfo", f"1 0 8:1 / {mounts} /dev/sda1 rw\n")
@@ -183,7 +183,7 @@ def test_partition_must_be_mounted_vfat(tmp_path, mounts):
 # --- our arguments in other entries -------------------------------------------------------------
 
 
-def test_unreadable_files_are_neither_cleaned_nor_reported(tmp_path):
+def test_inherited_argument_cleanup_skips_unreadable_files(tmp_path):
     machine = systemd_boot(tmp_path)
     entry = write(tmp_path, "/boot/efi/loader/entries/a.conf", "options trialboot.boot=c386\n")
     make_too_large(entry)
@@ -196,7 +196,7 @@ def test_unreadable_files_are_neither_cleaned_nor_reported(tmp_path):
     )
 
 
-def test_our_own_entry_is_not_reported_as_an_image(tmp_path):
+def test_known_good_entry_causes_no_inherited_argument_warning(tmp_path):
     machine = systemd_boot(tmp_path)
     machine.install()
     (tmp_path / "boot/efi/EFI/Linux").mkdir(parents=True)

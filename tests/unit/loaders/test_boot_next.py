@@ -23,9 +23,9 @@ from trialboot.core.errors import LoaderError
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.loaders.efi import (
     LoadOption,
-    format_boot_number,
-    format_boot_order,
-    format_load_option,
+    encode_boot_number,
+    encode_boot_order,
+    encode_load_option,
 )
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.trial.actions import PIN_ACTIONS, ForgetOnce, Secure
@@ -37,7 +37,7 @@ from trialboot.core.words import Level, Outcome, Phase
 from trialboot.host import efi_variables
 from trialboot.loaders.menu_files import read_menu
 from trialboot.loaders.one_shots.boot_next import BootNext
-from trialboot.loaders.one_shots.carriers import choose_carrier, installed_extra_carriers
+from trialboot.loaders.one_shots.carriers import choose_carrier, find_installed_extra_carriers
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
 from trialboot.readers.efi import read_boot_next
 from trialboot.workers import pin
@@ -96,10 +96,10 @@ def test_unreadable_bootnext_with_unmounted_esp_makes_menu_unknown(tmp_path):
     ("value", "told"),
     [
         (
-            format_boot_number(1),
+            encode_boot_number(1),
             r"starts «Windows Boot Manager» \(Boot0001\) next; «efibootmgr -N»",
         ),
-        (format_boot_number(0x1A), "starts Boot001A next"),
+        (encode_boot_number(0x1A), "starts Boot001A next"),
         (b"odd", r"starts something that is not understood \(not two bytes"),
     ],
 )
@@ -116,7 +116,7 @@ def test_foreign_bootnext_is_neither_cleared_nor_replaced(tmp_path, value, told)
 
 def test_trial_entry_added_to_bootorder_by_firmware_is_removed(tmp_path):
     _, firmware, grub = armed(tmp_path)
-    firmware.put("BootOrder", format_boot_order([3, 0, 1, 2, 1]))
+    firmware.put("BootOrder", encode_boot_order([3, 0, 1, 2, 1]))
     grub.clear_one_shot()
     assert firmware.order() == (0, 1, 2, 1)
 
@@ -141,7 +141,7 @@ def after_a_sound_trial(node):
 def test_sound_trial_cleans_up_leftover_bootnext_and_bootorder_entry(tmp_path):
     node, firmware, grub = armed(tmp_path)
     grub_takes(node)
-    firmware.put("BootOrder", format_boot_order([3, 0, 1, 2, 1]))
+    firmware.put("BootOrder", encode_boot_order([3, 0, 1, 2, 1]))
     assert firmware.next_entry() == OURS
     for action in after_a_sound_trial(node):
         pin.perform_action(node.host, grub, action, {})
@@ -156,7 +156,7 @@ def test_sound_trial_cleans_up_leftover_bootnext_and_bootorder_entry(tmp_path):
 def test_power_cut_during_cleanup_boots_known_good(tmp_path, cut):
     node, firmware, grub = armed(tmp_path)
     grub_takes(node)
-    firmware.put("BootOrder", format_boot_order([3, 0, 1, 2, 1]))
+    firmware.put("BootOrder", encode_boot_order([3, 0, 1, 2, 1]))
     with suppress(PowerCutError), power_for(cut, tmp_path):
         pin.perform_action(node.host, grub, ForgetOnce(spent=True), {})
     assert reached(node) == KNOWN_GOOD
@@ -170,13 +170,13 @@ def test_next_entry_in_unwritable_grubenv_is_ignored(tmp_path):
     node, _, grub = armed(tmp_path)
     EnvironmentBlock(node.host).set(OLD)
     assert reached(node) == SIMPLE
-    for carrier in installed_extra_carriers(node.host, grub.state()):
+    for carrier in find_installed_extra_carriers(node.host, grub.state()):
         carrier.clear_one_shot()
     assert grub.state().once == ""
     assert reached(node) == KNOWN_GOOD
 
 
-def test_a_new_grub_on_the_esp_makes_the_copy_stale_until_it_is_copied_again(tmp_path):
+def test_grub_update_invalidates_one_shot_until_grub_is_recopied(tmp_path):
     node, _, grub = armed(tmp_path)
     (tmp_path / "boot/efi/EFI/debian/grubx64.efi").write_text("grubx64 2")
     assert reached(node) == KNOWN_GOOD
@@ -188,8 +188,8 @@ def test_a_new_grub_on_the_esp_makes_the_copy_stale_until_it_is_copied_again(tmp
 def test_grub_copy_is_replaced_when_host_boots_from_other_efi_path(tmp_path):
     node, firmware, grub = armed(tmp_path)
     node.write("/boot/efi/EFI/BOOT/BOOTX64.EFI", "unsigned grub")
-    firmware.put("Boot0001", format_load_option(LoadOption(description="UEFI Disk")))
-    firmware.put("BootCurrent", format_boot_number(1))
+    firmware.put("Boot0001", encode_load_option(LoadOption(description="UEFI Disk")))
+    firmware.put("BootCurrent", encode_boot_number(1))
     grub.boot_once(SIMPLE)
     names = sorted(path.name for path in (tmp_path / FOLDER).iterdir())
     assert names == ["BOOTX64.EFI", "trial.env"]
@@ -200,7 +200,7 @@ def test_grub_copy_is_replaced_when_host_boots_from_other_efi_path(tmp_path):
 
 def test_original_grub_stays_copy_source_during_trial_boot(tmp_path):
     node, firmware, grub = armed(tmp_path)
-    firmware.put("BootCurrent", format_boot_number(3))
+    firmware.put("BootCurrent", encode_boot_number(3))
     grub.boot_once(OLD)
     assert block(node) == {"trialboot_once": OLD, "trialboot_source": "EFI/debian"}
 
@@ -299,8 +299,8 @@ def test_trial_env_of_wrong_size_is_rejected(tmp_path):
     with pytest.raises(LoaderError, match="not a file of 1024 bytes"):
         carrier.set(OLD)
     assert firmware.get("BootNext") is None
-    firmware.put("Boot0003", format_load_option(OURS))
-    firmware.put("BootNext", format_boot_number(3))
+    firmware.put("Boot0003", encode_load_option(OURS))
+    firmware.put("BootNext", encode_boot_number(3))
     with pytest.raises(LoaderError, match="not a file of 1024 bytes"):
         carrier.pending_entry()
 

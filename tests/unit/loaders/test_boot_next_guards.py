@@ -12,9 +12,9 @@ from tests.unit.loaders.host_folder import OLD
 from trialboot.core.errors import LoaderError
 from trialboot.core.loaders.efi import (
     LoadOption,
-    format_boot_number,
-    format_boot_order,
-    format_load_option,
+    encode_boot_number,
+    encode_boot_order,
+    encode_load_option,
 )
 from trialboot.core.loaders.menu import NOT_STARTED
 from trialboot.loaders.one_shots.boot_next import BootNext
@@ -54,8 +54,8 @@ def test_unknown_mounts_make_boot_next_unusable(tmp_path):
 @pytest.mark.parametrize(
     ("value", "named"),
     [
-        (format_boot_number(1), "«Windows Boot Manager» .Boot0001."),
-        (format_boot_number(9), "starts Boot0009 next"),
+        (encode_boot_number(1), "«Windows Boot Manager» .Boot0001."),
+        (encode_boot_number(9), "starts Boot0009 next"),
         (b"odd", "something that is not understood"),
     ],
 )
@@ -69,9 +69,9 @@ def test_foreign_boot_next_is_neither_replaced_nor_deleted(tmp_path, value, name
     assert firmware.get("BootNext") == value
 
 
-def test_setting_again_takes_our_entry_out_of_the_boot_order(tmp_path):
+def test_resetting_one_shot_removes_trial_entry_from_boot_order(tmp_path):
     _, firmware, carrier = armed(uefi_node, tmp_path)
-    firmware.put("BootOrder", format_boot_order([int(our_name(firmware)[4:], 16), 0]))
+    firmware.put("BootOrder", encode_boot_order([int(our_name(firmware)[4:], 16), 0]))
     carrier.set(OLD)
     assert firmware.order() == (0,)
 
@@ -86,7 +86,7 @@ def test_damaged_or_missing_boot_order_is_left_alone(tmp_path, order):
     assert (firmware.get("BootNext"), firmware.get("BootOrder")) == (None, order)
 
 
-def test_current_copy_of_grub_is_not_written_again(tmp_path, monkeypatch):
+def test_up_to_date_grub_copy_is_not_rewritten(tmp_path, monkeypatch):
     disk = Disk(monkeypatch)
     _, _, carrier = armed(uefi_node, tmp_path)
     disk.synced_files.clear()
@@ -94,7 +94,7 @@ def test_current_copy_of_grub_is_not_written_again(tmp_path, monkeypatch):
     assert disk.synced_files == {(tmp_path / FOLDER / "trial.env").stat().st_ino}
 
 
-def test_only_outdated_programs_are_deleted_from_the_copy(tmp_path):
+def test_only_obsolete_efi_files_are_deleted_from_grub_copy(tmp_path):
     node, _, carrier = armed(uefi_node, tmp_path)
     program, other = (node.write(f"{FOLDER}/{name}", "") for name in ("old.efi", "notes"))
     carrier.set(OLD)
@@ -120,26 +120,26 @@ def forget_source(node, carrier):
         lambda node, _: node.write("/boot/efi/EFI/debian/grubx64.efi", "grubx64 2"),
     ],
 )
-def test_one_shot_does_not_count_unless_the_copy_equals_its_source(tmp_path, harm):
+def test_one_shot_is_not_pending_if_grub_copy_differs_from_source(tmp_path, harm):
     node, _, carrier = armed(uefi_node, tmp_path)
     harm(node, carrier)
     assert carrier.pending_entry() == ""
 
 
 @pytest.mark.parametrize(("make", "pending"), [(uefi_node, OLD), (boot_next_node, "")])
-def test_partition_of_our_entry_matters_only_with_twin_esps(tmp_path, make, pending):
+def test_trial_entry_partition_is_checked_only_with_twin_esps(tmp_path, make, pending):
     _, firmware, carrier = armed(make, tmp_path)
-    firmware.put(our_name(firmware), format_load_option(ON_ANOTHER_DISK))
+    firmware.put(our_name(firmware), encode_load_option(ON_ANOTHER_DISK))
     assert carrier.pending_entry() == pending
 
 
-def test_one_shot_counts_if_it_is_unknown_which_twin_is_mounted(tmp_path):
+def test_one_shot_stays_pending_if_mounted_twin_esp_is_unknown(tmp_path):
     node, _, carrier = armed(boot_next_node, tmp_path)
     node.write("/run/udev/data/b8:1", "E:ID_FS_UUID=7B07-0071\n")
     assert carrier.pending_entry() == OLD
 
 
-def test_uncleared_block_without_boot_next_means_a_lost_one_shot(tmp_path):
+def test_one_shot_is_lost_if_bootnext_is_gone_but_trial_env_is_set(tmp_path):
     _, firmware, carrier = armed(uefi_node, tmp_path)
     assert not carrier.has_lost_one_shot()
     firmware.start()
@@ -147,7 +147,7 @@ def test_uncleared_block_without_boot_next_means_a_lost_one_shot(tmp_path):
     assert carrier.why_one_shot_uncertain() == NOT_STARTED
 
 
-def test_unreadable_boot_next_does_not_mean_a_lost_one_shot(tmp_path):
+def test_unreadable_bootnext_is_not_reported_as_lost_one_shot(tmp_path):
     node, firmware, carrier = armed(uefi_node, tmp_path)
     make_unreadable(firmware.file("BootNext"))
     assert carrier.has_lost_one_shot() is False
@@ -155,7 +155,7 @@ def test_unreadable_boot_next_does_not_mean_a_lost_one_shot(tmp_path):
     assert "not mounted" in carrier.why_one_shot_uncertain()
 
 
-def test_cleared_block_on_a_single_esp_proves_the_start_without_our_entry(tmp_path):
+def test_consumed_one_shot_on_single_esp_is_not_lost_if_entry_is_gone(tmp_path):
     node, firmware, carrier = armed(uefi_node, tmp_path)
     firmware.start()
     grub_takes(node)
@@ -163,7 +163,7 @@ def test_cleared_block_on_a_single_esp_proves_the_start_without_our_entry(tmp_pa
     assert carrier.why_one_shot_may_be_lost() == ""
 
 
-def test_on_a_mirrored_esp_only_a_missing_entry_means_a_lost_one_shot(tmp_path):
+def test_one_shot_on_mirrored_esp_is_lost_only_if_boot_entry_is_missing(tmp_path):
     _, firmware, carrier = armed(mirrored, tmp_path)
     firmware.start()
     assert (carrier.has_lost_one_shot(), carrier.why_one_shot_uncertain()) == (False, "")
@@ -177,7 +177,7 @@ def test_on_a_mirrored_esp_only_a_missing_entry_means_a_lost_one_shot(tmp_path):
     assert carrier.why_one_shot_may_be_lost() == ""
 
 
-def test_copy_needs_room_only_for_what_is_not_there_yet(tmp_path, monkeypatch):
+def test_free_space_check_counts_only_uncopied_grub_files(tmp_path, monkeypatch):
     node, _, carrier = armed(uefi_node, tmp_path)
     spare = os.statvfs_result((4096, 1, 1 << 30, 1 << 20, 1 << 20, 0, 0, 0, 0, 255))
     monkeypatch.setattr(os, "statvfs", lambda _: spare)
@@ -186,7 +186,7 @@ def test_copy_needs_room_only_for_what_is_not_there_yet(tmp_path, monkeypatch):
     assert "has no room" in carrier.why_unusable()[0]
 
 
-def test_huge_program_is_not_read_and_never_counts_as_copied(tmp_path):
+def test_oversized_efi_file_invalidates_pending_one_shot(tmp_path):
     _, _, carrier = armed(uefi_node, tmp_path)
     for folder in (FOLDER, "boot/efi/EFI/debian"):
         os.truncate(tmp_path / folder / "grubx64.efi", 64 << 20)

@@ -143,7 +143,7 @@ def test_installing_known_good_replaces_carrier_of_older_release(tmp_path):
 
 
 @pytest.mark.parametrize("is_taken_over", [False, True])
-def test_a_host_that_an_earlier_release_armed_is_disarmed_completely(tmp_path, is_taken_over):
+def test_removal_fully_restores_host_armed_by_older_release(tmp_path, is_taken_over):
     node, _, grub, before = armed_by_boot_next(tmp_path)
     if is_taken_over:
         grub.boot_once(SIMPLE)

@@ -20,16 +20,16 @@ from trialboot.core.loaders.menu import BOOT_NEXT, OWN_BLOCK, RAID_MEMBER, Carri
 from trialboot.loaders.menu_files import read_menu
 from trialboot.loaders.one_shots import carriers, second_block
 from trialboot.loaders.one_shots.boot_next import BootNext
-from trialboot.loaders.one_shots.efi_variable import set_variable
+from trialboot.loaders.one_shots.efi_variable import set_systemd_boot_variable
 from trialboot.loaders.one_shots.environment_block import (
     BEFORE,
     EnvironmentBlock,
-    env_block_obstacles,
+    find_env_block_obstacles,
 )
 from trialboot.loaders.one_shots.kexec import KexecCarrier, why_kexec_tools_conflict
 from trialboot.loaders.one_shots.lost import read_failed_carriers, record_failed_carrier
 from trialboot.loaders.one_shots.own_block import PartitionCarrier
-from trialboot.loaders.one_shots.raid_member import raid_member_carriers
+from trialboot.loaders.one_shots.raid_member import list_raid_member_carriers
 from trialboot.loaders.one_shots.trial_block import SET_IN_THIS_BOOT
 
 ON_RAID = Carrier(RAID_MEMBER, raid_member_host.SERIALS["sda1"])
@@ -39,13 +39,13 @@ def menu_of(carrier):
     return Menu(entries=(), default_spec="saved", carrier=carrier)
 
 
-def test_other_carriers_are_found_in_the_menu_and_by_their_files(tmp_path):
+def test_extra_carriers_are_detected_from_menu_and_leftover_files(tmp_path):
     folders = (PLAIN, "/efi", "/srv")
     lines = (f"2{n} 1 8:1 / {folder} rw - ext2 /dev/sda1 rw\n" for n, folder in enumerate(folders))
     node = raid_node(tmp_path, "".join(lines))
     for folder in folders:
         node.write(f"{folder}/trialboot/trial.env", "")
-    assert carriers.installed_extra_carriers(
+    assert carriers.find_installed_extra_carriers(
         node.host, menu_of(Carrier(BOOT_NEXT, "/boot/efi"))
     ) == [
         PartitionCarrier(node.host, PLAIN),
@@ -54,16 +54,16 @@ def test_other_carriers_are_found_in_the_menu_and_by_their_files(tmp_path):
     ]
 
 
-def test_carrier_on_a_disk_that_left_its_raid_is_an_error(tmp_path):
+def test_carrier_on_removed_raid_member_raises_loader_error(tmp_path):
     with pytest.raises(LoaderError, match="has left its RAID"):
         carriers.carrier_used_by_menu(make_node(tmp_path).host, menu_of(ON_RAID))
 
 
-def test_one_shot_in_grubs_own_block_cannot_be_lost(tmp_path):
+def test_one_shot_in_grubenv_is_never_reported_as_lost(tmp_path):
     assert carriers.why_one_shot_may_be_lost(folder_host(tmp_path), menu_of(None), OLD) == ""
 
 
-def test_carrier_that_loses_a_one_shot_again_moves_to_the_end_of_the_record(tmp_path):
+def test_repeatedly_failed_carrier_moves_to_end_of_failed_list(tmp_path):
     host, first, second = folder_host(tmp_path), ON_RAID, Carrier(OWN_BLOCK, PLAIN)
     (tmp_path / "boot/trialboot").mkdir(parents=True)
     for carrier in (first, second, first):
@@ -71,25 +71,25 @@ def test_carrier_that_loses_a_one_shot_again_moves_to_the_end_of_the_record(tmp_
     assert read_failed_carriers(host) == (second, first)
 
 
-def test_unencodable_name_is_not_written_to_a_variable(tmp_path):
+def test_unencodable_efi_variable_value_raises_loader_error(tmp_path):
     with pytest.raises(LoaderError, match="it is not text"):
-        set_variable(folder_host(tmp_path), "LoaderEntryOneShot", "\udcff.conf")
+        set_systemd_boot_variable(folder_host(tmp_path), "LoaderEntryOneShot", "\udcff.conf")
 
 
 # --- GRUB's own block ---------------------------------------------------------------------------
 
 
-def test_block_at_an_unknown_path_carries_no_one_shot(tmp_path):
-    reasons = env_block_obstacles(make_node(tmp_path).host, Unknown("a loop"))
+def test_unknown_grubenv_path_is_an_obstacle(tmp_path):
+    reasons = find_env_block_obstacles(make_node(tmp_path).host, Unknown("a loop"))
     assert reasons[0].endswith(": a loop")
 
 
-def test_unreadable_block_has_no_second_block():
-    assert second_block.second_block_obstacles(Unknown("I/O error")) == ()
+def test_unreadable_grubenv_gives_no_second_block_obstacles():
+    assert second_block.find_second_env_block_obstacles(Unknown("I/O error")) == ()
 
 
 @pytest.mark.parametrize("harm", [make_unreadable, lambda path: path.write_text("half")])
-def test_our_default_is_removed_without_the_saved_block(tmp_path, harm):
+def test_pinned_default_is_removed_even_without_usable_grubenv_backup(tmp_path, harm):
     node = make_node(tmp_path)
     pinned(node)
     harm(node.host.path(BEFORE))
@@ -100,7 +100,7 @@ def test_our_default_is_removed_without_the_saved_block(tmp_path, harm):
 
 
 @pytest.mark.parametrize("boot", ["", "boot-1"])
-def test_saved_block_names_its_boot_if_that_is_known(tmp_path, boot):
+def test_grubenv_backup_records_boot_id_if_available(tmp_path, boot):
     node = make_node(tmp_path)
     if boot:
         node.write("/proc/sys/kernel/random/boot_id", boot)
@@ -121,14 +121,14 @@ def forget_second(host):
     second_block.clear_second_block_one_shot(host, "/boot/grub2/grub.cfg", {"env_block": "1+2"})
 
 
-def test_second_block_without_a_one_shot_is_not_written(tmp_path):
+def test_clearing_second_block_without_one_shot_writes_nothing(tmp_path):
     host, device = with_second_block(tmp_path, other="a")
     before = device.read_bytes()
     forget_second(host)
     assert device.read_bytes() == before
 
 
-def test_lost_write_of_the_second_block_is_an_error(tmp_path, monkeypatch):
+def test_silently_dropped_write_to_second_block_raises_loader_error(tmp_path, monkeypatch):
     host, device = with_second_block(tmp_path, next_entry="a")
     before = device.read_bytes()
     Disk(monkeypatch).after_sync = lambda: device.write_bytes(before)
@@ -136,7 +136,7 @@ def test_lost_write_of_the_second_block_is_an_error(tmp_path, monkeypatch):
         forget_second(host)
 
 
-def test_second_block_needs_its_own_mount_and_no_other_btrfs(tmp_path):
+def test_second_block_lookup_ignores_other_btrfs_but_needs_mountinfo(tmp_path):
     host, _ = with_second_block(tmp_path)
     for disk in ("sdb", "sdc"):
         write(tmp_path, f"/sys/fs/btrfs/other/devices/{disk}")
@@ -156,12 +156,12 @@ def test_second_block_needs_its_own_mount_and_no_other_btrfs(tmp_path):
         (("/dev/sda1 rw", "/dev/sda1 ro"), "mounted read-only"),
     ],
 )
-def test_own_block_needs_a_known_writable_partition(tmp_path, change, reason):
+def test_partition_carrier_requires_mounted_writable_partition(tmp_path, change, reason):
     node = raid_node(tmp_path, MOUNTS.replace(*change))
     assert reason in PartitionCarrier(node.host, PLAIN).why_unusable()[0]
 
 
-def test_link_in_the_place_of_the_block_is_neither_followed_nor_replaced(tmp_path):
+def test_symlinked_trial_env_is_neither_followed_nor_replaced(tmp_path):
     carrier = PartitionCarrier(raid_node(tmp_path).host, PLAIN)
     link = carrier.host.path(carrier.place)
     link.parent.mkdir()
@@ -172,7 +172,7 @@ def test_link_in_the_place_of_the_block_is_neither_followed_nor_replaced(tmp_pat
     assert link.is_symlink()
 
 
-def test_one_shot_is_lost_only_after_a_reboot(tmp_path):
+def test_unconsumed_one_shot_counts_as_lost_only_after_reboot(tmp_path):
     carrier = PartitionCarrier(raid_node(tmp_path).host, PLAIN)
     carrier.set(OLD)
     assert not carrier.has_lost_one_shot()
@@ -186,34 +186,34 @@ def test_one_shot_is_lost_only_after_a_reboot(tmp_path):
 def test_foreign_boot_sectors_are_not_erased(tmp_path):
     node, foreign = raid_member_host.raid_node(tmp_path), b"\xeb" + raid_member_host.DISK[1:]
     device = write(tmp_path, "/dev/sda1", foreign)
-    member = raid_member_carriers(node.host)[0]
+    member = list_raid_member_carriers(node.host)[0]
     assert not member.has_files()
     member.remove()
     assert device.read_bytes() == foreign
 
 
-def test_boot_sectors_that_cannot_be_read_are_not_erased(tmp_path):
+def test_unreadable_boot_sectors_are_not_erased(tmp_path):
     node, foreign = raid_member_host.raid_node(tmp_path), b"\xeb" + raid_member_host.DISK[1:]
     device = write(tmp_path, "/dev/sda1", foreign)
-    member = raid_member_carriers(node.host)[0]
+    member = list_raid_member_carriers(node.host)[0]
     with failing_once(tmp_path, set(), at="dev/sda1"), pytest.raises(LoaderError, match="sda1"):
         member.remove()
     assert device.read_bytes() == foreign
 
 
-def test_unreadable_member_may_have_a_one_shot_until_it_fails(tmp_path):
+def test_unreadable_raid_member_stays_a_carrier_until_marked_faulty(tmp_path):
     node = raid_member_host.raid_node(tmp_path)
     make_unreadable(tmp_path / "dev/sda1")
-    assert raid_member_carriers(node.host)[0].has_files()
+    assert list_raid_member_carriers(node.host)[0].has_files()
     assert "cannot be read" in carriers.why_one_shot_may_be_lost(node.host, menu_of(ON_RAID), OLD)
     node.write("/sys/devices/md0/md/dev-sda1/state", "faulty\n")
-    assert [each.member.name for each in raid_member_carriers(node.host)] == ["sdb1"]
+    assert [each.member.name for each in list_raid_member_carriers(node.host)] == ["sdb1"]
 
 
 # --- kexec --------------------------------------------------------------------------------------
 
 
-def test_kexec_leaves_the_marker_of_other_carriers_alone(tmp_path):
+def test_kexec_carrier_neither_sets_nor_clears_one_shot_marker(tmp_path):
     kexec = KexecCarrier(allowed(tmp_path).host)
     kexec.set(OLD)
     assert not kexec.host.exists(SET_IN_THIS_BOOT)
@@ -223,13 +223,13 @@ def test_kexec_leaves_the_marker_of_other_carriers_alone(tmp_path):
     assert marker.exists()
 
 
-def test_kernel_without_a_token_is_no_trial_whatever_the_block_holds(tmp_path):
+def test_boot_without_kexec_token_is_not_a_trial_even_if_env_is_unreadable(tmp_path):
     make_unreadable(tmp_path / BLOCK)
     kernel = Kernel(release="6.12", version="", command_line="ro", boot="b", by_kexec=True)
     assert KexecCarrier(folder_host(tmp_path)).has_started(kernel) is False
 
 
-def test_last_setting_that_kexec_tools_read_decides(tmp_path):
+def test_last_load_kexec_setting_wins(tmp_path):
     host = folder_host(tmp_path)
     write(tmp_path, "/etc/default/kexec", "LOAD_KEXEC=true\n")
     assert why_kexec_tools_conflict(host) == ""

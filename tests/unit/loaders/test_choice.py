@@ -13,7 +13,12 @@ from tests.unit.loaders.machines import MAKERS
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import Menu
 from trialboot.core.loaders.systemd_boot import LOADER_VENDOR
-from trialboot.loaders.choice import NO_ENTRY, find_loader_to_unpin, loader_for_menu, read_loader
+from trialboot.loaders.choice import (
+    NO_ENTRY,
+    find_loader_to_unpin,
+    loader_for_menu,
+    read_writable_loader_and_menu,
+)
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_bls import GrubBls
 from trialboot.loaders.systemd_boot import SystemdBoot
@@ -24,19 +29,19 @@ UNREADABLE = Unknown("the menu cannot be read")
 @pytest.mark.parametrize("make", MAKERS)
 def test_loader_is_found_by_its_menu(tmp_path, make):
     machine = make(tmp_path)
-    assert read_loader(machine.host) == (machine.loader, machine.loader.state())
+    assert read_writable_loader_and_menu(machine.host) == (machine.loader, machine.loader.state())
 
 
-def test_no_loader_without_a_menu_that_we_write(tmp_path):
+def test_loader_is_unknown_without_a_supported_menu(tmp_path):
     host = folder_host(tmp_path)
-    assert "No such file" in why_not(read_loader(host))
+    assert "No such file" in why_not(read_writable_loader_and_menu(host))
     write(tmp_path, "/boot/grub2/grub.cfg", PLAIN)
-    assert "not controlled" in why_not(read_loader(host))
+    assert "not controlled" in why_not(read_writable_loader_and_menu(host))
     BootHost(tmp_path).efi(LoaderInfo="systemd-boot 257")
-    assert why_not(read_loader(host)) == NO_ENTRY
+    assert why_not(read_writable_loader_and_menu(host)) == NO_ENTRY
 
 
-def test_reason_names_what_a_read_only_loader_lacks(tmp_path):
+def test_observe_only_loader_gives_unknown_with_reason(tmp_path):
     host, menu = folder_host(tmp_path), Menu(entries=(), default_spec="", loader="extlinux")
     assert why_not(loader_for_menu(host, menu)).endswith("observe mode")
     assert why_not(loader_for_menu(host, replace(menu, untried="no one-shot"))).endswith(
@@ -44,12 +49,12 @@ def test_reason_names_what_a_read_only_loader_lacks(tmp_path):
     )
 
 
-def test_readable_menu_decides_which_loader_is_given_back(tmp_path):
+def test_loader_to_unpin_is_chosen_from_readable_menu(tmp_path):
     host = folder_host(tmp_path)
     assert find_loader_to_unpin(host, Menu(entries=(), default_spec="")) == Grub(host)
 
 
-def test_files_decide_which_loader_is_given_back_without_a_menu(tmp_path):
+def test_loader_to_unpin_is_chosen_from_files_if_menu_is_unreadable(tmp_path):
     host = folder_host(tmp_path)
     assert find_loader_to_unpin(host, UNREADABLE) == UNREADABLE
     for file, loader in (

@@ -11,9 +11,12 @@ from tests.unit.loaders.host_folder import OLD, every_cut, install, kept, make_n
 from tests.unit.loaders.machines import MAKERS, fedora, systemd_boot
 from tests.unit.loaders.own_block_host import PLAIN, on_raid, raid_node
 from trialboot.core.errors import HostError, LoaderError
-from trialboot.loaders.entries import write_with_rollback
+from trialboot.loaders.entries import write_entry_or_restore_on_error
 from trialboot.loaders.grub import Grub
-from trialboot.loaders.known_good_file import remove_known_good_file, write_for_hook
+from trialboot.loaders.known_good_file import (
+    remove_known_good_file,
+    write_known_good_file_for_hook,
+)
 from trialboot.loaders.one_shots.boot_next import BootNext
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
 from trialboot.loaders.one_shots.kexec import KexecCarrier
@@ -74,7 +77,7 @@ def test_boot_entry_is_checkpointed_when_written_and_removed(tmp_path, disk):
     assert disk.is_checkpointed(machine.entry.parent)
 
 
-def test_own_block_is_checkpointed_and_removed_durably(tmp_path, disk):
+def test_partition_carrier_block_is_checkpointed_and_removed_durably(tmp_path, disk):
     node = raid_node(tmp_path)
     block, folder = PartitionCarrier(node.host, PLAIN), tmp_path / "boot/plain/trialboot"
     block.set(OLD)
@@ -88,7 +91,7 @@ def test_own_block_is_checkpointed_and_removed_durably(tmp_path, disk):
         assert not folder.exists()
 
 
-def test_block_of_boot_next_is_deleted_durably(tmp_path, disk):
+def test_bootnext_trial_env_is_deleted_durably(tmp_path, disk):
     carrier = BootNext(uefi_node(tmp_path)[0].host, "/boot/efi")
     carrier.set(OLD)
     carrier.clear_one_shot()
@@ -99,7 +102,7 @@ def test_block_of_boot_next_is_deleted_durably(tmp_path, disk):
 def test_new_entry_file_is_deleted_durably_after_an_error(tmp_path, disk):
     with (
         pytest.raises(LoaderError, match="left unchanged"),
-        write_with_rollback(tmp_path / "a", b"x"),
+        write_entry_or_restore_on_error(tmp_path / "a", b"x"),
     ):
         raise LoaderError("refused")
     assert list(tmp_path.iterdir()) == []
@@ -110,26 +113,26 @@ def test_unchanged_entry_file_is_neither_written_nor_restored(tmp_path, disk):
     (tmp_path / "a").write_bytes(b"x")
     with (
         pytest.raises(LoaderError, match="left unchanged"),
-        write_with_rollback(tmp_path / "a", b"x"),
+        write_entry_or_restore_on_error(tmp_path / "a", b"x"),
     ):
         raise LoaderError("refused")
     assert disk.syncs == 0
 
 
-def test_file_for_the_hook_is_rewritten_only_for_another_boot_set(tmp_path, disk):
+def test_known_good_sh_is_rewritten_only_if_boot_set_changes(tmp_path, disk):
     node, file = make_node(tmp_path), tmp_path / "boot/trialboot/known-good.sh"
     for boot_set in (node.boot_set(), node.boot_set("6.12.117-amd64")):
-        write_for_hook(node.host, boot_set)
+        write_known_good_file_for_hook(node.host, boot_set)
         assert boot_set.fingerprint in file.read_text()
         disk.syncs = 0
-        write_for_hook(node.host, boot_set)
+        write_known_good_file_for_hook(node.host, boot_set)
         assert disk.syncs == 0
     remove_known_good_file(node.host)
     assert not file.parent.exists()
 
 
 @pytest.mark.parametrize("make", MAKERS)
-def test_file_for_the_hook_exists_as_long_as_our_entry(tmp_path, make):
+def test_known_good_sh_is_created_on_install_and_deleted_on_removal(tmp_path, make):
     machine, file = make(tmp_path), tmp_path / "boot/trialboot/known-good.sh"
     loader = machine.install()
     assert machine.boot_set.fingerprint in file.read_text()
@@ -137,7 +140,7 @@ def test_file_for_the_hook_exists_as_long_as_our_entry(tmp_path, make):
     assert not file.exists()
 
 
-def test_default_of_systemd_boot_names_our_entry_only_while_that_exists(tmp_path):
+def test_power_cut_during_removal_leaves_no_dangling_systemd_boot_default(tmp_path):
     """With a default that names no entry, systemd-boot starts the newest kernel, untried."""
     for cut in every_cut(tmp_path):
         machine = systemd_boot(cut.root)
@@ -151,7 +154,7 @@ def test_default_of_systemd_boot_names_our_entry_only_while_that_exists(tmp_path
 # --- reading back -------------------------------------------------------------------------------
 
 
-def test_lost_write_of_grubenv_is_an_error(tmp_path, monkeypatch):
+def test_silently_dropped_grubenv_write_raises_loader_error(tmp_path, monkeypatch):
     block = EnvironmentBlock(make_node(tmp_path).host)
     block.write({"saved_entry": "1"})
     lose_writes(monkeypatch, "grubenv")
@@ -159,13 +162,13 @@ def test_lost_write_of_grubenv_is_an_error(tmp_path, monkeypatch):
         block.set(OLD)
 
 
-def test_lost_write_of_the_block_of_boot_next_is_an_error(tmp_path, monkeypatch):
+def test_silently_dropped_bootnext_trial_env_write_raises_loader_error(tmp_path, monkeypatch):
     lose_writes(monkeypatch, "trial.env")
     with pytest.raises(LoaderError, match="BootNext does not hold what was written"):
         BootNext(uefi_node(tmp_path)[0].host, "/boot/efi").set(OLD)
 
 
-def test_one_shot_that_survives_its_deletion_is_an_error(tmp_path, monkeypatch):
+def test_clear_one_shot_raises_if_write_is_silently_dropped(tmp_path, monkeypatch):
     _, grub = on_raid(tmp_path)
     grub.boot_once(OLD)
     lose_writes(monkeypatch, "trial.env")
@@ -173,7 +176,7 @@ def test_one_shot_that_survives_its_deletion_is_an_error(tmp_path, monkeypatch):
         grub.clear_one_shot()
 
 
-def test_kexec_one_shot_that_survives_its_use_is_an_error(tmp_path, monkeypatch):
+def test_consuming_kexec_one_shot_raises_if_write_is_silently_dropped(tmp_path, monkeypatch):
     kexec = KexecCarrier(make_node(tmp_path).host)
     kexec.write({"trialboot_once": OLD})
     lose_writes(monkeypatch, "trial.env")
@@ -182,7 +185,7 @@ def test_kexec_one_shot_that_survives_its_use_is_an_error(tmp_path, monkeypatch)
 
 
 @pytest.mark.parametrize("make", [fedora, systemd_boot])
-def test_lost_write_of_our_entry_is_an_error(tmp_path, monkeypatch, make):
+def test_silently_dropped_known_good_entry_write_raises_loader_error(tmp_path, monkeypatch, make):
     machine = make(tmp_path)
     files = machine.kept()
     with monkeypatch.context() as patch:
@@ -196,7 +199,7 @@ def test_lost_write_of_our_entry_is_an_error(tmp_path, monkeypatch, make):
 
 
 @pytest.mark.parametrize("make", [fedora, systemd_boot])
-def test_entry_is_withdrawn_if_its_kernel_vanishes_meanwhile(tmp_path, disk, make):
+def test_entry_is_removed_if_kernel_disappears_during_install(tmp_path, disk, make):
     machine = make(tmp_path)
     files = machine.kept()
     disk.after_sync = lambda: machine.host.path(files.kernel).unlink(missing_ok=True)
@@ -208,7 +211,7 @@ def test_entry_is_withdrawn_if_its_kernel_vanishes_meanwhile(tmp_path, disk, mak
 # --- drafts of grub.cfg -------------------------------------------------------------------------
 
 
-def test_draft_is_locked_while_it_is_generated(tmp_path):
+def test_lock_is_held_while_grub_cfg_is_generated(tmp_path):
     node, is_locked = make_node(tmp_path), []
 
     def try_lock(text, _words):
@@ -237,7 +240,7 @@ def test_failed_mkconfig_leaves_no_temporary_file(tmp_path):
     assert [path.name for path in (tmp_path / "boot/grub").iterdir()] == ["grub.cfg"]
 
 
-def test_remove_deletes_what_a_power_cut_has_left(tmp_path):
+def test_removal_deletes_files_left_by_power_cut(tmp_path):
     node = make_node(tmp_path)
     drafts = ("grub.cfg.trialboot", ".grubenv.draft")
     ours = ("carriers.lost", "own-menu.lost", "own-menu.sha256", "grubenv-before.json")

@@ -9,9 +9,9 @@ from tests.unit.loaders.host_folder import OLD, SIMPLE, reached
 from trialboot.core.errors import LoaderError
 from trialboot.core.loaders.efi import (
     LoadOption,
-    format_boot_number,
-    format_boot_order,
-    format_load_option,
+    encode_boot_number,
+    encode_boot_order,
+    encode_load_option,
 )
 from trialboot.core.loaders.menu import BOOT_NEXT, KNOWN_GOOD, Carrier
 from trialboot.core.words import Level
@@ -33,7 +33,7 @@ def fail(node, name):
     node.write(f"/sys/devices/md1/md/dev-{name}/state", "faulty\n")
 
 
-def test_a_candidate_is_booted_once_through_one_member(tmp_path):
+def test_candidate_is_booted_once_through_one_raid_member(tmp_path):
     node, firmware, grub = armed(tmp_path)
     assert grub.state().carrier == Carrier(BOOT_NEXT, "/boot/efi")
     assert firmware.next_entry() == OURS
@@ -59,7 +59,7 @@ def test_carrier_on_plain_esp_is_not_marked_read_only(tmp_path):
 
 def test_bootnext_uses_raid_member_that_firmware_booted_from(tmp_path):
     node, firmware = mirrored(tmp_path)
-    firmware.put("BootCurrent", format_boot_number(2))
+    firmware.put("BootCurrent", encode_boot_number(2))
     BootNext(node.host, "/boot/efi").set(OLD)
     assert firmware.next_entry() == ON_SECOND
 
@@ -67,9 +67,9 @@ def test_bootnext_uses_raid_member_that_firmware_booted_from(tmp_path):
 def test_source_grub_is_identified_from_boot_entry_of_other_member(tmp_path):
     """In the trial itself, BootCurrent is ours, and BootOrder has an entry for one disk only."""
     node, firmware = mirrored(tmp_path)
-    firmware.put("Boot0000", format_load_option(ON_SECOND))
-    firmware.put("Boot0001", format_load_option(DEBIAN))
-    firmware.put("BootOrder", format_boot_order([1]))
+    firmware.put("Boot0000", encode_load_option(ON_SECOND))
+    firmware.put("Boot0001", encode_load_option(DEBIAN))
+    firmware.put("BootOrder", encode_boot_order([1]))
     BootNext(node.host, "/boot/efi").set(OLD)
     assert firmware.next_entry() == ON_SECOND
     assert block(node) == {"trialboot_once": OLD, "trialboot_source": "EFI/debian"}
@@ -80,7 +80,7 @@ def take_out(node, name):
 
 
 @pytest.mark.parametrize("leave", [fail, take_out])
-def test_one_shot_on_failed_member_is_ignored_and_reset_on_other_member(tmp_path, leave):
+def test_one_shot_on_failed_member_is_ignored_and_can_be_set_on_other(tmp_path, leave):
     node, firmware, grub = armed(tmp_path)
     leave(node, "sda1")
     assert reached(node) == KNOWN_GOOD
@@ -92,7 +92,7 @@ def test_one_shot_on_failed_member_is_ignored_and_reset_on_other_member(tmp_path
     assert list(firmware.entries().values()).count(OURS) == 0
 
 
-def test_without_a_member_in_sync_no_candidate_is_tried(tmp_path):
+def test_no_candidate_is_tried_if_no_raid_member_is_in_sync(tmp_path):
     node, firmware, grub = armed(tmp_path)
     for name in ("sda1", "sdb1"):
         fail(node, name)

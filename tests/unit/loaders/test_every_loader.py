@@ -10,7 +10,7 @@ from tests.unit.loaders.host_folder import every_cut
 from tests.unit.loaders.machines import MAKERS, debian, fedora, systemd_boot, tree
 from trialboot.core.errors import LoaderError, VaultError
 from trialboot.core.loaders.kept_boot import KeptBoot
-from trialboot.core.loaders.menu import KNOWN_GOOD, wanted_entry
+from trialboot.core.loaders.menu import KNOWN_GOOD, resolve_wanted_entry
 from trialboot.loaders.choice import loader_for_menu
 from trialboot.loaders.entries import truncated_kernel_errors
 from trialboot.loaders.grub import Grub
@@ -57,7 +57,7 @@ def test_operations_are_idempotent_and_removal_restores_host(tmp_path, make, has
         loader.clear_one_shot()
     assert machine.boots().id == KNOWN_GOOD
     assert loader.state().known_good == machine.boot_set.fingerprint
-    assert wanted_entry(loader.state()).entry.id == own
+    assert resolve_wanted_entry(loader.state()).entry.id == own
     for _ in range(2):
         loader.remove()
     assert (machine.boots().id, loader.state().known_good) == (own, "")
@@ -73,7 +73,7 @@ def test_default_and_one_shot_set_by_operator_survive_removal(tmp_path, make, is
     loader.make_default(machine.new)
     if is_taken_again:
         loader.make_default(KNOWN_GOOD)
-    assert wanted_entry(loader.state()).entry.id == machine.new
+    assert resolve_wanted_entry(loader.state()).entry.id == machine.new
     loader.boot_once(machine.old)
     loader.remove()
     assert machine.boots().id == machine.old
@@ -124,7 +124,7 @@ def test_installing_boot_set_missing_from_vault_is_refused(tmp_path, make):
         (systemd_boot, "a\nlinux /evil", "no boot entry can say"),
     ],
 )
-def test_cmdline_that_boot_entry_cannot_represent_is_refused(tmp_path, make, line, why):
+def test_unrepresentable_kernel_command_line_is_refused(tmp_path, make, line, why):
     machine = make(tmp_path)
     machine.install()
     files, before = machine.kept(), tree(tmp_path)
@@ -182,7 +182,7 @@ def test_truncation_check_skips_missing_or_unreadable_kernel(tmp_path):
 @pytest.mark.deep
 @every
 @pytest.mark.parametrize("has_own", [False, True])
-def test_a_power_cut_anywhere_leaves_a_bootable_host(tmp_path, make, has_own):
+def test_power_cut_at_any_step_leaves_host_bootable(tmp_path, make, has_own):
     for cut in every_cut(tmp_path):
         machine = with_own_default(make, cut.root) if has_own else make(cut.root)
         before = tree(cut.root)
@@ -190,8 +190,8 @@ def test_a_power_cut_anywhere_leaves_a_bootable_host(tmp_path, make, has_own):
             try_and_give_back(machine)
         if cut.happened:
             machine.boots()
-            for fingerprint in boot_sets.list_kept(machine.host):
-                boot_sets.verify(machine.host, fingerprint)
+            for fingerprint in boot_sets.list_kept_fingerprints(machine.host):
+                boot_sets.verify_kept_boot_set(machine.host, fingerprint)
             try_and_give_back(machine)
         assert tree(cut.root) == before
 

@@ -10,9 +10,9 @@ from tests.unit.loaders.host_folder import make_node
 from trialboot.core.loaders.boot_path import BootOrder
 from trialboot.core.loaders.efi import (
     LoadOption,
-    format_boot_number,
-    format_boot_order,
-    format_load_option,
+    encode_boot_number,
+    encode_boot_order,
+    encode_load_option,
 )
 from trialboot.loaders.firmware_order import read_boot_order
 
@@ -26,8 +26,8 @@ def host(root, *entries, order):
     """Make a host with more entries: 3, 4 and on."""
     node, firmware = uefi_node(root)
     for number, entry in enumerate(entries, 3):
-        firmware.put(f"Boot{number:04X}", format_load_option(entry))
-    firmware.put("BootOrder", format_boot_order(order))
+        firmware.put(f"Boot{number:04X}", encode_load_option(entry))
+    firmware.put("BootOrder", encode_boot_order(order))
     return node
 
 
@@ -48,7 +48,7 @@ def test_other_grub_earlier_in_boot_order_is_reported(tmp_path):
     told = replace(PLAIN, before="Boot0003 «ubuntu»", put_first="0000,0003")
     assert read_boot_order(node.host) == told
     # The person who has picked this boot's entry in the firmware's menu picks it once.
-    Firmware(tmp_path).put("BootOrder", format_boot_order((3,)))
+    Firmware(tmp_path).put("BootOrder", encode_boot_order((3,)))
     assert read_boot_order(node.host) == told
 
 
@@ -84,7 +84,7 @@ def test_network_boot_earlier_in_boot_order_is_reported(tmp_path):
         ((3, 4), "0000,0003,0004"),
     ],
 )
-def test_the_advised_order_keeps_a_network_entry_ahead_of_the_disk(tmp_path, order, advised):
+def test_advised_boot_order_keeps_network_entry_before_disk(tmp_path, order, advised):
     node = host(tmp_path, UBUNTU, order=order)
     Firmware(tmp_path).put("Boot0004", NETWORK)
     found = read_boot_order(node.host)
@@ -98,13 +98,13 @@ def test_second_esp_is_reported_only_while_its_disk_is_present(tmp_path):
     assert read_boot_order(node.host) == plain
     node.write(BY_ID, "")
     assert read_boot_order(node.host) == replace(plain, other_esp="Boot0003 «debian»")
-    Firmware(tmp_path).put("BootOrder", format_boot_order((3, 0)))
+    Firmware(tmp_path).put("BootOrder", encode_boot_order((3, 0)))
     assert read_boot_order(node.host) == replace(plain, before="Boot0003 «debian»")
 
 
 def test_raid_members_are_treated_as_one_esp(tmp_path):
     node, firmware = mirrored(tmp_path)
-    firmware.put("BootOrder", format_boot_order((2, 0)))
+    firmware.put("BootOrder", encode_boot_order((2, 0)))
     node.write(BY_ID, "")
     assert read_boot_order(node.host) == replace(PLAIN, put_first="0000,0002")
 
@@ -118,7 +118,7 @@ def test_unmounted_esp_is_reported_by_partuuid(tmp_path):
 
 def test_boot_order_is_none_if_bootcurrent_is_dangling_or_unreadable(tmp_path):
     node, firmware = uefi_node(tmp_path)
-    firmware.put("BootCurrent", format_boot_number(7))
+    firmware.put("BootCurrent", encode_boot_number(7))
     assert read_boot_order(node.host) is None
     firmware.file("BootCurrent").unlink()
     firmware.file("BootCurrent").mkdir()

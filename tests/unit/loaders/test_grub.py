@@ -103,13 +103,13 @@ def test_an_entry_without_a_kernel_is_refused(tmp_path):
         Grub(node.host).boot_once("a")
 
 
-def test_default_that_grub_would_ignore_raises_error(tmp_path):
+def test_make_default_raises_if_grub_would_ignore_saved_entry(tmp_path):
     node = make_node(tmp_path)
     with pytest.raises(LoaderError, match="would boot"):
         Grub(node.host).make_default(OLD)
 
 
-def test_one_shot_that_the_menu_overrides_is_an_error(tmp_path):
+def test_boot_once_raises_if_custom_cfg_overrides_one_shot(tmp_path):
     """The block takes the one-shot, but a later line of the menu sets the default again."""
     node = make_node(tmp_path)
     node.write("/boot/grub/custom.cfg", "set default=0\n")
@@ -118,7 +118,7 @@ def test_one_shot_that_the_menu_overrides_is_an_error(tmp_path):
 
 
 @pytest.mark.parametrize("spoil", [Path.mkdir, lambda path: path.symlink_to("elsewhere")])
-def test_grubenv_that_is_directory_or_dangling_symlink_is_refused(tmp_path, spoil):
+def test_directory_or_dangling_symlink_as_grubenv_is_refused(tmp_path, spoil):
     node = make_node(tmp_path)
     spoil(tmp_path / "boot/grub/grubenv")
     with pytest.raises(LoaderError, match="grubenv"):
@@ -171,7 +171,7 @@ def test_failing_grub_mkconfig_or_script_check_changes_nothing(tmp_path, tool):
         (('set fallback="0 0"', "set default=0"), "overrides the one-shot"),
     ],
 )
-def test_generated_menu_that_fails_validation_is_not_installed(tmp_path, spoil, why):
+def test_invalid_generated_menu_is_not_installed(tmp_path, spoil, why):
     node = make_node(tmp_path, spoil=spoil)
     with pytest.raises(LoaderError, match=why):
         install(node)

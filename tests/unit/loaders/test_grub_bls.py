@@ -10,7 +10,7 @@ from tests.unit.loaders.bls_host import NEW, OLD, environment, install
 from tests.unit.loaders.machines import of_fedora
 from trialboot.core.errors import LoaderError
 from trialboot.core.loaders.blscfg import parse_entry_fields
-from trialboot.core.loaders.menu import KNOWN_GOOD, wanted_entry
+from trialboot.core.loaders.menu import KNOWN_GOOD, resolve_wanted_entry
 from trialboot.core.words import Level
 from trialboot.loaders.grub_bls import GrubBls
 
@@ -41,12 +41,12 @@ def test_known_good_is_installed_as_bls_entry_and_saved_default(tmp_path):
         "boot_success": "1",
         "trialboot_admin_saved": NEW,
     }
-    wanted = wanted_entry(loader.state())
+    wanted = resolve_wanted_entry(loader.state())
     assert wanted.entry.id == NEW
 
 
 @pytest.mark.parametrize("length", range(16))
-def test_entry_avoids_the_lengths_that_grub_2_14_misreads(tmp_path, length):
+def test_entry_avoids_lengths_misread_by_grub_2_14(tmp_path, length):
     host = controlled_fedora(tmp_path, saved_entry=NEW)
     kept = of_fedora(host).kept()
     longer = replace(kept, words=(f"a={'b' * length}", *kept.words))
@@ -95,7 +95,7 @@ def test_grubenv_symlink_loop_is_refused(tmp_path):
         GrubBls(host.host).clear_one_shot()
 
 
-def test_entry_paths_include_boot_when_it_is_on_root_filesystem(tmp_path):
+def test_entry_paths_have_boot_prefix_without_separate_boot_partition(tmp_path):
     host = controlled_fedora(tmp_path)
     for file in (tmp_path / "boot/loader/entries").iterdir():
         file.write_text(file.read_text().replace(" /vmlinuz", " /boot/vmlinuz"))
@@ -133,7 +133,7 @@ def test_install_is_undone_if_menu_entry_with_same_id_shadows_known_good(tmp_pat
 # --- protection ---------------------------------------------------------------------------------
 
 
-def test_protection_notes_that_loader_is_untested_on_fedora_and_rhel(tmp_path):
+def test_protection_notes_warn_loader_is_untested_on_fedora_and_rhel(tmp_path):
     found = protection_of(GrubBls(controlled_fedora(tmp_path).host))
     assert found.level is Level.USERSPACE_ONLY
     assert "not on Fedora, RHEL or Amazon Linux" in found.notes[0]
@@ -157,7 +157,7 @@ def on_btrfs(host):
     ("spoil", "why"),
     [(on_a_raid, "through md"), (on_btrfs, "on btrfs"), (without_mounts, "not known")],
 )
-def test_one_shot_is_refused_where_grub_cannot_clear_it(tmp_path, spoil, why):
+def test_one_shot_is_refused_if_grub_cannot_write_grubenv(tmp_path, spoil, why):
     host = controlled_fedora(tmp_path)
     loader = GrubBls(host.host)
     assert against(loader, NEW) == ()

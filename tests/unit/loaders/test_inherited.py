@@ -25,7 +25,7 @@ WORDS = " trialboot.boot=c386 trialboot.firmware=/usr/lib/trialboot/kept/c386/fi
         (systemd_boot, f"/boot/efi/loader/entries/{MACHINE}-{NEW}.conf"),
     ],
 )
-def test_inherited_trialboot_arguments_are_removed_from_entry_once(tmp_path, make, name):
+def test_inherited_trialboot_arguments_are_stripped_idempotently(tmp_path, make, name):
     host = make(tmp_path)
     entry = host.host.path(name)
     before = entry.read_text()

@@ -9,7 +9,7 @@ from tests.unit.loaders.machines import MAKERS, debian
 from trialboot.core.errors import LoaderError, VaultError
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.host.hashes import file_sha256
-from trialboot.loaders.menu_files import to_host_path
+from trialboot.loaders.menu_files import menu_path_to_host_path
 from trialboot.loaders.own_entry import find_foreign_edits
 from trialboot.writers.vault import boot_sets, remains
 
@@ -35,7 +35,7 @@ def test_known_good_entry_loads_device_tree_from_vault(tmp_path, make):
     machine.loader.install(kept)
     menu = machine.loader.state()
     entry = next(each for each in menu.entries if each.id == KNOWN_GOOD)
-    place = to_host_path(machine.host, entry.devicetree)
+    place = menu_path_to_host_path(machine.host, entry.devicetree)
     assert place == kept.devicetree
     assert machine.host.read_text(str(place)) == "tree"
     assert find_foreign_edits(machine.host, menu, kept) == ()
@@ -51,12 +51,12 @@ def test_damaged_device_tree_is_detected_and_restored_from_host(tmp_path):
     file.unlink()
     file.write_text("damaged")
     with pytest.raises(VaultError, match=r"devicetree\.dtb is not what"):
-        boot_sets.verify(host, boot_set.fingerprint)
-    places = (remains.kept_sources(host, boot_set), machine.sources)
+        boot_sets.verify_kept_boot_set(host, boot_set.fingerprint)
+    places = (remains.boot_set_sources_in_vault(host, boot_set), machine.sources)
     found = known(remains.find_intact_sources(host, boot_set, places, {}))
     assert found.devicetree == TREE
     boot_sets.keep_boot_set(host, boot_set, found)
-    boot_sets.verify(host, boot_set.fingerprint)
+    boot_sets.verify_kept_boot_set(host, boot_set.fingerprint)
     assert "device tree" in why_not(
         remains.find_intact_sources(
             host, boot_set, [replace(machine.sources, devicetree="/gone")], {}

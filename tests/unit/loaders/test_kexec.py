@@ -147,7 +147,7 @@ def test_unusable_kexec_gives_reason_and_refuses_one_shot(tmp_path, harm, why):
     assert reached(node) == KNOWN_GOOD
 
 
-def test_protection_suggests_by_kexec_setting_where_it_would_help(tmp_path):
+def test_protection_suggests_by_kexec_setting_if_no_other_carrier_works(tmp_path):
     node, grub = raid_alone(tmp_path)
     node.write(CONFIG, 'mode = "armed"\n')
     assert "so does boot.by_kexec = true in trialboot.toml" in protection_of(grub).reasons[1]

@@ -24,10 +24,14 @@ from tests.unit.boot_hosts import (
 )
 from tests.unit.loaders.host_folder import PLAIN
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.menu import ResolvedEntry, next_entry, wanted_entry
+from trialboot.core.loaders.menu import (
+    ResolvedEntry,
+    resolve_next_boot_entry,
+    resolve_wanted_entry,
+)
 from trialboot.core.loaders.systemd_boot import LOADER_VENDOR
 from trialboot.loaders.choice import is_writable_loader, loader_for_menu
-from trialboot.loaders.menu_files import read_menu, to_host_path
+from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
 
 FEDORA_LINE = "root=/dev/mapper/fedora-root ro rhgb quiet skew_tick=1"
 LINE = 'root=/dev/sda2 ro "dyndbg=file x.c +p" quiet panic=10'
@@ -46,7 +50,7 @@ def chosen(answer):
 def why(host):
     """Return why the next boot is not known."""
     menu = read_menu(host.host)
-    answer = menu if isinstance(menu, Unknown) else next_entry(menu)
+    answer = menu if isinstance(menu, Unknown) else resolve_next_boot_entry(menu)
     assert isinstance(answer, Unknown), answer
     return answer.why
 
@@ -68,12 +72,12 @@ INITRD = f"/boot/initrd.img-{SPLIT}"
         (without_copy, "grub", (f"/usr/lib/modules/{SPLIT}/vmlinuz", INITRD), LINE),
     ],
 )
-def test_the_next_boot_is_found_in_every_layout(tmp_path, make, loader, files, line):
+def test_next_boot_entry_is_resolved_in_every_boot_layout(tmp_path, make, loader, files, line):
     host = make(tmp_path)
     menu = menu_of(host)
     assert menu.loader == loader
-    for entry in (chosen(next_entry(menu)), chosen(wanted_entry(menu))):
-        assert tuple(to_host_path(host.host, path) for path in entry.files) == files
+    for entry in (chosen(resolve_next_boot_entry(menu)), chosen(resolve_wanted_entry(menu))):
+        assert tuple(menu_path_to_host_path(host.host, path) for path in entry.files) == files
         assert entry.arguments == line
 
 
@@ -105,7 +109,7 @@ def test_full_grub_cfg_on_esp_is_used_only_under_uefi(
     (tmp_path / "etc/grub2-efi.cfg").symlink_to(f"../boot/{target}/grub.cfg")
     if firmware:
         (tmp_path / "sys/firmware/efi").mkdir(parents=True)
-    assert chosen(next_entry(menu_of(host))).id == f"{MACHINE}-{release}"
+    assert chosen(resolve_next_boot_entry(menu_of(host))).id == f"{MACHINE}-{release}"
 
 
 def test_grub2_without_bls_is_read_but_reported_as_not_controlled(tmp_path):
@@ -118,17 +122,19 @@ def test_grub2_without_bls_is_read_but_reported_as_not_controlled(tmp_path):
     named = "GRUB in /boot/grub2 without boot entries: its menu is read and not controlled yet"
     assert named in why_not(loader_for_menu(host.host, menu))
     assert loader_for_menu(host.host, Unknown("torn")) == Unknown("torn")
-    assert chosen(next_entry(menu)).id == "one"
+    assert chosen(resolve_next_boot_entry(menu)).id == "one"
 
 
 @pytest.mark.parametrize("folder", ["/boot", "/efi", "/boot/efi"])
 def test_entry_paths_are_relative_to_partition_of_entry(tmp_path, folder):
     host = systemd_boot(tmp_path, folder)
     host.write(f"/boot/loader/entries/{MACHINE}-9.conf", "linux /gone\nsort-key a\n")
-    assert chosen(next_entry(menu_of(host))).kernel == f"{folder}/{MACHINE}/{NEW}/linux"
+    assert (
+        chosen(resolve_next_boot_entry(menu_of(host))).kernel == f"{folder}/{MACHINE}/{NEW}/linux"
+    )
 
 
-def test_entries_of_the_boot_partition_join_those_of_the_esp(tmp_path):
+def test_menu_combines_entries_from_boot_partition_and_esp(tmp_path):
     host = systemd_boot(tmp_path, "/efi")
     host.write("/boot/a/linux", "kernel")
     host.write("/boot/loader/entries/a.conf", "linux /a/linux\nsort-key a\n")
@@ -147,31 +153,31 @@ def test_efi_variables_select_systemd_boot_default_and_one_shot(tmp_path):
     old, new = f"{MACHINE}-{OLD}.conf", f"{MACHINE}-{NEW}.conf"
     host = systemd_boot(tmp_path, LoaderEntryDefault=old, LoaderEntrySelected=new)
     menu = menu_of(host)
-    assert (chosen(next_entry(menu)).id, menu.booted) == (old, new)
+    assert (chosen(resolve_next_boot_entry(menu)).id, menu.booted) == (old, new)
     host.efi(LoaderEntryOneShot=new)
     menu = menu_of(host)
-    assert chosen(next_entry(menu)).id == new
-    assert chosen(wanted_entry(menu)).id == old
+    assert chosen(resolve_next_boot_entry(menu)).id == new
+    assert chosen(resolve_wanted_entry(menu)).id == old
     host.efi(LoaderEntryDefault="@saved", LoaderEntryOneShot="", LoaderEntryLastBooted=new)
-    assert chosen(next_entry(menu_of(host))).id == new
+    assert chosen(resolve_next_boot_entry(menu_of(host))).id == new
 
 
-def test_invalid_uki_that_might_boot_next_is_named_as_reason(tmp_path):
+def test_invalid_uki_makes_next_boot_unknown_and_is_named_in_reason(tmp_path):
     host = systemd_boot(tmp_path)
     host.write("/boot/efi/EFI/Linux/debian-7.efi", image_parts(osrel=b"ID=debian\n"))
     assert "«debian-7.efi»: this unified kernel image is not understood: it holds no" in why(host)
     host.efi(LoaderEntryDefault=f"{MACHINE}-{OLD}.conf")
-    assert chosen(next_entry(menu_of(host))).id == f"{MACHINE}-{OLD}.conf"
+    assert chosen(resolve_next_boot_entry(menu_of(host))).id == f"{MACHINE}-{OLD}.conf"
 
 
 @pytest.mark.parametrize("content", [b"", b"MZ", image_parts(text=b"x"), image_parts(linux=b"k")])
-def test_efi_files_that_systemd_boot_hides_are_omitted_from_menu(tmp_path, content):
+def test_efi_files_hidden_by_systemd_boot_are_omitted_from_menu(tmp_path, content):
     """An image that was copied in part, a memory test, a kernel without a name."""
     host = systemd_boot(tmp_path)
     host.write("/boot/efi/EFI/Linux/memtest.efi", content)
     host.write("/boot/efi/loader/addons/a.efi")
     host.write("/boot/efi/loader/loader.conf", "default memtest*\n")
-    assert chosen(next_entry(menu_of(host))).id == f"{MACHINE}-{NEW}.conf"
+    assert chosen(resolve_next_boot_entry(menu_of(host))).id == f"{MACHINE}-{NEW}.conf"
 
 
 def uki(cmdline=b"root=UUID=b ro\0"):
@@ -185,7 +191,7 @@ def test_a_unified_kernel_image_is_read(tmp_path):
     host = systemd_boot(tmp_path)
     host.write("/boot/efi/EFI/Linux/debian-7.efi", uki())
     host.write("/boot/efi/loader/loader.conf", "default debian-7*\n")
-    entry = chosen(next_entry(menu_of(host)))
+    entry = chosen(resolve_next_boot_entry(menu_of(host)))
     assert (entry.kernel, entry.initrds) == ("/boot/efi/EFI/Linux/debian-7.efi", ())
     assert entry.arguments == "root=UUID=b ro"
     assert entry.image is not None
@@ -255,13 +261,13 @@ def test_missing_loader_reason_lists_searched_paths(tmp_path):
 def test_systemd_boot_is_detected_by_loaderinfo_without_loader_conf(tmp_path):
     host = systemd_boot(tmp_path)
     (tmp_path / "boot/efi/loader/loader.conf").unlink()
-    assert chosen(next_entry(menu_of(host))).id == f"{MACHINE}-{NEW}.conf"
+    assert chosen(resolve_next_boot_entry(menu_of(host))).id == f"{MACHINE}-{NEW}.conf"
 
 
 # --- limits, and what cannot be read ------------------------------------------------------------
 
 
-def test_a_large_entry_is_refused_with_a_reason(tmp_path):
+def test_oversized_entry_file_is_refused_with_reason(tmp_path):
     host = systemd_boot(tmp_path)
     place = f"/boot/efi/loader/entries/{MACHINE}-7.conf"
     host.write(place, b"#" * (64 * 1024 + 1))
@@ -314,12 +320,12 @@ def test_entry_with_overlong_or_nul_path_is_skipped(tmp_path):
     host = systemd_boot(tmp_path)
     for name, path in (("long", "a" * 5000), ("odd", "a\0b")):
         host.write(f"/boot/efi/loader/entries/{name}.conf", f"linux /{path}\nsort-key a\n")
-        assert isinstance(to_host_path(host.host, f"/{path}"), Unknown)
-    assert chosen(next_entry(menu_of(host))).id == f"{MACHINE}-{NEW}.conf"
+        assert isinstance(menu_path_to_host_path(host.host, f"/{path}"), Unknown)
+    assert chosen(resolve_next_boot_entry(menu_of(host))).id == f"{MACHINE}-{NEW}.conf"
 
 
 @pytest.mark.parametrize("path", ["/boot/grub/grub.cfg", "/boot/grub/custom.cfg"])
-def test_a_huge_menu_is_refused(tmp_path, path):
+def test_oversized_menu_file_is_refused(tmp_path, path):
     host = separate_boot(tmp_path)
     host.write(path, b"#" * (1024 * 1024 + 1))
     assert "more than 1048576 bytes" in why(host)
@@ -372,5 +378,5 @@ def test_grub_path_is_mapped_to_host_path_through_mount_table(tmp_path, mounts, 
     host = BootHost(tmp_path)
     host.write("/boot/k")
     host.write("/proc/self/mountinfo", mounts)
-    answer = to_host_path(host.host, path)
+    answer = menu_path_to_host_path(host.host, path)
     assert isinstance(answer, Unknown) if found is None else answer == found

@@ -6,7 +6,7 @@ from tests.unit.loaders.boot_next_host import grub_takes
 from tests.unit.loaders.efi_host import arm, boot_next_node
 from tests.unit.loaders.host_folder import SIMPLE, reached
 from tests.unit.loaders.systemd_boot_host import NEW_ENTRY, install
-from trialboot.core.loaders.menu import KNOWN_GOOD, NOT_STARTED, next_entry
+from trialboot.core.loaders.menu import KNOWN_GOOD, NOT_STARTED, resolve_next_boot_entry
 from trialboot.core.loaders.systemd_boot import LOADER_VENDOR
 from trialboot.loaders.menu_files import read_menu
 from trialboot.loaders.one_shots.carriers import why_one_shot_may_be_lost
@@ -54,7 +54,7 @@ def test_one_shot_is_reported_as_not_started_if_grub_copy_never_ran(tmp_path):
     firmware.start()
     assert perhaps_lost(node.host, SIMPLE) == NOT_STARTED
     menu = known(read_menu(node.host))
-    default = next_entry(menu)
+    default = resolve_next_boot_entry(menu)
     assert default.entry.id == KNOWN_GOOD, "nothing boots the candidate"
 
 

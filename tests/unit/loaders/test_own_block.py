@@ -11,7 +11,7 @@ from tests.unit.loaders.own_block_host import MOUNTS, PLAIN, on_raid, raid_node
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.grub import format_environment, parse_environment
-from trialboot.core.loaders.menu import KNOWN_GOOD, OWN_BLOCK, Carrier, next_entry
+from trialboot.core.loaders.menu import KNOWN_GOOD, OWN_BLOCK, Carrier, resolve_next_boot_entry
 from trialboot.core.trial.actions import Secure
 from trialboot.core.words import Level
 from trialboot.loaders.grub import Grub
@@ -24,7 +24,7 @@ from trialboot.writers.vault import parts
 TRIAL = "boot/plain/trialboot/trial.env"
 
 
-def test_a_candidate_is_booted_once(tmp_path):
+def test_candidate_is_booted_once_through_partition_carrier(tmp_path):
     node, grub = on_raid(tmp_path)
     for _ in range(2):
         grub.boot_once(SIMPLE)
@@ -62,7 +62,7 @@ def test_menu_drops_carrier_when_grubenv_becomes_writable(tmp_path):
     assert not (tmp_path / TRIAL).exists()
 
 
-def test_a_partition_that_is_mounted_later_is_used_for_the_next_trial(tmp_path):
+def test_partition_mounted_after_pinning_carries_next_one_shot(tmp_path):
     node = raid_node(tmp_path, MOUNTS.replace("/boot/plain", "/srv"))
     grub = pinned(node)
     assert grub.state().carrier is None
@@ -128,7 +128,7 @@ def test_carrier_without_valid_uuid_raises_loader_error(tmp_path):
 
 
 @pytest.mark.parametrize("spoil", [lambda p: p.mkdir(), lambda p: p.symlink_to("x")])
-def test_trial_env_that_is_directory_or_symlink_is_refused(tmp_path, spoil):
+def test_directory_or_symlink_as_trial_env_is_refused(tmp_path, spoil):
     node, grub = on_raid(tmp_path)
     (tmp_path / TRIAL).parent.mkdir()
     spoil(tmp_path / TRIAL)
@@ -164,7 +164,7 @@ def test_one_shot_on_unmounted_carrier_is_unknown_and_cannot_be_cleared(tmp_path
     grub.boot_once(SIMPLE)
     node.write("/proc/self/mountinfo", MOUNTS.replace("/boot/plain", "/srv"))
     menu = grub.state()
-    told = next_entry(menu)
+    told = resolve_next_boot_entry(menu)
     assert isinstance(told, Unknown)
     assert told.why == menu.once_doubt
     assert "/boot/plain, which is not mounted: mount it" in told.why

@@ -68,7 +68,7 @@ def raid(root):
 
 
 @pytest.mark.parametrize("make", [uefi_on_btrfs, raid])
-def test_only_real_edits_are_reported_on_btrfs_and_raid_layouts(tmp_path, make):
+def test_known_good_edits_are_detected_on_btrfs_and_raid_layouts(tmp_path, make):
     machine = make(tmp_path)
     assert edits(machine) == ()
     change(machine.entry, " panic=10 trialboot", " panic=10 mem=64M trialboot")

@@ -8,13 +8,13 @@ from tests.unit.answers import known
 from tests.unit.loaders.asked import against, protection_of
 from tests.unit.loaders.host_folder import OLD, PLAIN, SIMPLE, kept, make_node
 from trialboot.core.errors import LoaderError
-from trialboot.core.loaders.menu import KNOWN_GOOD, wanted_entry
+from trialboot.core.loaders.menu import KNOWN_GOOD, resolve_wanted_entry
 from trialboot.core.words import Level
 from trialboot.loaders.grub import Grub
-from trialboot.loaders.grub_cfg import regeneration_obstacles
+from trialboot.loaders.grub_cfg import find_menu_regeneration_obstacles
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
 from trialboot.loaders.menu_files import read_menu
-from trialboot.loaders.own_menu import read_dropped_items
+from trialboot.loaders.own_menu import read_dropped_args_and_initrds
 
 CFG = "boot/grub/grub.cfg"
 COPY = f"{CFG}.before-trialboot"
@@ -59,7 +59,7 @@ def german_node(root, locale, default=TITLE, *, on_text_console=False):
 
 def wanted(node):
     menu = known(read_menu(node.host))
-    answer = known(wanted_entry(menu))
+    answer = known(resolve_wanted_entry(menu))
     return answer.entry.id
 
 
@@ -175,15 +175,18 @@ def test_manual_additions_to_default_entry_are_reported_and_restored(
     state = grub.state()
     notes = grub.protection(state).notes
     assert (told in " ".join(notes), "leaves out" in " ".join(notes)) == (True, bool(told))
-    answer = wanted_entry(state)
-    assert bool(read_dropped_items(node.host, answer.entry)) == bool(told)
-    assert read_dropped_items(node.host, replace(answer.entry, kernel="/vmlinuz-newer")) == ()
+    answer = resolve_wanted_entry(state)
+    assert bool(read_dropped_args_and_initrds(node.host, answer.entry)) == bool(told)
+    assert (
+        read_dropped_args_and_initrds(node.host, replace(answer.entry, kernel="/vmlinuz-newer"))
+        == ()
+    )
     grub.remove()
     assert (tmp_path / CFG).read_text() == menu
-    assert read_dropped_items(node.host, answer.entry) == ()
+    assert read_dropped_args_and_initrds(node.host, answer.entry) == ()
 
 
-def test_removal_keeps_newer_generated_menu_and_leaves_backup(tmp_path):
+def test_removal_keeps_newer_generated_menu_and_backup_of_edited_menu(tmp_path):
     """A kernel has come: the old menu does not have it. The edits are left in the copy."""
     node = make_node(tmp_path)
     edited = (PLAIN + EXTRA).encode()
@@ -274,12 +277,12 @@ def test_hand_written_or_symlinked_grub_cfg_is_not_replaced(tmp_path, spoil, why
     assert (tmp_path / CFG).read_bytes() == before
 
 
-def test_unreadable_grub_cfg_blocks_regeneration_but_missing_does_not(tmp_path):
+def test_regeneration_is_blocked_by_unreadable_but_not_missing_grub_cfg(tmp_path):
     node = make_node(tmp_path)
     (tmp_path / CFG).unlink()
-    assert regeneration_obstacles(node.host) == ()
+    assert find_menu_regeneration_obstacles(node.host) == ()
     (tmp_path / CFG).mkdir()
-    assert regeneration_obstacles(node.host) == ("/boot/grub/grub.cfg: Is a directory",)
+    assert find_menu_regeneration_obstacles(node.host) == ("/boot/grub/grub.cfg: Is a directory",)
 
 
 def overtaken(node, times):

@@ -15,7 +15,7 @@ from tests.unit.loaders.host_folder import make_node
 from trialboot.core.errors import HostError
 from trialboot.core.words import Level
 from trialboot.host.door import Host
-from trialboot.host.journals import checkpoint_journal
+from trialboot.host.journals import checkpoint_file_system_journal
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.safety_facts import WATCHDOG_IN_INITRD, read_watchdog_timeout
 
@@ -85,7 +85,7 @@ def test_each_missing_safeguard_lowers_protection_with_reason(tmp_path, path, co
 
 
 @pytest.mark.parametrize("usec", [0, -1])
-def test_a_watchdog_that_is_not_armed_does_not_protect(tmp_path, usec):
+def test_unarmed_watchdog_gives_panic_only_protection(tmp_path, usec):
     found = protection_of(Grub(node_host(tmp_path, usec=usec)))
     assert found.level is Level.PANIC_ONLY
     assert "RuntimeWatchdogSec" in found.reasons[0]
@@ -122,15 +122,15 @@ def test_xfs_adds_note_without_lowering_protection(tmp_path):
 
 
 def test_failed_journal_checkpoint_returns_note():
-    assert "could not be checkpointed" in checkpoint_journal(Host(), Path("/proc"))
+    assert "could not be checkpointed" in checkpoint_file_system_journal(Host(), Path("/proc"))
 
 
-def test_boot_directory_that_is_not_a_mount_point_is_never_frozen(tmp_path):
+def test_journal_checkpoint_does_not_freeze_boot_unless_mount_point(tmp_path):
     host = folder_host(tmp_path)
     host.path("/boot").mkdir()
     host.path("/proc/self").mkdir(parents=True)
     host.path("/proc/self/mountinfo").write_text("23 22 8:2 / /boot rw - xfs /dev/sda2 rw\n")
-    assert "no file system of its own" in checkpoint_journal(host, host.path("/boot"))
+    assert "no file system of its own" in checkpoint_file_system_journal(host, host.path("/boot"))
 
 
 @pytest.mark.parametrize(
@@ -156,5 +156,5 @@ def test_initrd_watchdog_check_uses_main_initrd_not_extra_initrd(tmp_path):
     assert "the initrd starts no watchdog" in str(protection_of(Grub(host)).reasons)
 
 
-def test_the_watchdog_time_is_in_seconds(tmp_path):
+def test_watchdog_timeout_is_converted_to_seconds(tmp_path):
     assert read_watchdog_timeout(node_host(tmp_path, usec=90_000_000)) == pytest.approx(90)

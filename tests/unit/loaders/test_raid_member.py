@@ -17,12 +17,17 @@ from tests.unit.loaders.host_folder import (
 )
 from tests.unit.loaders.raid_member_host import DISK, SERIALS, SUPERBLOCK, raid_node
 from trialboot.core.errors import LoaderError
-from trialboot.core.formats.small_fat import SIZE, SmallFat, format_small_fat, parse_small_fat
+from trialboot.core.formats.small_fat import (
+    SIZE,
+    SmallFat,
+    build_small_fat_image,
+    parse_small_fat_image,
+)
 from trialboot.core.loaders.grub import format_environment, parse_environment
-from trialboot.core.loaders.menu import KNOWN_GOOD, RAID_MEMBER, Carrier, next_entry
+from trialboot.core.loaders.menu import KNOWN_GOOD, RAID_MEMBER, Carrier, resolve_next_boot_entry
 from trialboot.core.words import Level
-from trialboot.host.raid import ArrayMember, raid_members_below, write_boot_sectors
-from trialboot.loaders.one_shots.raid_member import raid_member_carriers
+from trialboot.host.raid import ArrayMember, list_underlying_raid_members, write_boot_sectors
+from trialboot.loaders.one_shots.raid_member import list_raid_member_carriers
 
 
 def on_raid(root):
@@ -31,17 +36,17 @@ def on_raid(root):
 
 
 def held(root, name="sda1"):
-    ours = parse_small_fat((root / "dev" / name).read_bytes()[:SIZE])
+    ours = parse_small_fat_image((root / "dev" / name).read_bytes()[:SIZE])
     assert ours is not None
     assert ours.serial == SERIALS[name]
     return known(parse_environment(ours.content))
 
 
 def member(node, number=0):
-    return raid_member_carriers(node.host)[number]
+    return list_raid_member_carriers(node.host)[number]
 
 
-def test_a_candidate_is_booted_once(tmp_path):
+def test_candidate_is_booted_once_through_raid_member_boot_sectors(tmp_path):
     node, grub = on_raid(tmp_path)
     assert protection_of(grub).level is not Level.NONE
     assert protection_of(grub).carrier == "the boot sectors of /dev/sda1, a member of md0"
@@ -51,7 +56,7 @@ def test_a_candidate_is_booted_once(tmp_path):
     assert held(tmp_path) == {"trialboot_once": SIMPLE}
     assert reached(node) == SIMPLE
     taken = SmallFat(SERIALS["sda1"], format_environment({"trialboot_once": ""}))
-    (tmp_path / "dev/sda1").write_bytes(format_small_fat(taken) + SUPERBLOCK)
+    (tmp_path / "dev/sda1").write_bytes(build_small_fat_image(taken) + SUPERBLOCK)
     assert reached(node) == KNOWN_GOOD
 
 
@@ -61,11 +66,11 @@ def test_raid_members_are_found_below_lvm(tmp_path):
     (tmp_path / "sys/devices/dm-0/slaves").mkdir()
     (tmp_path / "sys/devices/dm-0/slaves/md0").symlink_to(tmp_path / "sys/devices/md0")
     (tmp_path / "sys/dev/block/253:0").symlink_to(tmp_path / "sys/devices/dm-0")
-    assert [found.device for found in raid_members_below(node.host, "253:0")] == [
+    assert [found.device for found in list_underlying_raid_members(node.host, "253:0")] == [
         "/dev/sda1",
         "/dev/sdb1",
     ]
-    assert raid_members_below(node.host, "8:1") == ()
+    assert list_underlying_raid_members(node.host, "8:1") == ()
 
 
 def test_other_member_becomes_carrier_after_disk_failure(tmp_path):
@@ -85,7 +90,7 @@ def test_one_shot_on_removed_member_is_unknown_until_next_boot(tmp_path):
     node, grub = on_raid(tmp_path)
     grub.boot_once(SIMPLE)
     (tmp_path / "sys/devices/md0/md/dev-sda1/block").unlink()
-    assert "a disk that has left its RAID" in why_not(next_entry(grub.state()))
+    assert "a disk that has left its RAID" in why_not(resolve_next_boot_entry(grub.state()))
     with pytest.raises(LoaderError, match="a disk that has left its RAID"):
         grub.clear_one_shot()
     (tmp_path / "run/trialboot/one-shot-set").unlink()  # another boot
@@ -94,7 +99,7 @@ def test_one_shot_on_removed_member_is_unknown_until_next_boot(tmp_path):
     grub.make_default(KNOWN_GOOD)
 
 
-def test_clearing_one_shot_on_removed_member_fails_despite_other_member(tmp_path):
+def test_clearing_one_shot_fails_if_its_raid_member_was_removed(tmp_path):
     node, grub = on_raid(tmp_path)
     grub.boot_once(OLD)
     node.write("/sys/devices/md0/md/dev-sda1/state", "faulty\n")
@@ -105,7 +110,7 @@ def test_clearing_one_shot_on_removed_member_fails_despite_other_member(tmp_path
             grub.clear_one_shot()
 
 
-def test_dead_faulty_member_is_skipped_by_all_operations(tmp_path):
+def test_faulty_member_without_device_node_is_skipped(tmp_path):
     """It stays a member, `faulty`, until somebody removes it."""
     node, grub = on_raid(tmp_path)
     node.write("/sys/devices/md0/md/dev-sda1/state", "faulty\n")
@@ -206,7 +211,7 @@ def test_silently_dropped_write_raises_loader_error(tmp_path, monkeypatch):
 
 def test_write_reaching_into_raid_metadata_is_rejected(tmp_path):
     node = raid_node(tmp_path)
-    found: ArrayMember = raid_members_below(node.host, "9:0")[0]
+    found: ArrayMember = list_underlying_raid_members(node.host, "9:0")[0]
     with pytest.raises(ValueError, match="4097 bytes for 4096"):
         write_boot_sectors(node.host, found, bytes(4097))
     assert (tmp_path / "dev/sda1").read_bytes() == DISK

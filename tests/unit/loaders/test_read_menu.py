@@ -7,8 +7,8 @@ import pytest
 from tests.fakes.folder import folder_host
 from tests.unit.answers import known
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.menu import next_entry
-from trialboot.loaders.menu_files import read_menu, to_host_path
+from trialboot.core.loaders.menu import resolve_next_boot_entry
+from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
 
 ASKS = 'if [ "$next_entry" ]; then set default="$next_entry"; else set default=0; fi\n'
 MENU = f"load_env\n{ASKS}menuentry 'a' --id a {{\n linux /vmlinuz ro\n}}\n"
@@ -40,7 +40,7 @@ fi
 """
 
 
-def test_a_custom_file_that_sets_the_default_is_obeyed(tmp_path):
+def test_default_set_in_custom_cfg_takes_effect(tmp_path):
     menu = read_menu(host_with(tmp_path, grub_cfg=MENU + CUSTOM, custom_cfg="set default=1\n"))
     assert menu.default_spec == "1"
 
@@ -89,7 +89,7 @@ def test_many_snapper_snapshot_files_are_read_without_changing_default(tmp_path)
     )
     menu = known(read_menu(host))
     assert len(menu.entries) == 61
-    answer = next_entry(menu)
+    answer = resolve_next_boot_entry(menu)
     assert answer.entry.id == "a"
 
 
@@ -153,4 +153,4 @@ def test_ambiguous_vmlinuz_path_resolves_on_filesystem_holding_boot(tmp_path, bo
     (tmp_path / "proc/self/mountinfo").write_text(mounts, encoding="utf-8")
     (tmp_path / "boot/vmlinuz").touch()
     (tmp_path / "vmlinuz").touch()
-    assert to_host_path(host, "/vmlinuz") == kernel
+    assert menu_path_to_host_path(host, "/vmlinuz") == kernel

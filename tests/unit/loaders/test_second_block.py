@@ -18,7 +18,13 @@ from tests.unit.loaders.host_folder import OLD, PLAIN, make_node, refused_below
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.grub import parse_environment
-from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, ResolvedEntry, next_entry, wanted_entry
+from trialboot.core.loaders.menu import (
+    KNOWN_GOOD,
+    Menu,
+    ResolvedEntry,
+    resolve_next_boot_entry,
+    resolve_wanted_entry,
+)
 from trialboot.loaders.grub_bls import GrubBls
 from trialboot.loaders.menu_files import read_menu
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
@@ -48,7 +54,7 @@ def second(device):
 def chosen(host):
     """Return the entry of the next boot, and the host's own default."""
     menu = known(read_menu(host.host))
-    answers = next_entry(menu), wanted_entry(menu)
+    answers = resolve_next_boot_entry(menu), resolve_wanted_entry(menu)
     assert isinstance(answers[0], ResolvedEntry), answers
     assert isinstance(answers[1], ResolvedEntry), answers
     return answers[0].entry.id, answers[1].entry.id
@@ -70,7 +76,7 @@ def test_second_block_overrides_grubenv(tmp_path, file, values, found):
     assert chosen(host) == tuple(ENTRIES[name] for name in found)
 
 
-def test_a_sector_without_a_block_has_no_variables(tmp_path):
+def test_zeroed_second_block_is_treated_as_empty(tmp_path):
     host = fedora(tmp_path, env_block="512+1", saved_entry=ENTRIES[FEDORA_OLD])
     device = with_second(tmp_path)
     device.write_bytes(bytes(PLACE))

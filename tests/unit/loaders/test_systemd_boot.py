@@ -20,7 +20,12 @@ from tests.unit.loaders.machines import of_systemd_boot
 from tests.unit.loaders.systemd_boot_host import NEW_ENTRY, install, variable
 from trialboot.core.errors import LoaderError
 from trialboot.core.loaders.kept_boot import KeptBoot
-from trialboot.core.loaders.menu import BOOT_WORD, KNOWN_GOOD, next_entry, wanted_entry
+from trialboot.core.loaders.menu import (
+    BOOT_WORD,
+    KNOWN_GOOD,
+    resolve_next_boot_entry,
+    resolve_wanted_entry,
+)
 from trialboot.core.loaders.systemd_boot import LOADER_VENDOR, OURS
 from trialboot.core.trial.actions import Unpin
 from trialboot.core.words import Level
@@ -65,7 +70,7 @@ def test_preferred_entry_is_overridden_by_pin_and_restored_on_removal(tmp_path):
     for _ in range(2):
         loader.make_default(KNOWN_GOOD)
         assert boots(host).id == KNOWN_GOOD
-    wanted = wanted_entry(loader.state())
+    wanted = resolve_wanted_entry(loader.state())
     assert wanted.entry.id == NEW_ENTRY
     host.write(
         f"{EFIVARS}/LoaderEntryPreferred-{LOADER_VENDOR}",
@@ -129,7 +134,7 @@ def test_removal_restores_saved_default_and_last_booted_entry(tmp_path):
     loader.make_default(KNOWN_GOOD)
     # systemd-boot deletes it at the next start: a default is set that is not @saved.
     (tmp_path / f"{EFIVARS}/LoaderEntryLastBooted-{LOADER_VENDOR}".lstrip("/")).unlink()
-    wanted = wanted_entry(loader.state())
+    wanted = resolve_wanted_entry(loader.state())
     assert wanted.entry.id == OLD_ENTRY
     loader.remove()
     assert variable(host, "LoaderEntryLastBooted") == OLD_ENTRY
@@ -253,7 +258,7 @@ def test_leftover_grub_bls_entries_in_boot_are_ignored(tmp_path, mounted):
     assert boots(host).id == NEW_ENTRY
     host.write("/proc/self/mountinfo", f"22 1 8:2 / / rw - ext4 /dev/sda2 rw\n{mounted}")
     assert "is its partition (the ESP) mounted?" in why_not(
-        next_entry(SystemdBoot(host.host).state())
+        resolve_next_boot_entry(SystemdBoot(host.host).state())
     )
 
 
@@ -267,7 +272,9 @@ def test_mounted_esp_is_rejected_if_loader_started_from_other_partition(tmp_path
     host.efi(LoaderDevicePartUUID="03020100-0504-0706-0809-0A0B0C0D0E0F")
     assert boots(host).id == KNOWN_GOOD
     host.efi(LoaderDevicePartUUID="aaaaaaaa-0504-0706-0809-0a0b0c0d0e0f")
-    assert "is its partition (the ESP) mounted?" in why_not(next_entry(loader.state()))
+    assert "is its partition (the ESP) mounted?" in why_not(
+        resolve_next_boot_entry(loader.state())
+    )
     why = "started from the partition aaaaaaaa-0504-0706-0809-0a0b0c0d0e0f, which is not mounted"
     assert why in against(loader, NEW_ENTRY)[0]
     with pytest.raises(LoaderError, match=why):

@@ -12,9 +12,9 @@ from tests.unit.loaders.host_folder import SIMPLE, make_node, reached
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.efi import (
     LoadOption,
-    format_boot_number,
-    format_boot_order,
-    format_load_option,
+    encode_boot_number,
+    encode_boot_order,
+    encode_load_option,
 )
 from trialboot.core.loaders.grub import format_environment
 from trialboot.core.loaders.menu import KNOWN_GOOD
@@ -58,9 +58,9 @@ class Server:
         node.array("md1", "9:1", members=("sda3", "sdb3"))
         disk = LoadOption(description="UEFI OS", partition=ESP, file="/EFI/BOOT/BOOTX64.EFI")
         self.firmware.put("Boot0001", NETWORK)
-        self.firmware.put("Boot0002", format_load_option(disk))
-        self.firmware.put("BootOrder", format_boot_order([1, 2]))
-        self.firmware.put("BootCurrent", format_boot_number(2))
+        self.firmware.put("Boot0002", encode_load_option(disk))
+        self.firmware.put("BootOrder", encode_boot_order([1, 2]))
+        self.firmware.put("BootCurrent", encode_boot_number(2))
         self.mounted = ""
         self.mount(mounted)
 
@@ -79,7 +79,7 @@ class Server:
 
 
 @pytest.mark.parametrize("after", ESPS)
-def test_a_raid_member_carries_the_one_shot_whichever_esp_is_mounted(tmp_path, after):
+def test_raid_member_carries_one_shot_regardless_of_mounted_esp(tmp_path, after):
     server = Server(tmp_path)
     grub = arm(server.node)
     assert isinstance(choose_carrier(server.node.host), RaidMemberCarrier)
@@ -115,7 +115,7 @@ def test_no_carrier_if_shim_fallback_finds_no_grub(tmp_path, missing, why):
 
 @pytest.mark.parametrize("after", ESPS)
 @pytest.mark.parametrize("keeps_entry", [True, False])
-def test_unstarted_one_shot_is_possibly_lost_whichever_esp_is_mounted(
+def test_unstarted_one_shot_is_possibly_lost_regardless_of_mounted_esp(
     tmp_path, after, keeps_entry
 ):
     """The other ESP has the cleared block of an earlier trial."""
@@ -163,14 +163,14 @@ def test_doctor_does_not_advise_reordering_when_network_boot_is_first(tmp_path):
 
 @pytest.mark.parametrize("mounted", ESPS)
 @pytest.mark.parametrize("started", [2, 3, 4], ids=["removable path", "whole disk", "new entry"])
-def test_doctor_accepts_the_entry_that_the_fallback_of_shim_adds(tmp_path, mounted, started):
+def test_doctor_accepts_boot_entry_added_by_shim_fallback(tmp_path, mounted, started):
     server = Server(tmp_path, mounted)
     server.node.write("/dev/disk/by-partuuid/03020100-0504-0706-0809-0a0b0c0d0e0f", "")
     added = LoadOption(description="ubuntu", partition=ESP, file="/EFI/ubuntu/shimx64.efi")
-    server.firmware.put("Boot0003", format_load_option(LoadOption(description="UEFI Misc Device")))
-    server.firmware.put("Boot0004", format_load_option(added))
-    server.firmware.put("BootOrder", format_boot_order([4, 3, 2]))
-    server.firmware.put("BootCurrent", format_boot_number(started))
+    server.firmware.put("Boot0003", encode_load_option(LoadOption(description="UEFI Misc Device")))
+    server.firmware.put("Boot0004", encode_load_option(added))
+    server.firmware.put("BootOrder", encode_boot_order([4, 3, 2]))
+    server.firmware.put("BootCurrent", encode_boot_number(started))
     order = read_boot_order(server.node.host)
     assert order is not None
     assert check_efi_boot_order(order) is None

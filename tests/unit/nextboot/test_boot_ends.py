@@ -10,7 +10,7 @@ from tests.unit.report.states import state
 from trialboot.core.facts import Keepers
 from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.values import Trial
-from trialboot.features.history.command import boot_end_lines
+from trialboot.features.history.command import format_abrupt_end_lines
 from trialboot.nextboot.boot_ends import UPTIMES, store_boot_ends
 from trialboot.readers.crashes import read_crash_capture_support
 from trialboot.report.crashes import crashes_to_json
@@ -53,7 +53,7 @@ def test_boot_end_is_classified_from_pstore_kdump_or_watchdog(
     assert [str(end.how) for end in boot(tmp_path, "b").ends] == [how]
 
 
-def test_shutdown_is_recorded_once_and_its_file_is_deleted(tmp_path: Path) -> None:
+def test_orderly_shutdown_is_recorded_once_and_marker_is_deleted(tmp_path: Path) -> None:
     boot(tmp_path, "a")
     folder = folder_host(tmp_path).path(UPTIMES)
     (folder / "a.up").rename(folder / "a.down")
@@ -72,7 +72,7 @@ def test_panic_log_archived_twice_is_counted_once(tmp_path: Path) -> None:
     assert crashes_to_json(ends)["by_release"] == {"7.0": 1}
     lines = why(state(Trial(), ends=ends))
     assert lines[2:4] == ["last crash a panic of 7.0, 01-01 12:00 UTC", PANIC]
-    assert boot_end_lines(ends.ends, NOON)[1:] == [
+    assert format_abrupt_end_lines(ends.ends, NOON)[1:] == [
         "Of the last 2 boots, 0 ended with a shutdown; the others:",
         "  01-01 12:00  a     7.0  panic",
         "  01-01 12:00  b     7.0  unknown",

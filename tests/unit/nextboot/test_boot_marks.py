@@ -71,7 +71,7 @@ def test_corrupt_marks_are_skipped(host: Host) -> None:
     assert boots(read_marks(host, BootId("now"))) == ["b"]
 
 
-def test_end_marks_removes_all_mark_files_idempotently(host: Host) -> None:
+def test_disabling_boot_marks_removes_all_files_idempotently(host: Host) -> None:
     leave(host, "b")
     disable_boot_marks(host)
     assert not host.exists(MARKS)

@@ -9,7 +9,7 @@ from tests.unit.core.loaders.menus import ENTRY, HEADER, WITH, WITHOUT
 from tests.unit.nextboot.snapshots import boot_after_all, look, rows, set_of, why
 from tests.unit.workers.debian_host import NEW, OLD, Debian, debian
 from trialboot.core.facts import Unknown
-from trialboot.core.file_tree import Tree, tree_identity
+from trialboot.core.file_tree import Tree, hash_file_tree
 from trialboot.core.loaders.menu import NEEDS_INITRD
 from trialboot.core.trial.values import Choice
 
@@ -27,7 +27,7 @@ def menu(host: Debian, *releases: str) -> None:
     host.write("/boot/grub/grub.cfg", text)
 
 
-def test_a_newer_kernel_is_tried_without_an_initrd_as_the_running_one_was(tmp_path: Path) -> None:
+def test_kernel_upgrade_on_initrdless_host_is_tried_without_initrd(tmp_path: Path) -> None:
     host = cloud_host(tmp_path, WITHOUT)
     before = look(host)
     assert rows(before) == []
@@ -61,10 +61,10 @@ def test_missing_firmware_tree_counts_as_empty_unless_a_module_needs_it(
     if "bnx2" in loaded:  # it asks for firmware, and may have found it
         assert why(running).startswith("the firmware tree has changed since this boot")
     else:
-        assert set_of(running).firmware == tree_identity(Tree(files=()))
+        assert set_of(running).firmware == hash_file_tree(Tree(files=()))
 
 
-def test_switch_to_initrdless_boot_is_objection_naming_grub_force_partuuid(tmp_path: Path) -> None:
+def test_switch_to_initrdless_boot_objects_and_names_grub_force_partuuid(tmp_path: Path) -> None:
     """The setting of a cloud image came later than the boot that runs."""
     host = debian(tmp_path)
     host.boots(OLD)

@@ -63,13 +63,13 @@ def assert_first_reboot_is_a_trial(host: Node, trial: Trial) -> None:
     assert (armed.todo[0], armed.todo[-1]) == (PinKnownGood(keep.boot_set), BootOnce(wanted.entry))
 
 
-def test_host_updated_before_the_installation_tries_its_new_kernel(tmp_path: Path) -> None:
+def test_host_updated_before_trialboot_install_tries_new_kernel(tmp_path: Path) -> None:
     host = updated_before_installation(tmp_path).install_next()
     host.arm()
     assert_first_reboot_is_a_trial(host, Trial())
 
 
-def test_host_updated_while_observed_tries_its_new_kernel(tmp_path: Path) -> None:
+def test_host_updated_in_observe_mode_tries_new_kernel(tmp_path: Path) -> None:
     host = updated_while_observed(tmp_path).install_next()
     observed = host.look()
     assert not observed.provisional, "an observed host reports all that has changed since its boot"

@@ -8,7 +8,7 @@ import pytest
 from tests.unit.scenarios import node
 from tests.unit.scenarios.node import NEW, OLD, Node, Part
 from trialboot.core.facts import EntryId
-from trialboot.core.file_tree import tree_identity
+from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.nextboot.change import Kind
@@ -90,12 +90,12 @@ def test_dangling_module_symlink_is_reported_as_missing_module(
     assert (Kind.MODULE_MISSING, "loaded", "missing") in rows(made.look())
 
 
-def test_known_good_kept_by_older_trialboot_is_repaired_and_not_a_change(made: Node) -> None:
+def test_old_known_good_with_module_symlink_is_repaired_without_trial(made: Node) -> None:
     """Its identity has the text of the link."""
     running = made.look().running
     assert isinstance(running, Choice)
     tree = hash_tree(made.host.path(f"/lib/modules/{NEW}"), endings=MODULE_ENDINGS)
-    earlier = replace(running.boot_set, modules=tree_identity(tree))
+    earlier = replace(running.boot_set, modules=hash_file_tree(tree))
     assert earlier != running.boot_set
     boot_sets.keep_boot_set(made.host, earlier, SOURCES)
     made.arm()
@@ -115,4 +115,4 @@ def test_known_good_kept_by_older_trialboot_is_repaired_and_not_a_change(made: N
     assert repaired.damage == tuple(why for why in outlook.damage if why != bare)
     install(made, "2.15.0")
     assert rows(made.look()) == [(Kind.MODULE_VERSION, "2.13.0", "2.15.0")]
-    boot_sets.verify(made.host, earlier.fingerprint)
+    boot_sets.verify_kept_boot_set(made.host, earlier.fingerprint)

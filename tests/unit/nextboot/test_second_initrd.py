@@ -10,12 +10,12 @@ from tests.unit.boot_hosts import OLD, BootHost, controlled_fedora, controlled_s
 from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import VaultError
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.file_tree import tree_identity
+from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.loaders.menu import Menu
 from trialboot.core.trial.actions import Keep, PinKnownGood, Repair
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
-from trialboot.loaders.menu_files import read_menu, to_host_path
+from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
 from trialboot.nextboot import snapshot
 from trialboot.nextboot.outlook import read_outlook
 from trialboot.workers import pin
@@ -42,22 +42,24 @@ def kept_by_an_older_version(host: BootHost, size: int) -> tuple[Trial, Path]:
     menu = read_menu(host.host)
     assert isinstance(menu, Menu)
     entry = next(known for known in menu.entries if known.kernel and known.initrds)
-    places = [to_host_path(host.host, path) for path in (entry.kernel, *entry.initrds)]
+    places = [menu_path_to_host_path(host.host, path) for path in (entry.kernel, *entry.initrds)]
     kernel, initrd = (host.host.path(place) for place in places if not isinstance(place, Unknown))
     initrd.write_bytes(b"i" * size)
     good = BootSet(
         release=OLD,
         kernel=file_sha256(kernel),
         initrd=file_sha256(initrd),
-        modules=tree_identity(hash_tree(host.root / f"lib/modules/{OLD}", endings=MODULE_ENDINGS)),
-        firmware=tree_identity(hash_tree(host.root / "lib/firmware")),
+        modules=hash_file_tree(
+            hash_tree(host.root / f"lib/modules/{OLD}", endings=MODULE_ENDINGS)
+        ),
+        firmware=hash_file_tree(hash_tree(host.root / "lib/firmware")),
         command_line=entry.arguments,
     )
     trial = Trial(known_good=good, pinned=True)
     todo = (Keep(good, EntryId(entry.id)), PinKnownGood(good))
     store.save_decision(host.host, Decision(trial=trial, todo=todo))
     pin.work(host.host)
-    folder = parts.boot_folder(host.host, good.fingerprint)
+    folder = parts.kept_boot_files_folder(host.host, good.fingerprint)
     second, manifest = folder / "firmware.cpio", folder / "manifest.json"
     second.write_bytes(gzip.decompress(second.read_bytes()))
     values = json.loads(manifest.read_text())
@@ -81,11 +83,11 @@ def test_repair_compresses_firmware_cpio_left_unaligned_by_systemd_boot(
     if power_cut:  # between the two files
         second.write_bytes(gzip.compress(plain, mtime=0))
         with pytest.raises(VaultError, match="it changed"):
-            boot_sets.verify(host.host, trial.known_good.fingerprint)
+            boot_sets.verify_kept_boot_set(host.host, trial.known_good.fingerprint)
     store.save_decision(host.host, Decision(trial=trial, todo=(Repair(trial.known_good),)))
     pin.work(host.host)
     assert gzip.decompress(second.read_bytes()) == plain
-    boot_sets.verify(host.host, trial.known_good.fingerprint)
+    boot_sets.verify_kept_boot_set(host.host, trial.known_good.fingerprint)
     assert damage(host, trial) == ()
 
 

@@ -41,7 +41,7 @@ from trialboot.config import PATH as CONFIG
 from trialboot.core.boot_set import UNREAD, Fingerprint
 from trialboot.core.errors import HostError, LoaderError, StoreError
 from trialboot.core.facts import BootId, EntryId, Unknown
-from trialboot.core.file_tree import Tree, tree_identity
+from trialboot.core.file_tree import Tree, hash_file_tree
 from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.grub import format_environment
 from trialboot.core.loaders.grub_lexer import quote_command_line
@@ -135,7 +135,7 @@ def test_running_boot_set_is_determined_again_after_reboot(host: Debian) -> None
     assert outlook.sentence == NOTHING
 
 
-def test_the_older_kernel_booted_by_hand_is_recognized_by_its_entry(host: Debian) -> None:
+def test_manually_booted_older_kernel_is_matched_to_its_menu_entry(host: Debian) -> None:
     upgrade(host)
     outlook = look(host)
     assert isinstance(outlook.running, Choice)
@@ -253,7 +253,7 @@ def test_running_boot_set_is_unknown_if_no_menu_entry_matches(
 def test_missing_firmware_directory_counts_as_empty_tree(host: Debian) -> None:
     shutil.rmtree(host.root / "lib/firmware")
     boot_after_all(host)
-    assert set_of(look(host).running).firmware == tree_identity(Tree(files=(), newest_change=0))
+    assert set_of(look(host).running).firmware == hash_file_tree(Tree(files=(), newest_change=0))
 
 
 def test_dangling_firmware_symlink_makes_firmware_unknown(host: Debian) -> None:
@@ -395,7 +395,7 @@ LOW: Final = "protection panic-only is below boot.least_protection «full»: the
     ],
     ids=["by default", "as low as here", "higher", "not readable", "no one-shot"],
 )
-def test_no_change_is_tried_below_the_least_protection(
+def test_protection_below_configured_minimum_is_an_obstacle(
     upgraded: Debian, path: str, text: str, told: str
 ) -> None:
     upgraded.write(path, text)
@@ -432,7 +432,7 @@ def test_lack_of_vault_space_is_an_obstacle_until_space_is_freed(
     assert against(lack) == ()
 
 
-def test_a_node_tries_no_change_before_it_has_a_contract(upgraded: Debian) -> None:
+def test_missing_contract_is_an_obstacle_on_node_with_cni(upgraded: Debian) -> None:
     upgraded.write("/etc/cni/net.d/05-cilium.conflist", '{"plugins": [{"type": "cilium-cni"}]}')
     store.save(upgraded.host, store.UNLEARNED, Unlearned(why="cilium-agent is too young"))
     (why,) = wanted_by(upgraded).obstacles
@@ -479,7 +479,7 @@ def test_booted_known_good_is_recognized_with_or_without_fallback_argument(
         (OLD, "#2 SMP", f"another build of {OLD} runs than the kept one"),
     ],
 )
-def test_other_kernel_with_known_good_command_line_is_unknown(
+def test_running_boot_set_is_unknown_if_kernel_differs_from_known_good(
     host: Debian, release: str, build: str, told: str
 ) -> None:
     _, trial = boot_kept(host)
@@ -506,12 +506,12 @@ def test_kernel_argument_lost_by_regenerating_menu_is_an_objection(host: Debian)
     good, trial = pinned(host)
     host.menu(OLD)
     lost = (f"/vmlinuz-{OLD}", word)
-    own_menu.save_backup(host.host, "made", good.fingerprint, lost)
+    own_menu.save_host_menu_backup(host.host, "made", good.fingerprint, lost)
 
     (why,) = wanted_by(host, trial).objections
     assert f"«{word}»; write it to GRUB_CMDLINE_LINUX" in why
     assert wanted_by(host, replace(trial, pinned=False)).objections == ()
-    own_menu.save_backup(host.host, "made", Fingerprint("another"), lost)
+    own_menu.save_host_menu_backup(host.host, "made", Fingerprint("another"), lost)
     assert wanted_by(host, trial).objections == (), "another boot set has proven itself since"
 
 
@@ -546,7 +546,7 @@ def test_boot_of_known_good_entry_is_remembered_across_reboots(host: Debian) -> 
     assert (later.running.entry != KNOWN_GOOD, later.kept_boots) == (True, (good.fingerprint,))
 
 
-def test_a_kept_kernel_without_its_hmac_is_damage_in_fips_mode(host: Debian) -> None:
+def test_kept_kernel_without_hmac_is_reported_as_damage_in_fips_mode(host: Debian) -> None:
     good = replace(set_of(look(host).running), command_line="ro fips=1")
     keep(host, good)
     trial = Trial(known_good=good, pinned=True)
@@ -576,7 +576,7 @@ def test_rebuilt_initrd_is_a_new_boot_set_and_leaves_vault_intact(
     assert rows(outlook) == [(Area.INITRD, f"initrd of {OLD}", "as before", "rebuilt")]
     assert set_of(outlook.wanted).fingerprint != good.fingerprint
     assert outlook.damage == (NO_ENTRY,)  # in this folder nobody made one
-    boot_sets.verify(host.host, good.fingerprint)
+    boot_sets.verify_kept_boot_set(host.host, good.fingerprint)
 
 
 def test_kept_module_modified_in_place_is_reported_as_damage(host: Debian) -> None:
@@ -596,13 +596,16 @@ def test_kept_module_modified_in_place_is_reported_as_damage(host: Debian) -> No
     ],
     ids=["short", "room", "short, and nothing to win"],
 )
-def test_previous_boot_set_is_flagged_if_deleting_it_frees_needed_space(
+def test_previous_boot_set_is_flagged_for_deletion_if_space_is_needed(
     host: Debian, monkeypatch: pytest.MonkeyPatch, free: int, names: int, told: str
 ) -> None:
     host.write(f"/boot/initrd.img-{OLD}", "initrd 1" * (1 << 18))
     before, _ = pinned(host)
     if names > 1:
-        os.link(parts.boot_folder(host.host, before.fingerprint) / "initrd.img", host.root / "it")
+        os.link(
+            parts.kept_boot_files_folder(host.host, before.fingerprint) / "initrd.img",
+            host.root / "it",
+        )
     host.write(f"/boot/initrd.img-{OLD}", "initrd 2" * (1 << 18))
     good = set_of(look(host).wanted)
     keep(host, good)
@@ -642,7 +645,7 @@ def test_kept_initrd_hard_linked_to_dracut_output_is_reported_as_damage(
     host.write("/usr/bin/dracut", "")
     shared = "the kept initrd.img is hard-linked to a file that dracut overwrites"
     assert look(host, trial).damage == (shared, NO_ENTRY)
-    own_files.unshare_initrds(host.host, good.fingerprint)
+    own_files.copy_hard_linked_initrds(host.host, good.fingerprint)
     assert look(host, trial).damage == (NO_ENTRY,)
 
 
@@ -676,14 +679,14 @@ def test_argument_added_to_known_good_entry_is_reported_as_damage(host: Debian) 
 CACHE: Final = "var/lib/trialboot/content-cache.json"
 
 
-def test_a_file_that_was_hashed_is_not_read_again(host: Debian) -> None:
+def test_unchanged_file_hash_comes_from_cache(host: Debian) -> None:
     look(host)
     cache = json.loads((host.root / CACHE).read_text())
     (host.root / CACHE).write_text(json.dumps(dict.fromkeys(cache, "remembered")))
     assert set_of(look(host).wanted).kernel == "remembered"
 
 
-def test_a_replaced_file_is_read_again(host: Debian) -> None:
+def test_replaced_file_is_hashed_again(host: Debian) -> None:
     look(host)
     host.write(f"/boot/initrd.img-{OLD}", f"INITRD of {OLD}")
     initrd = file_sha256(host.root / f"boot/initrd.img-{OLD}")
@@ -836,7 +839,7 @@ def test_snapshot_has_kernel_modules_firmware_and_packages(host: Debian) -> None
         ("/var/lib/dpkg/status", {"packages"}),
     ],
 )
-def test_a_part_that_cannot_be_read_is_unknown_and_the_others_are_there(
+def test_unreadable_snapshot_part_is_unknown_without_affecting_others(
     host: Debian, path: str, unknown: set[str]
 ) -> None:
     gone(path)(host)

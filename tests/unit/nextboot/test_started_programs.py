@@ -46,7 +46,7 @@ def test_replaced_boot_loader_is_reported_until_next_boot(host: Node) -> None:
     assert kinds(host) == []
 
 
-def test_grub_core_and_module_mismatch_is_not_reported_once_booted(host: Node) -> None:
+def test_grub_core_and_module_mismatch_is_not_reported_after_reboot(host: Node) -> None:
     """Else a reboot daemon that asks `next --exit-code` reboots for ever."""
     install(host, "2.04", boot_sectors=False)
     assert kinds(host) == [Kind.GRUB_MISFIT]

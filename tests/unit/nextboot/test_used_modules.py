@@ -38,7 +38,7 @@ def test_kernel_lacking_only_unused_or_pod_loaded_modules_is_tried(node: Node) -
     assert node.decide(trial).phase is Phase.ARMED
 
 
-def test_a_kernel_without_a_module_in_use_is_tried_once_the_module_is_installed(
+def test_kernel_lacking_used_module_is_refused_until_module_is_installed(
     node: Node,
 ) -> None:
     trial = node.prove()
@@ -61,13 +61,13 @@ def test_kernel_lacking_recently_used_module_is_refused_after_drain(
     ]
 
 
-def test_the_record_is_written_only_when_it_changes(node: Node) -> None:
+def test_unchanged_used_modules_record_is_not_rewritten(node: Node) -> None:
     before = (node.root / RECORD).stat()
     node.look()
     assert (node.root / RECORD).stat().st_mtime_ns == before.st_mtime_ns
 
 
-def test_a_damaged_record_is_set_aside_and_started_again(node: Node) -> None:
+def test_corrupt_used_modules_record_is_moved_aside_and_recreated(node: Node) -> None:
     (node.root / RECORD).write_text("{")
     node.look()
     assert "nvme_tcp" in (node.root / RECORD).read_text()

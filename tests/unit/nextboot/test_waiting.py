@@ -72,7 +72,7 @@ def test_grub_fallback_is_not_attributed_to_waiting_candidate(host, trial):
 # --- what others know it by ---------------------------------------------------------------------
 
 
-def test_fleet_like_setting_changes_cohort_but_not_change_parts(host, trial):
+def test_fleet_like_config_key_changes_cohort_but_not_candidate_parts(host, trial):
     candidate = to_fleet_candidate(look(host, trial))
     assert candidate.parts == (f"kernel {NEW} #1 SMP",)
     host.write("/etc/trialboot/trialboot.toml", '[fleet]\nlike = "gpu"\n')
@@ -98,7 +98,7 @@ def test_no_fleet_candidate_if_config_or_contract_is_unreadable(host, trial, pat
     assert to_fleet_candidate(look(host, trial)) is None
 
 
-def test_without_a_change_there_is_no_candidate(host):
+def test_unchanged_host_has_no_fleet_candidate(host):
     assert to_fleet_candidate(look(host)) is None
 
 
@@ -116,9 +116,7 @@ def test_without_a_change_there_is_no_candidate(host):
         (False, "[fleet\n", False),
     ],
 )
-def test_a_reboot_needs_permission_where_there_is_a_board_or_a_lock(
-    host, seen, configuration, asks
-):
+def test_reboot_needs_permission_if_rollout_board_or_lock_is_used(host, seen, configuration, asks):
     store.save(host.host, store.MEMBERSHIP, Membership(seen=seen))
     host.write("/etc/trialboot/trialboot.toml", configuration)
     assert needs_fleet_permission(host.host) is asks

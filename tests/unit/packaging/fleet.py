@@ -21,7 +21,7 @@ from trialboot.core.trial.values import Choice, Comparison, Condemned, Probation
 from trialboot.core.verify import verdict as verdicts
 from trialboot.core.verify.verdict import Check, Verdict
 from trialboot.core.words import Answer, Control, Level, Outcome, Phase, Said
-from trialboot.report.metrics import render
+from trialboot.report.metrics import render_metrics_page
 
 OLD, NEW = "6.1.0-40-amd64", "6.19.3-amd64"
 Labels = tuple[tuple[str, str], ...]
@@ -160,7 +160,7 @@ STATES: Final[Mapping[str, dict[str, Any]]] = {
 
 def page(shown: Mapping[str, Any], now: float, *, daemon_runs: bool = True) -> str:
     """Render the metrics page; `trialbootd.service` takes one line off it when the daemon ends."""
-    lines = render(shown, now).decode().splitlines(keepends=True)
+    lines = render_metrics_page(shown, now).decode().splitlines(keepends=True)
     return "".join(
         line for line in lines if daemon_runs or not line.startswith("trialboot_may_reboot ")
     )

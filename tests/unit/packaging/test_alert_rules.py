@@ -140,7 +140,7 @@ def test_hour_old_metrics_fire_daemon_dead_alert(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("shown", [ARMED, ON_TRIAL])
-def test_node_lost_in_trial_fires_not_back_instead_of_gone_alert(
+def test_node_lost_in_trial_fires_not_back_alert_instead_of_gone_alert(
     tmp_path: Path, shown: dict[str, Any]
 ) -> None:
     stories = {"worker-7": [(9, shown), (30, GONE)], "worker-8": [(9, HEALTHY), (30, GONE)]}
@@ -190,7 +190,7 @@ def test_fleet_waits_alert_fires_after_a_week_despite_reboots(tmp_path: Path) ->
     play(tmp_path, stories, quiet=7 * day - 15, then=["TrialbootFleetWaits worker-7"], every=15)
 
 
-def test_alert_fires_after_all_nodes_run_same_kernel_for_a_day(tmp_path: Path) -> None:
+def test_one_kernel_alert_fires_if_all_nodes_run_same_kernel_for_a_day(tmp_path: Path) -> None:
     day = 24 * 60
     stories = {f"worker-{number}": [(day + 6, HEALTHY)] for number in range(3)}
     play(tmp_path, stories, quiet=day - 5, then=["TrialbootOneKernel"], every=5)

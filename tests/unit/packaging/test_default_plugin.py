@@ -9,7 +9,12 @@ from tests.fakes.module_files import program
 from tests.unit.boot_hosts import BootHost, controlled_fedora
 from tests.unit.loaders.bls_host import NEW, OLD, environment, install
 from tests.unit.packaging.scripts import DASH, ROOT, SILENT, run
-from trialboot.core.loaders.menu import KNOWN_GOOD, ResolvedEntry, next_entry, wanted_entry
+from trialboot.core.loaders.menu import (
+    KNOWN_GOOD,
+    ResolvedEntry,
+    resolve_next_boot_entry,
+    resolve_wanted_entry,
+)
 from trialboot.loaders.grub_bls import GrubBls
 
 PLUGIN = ROOT / "packaging/kernel-install/21-trialboot-default.install"
@@ -49,7 +54,7 @@ def test_kernel_install_keeps_known_good_default_and_marks_new_kernel_wanted(
     loader.make_default(KNOWN_GOOD)
     add_kernel(host)
     menu = loader.state()
-    first, wanted = next_entry(menu), wanted_entry(menu)
+    first, wanted = resolve_next_boot_entry(menu), resolve_wanted_entry(menu)
     assert isinstance(first, ResolvedEntry)
     assert isinstance(wanted, ResolvedEntry)
     assert (first.entry.id, wanted.entry.id) == (KNOWN_GOOD, NEW)
@@ -58,7 +63,7 @@ def test_kernel_install_keeps_known_good_default_and_marks_new_kernel_wanted(
     assert environment(host) == left, "the daemon has nothing to add"
 
 
-def test_last_plugin_restores_a_default_that_fedora_sets_late(host: BootHost) -> None:
+def test_last_plugin_restores_known_good_default_overwritten_by_fedora(host: BootHost) -> None:
     loader = install(host)
     loader.make_default(KNOWN_GOOD)
     for plugin in (PLUGIN, LAST_PLUGIN):

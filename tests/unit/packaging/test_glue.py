@@ -47,7 +47,7 @@ def test_apt_config_registers_hook_and_notice_in_order(tmp_path: Path) -> None:
     ], "the notice comes after the end of what it tells of"
 
 
-def test_apt_hook_lines_start_with_program_and_succeed_if_it_is_missing(
+def test_apt_hook_lines_begin_with_program_path_and_tolerate_its_absence(
     tmp_path: Path,
 ) -> None:
     dump = apt_configuration(tmp_path)
@@ -197,7 +197,7 @@ def test_kernel_release_is_quoted_in_grub_entry(tmp_path: Path) -> None:
     ],
 )
 @pytest.mark.parametrize("name", ["debian/trialboot.postinst", "packaging/rpm/trialboot.spec"])
-def test_upgrade_starts_daemon_whose_start_job_is_stuck_waiting(
+def test_upgrade_starts_daemon_if_start_job_is_stuck(
     tmp_path: Path,
     name: str,
     job: str,
@@ -254,7 +254,9 @@ def test_kernel_hook_passes_its_tag_to_package_hook_and_never_fails(
 
 
 @pytest.mark.parametrize("told", KERNEL_HOOKS)
-def test_a_kernel_hook_is_silent_when_the_package_is_gone(tmp_path: Path, told: str) -> None:
+def test_kernel_hook_is_silent_after_trialboot_package_is_removed(
+    tmp_path: Path, told: str
+) -> None:
     assert _run_kernel_hook(tmp_path, told, *KERNEL_HOOKS[told]) == SILENT
 
 

@@ -60,7 +60,7 @@ def test_initrd_stays_hard_linked_without_dracut(place: Place) -> None:
 
 
 @pytest.mark.parametrize(("blocks", "is_own"), [(1, False), (2, True)])
-def test_initrd_is_copied_only_if_twice_its_size_is_free(
+def test_initrd_is_copied_only_if_free_space_is_twice_its_size(
     place: Place, blocks: int, *, is_own: bool
 ) -> None:
     place.dracut.touch()
@@ -69,7 +69,7 @@ def test_initrd_is_copied_only_if_twice_its_size_is_free(
     assert place.is_own() is is_own
 
 
-def test_only_the_copy_is_synced_not_all_file_systems(place: Place, tmp_path: Path) -> None:
+def test_hook_syncs_only_copied_initrd(place: Place, tmp_path: Path) -> None:
     place.dracut.touch()
     write_program(place.bin / "sync", f'echo "$1" >>{tmp_path}/said')
     place.run("dpkg-begin")

@@ -92,7 +92,9 @@ def test_purged_module_tree_is_restored_as_hard_links(place: Place, event: str) 
 
 
 @pytest.mark.parametrize("event", ENDS)
-def test_partly_removed_module_tree_is_completed(place: Place, event: str) -> None:
+def test_missing_files_of_partly_removed_module_tree_are_restored(
+    place: Place, event: str
+) -> None:
     shutil.rmtree(place.tree / "kernel")
     (place.tree / "updates").mkdir()
     (place.tree / "updates/dkms.ko").write_text("built here")
@@ -179,7 +181,7 @@ def test_removed_firmware_mount_point_is_recreated(place: Place, event: str) -> 
     assert place.firmware.stat().st_mode & 0o777 == 0o755
 
 
-def test_modules_are_restored_at_boot_before_boot_is_mounted(purged: Place) -> None:
+def test_modules_are_restored_at_startup_before_boot_partition_is_mounted(purged: Place) -> None:
     purged.known_good.unlink()
     assert run(DASH, purged.script, "restore", FINGERPRINT, RELEASE) == SILENT
     assert purged.has() == FILES

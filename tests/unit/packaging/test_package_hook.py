@@ -14,9 +14,9 @@ from tests.unit.recorded import compare
 from trialboot.core.facts import BootId
 from trialboot.core.packages.change import BOOT_PACKAGES, has_boot_package
 from trialboot.core.packages.transaction import State
-from trialboot.core.packages.transactions import add_notes, leaders_to_check
+from trialboot.core.packages.transactions import apply_notes_to_journal, list_possibly_dead_leaders
 from trialboot.host.door import Host
-from trialboot.readers.spool import FOLDER, find_live_pids, read_notes
+from trialboot.readers.spool import FOLDER, find_live_pids, read_package_hook_notes
 
 EVENTS = ("begin", "end", "dpkg-begin", "dpkg-end")
 CONFIGURATION = 'VERSION 3\nAcquire::http::Proxy=http://user:secret@proxy\nDir="/"\n\n'
@@ -246,10 +246,10 @@ def test_repeated_hook_calls_of_one_apt_run_form_one_transaction(
     cycle = f"(sh -c '{place.script} begin'; true) <{plan}; (sh -c '{place.script} end'; true); "
     subprocess.run([manager, "-c", cycle * 3 + ":"], check=True, timeout=20)
     host = Host(root=tmp_path)
-    notes = read_notes(host).notes
+    notes = read_package_hook_notes(host).notes
     boot = BootId(notes[0].boot)
-    alive = find_live_pids(Host(), leaders_to_check((), notes))
-    (only,) = add_notes((), notes, boot=boot, uptime=0.0, alive=alive, locked=False)
+    alive = find_live_pids(Host(), list_possibly_dead_leaders((), notes))
+    (only,) = apply_notes_to_journal((), notes, boot=boot, uptime=0.0, alive=alive, locked=False)
     assert (only.manager, only.leader.name, only.cycles) == ("apt", "apt-get", 3)
     assert (only.state, only.planned) == (State.CLOSED, ("libfoo1",))
 
@@ -270,7 +270,7 @@ def test_hook_spawns_only_one_awk_and_one_mv(place: Place, tmp_path: Path) -> No
     assert said.read_text().split() == ["awk", "mv", "mv"]
 
 
-def test_without_awk_only_the_plan_is_missing(place: Place) -> None:
+def test_note_is_written_without_plan_if_awk_is_missing(place: Place) -> None:
     place.move(PATH=place.bin)
     (place.bin / "mv").symlink_to("/bin/mv")
     place.run("begin", CONFIGURATION + ACT)

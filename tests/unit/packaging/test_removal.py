@@ -123,9 +123,7 @@ def test_purge_succeeds_despite_unwritable_esp(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("menu", [OURS, "directory"])
-def test_purge_keeps_boot_set_that_grub_menu_may_still_reference(
-    tmp_path: Path, menu: str
-) -> None:
+def test_purge_keeps_boot_set_if_grub_menu_may_still_use_it(tmp_path: Path, menu: str) -> None:
     vault(tmp_path, menu)
     restored = "lib/modules/1-gone/modules.dep"
     write(tmp_path, "usr/lib/trialboot/kept/aa/modules/1-gone/modules.dep")

@@ -273,7 +273,7 @@ def test_failed_dnf4_transaction_still_writes_end_note(place: Place) -> None:
     [([], "/"), (PLAN[-1:], "/"), (PLAN, "/mnt/image")],
     ids=["nothing planned", "a changed reason alone", "another root than this host's"],
 )
-def test_dnf4_transaction_that_does_not_change_host_writes_no_note(
+def test_dnf4_transaction_without_host_changes_writes_no_note(
     place: Place, items: list[_Item], root: str
 ) -> None:
     assert _dnf4(place, items, root=root) == ""

@@ -27,7 +27,7 @@ def test_postrm_removes_drop_ins_written_by_doctor(tmp_path: Path) -> None:
     for setting in DoctorSetting:
         dropins.write_drop_in(host, setting)
     leave(tmp_path)
-    assert [setting for setting in DoctorSetting if dropins.is_set(host, setting)] == []
+    assert [setting for setting in DoctorSetting if dropins.drop_in_exists(host, setting)] == []
 
 
 @pytest.mark.parametrize("text", ["", "[Manager]\n", "\n# Written by trialboot\n"])

@@ -13,7 +13,7 @@ LEFT_BEHIND = ("build/x.deb", "agent/__pycache__/a.pyc", ".ruff_cache/x", "debia
 
 
 @pytest.mark.parametrize("has_git", [True, False], ids=["checkout", "archive"])
-def test_sources_are_listed_without_build_results(tmp_path: Path, *, has_git: bool) -> None:
+def test_source_file_list_excludes_build_artifacts(tmp_path: Path, *, has_git: bool) -> None:
     for name in (*SOURCES, *LEFT_BEHIND, "deleted"):
         write(tmp_path, name, "")
     for name in (".gitignore", "packaging/source-files"):

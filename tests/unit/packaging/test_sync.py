@@ -7,7 +7,7 @@ from tests.unit.packaging.scripts import ROOT
 CALL = re.compile(r"(?:^\s*|[&|;{'] *)sync\b( -[df] )?", re.MULTILINE)
 
 
-def test_each_call_of_sync_is_limited_to_a_file_or_its_file_system() -> None:
+def test_packaged_scripts_never_run_global_sync() -> None:
     """Without -d or -f, Rust's coreutils ignore the operands. Ubuntu 26.04 has them."""
     files = (
         path for top in ("systemd", "packaging", "debian") for path in (ROOT / top).rglob("*")

@@ -17,7 +17,7 @@ from tests.unit.report.states import AT, outlook
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.report import state as report
-from trialboot.report.state_file import write_state
+from trialboot.report.state_file import write_state_and_login_message
 from trialboot.workers.late_start import LONGEST_START
 from trialboot.writers import store
 
@@ -101,7 +101,7 @@ def test_units_pass_systemd_analyze_verify() -> None:
     assert (done.returncode, done.stderr) == (0, "")
 
 
-def test_no_unit_sets_what_the_drop_in_would_override() -> None:
+def test_worker_units_do_not_repeat_options_of_shared_drop_in() -> None:
     workers = [name for name in SERVICES if name.startswith("trialboot-")]
     assert [name for name in workers if _section(name).keys() & _section(DROP_IN).keys()] == []
 
@@ -154,7 +154,7 @@ def test_early_boot_units_run_shell_scripts_not_python(name: str) -> None:
     assert _options(name)["ExecStart"] == [f"/bin/sh /usr/lib/trialboot/{SCRIPTS[name]}"]
 
 
-def test_kept_trees_are_unmounted_for_the_whole_host_before_any_service() -> None:
+def test_uncover_unit_runs_in_host_mount_namespace_before_sysinit() -> None:
     private = ("Private", "Protect", "Read", "Bind", "Temporary", "Inaccessible", "Proc")
     assert [key for key in _options(UNCOVER) if key.startswith(private)] == []
     assert "\nBefore=sysinit.target " in (SYSTEMD / UNCOVER).read_text()
@@ -181,7 +181,7 @@ def test_unit_runs_existing_python_module_in_isolated_mode(name: str) -> None:
     ],
 )
 @pytest.mark.parametrize("place", ["/var/lib/trialboot", "/run/trialboot"])
-def test_a_shutdown_starts_python_only_where_a_trial_needs_it(
+def test_shutdown_units_start_python_only_if_trial_requires_it(
     tmp_path: Path, place: str, trial: Trial | None, starts: list[str]
 ) -> None:
     if trial:
@@ -207,7 +207,7 @@ def test_before_reboot_worker_runs_unless_next_boot_is_known_unchanged(
         state = report.build_state_json(
             report.StateSources(at=AT, mode="observe", trial=Trial(), **view)
         )
-        write_state(folder_host(tmp_path), state)
+        write_state_and_login_message(folder_host(tmp_path), state)
     assert _starts_python(tmp_path, "before-reboot") is starts
 
 
@@ -257,7 +257,7 @@ def test_pin_unit_sandbox_keeps_vault_and_package_files_on_same_mount() -> None:
 
 
 @pytest.mark.parametrize("name", sorted({*SERVICES} - {"trialboot-metrics.service"}))
-def test_unit_avoids_options_that_fail_on_full_disk(name: str) -> None:
+def test_unit_avoids_options_requiring_free_disk_space(name: str) -> None:
     """systemd makes folders below /tmp and /var/tmp for these, and fails (226/NAMESPACE).
 
     The metrics alone may be missing there: DynamicUser implies PrivateTmp.
@@ -273,7 +273,7 @@ def test_unit_does_not_override_protect_proc_invisible(name: str) -> None:
     assert _options(name).get("ProtectProc", ["invisible"]) == ["invisible"]
 
 
-def test_standstill_unit_is_type_oneshot_so_emergency_mode_waits() -> None:
+def test_standstill_unit_is_type_oneshot() -> None:
     """Where root has no password its shell starts the default target at once, if systemd can."""
     assert _options("trialboot-standstill.service")["Type"] == ["oneshot"]
 

@@ -25,17 +25,20 @@ from trialboot.core.errors import HostError
 from trialboot.core.formats import elf, newc, pe
 from trialboot.core.formats import kernel_image as kernelimage
 from trialboot.core.formats.rpm_header import parse_header
-from trialboot.core.nextboot.kernel_config import parse_options
+from trialboot.core.nextboot.kernel_config import parse_relevant_kernel_options
 from trialboot.features.doctor import safeguards
-from trialboot.features.load_test.rules.bpf_object import patch_for_libbpf
+from trialboot.features.load_test.rules.bpf_object import patch_object_for_libbpf
 from trialboot.features.load_test.rules.iproute2_object import parse_object
 from trialboot.host import rtnetlink
 from trialboot.readers import ebpf, evidence, kernel, modules, packages, settings, spool
 from trialboot.readers.cni.configuration import parse_configuration
-from trialboot.readers.cni.containers import parse_cgroup_membership, parse_container
+from trialboot.readers.cni.containers import (
+    parse_cgroup_membership,
+    parse_container_name_and_image,
+)
 from trialboot.readers.cni.logs import parse_refusals
 from trialboot.readers.equipment import devices, interfaces
-from trialboot.readers.equipment.devlink import read_devlink
+from trialboot.readers.equipment.devlink import read_devlink_firmware_versions
 from trialboot.readers.network import routes
 from trialboot.readers.pod_networks import parse_api_service_from_environ
 
@@ -52,7 +55,7 @@ def module_file(raw: bytes) -> object:
 
 def uefi_file(raw: bytes) -> object:
     headers = pe.parse_headers(raw)
-    return headers and pe.resolve_long_names(headers.sections, raw)
+    return headers and pe.resolve_long_section_names(headers.sections, raw)
 
 
 def message(parse: Callable[..., object]) -> Parse:
@@ -65,7 +68,7 @@ MESSAGES = {
     "route": message(routes.parse_route),
     "rule": message(routes.parse_rule),
     "neighbour": rtnetlink.parse_neighbour,
-    "tunnel": rtnetlink.parse_tunnel_end,
+    "tunnel": rtnetlink.parse_tunnel_endpoint,
 }
 ROUTES = b"eth0\t00000000\t010200C0\t0003\t0\t0\t0\t00000000\t0\t0\t0   \n"
 LOG = b"2024-05-01T09:55:00.1Z stderr F failed to probe\n"
@@ -74,26 +77,32 @@ PARSERS: dict[str, tuple[Parse, bytes]] = {
     "its words": (lambda raw: elf.parse_module_parameters(elf.parse_modinfo(raw)), b"\0a=b\0"),
     "its notes": (elf.parse_build_id, note(b"x", owner=b"Linux\0") + note(b"id")),
     "a header of rpm": (parse_header, header(*KERNEL)),
-    "dpkg's database": (packages.parse_status, TEXT.encode()),
-    "apt's history": (packages.parse_history, RECORD.encode()),
-    "a note of a hook": (text(spool.parse_note), WHOLE.encode()),
+    "dpkg's database": (packages.parse_dpkg_status, TEXT.encode()),
+    "apt's history": (packages.parse_last_apt_history_record, RECORD.encode()),
+    "a note of a hook": (text(spool.parse_package_hook_note), WHOLE.encode()),
     "a kernel of x86": (kernelimage.parse_x86_banner, kernel_image("6.1")[:0x700]),
     "another kernel": (kernelimage.find_version_banner, plain_image("6.1")[:0x2000]),
     "a packed kernel": (kernelimage.find_compressed_kernel, b"MZ\0\0zimg".ljust(64, b"\0")),
-    "the version of a kernel": (text(kernel.parse_build), b"6.1.0 (a@b) #1 SMP"),
+    "the version of a kernel": (text(kernel.parse_kernel_build_string), b"6.1.0 (a@b) #1 SMP"),
     "a program for UEFI": (uefi_file, uefi_program(__text=b"code", __sbatlevel=b"level")),
     "a member of an archive": (partial(newc.parse_member_header, at=512), newc.END),
     **{f"packed by {name}": (cut, packed[:200]) for name, packed in PACKED.items()},
-    "a container": (parse_container, b'{"annotations": {"Image": "a"}, "Config": {"Labels": 1}}'),
+    "a container": (
+        parse_container_name_and_image,
+        b'{"annotations": {"Image": "a"}, "Config": {"Labels": 1}}',
+    ),
     "an environment": (parse_api_service_from_environ, b"KUBERNETES_SERVICE_HOST=10.0.0.1\0"),
     "GRUB's menu": (
-        text(safeguards.scripts_before_ours),
+        text(safeguards.find_earlier_grub_menu_scripts),
         b"### BEGIN /etc/grub.d/00 ###\n",
     ),
-    "what asks for a reboot": (text(evidence.parse_packages), b"linux-base\n"),
-    "options of a kernel": (text(parse_options), b"CONFIG_BPF=y\n"),
-    "revisions of microcode": (text(devices.parse_microcode), b"microcode\t: 0x1\n"),
-    "versions of a GPU": (text(devices.parse_nvidia), b"Model: \t NVIDIA\nVideo BIOS: \t 92.00\n"),
+    "what asks for a reboot": (text(evidence.parse_reboot_required_packages), b"linux-base\n"),
+    "options of a kernel": (text(parse_relevant_kernel_options), b"CONFIG_BPF=y\n"),
+    "revisions of microcode": (text(devices.parse_microcode_revisions), b"microcode\t: 0x1\n"),
+    "versions of a GPU": (
+        text(devices.parse_nvidia_gpu_information),
+        b"Model: \t NVIDIA\nVideo BIOS: \t 92.00\n",
+    ),
     "a driver's words": (interfaces.parse_driver_info, b"\3\0\0\0ice".ljust(196, b"\0")),
     "tables of routes": (
         text(lambda table: interfaces.parse_default_route_links(table, table)),
@@ -102,16 +111,19 @@ PARSERS: dict[str, tuple[Parse, bytes]] = {
     "sysctl.d": (text(settings.parse_sysctl), b"-net/ipv4/ip_forward = 1\n"),
     "modprobe.d": (text(settings.parse_modprobe), b"install a /bin/false\noptions b c=1 \\\n d\n"),
     "a CNI configuration": (partial(parse_configuration, "a.conflist"), CALICO),
-    "devlink's devices": (lambda raw: read_devlink(kernel_of(FOUND + ended(2), raw)), WAITING),
+    "devlink's devices": (
+        lambda raw: read_devlink_firmware_versions(kernel_of(FOUND + ended(2), raw)),
+        WAITING,
+    ),
     "control groups": (text(parse_cgroup_membership), b"0::/kubepods/pod" + CILIUM.encode()),
     "a container's log": (text(partial(parse_refusals, boot=BOOT)), LOG),
-    "an object": (patch_for_libbpf, build("cilium")),
+    "an object": (patch_object_for_libbpf, build("cilium")),
     "an object of iproute2": (parse_object, build("iproute2")),
     "the loaded modules": (text(modules.parse_proc_modules), b"ext4 999424 2 a,b, Live 0x0\n"),
     "modules.dep": (text(modules.parse_modules_dep), b"kernel/plain.ko:\n"),
-    "modules.builtin": (text(modules.parse_builtin), b"kernel/plain.ko\n"),
+    "modules.builtin": (text(modules.parse_modules_builtin), b"kernel/plain.ko\n"),
     "netlink's device": (rtnetlink.parse_link, device(2, "eth0", "veth")),
-    "netlink's filter": (ebpf.parse_filter, bpf_filter(42, "name")),
+    "netlink's filter": (ebpf.parse_tc_bpf_filter, bpf_filter(42, "name")),
     **{f"netlink's {name}": (parse, b"\2".ljust(80, b"\4")) for name, parse in MESSAGES.items()},
 }
 REFUSED = ("an object", "an object of iproute2", "the loaded modules", "modules.", "netlink's")

@@ -89,7 +89,7 @@ def test_grub_modules_build_is_empty_without_core_img(tmp_path: Path) -> None:
     assert (modules.folder, modules.build) == ("/boot/grub/i386-pc", "")
 
 
-def test_core_image_build_is_cached(tmp_path: Path) -> None:
+def test_core_image_build_identifier_is_cached(tmp_path: Path) -> None:
     host = bios_host(tmp_path, sda=installed(IMAGE))
     cache: dict[str, str] = {}
     first = read(host, cache)

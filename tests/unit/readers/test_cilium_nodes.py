@@ -38,7 +38,7 @@ def test_missing_node_list_yields_no_peers(tmp_path: Path) -> None:
     assert read_cilium_nodes(folder_host(tmp_path)) == ()
 
 
-def test_a_file_that_cannot_be_read_is_unknown(tmp_path: Path) -> None:
+def test_unreadable_node_list_is_unknown(tmp_path: Path) -> None:
     write(tmp_path, f"{PATH}/inside")
     assert read_cilium_nodes(folder_host(tmp_path)) == Unknown(f"{PATH}: it is not a regular file")
 

@@ -5,7 +5,7 @@ from pathlib import Path
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.facts import Dkms
 from trialboot.host.door import Host
-from trialboot.readers.dkms import read_dkms
+from trialboot.readers.dkms import read_dkms_modules
 
 
 def built(root: Path, name: str, version: str, release: str, what: str = "module") -> Path:
@@ -15,7 +15,7 @@ def built(root: Path, name: str, version: str, release: str, what: str = "module
 
 
 def test_host_without_dkms_yields_no_builds(tmp_path: Path) -> None:
-    assert read_dkms(Host(root=tmp_path)) == ()
+    assert read_dkms_modules(Host(root=tmp_path)) == ()
 
 
 def test_builds_are_listed_sorted_with_kernel_release(tmp_path: Path) -> None:
@@ -23,7 +23,7 @@ def test_builds_are_listed_sorted_with_kernel_release(tmp_path: Path) -> None:
     built(tmp_path, "nvidia", "550.1", "6.1")
     built(tmp_path, "zfs", "2.2.2", "6.1")
     (tmp_path / "var/lib/dkms/zfs/2.2.2/6.1/aarch64/module").mkdir(parents=True)
-    assert read_dkms(Host(root=tmp_path)) == (
+    assert read_dkms_modules(Host(root=tmp_path)) == (
         Dkms(name="nvidia", version="550.1", release="6.1"),
         Dkms(name="zfs", version="2.2.2", release="6.1"),
         Dkms(name="zfs", version="2.2.2", release="6.12"),
@@ -34,19 +34,23 @@ def test_added_only_or_failed_builds_are_not_listed(tmp_path: Path) -> None:
     built(tmp_path, "zfs", "2.2.2", "6.12", "log")
     (tmp_path / "var/lib/dkms/zfs/2.2.2/build/make").mkdir(parents=True)
     (tmp_path / "var/lib/dkms/mok.key").write_text("a file beside them")
-    assert read_dkms(Host(root=tmp_path)) == ()
+    assert read_dkms_modules(Host(root=tmp_path)) == ()
 
 
-def test_links_to_sources_and_installed_kernels_are_not_followed(tmp_path: Path) -> None:
+def test_symlinks_to_sources_and_kernels_are_not_followed(tmp_path: Path) -> None:
     folder = built(tmp_path, "zfs", "2.2.2", "6.12")
     (tmp_path / "var/lib/dkms/zfs/kernel-6.12-x86_64").symlink_to(folder)
     (tmp_path / "source/6.13/x86_64/module").mkdir(parents=True)
     (tmp_path / "var/lib/dkms/zfs/2.2.2/source").symlink_to(tmp_path / "source")
     (tmp_path / "var/lib/dkms/zfs/2.3").symlink_to(tmp_path / "source")
-    assert read_dkms(Host(root=tmp_path)) == (Dkms(name="zfs", version="2.2.2", release="6.12"),)
+    assert read_dkms_modules(Host(root=tmp_path)) == (
+        Dkms(name="zfs", version="2.2.2", release="6.12"),
+    )
 
 
 def test_unlistable_dkms_folder_is_unknown(tmp_path: Path) -> None:
     (tmp_path / "var/lib").mkdir(parents=True)
     (tmp_path / "var/lib/dkms").write_text("no folder")
-    assert read_dkms(Host(root=tmp_path)) == Unknown(f"{tmp_path}/var/lib/dkms: Not a directory")
+    assert read_dkms_modules(Host(root=tmp_path)) == Unknown(
+        f"{tmp_path}/var/lib/dkms: Not a directory"
+    )

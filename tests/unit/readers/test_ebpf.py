@@ -38,10 +38,10 @@ MOUNTINFO = """\
 
 
 def test_only_ebpf_tc_filters_yield_a_program() -> None:
-    assert ebpf.parse_filter(bpf_filter(42, "name")) == (42, "name")
-    assert ebpf.parse_filter(tc(2, "bpf")) is None
-    assert ebpf.parse_filter(tc(2, "bpf", options=attribute(7, b"classic\0"))) is None
-    assert ebpf.parse_filter(tc(2, "u32", options=attribute(11, number(42)))) is None
+    assert ebpf.parse_tc_bpf_filter(bpf_filter(42, "name")) == (42, "name")
+    assert ebpf.parse_tc_bpf_filter(tc(2, "bpf")) is None
+    assert ebpf.parse_tc_bpf_filter(tc(2, "bpf", options=attribute(7, b"classic\0"))) is None
+    assert ebpf.parse_tc_bpf_filter(tc(2, "u32", options=attribute(11, number(42)))) is None
 
 
 def test_cgroup2_root_is_found_in_hybrid_hierarchy() -> None:
@@ -205,7 +205,7 @@ def test_device_removed_during_read_yields_no_filters(read: Read, gone: int) -> 
     assert read(kernel) == ()
 
 
-def test_an_unreadable_mount_table_is_unknown(tmp_path: Path) -> None:
+def test_unreadable_mountinfo_makes_attachments_unknown(tmp_path: Path) -> None:
     kernel = FakeKernel()
 
     found = ebpf.read_attachments(

@@ -104,7 +104,7 @@ def test_symlink_loop_in_bpffs_is_not_followed(read: Read, tmp_path: Path) -> No
     assert read(FakeKernel()).pins == ("/sys/fs/bpf/file", "/sys/fs/bpf/loop")
 
 
-def test_pins_that_cannot_be_read_are_unknown(tmp_path: Path) -> None:
+def test_unreadable_bpffs_makes_result_unknown(tmp_path: Path) -> None:
     (tmp_path / "sys").touch()  # root may read any folder, but not what is none
 
     found = read_bpf_objects(Host(root=tmp_path), syscall=FakeKernel().syscall)

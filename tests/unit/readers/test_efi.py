@@ -50,7 +50,7 @@ def test_boot_next_is_reported_when_boot_current_is_missing(
     assert read_boot_next(host) == "Boot0003 «Windows Boot Manager»"
 
 
-def test_an_option_without_a_description_is_named_by_its_number(tmp_path: Path) -> None:
+def test_boot_option_without_description_is_named_by_number(tmp_path: Path) -> None:
     host = firmware(tmp_path, BootNext=number(3), Boot0003=struct.pack("<IHH", 1, 0, 0))
     assert read_boot_next(host) == "Boot0003"
 
@@ -81,6 +81,6 @@ def test_malformed_boot_next_or_boot_option_is_unknown(
     assert read_boot_next(firmware(tmp_path, **variables)) == Unknown(why)
 
 
-def test_a_variable_that_cannot_be_read_is_unknown(tmp_path: Path) -> None:
+def test_unreadable_efi_variable_makes_boot_next_unknown(tmp_path: Path) -> None:
     (tmp_path / f"sys/firmware/efi/efivars/BootNext-{GUID}").mkdir(parents=True)
     assert read_boot_next(Host(root=tmp_path)) == Unknown("EFI variables: Is a directory")

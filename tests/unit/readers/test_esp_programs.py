@@ -9,11 +9,11 @@ import pytest
 from tests.fakes.boot_programs import sbat, sbat_level, uefi_program
 from tests.unit.loaders.efi_host import DEBIAN, Firmware, uefi_node
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.efi import format_load_option
+from trialboot.core.loaders.efi import encode_load_option
 from trialboot.core.loaders.grub_image import efi_image_build_hash
 from trialboot.core.nextboot.boot_programs import BootPrograms
 from trialboot.host.door import Host
-from trialboot.readers.boot_programs import read_esp_programs, read_is_signed
+from trialboot.readers.boot_programs import has_pe_signature, read_esp_programs
 
 SHIM_VENDOR = "605dab50-e046-4300-abb6-3dd810dd8b23"
 LEVEL = "sbat,1,2025021800\nshim,4\ngrub,5\n"
@@ -89,7 +89,7 @@ def test_truncated_signature_counts_as_damage_only_with_secure_boot(tmp_path: Pa
 
 def test_shim_is_omitted_when_firmware_starts_grub_directly(tmp_path: Path) -> None:
     host, firmware = esp_host(tmp_path)
-    firmware.put("Boot0000", format_load_option(replace(DEBIAN, file="/efi/Debian/GRUBX64.efi")))
+    firmware.put("Boot0000", encode_load_option(replace(DEBIAN, file="/efi/Debian/GRUBX64.efi")))
     assert [program.place for program in read(host).programs] == [f"{FOLDER}/grubx64.efi"]
 
 
@@ -161,7 +161,7 @@ def test_kernel_image_is_classified_as_signed_unsigned_or_unknown(tmp_path: Path
     for name, content in (("signed", SIGNED), ("plain", PLAIN), ("other", b"\x7fELF")):
         (tmp_path / name).write_bytes(content)
     host = Host(root=tmp_path)
-    assert read_is_signed(host, "/signed") is True
-    assert read_is_signed(host, "/plain") is False
-    assert isinstance(read_is_signed(host, "/other"), Unknown)
-    assert isinstance(read_is_signed(host, "/missing"), Unknown)
+    assert has_pe_signature(host, "/signed") is True
+    assert has_pe_signature(host, "/plain") is False
+    assert isinstance(has_pe_signature(host, "/other"), Unknown)
+    assert isinstance(has_pe_signature(host, "/missing"), Unknown)

@@ -16,7 +16,7 @@ def flag(root: Path, folder: str, packages: str | None = None) -> Host:
     return Host(root=root)
 
 
-def test_no_evidence_without_reboot_required_file(tmp_path: Path) -> None:
+def test_missing_reboot_required_file_yields_no_hints(tmp_path: Path) -> None:
     assert read_next_boot_hints(Host(root=tmp_path)) == ()
 
 

@@ -120,7 +120,7 @@ def test_mounts_are_read_from_pid_1(tmp_path: Path) -> None:
     )
 
 
-def test_boot_mounts_are_the_units_that_a_target_pulls_in(tmp_path: Path) -> None:
+def test_boot_mounts_include_only_units_pulled_in_by_a_target(tmp_path: Path) -> None:
     files = {
         f"{GENERATED}/data.mount": "[Mount]\nWhere=/data\nOptions=ro,nofail",
         f"{GENERATED}/local-fs.target.wants/data.mount": f"-> {GENERATED}/data.mount",
@@ -180,7 +180,7 @@ def test_only_active_raid_arrays_with_uuid_are_listed(
 
 
 @pytest.mark.parametrize("file", ["mdadm.conf", "mdadm/mdadm.conf", "mdadm.conf.d/data.conf"])
-def test_arrays_of_mdadm_conf_are_read(tmp_path: Path, file: str) -> None:
+def test_raid_uuids_are_read_from_mdadm_conf(tmp_path: Path, file: str) -> None:
     text = (
         f"# ARRAY /dev/md1 UUID={UUID[::-1]}\n"
         f"ARRAY <ignore> UUID={UUID[::-1]}\n"

@@ -15,8 +15,8 @@ from trialboot.core.facts import Unknown
 from trialboot.core.formats.newc import build_archive
 from trialboot.readers.initrd import (
     find_sources_newer_than_initrd,
-    read_initrd_damage,
-    read_microcode,
+    read_microcode_hashes,
+    why_initrd_damaged,
 )
 
 INTEL, AMD = "kernel/x86/microcode/GenuineIntel.bin", "kernel/x86/microcode/AuthenticAMD.bin"
@@ -33,7 +33,7 @@ def early(**files: bytes) -> bytes:
 def microcode(root: Path, initrd: bytes) -> tuple[tuple[str, str], ...] | Unknown:
     host = BootHost(root)
     host.write(PATH, initrd)
-    return read_microcode(host.host, PATH)
+    return read_microcode_hashes(host.host, PATH)
 
 
 def sha256(content: bytes) -> str:
@@ -76,7 +76,9 @@ def test_microcode_is_found_in_early_cpio_archives(
         (b"070701" + b"0" * 200, "damaged at byte 0"),
     ],
 )
-def test_a_damaged_archive_is_unknown(tmp_path: Path, initrd: bytes, why: str) -> None:
+def test_damaged_cpio_archive_makes_microcode_unknown(
+    tmp_path: Path, initrd: bytes, why: str
+) -> None:
     found = microcode(tmp_path, initrd)
     assert found.why.startswith(f"{PATH}: ")
     assert why in found.why
@@ -106,10 +108,10 @@ def test_empty_or_truncated_initrd_is_detected_and_result_cached(
     host = BootHost(tmp_path)
     host.write(PATH, initrd)
     cache: dict[str, str] = {}
-    assert read_initrd_damage(host.host, PATH, cache) == damage
+    assert why_initrd_damaged(host.host, PATH, cache) == damage
     cache = dict.fromkeys(cache, "remembered")
-    assert read_initrd_damage(host.host, PATH, cache) == "remembered"
-    assert isinstance(read_initrd_damage(host.host, "/gone", cache), Unknown)
+    assert why_initrd_damaged(host.host, PATH, cache) == "remembered"
+    assert isinstance(why_initrd_damaged(host.host, "/gone", cache), Unknown)
 
 
 def test_microcode_over_read_limit_is_unknown(tmp_path: Path) -> None:
@@ -122,7 +124,7 @@ def test_microcode_over_read_limit_is_unknown(tmp_path: Path) -> None:
     with place.open("wb") as file:
         file.write(raw)
         file.truncate(size + 4096)
-    assert read_microcode(host.host, PATH) == Unknown(
+    assert read_microcode_hashes(host.host, PATH) == Unknown(
         f"{PATH}: more than 67108864 bytes of it would have to be read"
     )
 
@@ -137,7 +139,7 @@ def test_large_unrelated_archive_member_is_skipped(tmp_path: Path) -> None:
     with place.open("r+b") as file:
         file.seek(at + -at % 4 + size)
         file.write(early(intel=b"i"))
-    assert read_microcode(host.host, PATH) == (("GenuineIntel.bin", sha256(b"i")),)
+    assert read_microcode_hashes(host.host, PATH) == (("GenuineIntel.bin", sha256(b"i")),)
 
 
 def test_archive_with_too_many_members_is_unknown(tmp_path: Path) -> None:
@@ -145,9 +147,9 @@ def test_archive_with_too_many_members_is_unknown(tmp_path: Path) -> None:
     assert "more than 100000 members" in microcode(tmp_path, one * 100_001).why
 
 
-def test_a_missing_initrd_is_unknown(tmp_path: Path) -> None:
+def test_missing_initrd_makes_microcode_unknown(tmp_path: Path) -> None:
     host = BootHost(tmp_path).host
-    assert read_microcode(host, PATH) == Unknown(f"{PATH}: No such file or directory")
+    assert read_microcode_hashes(host, PATH) == Unknown(f"{PATH}: No such file or directory")
 
 
 @settings(suppress_health_check=[HealthCheck.function_scoped_fixture], deadline=None)
@@ -221,7 +223,7 @@ def test_newer_configuration_file_makes_initrd_stale(tmp_path: Path, path: str) 
     assert find_sources_newer_than_initrd(host.host, PATH, RELEASE) == (path,)
 
 
-def test_three_staleness_reasons_are_listed_and_rest_counted(tmp_path: Path) -> None:
+def test_only_first_three_staleness_reasons_are_listed(tmp_path: Path) -> None:
     names = tuple(f"firmware-{letter}" for letter in "abcde")
     said = find_sources_newer_than_initrd(
         aged(tmp_path, made=NOW, packages=names).host, PATH, RELEASE

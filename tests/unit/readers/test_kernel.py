@@ -11,7 +11,11 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.kernel import Kernel
 from trialboot.host.door import Host
-from trialboot.readers.kernel import parse_build, parse_kernel, read_kernel
+from trialboot.readers.kernel import (
+    parse_kernel_build_string,
+    parse_running_kernel_info,
+    read_running_kernel_info,
+)
 
 
 def parsed(**other: str | bytes) -> Kernel | Unknown:
@@ -21,10 +25,10 @@ def parsed(**other: str | bytes) -> Kernel | Unknown:
         "boot": "abc\n",
         "stat": "cpu  1\nbtime 1700000000\nprocesses 2\n",
     }
-    return parse_kernel(**{**parts, **other})
+    return parse_running_kernel_info(**{**parts, **other})
 
 
-def test_the_running_kernel_is_read() -> None:
+def test_release_cmdline_and_boot_id_are_parsed_from_proc() -> None:
     assert parsed() == Kernel(
         release=OLD,
         version="Linux version 6.1.0-56-amd64 (d@x) (gcc-12) #1 SMP",
@@ -51,9 +55,9 @@ def test_malformed_proc_version_or_stat_is_unknown(part: str, text: str, why: st
 @pytest.mark.parametrize("file", ["version", "cmdline", "stat", "sys/kernel/random/boot_id"])
 def test_missing_proc_file_is_unknown_with_path_in_reason(tmp_path: Path, file: str) -> None:
     host = debian(tmp_path).host
-    assert isinstance(read_kernel(host), Kernel)
+    assert isinstance(read_running_kernel_info(host), Kernel)
     (tmp_path / "proc" / file).unlink()
-    assert read_kernel(host).why == f"/proc/{file}: No such file or directory"
+    assert read_running_kernel_info(host).why == f"/proc/{file}: No such file or directory"
 
 
 def test_boot_id_and_uptime_can_be_read_individually(tmp_path: Path) -> None:
@@ -72,7 +76,7 @@ def test_malformed_proc_uptime_raises_error_with_path(tmp_path: Path, text: str)
 
 
 @pytest.mark.parametrize("release", ["6" * 65, "../6.1", "6.1/x"])
-def test_release_that_is_overlong_or_contains_slash_is_unknown(release: str) -> None:
+def test_overlong_kernel_release_or_one_with_slash_is_unknown(release: str) -> None:
     assert isinstance(parsed(version=f"Linux version {release} (x) #1 SMP"), Unknown)
 
 
@@ -94,7 +98,7 @@ def test_build_id_and_kexec_loaded_flag_are_read(tmp_path: Path) -> None:
     ):
         host.write("/sys/kernel/notes", notes)
         host.write("/sys/kernel/kexec_loaded", staged)
-        found = read_kernel(host.host)
+        found = read_running_kernel_info(host.host)
         assert (found.build_id, found.kexec_staged) == shown
 
 
@@ -116,7 +120,7 @@ def test_kexec_boot_is_detected_from_bootloader_type(
     host = debian(tmp_path)
     if loader:
         host.write("/proc/sys/kernel/bootloader_type", loader)
-    assert read_kernel(host.host).by_kexec is by_kexec
+    assert read_running_kernel_info(host.host).by_kexec is by_kexec
 
 
 TREE_OF_KEXEC = b"\xd0\r\xfe\xed\0bootargs\0linux,booted-from-kexec\0"
@@ -126,7 +130,7 @@ def test_kexec_boot_is_detected_from_device_tree_on_arm64(tmp_path: Path) -> Non
     host = debian(tmp_path, machine="aarch64")
     for content, by_kexec in ((b"\xd0\r\xfe\xed\0bootargs", False), (TREE_OF_KEXEC, True)):
         host.write("/sys/firmware/fdt", content)
-        found = read_kernel(host.host)
+        found = read_running_kernel_info(host.host)
         assert isinstance(found, Kernel)
         assert found.by_kexec is by_kexec
 
@@ -146,4 +150,4 @@ def test_kexec_boot_is_detected_from_device_tree_on_arm64(tmp_path: Path) -> Non
     ],
 )
 def test_build_string_is_parsed_alike_from_proc_and_image_banner(version: str, build: str) -> None:
-    assert parse_build(version) == build
+    assert parse_kernel_build_string(version) == build

@@ -13,7 +13,7 @@ from tests.unit.boot_hosts import image_parts
 from trialboot.core.facts import Unknown
 from trialboot.host.door import Host
 from trialboot.host.hashes import Cache
-from trialboot.readers.kernel_files import read_banner, read_kernel_config_options
+from trialboot.readers.kernel_files import read_kernel_config_options, read_version_banner
 
 RELEASE = "6.12.117+deb13-arm64"
 PLAIN = plain_image(RELEASE)
@@ -22,7 +22,7 @@ PLAIN = plain_image(RELEASE)
 def banner(tmp_path: Path, image: bytes, offset: int = 0, cache: Cache | None = None) -> str:
     place = tmp_path / "vmlinuz"
     place.write_bytes(image)
-    found = read_banner(place, offset, "hash", {} if cache is None else cache)
+    found = read_version_banner(place, offset, "hash", {} if cache is None else cache)
     return found.why if isinstance(found, Unknown) else found
 
 
@@ -84,7 +84,7 @@ def test_unreadable_image_yields_reason_and_is_not_cached(
 
 
 def test_missing_image_is_unknown_with_path_in_reason(tmp_path: Path) -> None:
-    found = read_banner(tmp_path / "gone", 0, "", {})
+    found = read_version_banner(tmp_path / "gone", 0, "", {})
     assert found.why.endswith("gone: No such file or directory")
 
 

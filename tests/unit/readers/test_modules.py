@@ -123,7 +123,7 @@ def test_loaded_modules_include_sysfs_details_and_firmware(tmp_path: Path) -> No
     )
 
 
-def test_a_loaded_module_whose_file_is_damaged_has_unknown_firmware(tmp_path: Path) -> None:
+def test_damaged_module_file_makes_firmware_list_unknown(tmp_path: Path) -> None:
     install(tmp_path, OLD, {"kernel/ice.ko": ICE[:999]})
     load(tmp_path, "ice")
     found = modules.read_loaded_modules(Host(root=tmp_path), OLD)
@@ -148,7 +148,7 @@ def test_module_file_with_name_suffix_is_matched_by_build_id(
     assert found == (Module(name="nvidia", build_id=build_id.hex(), path=path * is_its_file),)
 
 
-def test_a_live_patch_is_recognised_by_its_taint(tmp_path: Path) -> None:
+def test_live_patch_module_is_detected_by_taint_flag(tmp_path: Path) -> None:
     install(tmp_path, OLD, {})
     load(tmp_path, "fix", taint=b"OEK\n")
     load(tmp_path, "zfs", taint=b"POE\n")
@@ -184,15 +184,15 @@ def test_corrupt_modules_dep_is_rejected(text: str, line: int) -> None:
 
 
 def test_modules_builtin_is_parsed_into_sorted_names() -> None:
-    assert modules.parse_builtin("kernel/net/x-y.ko\n\nkernel/fs/ext4/ext4.ko\n") == (
+    assert modules.parse_modules_builtin("kernel/net/x-y.ko\n\nkernel/fs/ext4/ext4.ko\n") == (
         "ext4",
         "x_y",
     )
     with pytest.raises(HostError, match=r"^line 2 names no module: "):
-        modules.parse_builtin("kernel/fs/ext4/ext4.ko\nkernel/ne")
+        modules.parse_modules_builtin("kernel/fs/ext4/ext4.ko\nkernel/ne")
 
 
-def test_is_module_accepts_ko_files_but_not_depmod_output() -> None:
+def test_module_path_check_accepts_ko_files_but_not_depmod_output() -> None:
     assert all(map(is_kernel_module_path, ("kernel/a.ko", "a.ko.xz", "a.ko.zst", "a.ko.gz")))
     assert not any(
         map(is_kernel_module_path, ("modules.dep", "modules.builtin.bin", "kernel/a.ko.sig"))
@@ -273,7 +273,7 @@ def test_fifo_or_oversized_module_file_is_reported_and_not_read(tmp_path: Path) 
 
 
 @pytest.mark.parametrize("path", ["/etc/ice.ko", "../x/ice.ko", "kernel/../../ice.ko"])
-def test_a_file_outside_of_the_tree_is_not_read(tmp_path: Path, path: str) -> None:
+def test_module_file_outside_module_tree_is_not_read(tmp_path: Path, path: str) -> None:
     tree = install(tmp_path, OLD, {})
     (tree / "modules.dep").write_text(f"{path}:\n")
     assert tree_of(tmp_path, "ice").unread == (
@@ -445,7 +445,7 @@ def test_device_removed_during_scan_is_skipped(tmp_path: Path) -> None:
     assert modules.read_modaliases(Host(root=tmp_path)) == ("a",)
 
 
-def test_a_modalias_that_cannot_be_read_is_unknown(tmp_path: Path) -> None:
+def test_unreadable_modalias_makes_result_unknown(tmp_path: Path) -> None:
     device(tmp_path, "a", "a\n")
     place = tmp_path / "sys/devices/a/modalias"
     place.unlink()
@@ -454,7 +454,7 @@ def test_a_modalias_that_cannot_be_read_is_unknown(tmp_path: Path) -> None:
     assert modules.read_modaliases(Host(root=tmp_path)) == Unknown(why)
 
 
-def test_devices_that_cannot_be_listed_are_unknown(tmp_path: Path) -> None:
+def test_missing_sys_devices_makes_modaliases_unknown(tmp_path: Path) -> None:
     found = modules.read_modaliases(Host(root=tmp_path))
     assert found == Unknown(f"{tmp_path}/sys/devices: No such file or directory")
 

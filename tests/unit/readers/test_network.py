@@ -175,7 +175,7 @@ def test_non_utf8_link_name_is_decoded_with_replacement() -> None:
     [(0, True), (1, False), (2, False), (3, False), (4, False), (5, False), (6, True)],
     ids=["unknown", "not present", "down", "lower layer down", "testing", "dormant", "up"],
 )
-def test_carrier_follows_the_operational_state(state: int, carrier: bool) -> None:
+def test_link_has_carrier_only_if_operstate_is_up_or_unknown(state: int, carrier: bool) -> None:
     assert read_link(link(2, b"eth0", {16: bytes([state])})).carrier is carrier
 
 
@@ -206,7 +206,7 @@ def test_deprecated_address_is_marked() -> None:
     assert [one.deprecated for one in read_with(ADDRESSES, body).addresses] == [True]
 
 
-def test_an_address_has_link_and_scope() -> None:
+def test_parsed_address_includes_link_name_and_scope() -> None:
     body = address({2: ip("10.0.0.1")}, scope=253)
 
     assert read_with(ADDRESSES, body).addresses == (
@@ -254,7 +254,9 @@ MESSAGES = {
 
 
 @pytest.mark.parametrize(("body", "expected"), MESSAGES.values(), ids=MESSAGES)
-def test_route_message_is_parsed_or_skipped(body: bytes, expected: facts.Route | None) -> None:
+def test_route_message_yields_expected_route_or_none(
+    body: bytes, expected: facts.Route | None
+) -> None:
     assert parse_route(body, NAMES) == ((expected,) if expected else ())
 
 
@@ -556,7 +558,7 @@ def test_dump_interrupted_on_every_retry_is_unknown() -> None:
 
 
 @pytest.mark.parametrize("subject", [LINK, ADDRESSES, NEIGHBOURS, FORWARDING])
-def test_dump_marked_as_interrupted_at_its_end_is_repeated(subject: object) -> None:
+def test_dump_is_retried_if_done_message_has_interrupted_flag(subject: object) -> None:
     netlink = FakeNetlink()
     netlink.answers[subject].insert(0, [message(3, bytes(4), INTERRUPTED)])
     assert read(netlink) == read(FakeNetlink())
@@ -588,7 +590,7 @@ def test_addr_assign_type_maps_to_mac_origin_name(
     assert {one.name: one.mac_origin for one in links} == {"eth0": origin, "lo": ""}
 
 
-def test_the_origin_of_a_mac_is_empty_where_it_cannot_be_read(tmp_path: Path) -> None:
+def test_unreadable_addr_assign_type_gives_empty_mac_origin(tmp_path: Path) -> None:
     (tmp_path / "sys/class/net/eth0/addr_assign_type").mkdir(parents=True)
 
     links = read_network(Host(root=tmp_path), (), exchange=FakeNetlink()).links

@@ -10,15 +10,15 @@ from tests.unit.readers.operator_programs import NOTIFY, REQUIRED, WANTED, opera
 from trialboot.core.errors import HostError
 from trialboot.core.verify.operator_checks import CheckLevel
 from trialboot.host.door import Host
-from trialboot.readers.operator_programs import read_checks, read_notifiers
+from trialboot.readers.operator_programs import list_check_programs, list_notifier_programs
 
 
 def notifiers(root: Path) -> list[tuple[str, str]]:
-    return [(found.name, found.refusal) for found in read_notifiers(Host(root=root))]
+    return [(found.name, found.refusal) for found in list_notifier_programs(Host(root=root))]
 
 
-def test_without_folders_there_are_no_programs(tmp_path: Path) -> None:
-    assert read_checks(Host(root=tmp_path)) == ()
+def test_missing_folders_yield_no_checks_or_notifiers(tmp_path: Path) -> None:
+    assert list_check_programs(Host(root=tmp_path)) == ()
     assert notifiers(tmp_path) == []
 
 
@@ -26,7 +26,7 @@ def test_checks_are_sorted_required_first_then_by_name(tmp_path: Path) -> None:
     for name, folder in (("20-b", REQUIRED), ("00-w", WANTED), ("10-a", REQUIRED)):
         operator_program(tmp_path, name, folder)
     operator_program(tmp_path, ".10-a.swp")
-    found = read_checks(Host(root=tmp_path))
+    found = list_check_programs(Host(root=tmp_path))
     assert [(check.name, check.level, check.refusal) for check in found] == [
         ("required.d/10-a", CheckLevel.REQUIRED, ""),
         ("required.d/20-b", CheckLevel.REQUIRED, ""),
@@ -65,13 +65,13 @@ def _link_to_a_foreign_file(place: Path) -> None:
         (_link_to_a_foreign_file, "users other than root can change /elsewhere"),
     ],
 )
-def test_check_that_is_not_a_trusted_regular_file_is_rejected(
+def test_check_is_rejected_unless_it_is_a_trusted_regular_file(
     tmp_path: Path, make: Callable[[Path], object], refusal: str
 ) -> None:
     place = operator_program(tmp_path, "10-a")
     place.unlink()
     make(place)
-    (found,) = read_checks(Host(root=tmp_path))
+    (found,) = list_check_programs(Host(root=tmp_path))
     assert (found.name, found.refusal) == ("required.d/10-a", refusal)
 
 
@@ -96,11 +96,13 @@ def test_insecure_or_unrunnable_check_is_rejected_with_reason(
     tmp_path: Path, change: Callable[[Path], object], refusal: str
 ) -> None:
     change(operator_program(tmp_path, "10-a"))
-    (found,) = read_checks(Host(root=tmp_path))
+    (found,) = list_check_programs(Host(root=tmp_path))
     assert found.refusal.startswith(refusal)
 
 
-@pytest.mark.parametrize(("folder", "read"), [(WANTED, read_checks), (NOTIFY, read_notifiers)])
+@pytest.mark.parametrize(
+    ("folder", "read"), [(WANTED, list_check_programs), (NOTIFY, list_notifier_programs)]
+)
 def test_file_in_place_of_program_folder_raises_error(
     tmp_path: Path, folder: str, read: Callable[[Host], object]
 ) -> None:
@@ -111,5 +113,5 @@ def test_file_in_place_of_program_folder_raises_error(
 
 def test_unprintable_bytes_in_check_name_are_sanitized(tmp_path: Path) -> None:
     path = operator_program(tmp_path, os.fsdecode(b"a\xff\x1b\n"))
-    (found,) = read_checks(Host(root=tmp_path))
+    (found,) = list_check_programs(Host(root=tmp_path))
     assert (found.path, found.name) == (path, r"required.d/a\xff??")

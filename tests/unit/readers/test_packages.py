@@ -17,9 +17,9 @@ from trialboot.readers.packages import (
     STATUS,
     UPDATES,
     DpkgDatabase,
-    parse_history,
-    parse_status,
-    read_database,
+    parse_dpkg_status,
+    parse_last_apt_history_record,
+    read_dpkg_database,
 )
 
 
@@ -63,32 +63,32 @@ HALF_DONE = (
 
 
 def test_dpkg_status_yields_sorted_installed_and_unfinished_packages() -> None:
-    assert parse_status(TEXT.encode()) == (PACKAGES, HALF_DONE)
+    assert parse_dpkg_status(TEXT.encode()) == (PACKAGES, HALF_DONE)
 
 
 @pytest.mark.parametrize("text", ["", "\n\n\n", "Package: a\n", "Status: a ok installed\n"])
-def test_an_empty_database_has_no_packages(text: str) -> None:
-    assert parse_status(text.encode()) == ((), ())
+def test_empty_dpkg_status_yields_no_packages(text: str) -> None:
+    assert parse_dpkg_status(text.encode()) == ((), ())
 
 
 def test_read_database_returns_packages_and_dpkg_condition(tmp_path: Path) -> None:
     host = dpkg(tmp_path)
     condition = Condition(half_done=HALF_DONE, updates=(), history=None)
-    assert read_database(host) == DpkgDatabase(packages=PACKAGES, condition=condition)
+    assert read_dpkg_database(host) == DpkgDatabase(packages=PACKAGES, condition=condition)
 
 
-def test_a_missing_database_is_unknown_never_empty(tmp_path: Path) -> None:
+def test_missing_dpkg_status_makes_packages_unknown(tmp_path: Path) -> None:
     host = dpkg(tmp_path, status=None)
     why = Unknown(f"{STATUS}: No such file or directory")
-    assert read_database(host).packages == why
-    assert read_database(host).condition.half_done == why
+    assert read_dpkg_database(host).packages == why
+    assert read_dpkg_database(host).condition.half_done == why
 
 
 def test_host_without_dpkg_has_no_unfinished_packages(tmp_path: Path) -> None:
-    assert read_database(Host(root=tmp_path)).condition == Condition(
+    assert read_dpkg_database(Host(root=tmp_path)).condition == Condition(
         half_done=(), updates=(), history=None
     )
-    assert isinstance(read_database(Host(root=tmp_path)).packages, Unknown)
+    assert isinstance(read_dpkg_database(Host(root=tmp_path)).packages, Unknown)
 
 
 @pytest.mark.parametrize(
@@ -100,14 +100,14 @@ def test_host_without_dpkg_has_no_unfinished_packages(tmp_path: Path) -> None:
 )
 def test_oversized_dpkg_status_is_unknown(tmp_path: Path, status: bytes, why: str) -> None:
     host = dpkg(tmp_path, status)
-    assert read_database(host).packages == Unknown(f"{STATUS}: {why}")
+    assert read_dpkg_database(host).packages == Unknown(f"{STATUS}: {why}")
 
 
 def test_reading_50000_packages_stays_below_64_mib(tmp_path: Path) -> None:
     paragraph = b"Package: package-name-%d\nStatus: install ok installed\nVersion: 1\n%s\n\n"
     host = dpkg(tmp_path, b"".join(paragraph % (n, b"x" * 150) for n in range(50_000)))
     tracemalloc.start()
-    found = read_database(host).packages
+    found = read_dpkg_database(host).packages
     peak = tracemalloc.get_traced_memory()[1]
     tracemalloc.stop()
     assert len(found) == 50_000
@@ -122,7 +122,7 @@ def test_wrong_file_type_makes_only_affected_part_unknown(tmp_path: Path, path: 
         place.write_text("")
     else:
         place.mkdir()
-    condition = read_database(host).condition
+    condition = read_dpkg_database(host).condition
     parts = {STATUS: condition.half_done, UPDATES: condition.updates, HISTORY: condition.history}
     assert isinstance(parts[path], Unknown)
     assert path in str(parts[path])
@@ -147,7 +147,7 @@ def test_leftover_dpkg_journal_entries_are_listed(
     folder.mkdir()
     for name in entries:
         (folder / name).touch()
-    assert read_database(host).condition.updates == left
+    assert read_dpkg_database(host).condition.updates == left
 
 
 # --- apt's history ------------------------------------------------------------------------------
@@ -155,7 +155,7 @@ def test_leftover_dpkg_journal_entries_are_listed(
 
 def test_last_apt_history_record_yields_user_command_error_and_times(tmp_path: Path) -> None:
     earlier = RECORD.replace("13:1", "12:1").replace("ann", "bob")
-    assert read_database(
+    assert read_dpkg_database(
         dpkg(tmp_path, history=earlier + RECORD)
     ).condition.history == HistoryRecord(
         start="2026-11-25T13:11:00Z",
@@ -168,7 +168,7 @@ def test_last_apt_history_record_yields_user_command_error_and_times(tmp_path: P
 
 def test_history_record_of_killed_apt_has_no_end_date() -> None:
     tail = RECORD + "\nStart-Date: 2026-11-25  14:00:00\nCommandline: apt-get install x\n"
-    assert parse_history(tail.encode()) == HistoryRecord(
+    assert parse_last_apt_history_record(tail.encode()) == HistoryRecord(
         start="2026-11-25T14:00:00Z", end="", command="apt-get install x"
     )
 
@@ -176,12 +176,12 @@ def test_history_record_of_killed_apt_has_no_end_date() -> None:
 def test_apt_history_local_time_is_converted_to_utc(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("TZ", "Etc/GMT-5")  # five hours ahead
     time.tzset()
-    assert parse_history(RECORD.encode()).start == "2026-11-25T08:11:00Z"
+    assert parse_last_apt_history_record(RECORD.encode()).start == "2026-11-25T08:11:00Z"
 
 
 @pytest.mark.parametrize("text", ["", "\n", "\n\n"])
 def test_empty_apt_history_yields_no_record(tmp_path: Path, text: str) -> None:
-    assert read_database(dpkg(tmp_path, history=text)).condition.history is None
+    assert read_dpkg_database(dpkg(tmp_path, history=text)).condition.history is None
 
 
 @pytest.mark.parametrize(
@@ -194,25 +194,25 @@ def test_empty_apt_history_yields_no_record(tmp_path: Path, text: str) -> None:
     ],
 )
 def test_malformed_apt_history_is_unknown(text: str, why: str) -> None:
-    assert why in parse_history(text.encode()).why
+    assert why in parse_last_apt_history_record(text.encode()).why
 
 
 @pytest.mark.parametrize("size", [5_000, 50_000])
 def test_long_apt_history_record_is_read_completely(tmp_path: Path, size: int) -> None:
     long = RECORD.replace("(6.1.1, automatic)", "(6.1.1, automatic), p (1)" * (size // 25))
-    record = read_database(dpkg(tmp_path, history=RECORD * 100 + long)).condition.history
+    record = read_dpkg_database(dpkg(tmp_path, history=RECORD * 100 + long)).condition.history
     assert (record.command, bool(record.end)) == ("apt-get install linux-image-amd64", True)
 
 
-def test_only_the_end_of_a_huge_history_is_read(tmp_path: Path) -> None:
+def test_huge_apt_history_is_read_with_less_than_1_mib_of_memory(tmp_path: Path) -> None:
     host = dpkg(tmp_path, history="x" * (20 << 20) + RECORD)
     tracemalloc.start()
-    assert isinstance(read_database(host).condition.history, HistoryRecord)
+    assert isinstance(read_dpkg_database(host).condition.history, HistoryRecord)
     peak = tracemalloc.get_traced_memory()[1]
     tracemalloc.stop()
     assert peak < 1 << 20
 
 
 def test_oversized_apt_history_record_is_unknown(tmp_path: Path) -> None:
-    found = read_database(dpkg(tmp_path, history="x" * (3 << 20))).condition.history
+    found = read_dpkg_database(dpkg(tmp_path, history="x" * (3 << 20))).condition.history
     assert found == Unknown(f"{HISTORY}: no record is found")

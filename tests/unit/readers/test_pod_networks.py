@@ -8,11 +8,11 @@ from tests.fakes import netlink_messages
 from trialboot.core.verify.proof import Means, Way
 from trialboot.host.rtnetlink import LinkEntry, parse_link
 from trialboot.readers.pod_networks import (
-    parse_address,
-    parse_address6,
     parse_api_service_from_environ,
-    parse_gateway,
-    parse_host_ends,
+    parse_default_gateway,
+    parse_first_global_ipv6_address,
+    parse_first_ipv4_address,
+    parse_host_side_pod_links,
 )
 
 
@@ -32,7 +32,11 @@ def test_host_side_veths_of_pods_are_found_by_name_and_peer_netns() -> None:
         link("eth0", 4, 3),  # this node is a container itself
         link("lo", None, None),
     ]
-    assert parse_host_ends(links) == {0: ("lxc1a2b", 2), 1: ("lxc_health", 9), 2: ("cali0a", 3)}
+    assert parse_host_side_pod_links(links) == {
+        0: ("lxc1a2b", 2),
+        1: ("lxc_health", 9),
+        2: ("cali0a", 3),
+    }
 
 
 def little(address: str) -> str:
@@ -73,7 +77,7 @@ LOCAL_ROUTER = "fe80" + "1".zfill(28)
     ],
 )
 def test_pod_gateway_comes_from_default_route(routes: str, routes6: str, gateway: str) -> None:
-    assert parse_gateway(routes, routes6) == gateway
+    assert parse_default_gateway(routes, routes6) == gateway
 
 
 TREE = """\
@@ -126,7 +130,7 @@ DOCKER = route("172.17.0.0", "255.255.0.0", dev="docker0")
 def test_pod_ipv4_address_comes_from_its_interface(
     tree: str, routes: str, index: int, address: str
 ) -> None:
-    assert parse_address(tree, routes, LINKS, index) == address
+    assert parse_first_ipv4_address(tree, routes, LINKS, index) == address
 
 
 def address6(end: str, link: int = 0x1F, scope: str = "00", flags: str = "80") -> str:
@@ -145,7 +149,7 @@ def address6(end: str, link: int = 0x1F, scope: str = "00", flags: str = "80") -
 def test_pod_ipv6_address_is_first_usable_address_of_its_interface(
     shown: str, address: str
 ) -> None:
-    assert parse_address6(shown, 0x1F) == address
+    assert parse_first_global_ipv6_address(shown, 0x1F) == address
 
 
 def service(address: str, port: int) -> Way:

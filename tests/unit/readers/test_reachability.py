@@ -8,14 +8,14 @@ import pytest
 
 from trialboot.core.verify.proof import Means, Way
 from trialboot.host.door import Host
-from trialboot.readers.reachability import Door, checksum, probe_addresses
+from trialboot.readers.reachability import Door, internet_checksum, probe_addresses
 
 NOWHERE = Door(index=0, gateway="")
 
 
 def test_checksum_matches_rfc_1071() -> None:
-    assert checksum(bytes.fromhex("0001f203f4f5f6f7")) == ~0xDDF2 & 0xFFFF
-    assert checksum(b"") == 0xFFFF
+    assert internet_checksum(bytes.fromhex("0001f203f4f5f6f7")) == ~0xDDF2 & 0xFFFF
+    assert internet_checksum(b"") == 0xFFFF
 
 
 def test_accepted_and_refused_tcp_connections_count_as_reached() -> None:

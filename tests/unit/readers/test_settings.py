@@ -14,7 +14,7 @@ from trialboot.readers.settings import (
     parse_modprobe,
     parse_modules_load,
     parse_sysctl,
-    read_settings,
+    read_boot_time_settings,
 )
 
 
@@ -29,7 +29,7 @@ def values(found: tuple[Setting, ...] | Unknown, *kinds: str) -> list[tuple[str,
 
 
 def test_host_without_config_files_yields_no_settings(tmp_path: Path) -> None:
-    assert read_settings(Host(root=tmp_path)) == ()
+    assert read_boot_time_settings(Host(root=tmp_path)) == ()
 
 
 @pytest.mark.parametrize(
@@ -52,7 +52,7 @@ def test_host_without_config_files_yields_no_settings(tmp_path: Path) -> None:
         ("# a.b=1\n; a.b=1\n\nno assignment\n=1\n-\n", ()),
     ],
 )
-def test_a_line_of_sysctl_is_read_as_systemd_reads_it(
+def test_sysctl_lines_are_parsed_with_systemd_syntax(
     text: str, rows: tuple[tuple[str, str], ...]
 ) -> None:
     assert parse_sysctl(text) == rows
@@ -63,7 +63,7 @@ def test_alphabetically_last_sysctl_file_wins_across_folders(tmp_path: Path) -> 
         "etc/sysctl.d/10-a.conf": "net.ipv4.ip_forward=0\nkernel.panic=10\n",
         "usr/lib/sysctl.d/90-b.conf": "net.ipv4.ip_forward=1\n",
     }
-    assert values(read_settings(host(tmp_path, files)), "sysctl") == [
+    assert values(read_boot_time_settings(host(tmp_path, files)), "sysctl") == [
         ("kernel.panic", "10", "/etc/sysctl.d/10-a.conf"),
         ("net.ipv4.ip_forward", "1", "/usr/lib/sysctl.d/90-b.conf"),
     ]
@@ -85,7 +85,7 @@ def test_same_named_sysctl_files_follow_folder_precedence(
     files = {
         f"{folder}/sysctl.d/50-a.conf": f"a.b={folder}\na.{folder[:3]}=1\n" for folder in folders
     }
-    found = values(read_settings(host(tmp_path, files)), "sysctl")
+    found = values(read_boot_time_settings(host(tmp_path, files)), "sysctl")
     assert (len(found), found[0]) == (2, ("a.b", winner, f"/{winner}/sysctl.d/50-a.conf"))
 
 
@@ -95,7 +95,7 @@ def test_dev_null_link_dangling_link_or_empty_file_masks_vendor_file(tmp_path: P
     (tmp_path / "etc/sysctl.d/x.conf").symlink_to("/dev/null")
     (tmp_path / "etc/sysctl.d/y.conf").symlink_to("gone")
     (tmp_path / "etc/sysctl.d/z.conf").touch()
-    assert values(read_settings(made), "sysctl") == []
+    assert values(read_boot_time_settings(made), "sysctl") == []
 
 
 def test_only_non_hidden_conf_files_in_sysctl_d_are_read(tmp_path: Path) -> None:
@@ -106,9 +106,11 @@ def test_only_non_hidden_conf_files_in_sysctl_d_are_read(tmp_path: Path) -> None
         "etc/sysctl.d/README": "a.b=1\n",
     }
     made = host(tmp_path, files)
-    assert values(read_settings(made), "sysctl") == []
+    assert values(read_boot_time_settings(made), "sysctl") == []
     (tmp_path / "etc/sysctl.d/99-sysctl.conf").symlink_to("../sysctl.conf")
-    assert values(read_settings(made), "sysctl") == [("a.b", "1", "/etc/sysctl.d/99-sysctl.conf")]
+    assert values(read_boot_time_settings(made), "sysctl") == [
+        ("a.b", "1", "/etc/sysctl.d/99-sysctl.conf")
+    ]
 
 
 @pytest.mark.parametrize(
@@ -136,7 +138,9 @@ def test_modprobe_rules_are_merged_across_files(tmp_path: Path) -> None:
         "etc/modprobe.d/a.conf": "install dccp /bin/false\noptions kvm nested=1\nblacklist b\n",
         "lib/modprobe.d/z.conf": "blacklist dccp\noptions kvm x=2\n",
     }
-    assert values(read_settings(host(tmp_path, files)), "blacklist", "modprobe option") == [
+    assert values(
+        read_boot_time_settings(host(tmp_path, files)), "blacklist", "modprobe option"
+    ) == [
         ("b", "blacklist", "/etc/modprobe.d/a.conf"),
         ("dccp", "install /bin/false", "/etc/modprobe.d/a.conf"),
         ("kvm", "nested=1 x=2", "/lib/modprobe.d/z.conf"),
@@ -149,7 +153,7 @@ def test_modules_load_d_entries_are_listed(tmp_path: Path) -> None:
         ("overlay", "load"),
     )
     files = {"etc/modules-load.d/k8s.conf": "overlay\n", "usr/lib/modules-load.d/a.conf": "b\n"}
-    assert values(read_settings(host(tmp_path, files)), "load at boot") == [
+    assert values(read_boot_time_settings(host(tmp_path, files)), "load at boot") == [
         ("b", "load", "/usr/lib/modules-load.d/a.conf"),
         ("overlay", "load", "/etc/modules-load.d/k8s.conf"),
     ]
@@ -176,19 +180,19 @@ def test_boot_and_network_config_files_are_hashed_recursively(tmp_path: Path) ->
         "/etc/systemd/network/10-eth0.network.d/a.conf",
     ]
     made = host(tmp_path, {path[1:]: path for path in paths} | {"etc/default/cron": ""})
-    assert values(read_settings(made), "file") == [
+    assert values(read_boot_time_settings(made), "file") == [
         (path, hashlib.sha256(path.encode()).hexdigest(), "") for path in paths
     ]
 
 
-def test_symlink_is_hashed_by_target_and_fifo_or_dangling_link_is_skipped(tmp_path: Path) -> None:
+def test_symlink_target_is_hashed_and_fifo_or_dangling_link_is_skipped(tmp_path: Path) -> None:
     made = host(tmp_path, {"etc/other": "x"})
     folder = tmp_path / "etc/netplan"
     folder.mkdir()
     (folder / "a.yaml").symlink_to("../other")
     (folder / "b.yaml").symlink_to("gone")
     os.mkfifo(folder / "c.yaml")
-    assert values(read_settings(made), "file") == [
+    assert values(read_boot_time_settings(made), "file") == [
         ("/etc/netplan/a.yaml", hashlib.sha256(b"x").hexdigest(), "")
     ]
 
@@ -210,7 +214,9 @@ def test_one_unreadable_file_makes_settings_unknown_with_its_path(
     made = host(tmp_path, {"etc/crypttab": ""})
     (tmp_path / path).parent.mkdir(parents=True, exist_ok=True)
     (tmp_path / path).symlink_to(Path(path).name)
-    assert read_settings(made) == Unknown(f"{tmp_path / path}: Too many levels of symbolic links")
+    assert read_boot_time_settings(made) == Unknown(
+        f"{tmp_path / path}: Too many levels of symbolic links"
+    )
 
 
 def test_oversized_file_makes_settings_unknown(tmp_path: Path) -> None:
@@ -218,4 +224,4 @@ def test_oversized_file_makes_settings_unknown(tmp_path: Path) -> None:
     with (tmp_path / "etc/sysctl.d/a.conf").open("wb") as file:
         file.truncate(1 << 40)
     file = tmp_path / "etc/sysctl.d/a.conf"
-    assert read_settings(made) == Unknown(f"{file}: File too large")
+    assert read_boot_time_settings(made) == Unknown(f"{file}: File too large")

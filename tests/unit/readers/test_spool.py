@@ -35,7 +35,7 @@ def names(root: Path) -> list[str]:
 
 
 def test_all_fields_of_hook_note_are_parsed() -> None:
-    assert spool.parse_note(WHOLE, "2026-11-25T12:00:00Z") == HookNote(
+    assert spool.parse_package_hook_note(WHOLE, "2026-11-25T12:00:00Z") == HookNote(
         event="begin",
         boot="abc",
         packages=("linux-image 1 < 2", "firmware - < 1"),
@@ -59,11 +59,11 @@ def test_all_fields_of_hook_note_are_parsed() -> None:
     ["", "\n", "event=begin\n", "event=begin\nboot=a\npkg=linux-im", "end\nevent=begin\n", "end"],
 )
 def test_note_without_end_line_is_incomplete(text: str) -> None:
-    assert not spool.parse_note(text).whole
+    assert not spool.parse_package_hook_note(text).whole
 
 
-def test_unknown_keys_are_left_out() -> None:
-    assert spool.parse_note("event=end\nmood=good\nboot=b\nend\n") == HookNote(
+def test_unknown_keys_in_hook_note_are_ignored() -> None:
+    assert spool.parse_package_hook_note("event=end\nmood=good\nboot=b\nend\n") == HookNote(
         event="end", boot="b", packages=(), whole=True
     )
 
@@ -72,14 +72,14 @@ def test_unknown_keys_are_left_out() -> None:
     "line",
     ["up=nan", "up=-1", "up=1e9", "up=", "pid=-3", "pid=x", "pid=" + "9" * 5000, "up=\u0663"],
 )
-def test_invalid_numbers_count_as_missing(line: str) -> None:
-    note = spool.parse_note(f"{line}\nend\n")
+def test_invalid_time_or_pid_in_hook_note_defaults_to_zero(line: str) -> None:
+    note = spool.parse_package_hook_note(f"{line}\nend\n")
     assert (note.at, note.pid) == (0.0, 0)
 
 
 @pytest.mark.parametrize("chain", ["", "apt", ":", "x:apt -4:sh 0:init", "=:= 99999999999:y"])
 def test_malformed_process_chain_is_parsed_as_empty(chain: str) -> None:
-    assert spool.parse_note(f"chain={chain}\nend\n").chain == ()
+    assert spool.parse_package_hook_note(f"chain={chain}\nend\n").chain == ()
 
 
 def test_notes_are_consumed_in_order_and_only_once(tmp_path: Path) -> None:
@@ -91,12 +91,12 @@ def test_notes_are_consumed_in_order_and_only_once(tmp_path: Path) -> None:
 
 def test_notes_stay_in_spool_until_explicitly_removed(tmp_path: Path) -> None:
     host = left(tmp_path, a=WHOLE, b=WHOLE)
-    spooled = spool.read_notes(host)
-    assert spooled == spool.read_notes(host)
+    spooled = spool.read_package_hook_notes(host)
+    assert spooled == spool.read_package_hook_notes(host)
     assert [note.time for note in spooled.notes] == ["2023-11-14T22:13:20Z"] * 2
     (tmp_path / spool.FOLDER.lstrip("/") / "c.ev").write_text(WHOLE)
     (tmp_path / spool.FOLDER.lstrip("/") / "a.ev").unlink()
-    spool.remove_notes(host, spooled.files)
+    spool.remove_package_hook_notes(host, spooled.files)
     assert names(tmp_path) == ["c.ev"]
 
 
@@ -156,7 +156,7 @@ def test_huge_note_is_truncated_but_its_end_line_is_checked(
     steps = "".join(f"pkg=package{n} 1.0 amd64 same < 1.1 amd64 same\n" for n in range(200_000))
     host = left(tmp_path, a=f"event=begin\n{steps}{ending}")
     tracemalloc.start()
-    (note,) = spool.read_notes(host).notes
+    (note,) = spool.read_package_hook_notes(host).notes
     peak = tracemalloc.get_traced_memory()[1]
     tracemalloc.stop()
     assert (note.event, note.whole) == ("begin", whole)
@@ -175,7 +175,7 @@ def test_old_temp_files_are_removed_and_recent_ones_kept(tmp_path: Path) -> None
     assert [path.name for path in folder.iterdir()] == ["new.tmp"]
 
 
-def test_without_a_spool_there_are_no_notes(tmp_path: Path) -> None:
+def test_missing_spool_folder_yields_no_notes(tmp_path: Path) -> None:
     assert take_notes(Host(root=tmp_path, now=utc_now)) == ()
 
 
@@ -202,7 +202,7 @@ def stat(state: str, started: int, name: str = "apt-get") -> str:
         (None, False),
     ],
 )
-def test_package_manager_liveness_follows_proc_state_and_start_time(
+def test_zombie_exited_or_reused_pid_is_not_reported_alive(
     tmp_path: Path, text: str | None, *, alive: bool
 ) -> None:
     if text is not None:
@@ -251,7 +251,7 @@ def test_package_database_is_locked_until_lock_holder_exits(
     assert not spool.is_package_database_locked(Host(root=tmp_path))
 
 
-def test_is_locked_does_not_acquire_the_lock(tmp_path: Path) -> None:
+def test_lock_check_does_not_acquire_the_lock(tmp_path: Path) -> None:
     path = write(tmp_path, LOCKS[0])
     assert not spool.is_package_database_locked(Host(root=tmp_path))
     with path.open("r+") as file:
@@ -264,7 +264,7 @@ def test_missing_package_database_is_not_locked(tmp_path: Path) -> None:
     assert not spool.is_package_database_locked(Host(root=tmp_path))
 
 
-def test_a_lock_that_cannot_be_opened_counts_as_held(tmp_path: Path) -> None:
+def test_unopenable_lock_file_counts_as_locked(tmp_path: Path) -> None:
     path = tmp_path / LOCKS[0]
     path.parent.mkdir(parents=True)
     path.symlink_to(path.name)

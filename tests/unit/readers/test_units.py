@@ -13,7 +13,11 @@ from trialboot.core.facts import Unknown
 from trialboot.core.verify.cni import REFUSAL
 from trialboot.core.verify.facts import Unit, UnitState
 from trialboot.host.door import Host
-from trialboot.readers.units import read_processes, read_refusals_from_journal, read_units
+from trialboot.readers.units import (
+    count_processes_by_name,
+    read_refusals_from_journal,
+    read_unit_states,
+)
 
 
 @dataclass
@@ -44,7 +48,7 @@ def unit(name: str, state: UnitState, restarts: int = 0) -> Unit:
 
 def test_unit_states_and_restarts_are_returned_in_configured_order() -> None:
     systemd = Systemd({"b.service": "active", "a.service": "failed"}, {"a.service": 7})
-    assert read_units(Host(call=systemd), ("b.service", "a.service", "c.service")) == (
+    assert read_unit_states(Host(call=systemd), ("b.service", "a.service", "c.service")) == (
         unit("b.service", UnitState.ACTIVE),
         unit("a.service", UnitState.FAILED, 7),
         unit("c.service", UnitState.INACTIVE),
@@ -53,12 +57,14 @@ def test_unit_states_and_restarts_are_returned_in_configured_order() -> None:
 
 def test_restart_count_is_not_queried_for_non_service_unit() -> None:
     systemd = Systemd({"a.mount": "active"})
-    assert read_units(Host(call=systemd), ("a.mount",)) == (unit("a.mount", UnitState.ACTIVE),)
+    assert read_unit_states(Host(call=systemd), ("a.mount",)) == (
+        unit("a.mount", UnitState.ACTIVE),
+    )
 
 
 def test_empty_unit_list_makes_no_dbus_call() -> None:
     systemd = Systemd({})
-    assert read_units(Host(call=systemd), ()) == ()
+    assert read_unit_states(Host(call=systemd), ()) == ()
     assert systemd.calls == []
 
 
@@ -66,19 +72,19 @@ def test_dbus_error_makes_all_units_unknown() -> None:
     def away(*_: Any) -> Any:
         raise HostError("org.freedesktop.systemd1 LoadUnit: connection refused")
 
-    assert read_units(Host(call=away), ("a.service",)) == Unknown(
+    assert read_unit_states(Host(call=away), ("a.service",)) == Unknown(
         "org.freedesktop.systemd1 LoadUnit: connection refused"
     )
 
 
 @pytest.mark.parametrize("state", UnitState)
 def test_every_active_state_is_parsed(state: UnitState) -> None:
-    assert read_units(Host(call=Systemd({"a": str(state)})), ("a",)) == (unit("a", state),)
+    assert read_unit_states(Host(call=Systemd({"a": str(state)})), ("a",)) == (unit("a", state),)
 
 
 def test_unrecognized_active_state_maps_to_maintenance() -> None:
     host = Host(call=Systemd({"a": "dreaming"}))
-    assert read_units(host, ("a",)) == (unit("a", UnitState.MAINTENANCE),)
+    assert read_unit_states(host, ("a",)) == (unit("a", UnitState.MAINTENANCE),)
 
 
 @dataclass
@@ -103,13 +109,13 @@ def test_only_matching_journal_lines_are_returned_newest_first() -> None:
     assert refusals(["a"], a=log) == ("failed to probe 2", "failed to probe 1")
 
 
-def test_conclusive_refusal_is_listed_first_even_from_long_line() -> None:
+def test_conclusive_bpf_load_error_is_listed_first_even_from_long_line() -> None:
     later = "".join(f"failed to probe {number}\n" for number in range(5))
     log = f"{'field=value ' * 50}BPF program is too large\n{later}"
     assert refusals(["a"], a=log)[0] == "BPF program is too large"
 
 
-def test_refusals_are_deduplicated_and_limited_to_three() -> None:
+def test_bpf_load_errors_are_deduplicated_and_limited_to_three() -> None:
     log = "".join(f"failed to probe {number}\nfailed to probe 9\n" for number in range(5))
     assert refusals(["a"], a=log) == tuple(f"failed to probe {number}" for number in (9, 4, 3))
 
@@ -130,7 +136,7 @@ def test_processes_are_counted_by_truncated_comm_name(tmp_path: Path) -> None:
     for pid, name in enumerate(("bird", "kube-controller", "bird", "other"), 20):
         node.process(pid, name, "")
     names = ("felix", "bird", "kube-controller-manager", "kube-controller")
-    found = read_processes(node.host, names)
+    found = count_processes_by_name(node.host, names)
     assert [process.name for process in found] == list(names)
     assert [process.count for process in found] == [0, 2, 1, 1]
-    assert read_processes(Host(root=tmp_path / "gone"), ("a",)).why.startswith("/proc: ")
+    assert count_processes_by_name(Host(root=tmp_path / "gone"), ("a",)).why.startswith("/proc: ")

@@ -26,7 +26,7 @@ from tests.unit.boot_hosts import protected
 from tests.unit.cli.shell import Shell
 from tests.unit.released import samples
 from tests.unit.report.states import outlook, state
-from trialboot.cli.commands import parser_of
+from trialboot.cli.commands import build_command_parser as parser_of
 from trialboot.cli.standalone import OUTCOME_CODES
 from trialboot.cluster import node
 from trialboot.cluster.drain import PodsSeen
@@ -38,7 +38,8 @@ from trialboot.core.language import Word
 from trialboot.core.nextboot.snapshot import BootedSet, StartedPrograms
 from trialboot.core.packages.change import Package
 from trialboot.core.packages.transaction import Transaction
-from trialboot.core.record import stored_keys, stored_name
+from trialboot.core.record import field_names_by_stored_key as stored_keys
+from trialboot.core.record import stored_class_name as stored_name
 from trialboot.core.trial.downtime import Absence
 from trialboot.core.trial.drill import Order
 from trialboot.core.trial.events import Judgement
@@ -47,27 +48,25 @@ from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.core.verify.contract import Amendments, Contract
-from trialboot.core.verify.operator_checks import CheckLevel, judge_result
+from trialboot.core.verify.operator_checks import CheckLevel
+from trialboot.core.verify.operator_checks import judge_operator_check_exit as judge_result
 from trialboot.core.verify.proof import Proof
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Said
 from trialboot.daemon import bus, journal
-from trialboot.features.doctor.screen import json_of
-from trialboot.features.fleet.rules.messages import entry_key, entry_text
+from trialboot.features.doctor.screen import diagnosis_to_json as json_of
+from trialboot.features.fleet.rules.messages import entry_key
+from trialboot.features.fleet.rules.messages import serialize_entry as entry_text
 from trialboot.features.fleet.rules.poll import Looked
 from trialboot.features.history.history_file import HISTORY
 from trialboot.features.history.rules.boots import PastBoot
 from trialboot.features.load_test.rules.result import LoadTest, Manifest
-from trialboot.features.notify.rules.notification import (
-    Delivery,
-    Known,
-    NotifiedEvent,
-    document_of,
-)
+from trialboot.features.notify.rules.notification import Delivery, Known, NotifiedEvent
+from trialboot.features.notify.rules.notification import notification_to_json as document_of
 from trialboot.features.rehearsal import command as rehearsal
 from trialboot.features.rehearsal.rules.result import Rehearsal
-from trialboot.report.metrics import render
+from trialboot.report.metrics import render_metrics_page as render
 from trialboot.writers import store
 from trialboot.writers.store import Delivered, Trouble
 

@@ -17,9 +17,10 @@ from tests.unit.features.fleet.rules.samples import NEW, at, board, says
 from tests.vm.released import RELEASES
 from trialboot.core.gate.board import Entry
 from trialboot.core.words import Answer, Said
-from trialboot.features.fleet.rules.decision import ask
-from trialboot.features.fleet.rules.messages import entry_text, parse_board
-from trialboot.features.fleet.rules.own_entry import joined
+from trialboot.features.fleet.rules.decision import decide_permission as ask
+from trialboot.features.fleet.rules.messages import parse_board
+from trialboot.features.fleet.rules.messages import serialize_entry as entry_text
+from trialboot.features.fleet.rules.own_entry import merge_reports_into_entry as joined
 
 _ASK: Final = """
 import json, sys

@@ -22,7 +22,10 @@ from trialboot.core.loaders.menu import OWN_BLOCK, Carrier
 from trialboot.core.loaders.systemd_boot import OURS
 from trialboot.loaders.boot_files import GRUB_ENVIRONMENT
 from trialboot.loaders.grub import Grub
-from trialboot.loaders.one_shots.environment_block import BEFORE, give_back
+from trialboot.loaders.one_shots.environment_block import BEFORE
+from trialboot.loaders.one_shots.environment_block import (
+    restore_env_block_from_backup as give_back,
+)
 from trialboot.loaders.systemd_boot import SystemdBoot
 from trialboot.writers.vault import manifest, parts
 

@@ -17,7 +17,7 @@ from trialboot.core.facts import ApiServer, Package
 from trialboot.core.gate.board import Asked, Membership, Waiting
 from trialboot.core.nextboot.snapshot import BootedSet, StartedPrograms
 from trialboot.core.packages.transaction import Transaction
-from trialboot.core.record import plain
+from trialboot.core.record import to_json_value as plain
 from trialboot.core.trial.actions import Keep, PinKnownGood, Tell
 from trialboot.core.trial.drill import Order
 from trialboot.core.trial.events import Judgement

@@ -3,27 +3,27 @@
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from trialboot.report.layout import Block, Style, render
-from trialboot.report.next_screen import next_screen
+from trialboot.report.layout import Block, Style, render_blocks
+from trialboot.report.next_screen import build_next_boot_screen
 from trialboot.report.progress import VerifyProgress
-from trialboot.report.status_screen import status_screen
-from trialboot.report.why_screen import why_screen
+from trialboot.report.status_screen import build_status_screen
+from trialboot.report.why_screen import build_why_screen
 
 
 def lines_of(blocks: Iterable[Block]) -> list[str]:
     """Return the lines that a pipe gets, without the blank ones."""
-    return [" ".join(line.split()) for line in render(blocks, Style()) if line]
+    return [" ".join(line.split()) for line in render_blocks(blocks, Style()) if line]
 
 
 def status(
     state: Mapping[str, Any], progress: VerifyProgress | None = None, *, verbose: bool = False
 ) -> list[str]:
-    return lines_of(status_screen(state, progress, verbose=verbose).blocks())
+    return lines_of(build_status_screen(state, progress, verbose=verbose).blocks())
 
 
 def following(state: Mapping[str, Any], *, verbose: bool = False) -> list[str]:
-    return lines_of(next_screen(state, verbose=verbose).blocks())
+    return lines_of(build_next_boot_screen(state, verbose=verbose).blocks())
 
 
 def why(state: Mapping[str, Any], *, verbose: bool = False) -> list[str]:
-    return lines_of(why_screen(state, verbose=verbose).blocks())
+    return lines_of(build_why_screen(state, verbose=verbose).blocks())

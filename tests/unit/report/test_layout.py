@@ -11,9 +11,9 @@ from trialboot.report.layout import (
     Style,
     Table,
     Tone,
-    bad,
-    good,
-    render,
+    error_text,
+    render_blocks,
+    success_text,
 )
 
 SCREEN: list[Block] = [
@@ -21,8 +21,8 @@ SCREEN: list[Block] = [
     "",
     Table(
         [
-            ("links", bad("fail"), "link eth0 is down, and so is its bond"),
-            ("dns", good("pass")),
+            ("links", error_text("fail"), "link eth0 is down, and so is its bond"),
+            ("dns", success_text("pass")),
             ("units", "a short row runs past the later columns"),
         ]
     ),
@@ -32,7 +32,7 @@ SCREEN: list[Block] = [
 
 
 def test_pipe_gets_unwrapped_aligned_lines_without_color() -> None:
-    assert render(SCREEN, Style()) == [
+    assert render_blocks(SCREEN, Style()) == [
         "FAILING: trial of 7.2.13",
         "",
         "  links  fail  link eth0 is down, and so is its bond",
@@ -44,55 +44,61 @@ def test_pipe_gets_unwrapped_aligned_lines_without_color() -> None:
 
 
 def test_last_cell_wraps_within_its_column() -> None:
-    assert render(SCREEN, Style(40))[2:4] == [
+    assert render_blocks(SCREEN, Style(40))[2:4] == [
         "  links  fail  link eth0 is down, and so",
         "               is its bond",
     ]
 
 
-def test_narrow_terminal_moves_last_cell_and_command_to_their_own_lines() -> None:
-    lines = render(SCREEN, Style(30))
+def test_narrow_terminal_puts_last_cell_and_command_on_separate_lines() -> None:
+    lines = render_blocks(SCREEN, Style(30))
     assert lines[2:5] == ["  links  fail", "    link eth0 is down, and so", "    is its bond"]
     assert lines[-2:] == ["Run:", "  trialboot roll-back REASON"]
 
 
 @pytest.mark.parametrize("width", [1, 10, 30, 40, 80])
-def test_color_changes_no_text(width: int) -> None:
-    colored = render(SCREEN, Style(width, color=True))
+def test_colored_output_equals_plain_output_apart_from_escape_codes(width: int) -> None:
+    colored = render_blocks(SCREEN, Style(width, color=True))
     assert colored[0].startswith("\x1b[1;31mFAILING\x1b[m")
-    assert [re.sub(r"\x1b\[[\d;]*m", "", line) for line in colored] == render(SCREEN, Style(width))
+    assert [re.sub(r"\x1b\[[\d;]*m", "", line) for line in colored] == render_blocks(
+        SCREEN, Style(width)
+    )
 
 
 def test_header_is_aligned_with_its_columns() -> None:
     table = Table([("worker-1", "6.1"), ("w2", "7.2")], header=("NODE", "KERNEL"), indent=0)
-    assert render([table], Style()) == ["NODE      KERNEL", "worker-1  6.1", "w2        7.2"]
+    assert render_blocks([table], Style()) == [
+        "NODE      KERNEL",
+        "worker-1  6.1",
+        "w2        7.2",
+    ]
 
 
 def test_long_cell_is_truncated_at_line_limit() -> None:
     table = Table([("why", "word " * 30)], most=1)
-    assert render([table], Style(40)) == ["  why  word word word word word word …"]
+    assert render_blocks([table], Style(40)) == ["  why  word word word word word word …"]
 
 
 def test_blank_lines_of_empty_sections_are_dropped() -> None:
-    assert render(["", "a", "", Table([]), "", "b", ""], Style()) == ["a", "", "b"]
+    assert render_blocks(["", "a", "", Table([]), "", "b", ""], Style()) == ["a", "", "b"]
 
 
 def test_untrusted_text_is_escaped_in_every_block() -> None:
     text = "a\x1b[2J\nb"
     screen: list[Block] = [
         Headline(Tone.PLAIN, text, text),
-        Table([(text, bad(text, text), text)], header=[text]),
+        Table([(text, error_text(text, text), text)], header=[text]),
         Command(text, text),
         text,
     ]
-    lines = render(screen, Style())
+    lines = render_blocks(screen, Style())
     assert len(lines) == 5
     assert all(line.isprintable() and "a\\x1b[2J b" in line for line in lines)
 
 
 def test_edit_hook_is_applied_to_quoted_commands_before_wrapping() -> None:
     style = Style(24, edit=lambda text: text.replace("«", "«sudo "))
-    assert render(["then type «trialboot arm»", Command("trialboot arm")], style) == [
+    assert render_blocks(["then type «trialboot arm»", Command("trialboot arm")], style) == [
         "then type",
         "  'sudo trialboot arm'",
         "Run: sudo trialboot arm",

@@ -20,7 +20,7 @@ from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice, Condemned, Refused, Trial
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome, Phase
-from trialboot.report.metrics import MAX_CONDEMNED, render
+from trialboot.report.metrics import MAX_CONDEMNED, render_metrics_page
 from trialboot.writers.store import Delivered
 
 Samples = dict[tuple[str, tuple[str, ...]], float]
@@ -28,7 +28,7 @@ Samples = dict[tuple[str, tuple[str, ...]], float]
 
 def samples(made: dict[str, Any]) -> Samples:
     """Read the page as Prometheus does: (name, label values) -> value."""
-    page = render(made, 1700000000.5).decode()
+    page = render_metrics_page(made, 1700000000.5).decode()
     return {
         (sample.name, tuple(sample.labels.values())): sample.value
         for family in text_string_to_metric_families(page)
@@ -181,8 +181,8 @@ def test_counters_are_exported_as_zero_initially() -> None:
     assert of(found, "trialboot_package_transactions_total") == {"": 0}
 
 
-def test_every_counter_and_nothing_else_is_named_total() -> None:
-    page = render(FULL, 1.0).decode()
+def test_only_counters_have_total_suffix_and_all_counters_do() -> None:
+    page = render_metrics_page(FULL, 1.0).decode()
     for family in text_string_to_metric_families(page):
         for sample in family.samples:
             assert sample.name.endswith("_total") == (family.type == "counter"), sample.name
@@ -190,7 +190,7 @@ def test_every_counter_and_nothing_else_is_named_total() -> None:
         assert family.documentation
 
 
-def test_crashes_are_counted_by_kernel_and_absent_from_an_older_state() -> None:
+def test_crash_metric_is_per_kernel_and_omitted_for_older_state_file() -> None:
     crashed = state(ends=Ends(boot=BootId("b"), crashes=(Crashes(release="7.0", count=2),)))
     assert of(samples(crashed), "trialboot_crashes_total") == {"7.0": 2}
     older = {key: value for key, value in crashed.items() if key not in {"crashes", "probation"}}

@@ -35,7 +35,7 @@ def parts(response: bytes) -> tuple[str, dict[str, str], bytes]:
     return status, dict(line.split(": ", 1) for line in lines), body
 
 
-def test_a_scrape_gets_the_page() -> None:
+def test_get_metrics_returns_200_and_metrics_page() -> None:
     status, head, body = parts(
         handle_http_request(b"GET /metrics HTTP/1.1\r\nHost: a\r\n\r\n", page)
     )
@@ -124,7 +124,7 @@ def read_all(connection: socket.socket) -> bytes:
     return received
 
 
-def test_one_scrape_after_another_is_answered(port: Port) -> None:
+def test_consecutive_scrapes_are_all_answered(port: Port) -> None:
     for _ in range(3):
         assert ask(port, b"GET /metrics HTTP/1.1\r\n", b"Host: a\r\n\r\n").endswith(PAGE)
 
@@ -135,7 +135,7 @@ def test_disconnecting_clients_do_not_affect_next_scrape(port: Port) -> None:
     assert ask(port, b"GET /metrics HTTP/1.1\r\n\r\n").endswith(PAGE)
 
 
-def test_no_scrape_waits_for_slow_clients(port: Port) -> None:
+def test_slow_clients_do_not_delay_scrape(port: Port) -> None:
     with ExitStack() as stack:
         for _ in range(3 * MAX_CLIENTS):
             slow = stack.enter_context(socket.create_connection(port, timeout=PATIENCE * 2))

@@ -50,7 +50,7 @@ def test_failed_pre_check_on_unpinned_host_shows_boot_without_trial() -> None:
     assert lines[-1] == "To do: install what is missing before the next reboot"
 
 
-def test_retried_change_is_marked_in_next_and_status() -> None:
+def test_earlier_failure_of_retried_change_is_shown_in_next_and_status() -> None:
     found = state(trial(Phase.ARMED, candidate=NEW, forgiven=condemned()))
     row = "retry it has failed here before: verdict worse: eBPF a is missing"
     assert row in following(found)
@@ -72,7 +72,9 @@ def test_trial_of_no_longer_wanted_candidate_shows_known_good_as_next() -> None:
         ("kexec", "a kernel is staged", "perhaps another kernel"),
     ],
 )
-def test_override_of_the_default_is_the_headline(subject: str, after: str, boots: str) -> None:
+def test_headline_says_overridden_if_one_shot_or_kexec_bypasses_default(
+    subject: str, after: str, boots: str
+) -> None:
     rows = (
         change(Area.LOADER, subject, "none", after, Risk.DANGER),
         change(Area.KERNEL, "release", "6.1-good", "6.1-new"),
@@ -84,7 +86,7 @@ def test_override_of_the_default_is_the_headline(subject: str, after: str, boots
     assert f"next boot {boots}" in status(found)
 
 
-def test_broken_loader_is_shown_although_the_held_back_boot_set_runs() -> None:
+def test_damaged_boot_loader_is_shown_while_failed_boot_set_is_running() -> None:
     row = change(Area.LOADER, "grubx64.efi", "whole", "cut short", Risk.DANGER)
     found = state(trial(Phase.RECOVERED, running=NEW, condemned=condemned()), outlook=outlook(row))
     lines = following(found)
@@ -93,7 +95,7 @@ def test_broken_loader_is_shown_although_the_held_back_boot_set_runs() -> None:
     assert "These changes are held back:" not in lines
 
 
-def test_harmless_changes_are_only_counted() -> None:
+def test_harmless_changes_are_shown_as_count_instead_of_list() -> None:
     rows = [
         change(Area.MODULES, "ice", "loaded", "missing", Risk.DANGER, "drives eth0"),
         change(Area.KERNEL, "release", "6.1-good", "6.1-new"),
@@ -121,7 +123,9 @@ def test_harmless_changes_are_only_counted() -> None:
         ("a=1 a=2", "a=2 a=1", ["cmdline a=1 a=2 → a=2 a=1"]),
     ],
 )
-def test_command_line_is_a_diff_of_words(before: str, after: str, lines: list[str]) -> None:
+def test_command_line_change_is_shown_as_word_diff(
+    before: str, after: str, lines: list[str]
+) -> None:
     assert diff(change(Area.COMMAND_LINE, "command line", before, after)) == lines
 
 
@@ -133,12 +137,12 @@ def test_command_line_is_a_diff_of_words(before: str, after: str, lines: list[st
         ("acpi:PNP0A08:PNP0A03:", "acpi:PNP0A08:PNP0A03:"),
     ],
 )
-def test_devices_are_named_as_lspci_does(alias: str, name: str) -> None:
+def test_device_names_are_shown_in_lspci_format(alias: str, name: str) -> None:
     row = change(Area.DRIVERS, alias, "ice", "no driver")
     assert diff(row) == [f"drivers {name}: ice → no driver"]
 
 
-def test_long_list_is_cut_unless_verbose() -> None:
+def test_long_change_list_is_truncated_unless_verbose() -> None:
     rows = [change(Area.FIRMWARE, f"file-{n:02}", "a", "b") for n in range(13)]
     assert diff(*rows)[4:] == ["file-04: a → b", "… and 8 more (--verbose)"]
     assert len(diff(*rows, verbose=True)) == 13
@@ -164,7 +168,7 @@ def test_unknown_parts_and_reboot_required_flag_are_listed() -> None:
     ]
 
 
-def test_allow_is_not_offered_against_an_obstacle() -> None:
+def test_allow_command_is_not_suggested_if_there_is_an_obstacle() -> None:
     both = replace(REFUSED, obstacles=("no one-shot reaches it",))
     lines = following(state(trial(Phase.STEADY, refused=both)))
     assert lines[1:4] == [
@@ -182,7 +186,7 @@ def test_damaged_known_good_shows_danger_headline(made: Trial) -> None:
     assert lines[1] == "damage the known-good: /lib/modules/6.1-good is gone"
 
 
-def test_trial_risk_omits_missing_panic_on_running_command_line() -> None:
+def test_trial_risk_ignores_missing_panic_argument_of_running_kernel() -> None:
     reasons = ("panic= is not on the running command line: a panic waits for somebody",)
     seen = outlook(protection=Protection(level=Level.USERSPACE_ONLY, reasons=reasons))
     armed = trial(Phase.ARMED, candidate=NEW)
@@ -190,7 +194,7 @@ def test_trial_risk_omits_missing_panic_on_running_command_line() -> None:
     assert not any("panic" in line for line in following(state(armed, outlook=seen)))
 
 
-def test_waiting_change_of_the_same_kernel_is_distinguished_from_the_known_good() -> None:
+def test_waiting_change_with_same_release_is_labelled_apart_from_known_good() -> None:
     rebuilt = replace(NEW, boot_set=replace(NEW.boot_set, release=GOOD.boot_set.release))
     waiting = state(
         trial(Phase.ARMED, candidate=rebuilt),
@@ -200,7 +204,7 @@ def test_waiting_change_of_the_same_kernel_is_distinguished_from_the_known_good(
     assert following(waiting)[1] == "reason the changed 6.1-good waits: worker-1 tries it first"
 
 
-def test_change_waiting_for_contract_shows_earliest_time() -> None:
+def test_change_waiting_for_contract_shows_when_the_wait_ends() -> None:
     lines = following(state(WAITING))
     assert lines[1] == f"reason 6.1-new waits for this node's contract {UNTIL}: w"
     assert not any("cannot try" in line for line in lines)

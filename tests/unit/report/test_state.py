@@ -34,7 +34,7 @@ from trialboot.core.words import (
 )
 from trialboot.host.door import Host
 from trialboot.report import screens, state_file
-from trialboot.report.notice import notice_lines
+from trialboot.report.notice import build_login_notice_lines
 
 STAYS: Final = f"The next boot stays on the known-good {GOOD_SHOWN}"
 
@@ -44,7 +44,7 @@ STAYS: Final = f"The next boot stays on the known-good {GOOD_SHOWN}"
 
 def test_notice_warns_that_unpinned_host_boots_despite_failed_pre_check() -> None:
     found = state(trial(Phase.STEADY, refused=REFUSED, pinned=False))
-    assert notice_lines(found)[1] == (
+    assert build_login_notice_lines(found)[1] == (
         "trialboot: A pre-check failed, and nothing holds it back here: ice is missing"
     )
 
@@ -52,7 +52,7 @@ def test_notice_warns_that_unpinned_host_boots_despite_failed_pre_check() -> Non
 def test_notice_mentions_earlier_failure_of_retried_candidate() -> None:
     made = trial(Phase.ARMED, candidate=NEW, forgiven=condemned())
     found = state(made)
-    assert any("has failed here before" in line for line in notice_lines(found))
+    assert any("has failed here before" in line for line in build_login_notice_lines(found))
     assert state(replace(made, forgiven=()))["failed_before"] == ""
 
 
@@ -60,10 +60,10 @@ def test_known_good_not_yet_in_vault_is_reported_as_unpinned() -> None:
     assert state(trial(Phase.STEADY), being_kept=True)["pinned"] is False
 
 
-def test_notice_names_the_obstacle() -> None:
+def test_login_notice_shows_obstacle_to_trial() -> None:
     hindered = replace(REFUSED, objections=(), obstacles=("no one-shot reaches it",))
     found = state(trial(Phase.STEADY, refused=hindered))
-    assert "trialboot: It is not tried: no one-shot reaches it" in notice_lines(found)
+    assert "trialboot: It is not tried: no one-shot reaches it" in build_login_notice_lines(found)
 
 
 # --- may it be rebooted, and what everybody should know -----------------------------------------
@@ -71,8 +71,8 @@ def test_notice_names_the_obstacle() -> None:
 
 def test_login_notice_is_empty_if_nothing_changes() -> None:
     calm = outlook(changes=())
-    assert notice_lines(state(trial(Phase.STEADY), outlook=calm)) == []
-    assert notice_lines(state(trial(Phase.STEADY), outlook=None)) == []
+    assert build_login_notice_lines(state(trial(Phase.STEADY), outlook=calm)) == []
+    assert build_login_notice_lines(state(trial(Phase.STEADY), outlook=None)) == []
 
 
 def test_may_reboot_warns_of_reduced_protection_before_a_trial() -> None:
@@ -88,15 +88,15 @@ def test_may_reboot_warns_of_reduced_protection_before_a_trial() -> None:
     assert screens.format_may_reboot_answer(state(trial(Phase.STEADY)))[1:] == []
     assert screens.format_may_reboot_answer(state(trial(Phase.ARMED), outlook=None))[1:] == []
     unknown = outlook(changes=Unknown("no menu"), sentence="It is not known.")
-    assert notice_lines(state(trial(Phase.STEADY), outlook=unknown))[0] == (
+    assert build_login_notice_lines(state(trial(Phase.STEADY), outlook=unknown))[0] == (
         "trialboot: It is not known."
     )
 
 
-def test_a_notice_has_five_lines_at_most_and_the_worst_comes_first() -> None:
+def test_login_notice_has_at_most_five_lines_with_worst_first() -> None:
     seen = outlook(damage=("a is gone", "b is gone", "c is gone"))
     found = state(trial(Phase.RECOVERED, refused=REFUSED), outlook=seen)
-    lines = notice_lines(found)
+    lines = build_login_notice_lines(found)
     assert len(lines) == 5
     assert (
         lines[0] == "trialboot: recovered: back on the known-good; what failed is not tried again"
@@ -145,7 +145,7 @@ def test_unknown_value_is_null_and_its_reason_is_listed() -> None:
 
 def test_state_file_round_trips_and_is_world_readable(tmp_path: Path) -> None:
     host = Host(root=tmp_path)
-    state_file.write_state(host, full_state())
+    state_file.write_state_and_login_message(host, full_state())
     assert state_file.read_state(host) == full_state()
     assert (tmp_path / "run/trialboot/state.json").stat().st_mode & 0o777 == 0o644
 
@@ -194,11 +194,13 @@ HELD = f"{STAYS}: 6.1-new waits for this node's contract {UNTIL}: w."
 
 def test_login_notice_shows_end_of_wait_for_contract() -> None:
     found = state(WAITING)
-    assert UNTIL in " ".join(" ".join(notice_lines(found)).replace("trialboot:", "").split())
-    assert "cannot try" not in "\n".join(notice_lines(found))
+    assert UNTIL in " ".join(
+        " ".join(build_login_notice_lines(found)).replace("trialboot:", "").split()
+    )
+    assert "cannot try" not in "\n".join(build_login_notice_lines(found))
 
 
-def test_may_reboot_shows_end_of_wait_for_contract_and_no_action() -> None:
+def test_may_reboot_shows_end_of_contract_wait_and_advises_no_action() -> None:
     held_back = state(WAITING)["next"]["held_back"]
     assert screens.format_may_reboot_answer(state(WAITING, against_reboot=(held_back,))) == [
         "no: a reboot is safe, but tries no change",

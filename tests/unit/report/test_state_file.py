@@ -10,7 +10,11 @@ from tests.fakes.folder import folder_host, write
 from tests.unit.released import samples
 from trialboot.host.door import Host
 from trialboot.report.daemon_down import describe_daemon_down
-from trialboot.report.state_file import MESSAGE_OF_THE_DAY, stale_state_warning_lines, write_state
+from trialboot.report.state_file import (
+    MESSAGE_OF_THE_DAY,
+    stale_state_warning_lines,
+    write_state_and_login_message,
+)
 
 WRITTEN = datetime(2026, 12, 1, 12, 0, tzinfo=timezone.utc)
 STATE = {"at": "2026-12-01T12:00:00Z", "boot": ""}
@@ -61,14 +65,14 @@ def test_starting_the_daemon_is_not_suggested_during_shutdown(
     assert describe_daemon_down(host) == ended
 
 
-def test_a_daemon_that_runs_is_not_mentioned(tmp_path: Path) -> None:
+def test_no_stale_state_warning_while_daemon_is_running(tmp_path: Path) -> None:
     host = host_after(tmp_path, timedelta(days=9))
     assert stale_state_warning_lines(host, STATE) == []  # no systemd that we know
     (tmp_path / "sys/fs/cgroup/system.slice/trialbootd.service").mkdir(parents=True)
     assert stale_state_warning_lines(host, STATE) == []
 
 
-def test_state_from_previous_boot_is_labelled_as_such(tmp_path: Path) -> None:
+def test_state_from_previous_boot_gets_stale_warning(tmp_path: Path) -> None:
     host = host_after(tmp_path, timedelta())
     write(tmp_path, "/proc/sys/kernel/random/boot_id", "boot-2\n")
     assert stale_state_warning_lines(host, {**STATE, "boot": "boot-1"}) == [
@@ -79,25 +83,25 @@ def test_state_from_previous_boot_is_labelled_as_such(tmp_path: Path) -> None:
     assert stale_state_warning_lines(host, {**STATE, "boot": ""}) == []
 
 
-def test_login_message_is_copied_to_the_file_that_the_rpm_creates(tmp_path: Path) -> None:
+def test_login_message_is_copied_if_rpm_motd_file_exists(tmp_path: Path) -> None:
     host, copy = folder_host(tmp_path), write(tmp_path, COPY, "stale\n")
     messages = set()
     for state in samples.states():
-        write_state(host, state)
+        write_state_and_login_message(host, state)
         assert copy.read_text() == host.read_text(MESSAGE_OF_THE_DAY)
         messages.add(copy.read_text())
     assert len(messages) > 1
 
 
-def test_login_message_is_not_copied_on_other_hosts(tmp_path: Path) -> None:
+def test_login_message_is_not_copied_without_rpm_motd_file(tmp_path: Path) -> None:
     host = folder_host(tmp_path)
     host.path(COPY).parent.mkdir(parents=True)
-    write_state(host, next(iter(samples.states())))
+    write_state_and_login_message(host, next(iter(samples.states())))
     assert not host.exists(COPY)
 
 
-def test_state_is_written_although_the_copy_fails(tmp_path: Path) -> None:
+def test_write_state_succeeds_if_login_message_copy_fails(tmp_path: Path) -> None:
     host = folder_host(tmp_path)
     host.path(COPY).mkdir(parents=True)
-    write_state(host, next(iter(samples.states())))
+    write_state_and_login_message(host, next(iter(samples.states())))
     assert host.exists(MESSAGE_OF_THE_DAY)

@@ -24,9 +24,9 @@ from trialboot.core.trial.values import Choice
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Answer, Outcome, Phase
-from trialboot.report.layout import Style, render
+from trialboot.report.layout import Style, render_blocks
 from trialboot.report.progress import VerifyProgress
-from trialboot.report.status_screen import status_screen
+from trialboot.report.status_screen import build_status_screen
 from trialboot.writers.store import Delivered
 
 OURS = Delivered(desired=WISH, cordoned=True, foreign=False)
@@ -46,17 +46,17 @@ ON_TRIAL = state(trial(Phase.TRIAL, running=NEW, candidate=NEW), delivered=OURS)
         ({"delivered": replace(OURS, cordoned=False)}, "not cordoned"),
     ],
 )
-def test_cluster_row_names_the_cordon(other: dict[str, Any], line: str) -> None:
+def test_cluster_row_shows_cordon_state(other: dict[str, Any], line: str) -> None:
     assert f"cluster {line}" in status(state(trial(Phase.STEADY), **other))
 
 
-def test_foreign_cordon_has_the_time_it_was_seen() -> None:
+def test_foreign_cordon_is_shown_with_last_seen_time() -> None:
     foreign = replace(OURS, foreign=True, whose=WHOSE)
     found = state(trial(Phase.STEADY), delivered=foreign, node_seen_at="2026-12-22T12:05:10Z")
     assert "seen 12-22 12:05 UTC" in status(found)
 
 
-def test_missing_known_good_says_which_boot_becomes_it() -> None:
+def test_status_without_known_good_names_boot_to_be_blessed() -> None:
     fresh = trial(Phase.STEADY, known_good=None, pinned=False)
     this = "known-good none yet: this boot becomes it when its checks next pass"
     assert this in status(state(fresh))
@@ -64,7 +64,7 @@ def test_missing_known_good_says_which_boot_becomes_it() -> None:
     assert following in status(state(replace(fresh, running=None)))
 
 
-def test_known_good_that_is_not_pinned_is_marked() -> None:
+def test_unpinned_known_good_is_labelled_not_pinned() -> None:
     assert "known-good 6.1-good, not pinned" in status(state(trial(Phase.STEADY, pinned=False)))
 
 
@@ -101,7 +101,7 @@ def test_status_advises_no_reboot_until_boot_loader_is_set() -> None:
         (trial(Phase.CONDEMNED, candidate=NEW, condemned=condemned("r")), "WAITING"),
     ],
 )
-def test_daemon_error_always_shows_a_to_do_line(made: Any, word: str) -> None:
+def test_daemon_trouble_always_adds_to_do_line(made: Any, word: str) -> None:
     lines = status(state(made, trouble=("vault: the disk is full",)))
     assert lines[0].startswith(f"{word}: ")
     assert lines[-3:] == [
@@ -125,7 +125,7 @@ def test_verdict_shows_checking_again_during_verification() -> None:
         (Answer.AWAY, "ATTENTION: 6.1-new waits, because the fleet is not reached"),
     ],
 )
-def test_answer_of_the_fleet_decides_the_headline(answer: Answer, headline: str) -> None:
+def test_headline_reflects_fleet_answer(answer: Answer, headline: str) -> None:
     permission = Permission(answer=answer, why="w")
     asked = Asked(at=AT, permission=permission, fingerprint=NEW.boot_set.fingerprint)
     waiting = state(trial(Phase.ARMED, candidate=NEW), no_permission="w", asked=asked)
@@ -179,7 +179,7 @@ def test_status_after_rollback_shows_stored_advice_or_fallback(
         (134, "pass", "ON TRIAL: 6.1-new passes all checks so far", "links pass r"),
     ],
 )
-def test_trial_shows_its_checks_and_time(
+def test_trial_status_shows_check_results_and_elapsed_time(
     seconds: int, answer: str, headline: str, row: str
 ) -> None:
     lines = status(ON_TRIAL, VerifyProgress(seconds, 600, {"links": (answer, "r")}))
@@ -188,12 +188,14 @@ def test_trial_shows_its_checks_and_time(
 
 
 @pytest.mark.parametrize("failing", range(7))
-def test_trial_with_every_check_fits_a_console(failing: int) -> None:
+def test_trial_status_with_all_checks_fits_80x24_console(failing: int) -> None:
     checks = {
         str(name): ("fail", "long " * 40) if place < failing else ("pass", "")
         for place, name in enumerate(CheckName)
     }
-    lines = render(status_screen(ON_TRIAL, VerifyProgress(200, 600, checks)).blocks(), Style(80))
+    lines = render_blocks(
+        build_status_screen(ON_TRIAL, VerifyProgress(200, 600, checks)).blocks(), Style(80)
+    )
     assert len(lines) < 24
     assert sum("FAIL " in line for line in lines) == failing
 
@@ -211,7 +213,7 @@ def test_boot_without_trial_lists_only_pending_checks() -> None:
         ((NEW, GOOD), []),
     ],
 )
-def test_status_flags_known_good_entry_that_has_not_been_booted_yet(
+def test_status_warns_if_known_good_entry_was_never_booted(
     boots: tuple[Choice, ...], rows: list[str]
 ) -> None:
     seen = outlook(kept_boots=tuple(each.boot_set.fingerprint for each in boots))
@@ -219,7 +221,7 @@ def test_status_flags_known_good_entry_that_has_not_been_booted_yet(
     assert [line for line in lines if line.startswith("kept entry")] == rows
 
 
-def test_stranded_node_that_runs_the_failed_boot_set_is_told_to_reboot() -> None:
+def test_stranded_node_running_failed_boot_set_advises_reboot() -> None:
     stranded = state(trial(Phase.STRANDED, running=NEW, candidate=NEW, condemned=condemned()))
     assert stranded["meaning"] == "the known-good has not booted: this node needs a human"
     screen = " ".join(status(stranded))

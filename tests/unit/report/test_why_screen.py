@@ -32,7 +32,7 @@ def test_program_refused_by_kernel_is_shown_as_main_cause(cause: str) -> None:
     assert "route b is gone" in why(found, verbose=True)
 
 
-def test_failure_that_an_older_release_recorded_has_its_cause() -> None:
+def test_cause_is_shown_for_failure_recorded_by_older_trialboot() -> None:
     story = told("trial: 6.1-new has booted", "condemned: verdict worse: r")
     lines = why(state(trial(Phase.RECOVERED, condemned=condemned("r"), story=story)))
     assert (lines[1], lines[-1]) == ("cause r", "01-01 00:00Z failed r")
@@ -63,7 +63,7 @@ def test_downtime_and_foreign_cordon_are_shown() -> None:
     assert "cluster cordoned by ann" in why(state(made, delivered=kept))
 
 
-def test_long_timeline_shows_its_end_unless_verbose() -> None:
+def test_long_timeline_shows_only_latest_events_unless_verbose() -> None:
     moments = told(*(f"moment {n}" for n in range(20)))
     found = state(trial(Phase.ARMED, candidate=NEW, story=moments))
     assert why(found)[-5::4] == ["01-01 00:00Z moment 15", "01-01 00:00Z moment 19"]

@@ -19,7 +19,7 @@ IMAGE = plain_image(OLD, f"{BUILD} (Ubuntu 5.15.0-160.170-generic 5.15.189)")
     [gzip.compress(IMAGE), image_parts(osrel=b"ID=ubuntu\n", linux=IMAGE)],
     ids=["gzip", "in a stub"],
 )
-def test_the_known_good_is_recognised_after_a_rollback(tmp_path, image):
+def test_arm64_known_good_is_identified_after_rollback(tmp_path, image):
     """The banner ends with the package's version, and /proc/version does not."""
     node = furnish(Node(tmp_path, machine="aarch64"), OLD)
     node.write(f"/boot/vmlinuz-{OLD}", image)

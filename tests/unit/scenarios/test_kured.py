@@ -74,8 +74,8 @@ def play(sentinel, node, reboot):
     lay_program(programs, "trialboot", ON_FILES.replace("NODE", str(node.root)), sys.executable)
     rebooted = []
     for period in range(PERIODS):
-        state = state_now.read_state_now(node.host)
-        state_file.write_state(node.host, state)
+        state = state_now.compute_state_without_daemon(node.host)
+        state_file.write_state_and_login_message(node.host, state)
         (node.root / "answer.json").write_text(json.dumps(state))
         if run(sentinel, programs) == 0:
             rebooted.append(period)

@@ -55,7 +55,7 @@ from tests.unit.scenarios.whole_nodes import (
 from tests.unit.workers.debian_host import ARGUMENTS, NEXT_BOOT, menu_of
 from trialboot.cli import commands as cli
 from trialboot.cli import state_now
-from trialboot.core.loaders.efi import format_boot_number, format_boot_order, format_load_option
+from trialboot.core.loaders.efi import encode_boot_number, encode_boot_order, encode_load_option
 from trialboot.core.loaders.grub import format_environment
 from trialboot.core.loaders.systemd_boot import LOADER_VENDOR
 from trialboot.report import state_file
@@ -565,9 +565,9 @@ def boot_loader_stays(root: Path) -> Node:
     mounts = (root / "proc/self/mountinfo").read_text()
     host.efi(
         SecureBoot=b"\1",
-        Boot0000=format_load_option(DEBIAN),
-        BootOrder=format_boot_order([0]),
-        BootCurrent=format_boot_number(0),
+        Boot0000=encode_load_option(DEBIAN),
+        BootOrder=encode_boot_order([0]),
+        BootCurrent=encode_boot_number(0),
     )
     host.write("/run/udev/data/b8:1", UDEV)
     (root / "sys/dev/block/8:1").mkdir()
@@ -689,8 +689,8 @@ def test_rolled_back_node_requests_no_reboot_for_failed_change(tmp_path: Path) -
 
 def asks_for_a_reboot(host: Node) -> bool:
     """Play the recipe for kured of our own manual."""
-    state = state_now.read_state_now(host.host)
-    state_file.write_state(host.host, state)
+    state = state_now.compute_state_without_daemon(host.host)
+    state_file.write_state_and_login_message(host.host, state)
     there = replace(host.host, call=lambda *_, **__: json.dumps(state))
     changes = cli.main(["next", "--exit-code"], there) == 1
     return changes and cli.main(["may-reboot"], there) == 0

@@ -23,7 +23,7 @@ from trialboot.core.loaders.menu import BOOT_WORD, KNOWN_GOOD
 from trialboot.core.loaders.systemd_boot import LOADER_VENDOR
 from trialboot.core.trial.values import Choice, Condemned, Trial
 from trialboot.core.words import Phase
-from trialboot.readers.equipment.devlink import read_devlink
+from trialboot.readers.equipment.devlink import read_devlink_firmware_versions
 
 TOP: Final = f"gnulinux-simple-{UUID}"
 
@@ -118,7 +118,7 @@ def rolled_back_and_still_wanted(root: Path) -> Node:
 
 MISSING: Final = [name for name in ("depmod",) if not module_files.program(name)]
 
-OWN_DEVICES: Final = read_devlink()
+OWN_DEVICES: Final = read_devlink_firmware_versions()
 
 REQUIREMENTS: Final = [
     pytest.mark.skipif(bool(MISSING), reason="kmod is not installed: no kernel has its indexes"),

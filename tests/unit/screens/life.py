@@ -36,10 +36,10 @@ from trialboot.core.words import Said
 from trialboot.daemon import performing
 from trialboot.daemon.package_runs import PackageRuns
 from trialboot.daemon.requests import request_to_event
-from trialboot.features.fleet.rules.decision import is_about_parts
+from trialboot.features.fleet.rules.decision import entry_concerns_parts
 from trialboot.features.fleet.rules.own_entry import ThisNode
-from trialboot.features.fleet.rules.poll import decide_poll
-from trialboot.features.history.history_file import read_last_sound_start
+from trialboot.features.fleet.rules.poll import decide_entry_and_permission
+from trialboot.features.history.history_file import read_last_sound_boot_time
 from trialboot.features.history.recorder import HistoryRecorder
 from trialboot.host.door import Host
 from trialboot.nextboot.boot_ends import UPTIMES, store_boot_ends
@@ -258,10 +258,12 @@ class Life(Node):
         parts = wanted.parts if wanted else ()
         return Asked(
             at=now,
-            permission=decide_poll(self.board, member, now=now).permission,
+            permission=decide_entry_and_permission(self.board, member, now=now).permission,
             fingerprint=trial.candidate.boot_set.fingerprint if trial.candidate else None,
             candidate=wanted,
-            entries=tuple(entry for entry in self.board.entries if is_about_parts(entry, parts)),
+            entries=tuple(
+                entry for entry in self.board.entries if entry_concerns_parts(entry, parts)
+            ),
         )
 
     # --- the daemon -----------------------------------------------------------------------------
@@ -373,9 +375,9 @@ class Life(Node):
     def publish(self) -> None:
         """Write the state file, the login message and the notice of a package run."""
         state = self.state()
-        state_file.write_state(self.host, state)
+        state_file.write_state_and_login_message(self.host, state)
         if state["next"]:
-            state_file.write_notice(self.host, state)
+            state_file.write_package_run_notice(self.host, state)
 
     def state(self) -> dict[str, Any]:
         """Give the state as the daemon has it."""
@@ -409,7 +411,7 @@ class Life(Node):
                 ends=store.load_boot_ends(self.host),
                 probation_seconds=self.probation_seconds,
                 transactions=self.journal,
-                last_sound_start=read_last_sound_start(self.host, trial),
+                last_sound_start=read_last_sound_boot_time(self.host, trial),
                 asked=asked,
                 is_member=self.board is not None,
                 no_permission=no_permission,

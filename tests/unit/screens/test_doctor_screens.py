@@ -22,8 +22,8 @@ from trialboot.core.safety import assess_protection, grubenv_write_obstacles
 from trialboot.core.words import Level
 from trialboot.features.doctor.rules.diagnosis import diagnose
 from trialboot.features.doctor.rules.facts import BoardStatus, DoctorFacts, Severity
-from trialboot.features.doctor.screen import doctor_screen
-from trialboot.report.layout import Style, render
+from trialboot.features.doctor.screen import render_doctor_screen
+from trialboot.report.layout import Style, render_blocks
 
 DEBIAN: Final = "6.1.0-56-amd64"
 DENIED: Final = Unknown("/boot/grub/grub.cfg: Permission denied")
@@ -99,11 +99,11 @@ HOSTS: Final = {
 
 
 def screen(examined: DoctorFacts, width: int, *, verbose: bool = False) -> list[str]:
-    return render(doctor_screen(diagnose(examined), verbose=verbose), Style(width))
+    return render_blocks(render_doctor_screen(diagnose(examined), verbose=verbose), Style(width))
 
 
 @pytest.mark.parametrize("name", HOSTS)
-def test_screen_is_as_recorded_and_fits_a_terminal(name: str) -> None:
+def test_doctor_screen_matches_recorded_text_and_fits_terminal(name: str) -> None:
     wide, narrow = screen(HOSTS[name], 80), screen(HOSTS[name], 50)
     text = "\n".join(["# 80 columns", *wide, "", "# 50 columns", *narrow, ""])
     compare(Path(__file__).with_name("doctor") / f"{name}.txt", text)
@@ -112,7 +112,7 @@ def test_screen_is_as_recorded_and_fits_a_terminal(name: str) -> None:
     assert max(map(len, narrow)) <= 50
 
 
-def test_verbose_screen_is_as_recorded() -> None:
+def test_verbose_doctor_screen_matches_recorded_text() -> None:
     lines = screen(HOSTS["new_virtual_machine"], 80, verbose=True)
     compare(Path(__file__).with_name("doctor") / "verbose.txt", "\n".join([*lines, ""]))
 

@@ -8,7 +8,7 @@ from tests.unit.loaders.host_folder import UUID
 from tests.unit.scenarios.node import NEW
 from tests.unit.screens.life import Life, life
 from tests.unit.screens.verdicts import SOUND
-from trialboot.core.loaders.efi import format_boot_number, format_boot_order, format_load_option
+from trialboot.core.loaders.efi import encode_boot_number, encode_boot_order, encode_load_option
 from trialboot.core.loaders.menu import KNOWN_GOOD
 
 CFG = "boot/grub/grub.cfg"
@@ -24,9 +24,9 @@ def frozen(root: Path, *, pinned: bool = True) -> Life:
     node.write("/run/udev/data/b8:1", UDEV)
     node.write("/run/udev/data/b8:2", f"E:ID_FS_UUID={UUID}\n")
     firmware = Firmware(root)
-    firmware.put("Boot0000", format_load_option(DEBIAN))
-    firmware.put("BootOrder", format_boot_order([0]))
-    firmware.put("BootCurrent", format_boot_number(0))
+    firmware.put("Boot0000", encode_load_option(DEBIAN))
+    firmware.put("BootOrder", encode_boot_order([0]))
+    firmware.put("BootCurrent", encode_boot_number(0))
     for name in ("shimx64", "grubx64"):
         node.write(f"/boot/efi/EFI/debian/{name}.efi", "")
     if pinned:

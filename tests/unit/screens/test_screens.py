@@ -41,7 +41,7 @@ from tests.unit.screens.verdicts import (
 from trialboot.cli import arming, configuration, may_reboot, standalone  # noqa: F401  nobody may not load them
 from trialboot.cli import commands as cli
 from trialboot.cli.terminal import print_screen
-from trialboot.cli.verdict_report import verdict_screen
+from trialboot.cli.verdict_report import render_verdict_screen
 from trialboot.core.trial.events import Held, Recalled, Retried
 from trialboot.core.trial.values import MAX_MOMENTS
 from trialboot.core.verify.verdict import Verdict
@@ -598,7 +598,7 @@ def on_a_calm_evening(node: Life) -> str:
     store.save(node.host, CONTRACTS, (contract(),))
     said = "\n".join(run(node, command) for command in ("contract", "config --check"))
     with redirect_stdout(Terminal()) as screen:
-        print_screen(verdict_screen(worse()))
+        print_screen(render_verdict_screen(worse()))
     return f"{said}\n$ trialboot verify\n{screen.getvalue()}"
 
 
@@ -788,7 +788,7 @@ def test_next_now_shows_same_fleet_answer_as_the_daemon(root: Path) -> None:
         recovered_after_the_control_plane_was_away,
     ],
 )
-def test_no_screen_blames_a_kernel_whose_fault_may_be_shared(make: Story, root: Path) -> None:
+def test_no_screen_blames_kernel_for_possibly_shared_fault(make: Story, root: Path) -> None:
     node = make(root)
     said = " ".join(screens_of(node, (*COMMANDS, "status --short")).split())
     for blame in (
@@ -802,7 +802,7 @@ def test_no_screen_blames_a_kernel_whose_fault_may_be_shared(make: Story, root: 
         assert blame not in said
 
 
-def test_why_names_only_the_packages_since_the_last_sound_boot(root: Path) -> None:
+def test_why_lists_only_packages_changed_since_last_sound_boot(root: Path) -> None:
     node = steady_with_a_known_good(root)
     node.packages["runc"] = "1.1.5"
     node.upgrade(NEW)
@@ -818,7 +818,7 @@ def test_why_names_only_the_packages_since_the_last_sound_boot(root: Path) -> No
     assert "not rolled back: iptables 1.8.8-1\n" in said
 
 
-def test_why_shows_no_reason_of_an_old_failure_under_a_later_trial(root: Path) -> None:
+def test_why_hides_old_failure_reason_after_a_later_trial(root: Path) -> None:
     node = recovered(root)
     assert "the kernel refused a program" in run(node, "why")
     assert json.loads(run(node, "why --json").partition("\n")[2])["failure"]["release"] == NEW

@@ -59,7 +59,9 @@ def verdict_of(
             cni = Cni(configuration=None, agents=(CILIUM,) if network is not BARE else ())
             return Observation(network=network, cni=cni, modules=())
 
-        judgement, _ = verification.verify(host, config or Config(), lambda _text: None, look)
+        judgement, _ = verification.verify_this_boot(
+            host, config or Config(), lambda _text: None, look
+        )
     checks = tuple(check for check in judgement.verdict.checks if check.name in SHOWN)
     return mark_untested_checks(replace(judgement.verdict, checks=checks))
 

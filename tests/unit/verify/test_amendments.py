@@ -10,7 +10,7 @@ from trialboot.core.errors import ConfigError
 from trialboot.core.formats.toml_file import parse_document
 from trialboot.core.verify.contract import Amendments
 from trialboot.host.door import Host
-from trialboot.verify.amendments import PATH, parse_amendments, read_amendments
+from trialboot.verify.amendments import PATH, parse_contract_amendments, read_contract_amendments
 
 
 def host_with(root: Path, raw: bytes) -> Host:
@@ -21,20 +21,20 @@ def host_with(root: Path, raw: bytes) -> Host:
 
 
 def test_missing_file_gives_empty_amendments(tmp_path: Path) -> None:
-    assert read_amendments(Host(root=tmp_path)) == Amendments()
+    assert read_contract_amendments(Host(root=tmp_path)) == Amendments()
 
 
 def test_pin_ignore_and_add_lines_are_read_verbatim(tmp_path: Path) -> None:
     raw = b'pin = ["role: *"]\nignore = ["link: usb*"]\nadd = ["link: wg0"]\n'
-    assert read_amendments(host_with(tmp_path, raw)) == Amendments(
+    assert read_contract_amendments(host_with(tmp_path, raw)) == Amendments(
         pin=("role: *",), ignore=("link: usb*",), add=("link: wg0",)
     )
 
 
-def test_a_file_that_cannot_be_read_is_an_error_with_its_name(tmp_path: Path) -> None:
+def test_unreadable_amendments_file_raises_error_with_file_name(tmp_path: Path) -> None:
     (tmp_path / PATH.lstrip("/")).mkdir(parents=True)
     with pytest.raises(ConfigError, match=r"contract\.toml"):
-        read_amendments(Host(root=tmp_path))
+        read_contract_amendments(Host(root=tmp_path))
 
 
 @pytest.mark.parametrize(
@@ -52,25 +52,25 @@ def test_invalid_amendment_is_reported_with_line_number(
     tmp_path: Path, text: str, words: str
 ) -> None:
     with pytest.raises(ConfigError) as told:
-        read_amendments(host_with(tmp_path, f"\n{text}\n".encode()))
+        read_contract_amendments(host_with(tmp_path, f"\n{text}\n".encode()))
     assert str(told.value).startswith(f"{PATH}:2: {words}")
 
 
 def test_invalid_item_in_multiline_list_gets_its_own_line_number() -> None:
     document = parse_document(b'add = [\n  "link: wg0",\n  "link",\n]\n')
-    (mistake,) = parse_amendments(document)[1]
+    (mistake,) = parse_contract_amendments(document)[1]
     assert mistake.line == 3
 
 
 def test_bom_crlf_case_and_spacing_are_normalized(tmp_path: Path) -> None:
     raw = b'\xef\xbb\xbfignore = [" Link:usb*"]\r\npin = ["*fd00::/8*", "Pod Bridges : x"]\r\n'
-    assert read_amendments(host_with(tmp_path, raw)) == Amendments(
+    assert read_contract_amendments(host_with(tmp_path, raw)) == Amendments(
         ignore=("link: usb*",), pin=("*fd00::/8*", "pod bridges: x")
     )
 
 
 @given(st.binary())
 def test_arbitrary_bytes_parse_into_amendments_and_sorted_errors(raw: bytes) -> None:
-    amendments, mistakes = parse_amendments(parse_document(raw))
+    amendments, mistakes = parse_contract_amendments(parse_document(raw))
     assert isinstance(amendments, Amendments)
     assert mistakes == sorted(mistakes)

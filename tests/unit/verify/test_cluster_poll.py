@@ -54,7 +54,7 @@ def host(tmp_path: Path, keys: pki.PKI, server: ApiServer) -> Host:
 
 
 def verify(host: Host, config: Config = CONFIG) -> Verdict:
-    judgement, seen = verification.verify(host, config, lambda _: None, lambda _: SEEN)
+    judgement, seen = verification.verify_this_boot(host, config, lambda _: None, lambda _: SEEN)
     contract_store.learn_and_store_contract(host, judgement, seen)
     return judgement.verdict
 
@@ -71,9 +71,9 @@ def reboot_into(host: Host, server: ApiServer, trial: Trial, last_delivery: str)
 
 
 def test_sound_verdict_adds_node_ready_to_older_contract(host: Host) -> None:
-    assert not contract_store.newest_contract(host).node_ready
+    assert not contract_store.load_newest_contract(host).node_ready
     assert verify(host).outcome is Outcome.SOUND
-    assert contract_store.newest_contract(host).node_ready
+    assert contract_store.load_newest_contract(host).node_ready
 
 
 def test_verification_outside_a_trial_sends_three_requests(host: Host, server: ApiServer) -> None:
@@ -88,7 +88,7 @@ def test_no_request_is_sent_if_node_enabled_is_false(host: Host, server: ApiServ
     assert not server.log
 
 
-def test_a_candidate_whose_node_is_not_ready_fails(host: Host, server: ApiServer) -> None:
+def test_trial_gets_worse_verdict_if_node_is_not_ready(host: Host, server: ApiServer) -> None:
     reboot_into(host, server, Trial(phase=Phase.TRIAL), AHEAD)
     server.change("node-a", {"status": {"conditions": [NOT_READY]}}, "kubelet")
     verdict = verify(host)
@@ -96,7 +96,7 @@ def test_a_candidate_whose_node_is_not_ready_fails(host: Host, server: ApiServer
     assert verdict.reasons == ("the Node is not Ready, it was before: container runtime is down",)
 
 
-def test_nothing_is_learned_from_a_node_that_is_not_ready(host: Host, server: ApiServer) -> None:
+def test_no_contract_is_learned_while_node_is_not_ready(host: Host, server: ApiServer) -> None:
     server.change("node-a", {"status": {"conditions": [NOT_READY]}}, "kubelet")
     assert verify(host).outcome is Outcome.SOUND
     assert len(contract_store.load_contracts(host)) == 1
@@ -118,7 +118,7 @@ def failed(*faults: str) -> Trial:
         (Trial(), AHEAD, Outcome.SOUND),
     ],
 )
-def test_unreachable_api_server_fails_trial_if_it_answered_at_shutdown(
+def test_api_server_outage_fails_trial_only_if_reachable_at_shutdown(
     host: Host, server: ApiServer, trial: Trial, last_delivery: str, outcome: Outcome
 ) -> None:
     verify(host)
@@ -137,5 +137,5 @@ def test_unreachable_api_server_gives_unknown_result_without_raising(
     host: Host, server: ApiServer
 ) -> None:
     server.refuse_connections()
-    cluster_poll.work(host)
+    cluster_poll.poll_and_store_cluster_view(host)
     assert cluster_poll.poll_cluster_view(host).why.startswith(f"{server.url} did not answer")

@@ -16,8 +16,8 @@ from trialboot.core.facts import Unknown
 from trialboot.core.verify.operator_checks import OperatorCheck, combine_operator_checks
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.host.door import Host
-from trialboot.host.programs import ProgramResult, run_check
-from trialboot.readers.operator_programs import read_checks
+from trialboot.host.programs import ProgramResult, run_program_with_limits
+from trialboot.readers.operator_programs import list_check_programs
 from trialboot.verify import operator_checks
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="checks must belong to root")
@@ -26,7 +26,7 @@ pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="checks must belong to
 @pytest.fixture
 def host(tmp_path: Path) -> Host:
     """Give a folder that looks like a host, whose programs are run for real."""
-    return replace(debian(tmp_path).host, run_check=run_check)
+    return replace(debian(tmp_path).host, run_check=run_program_with_limits)
 
 
 def put(host: Host, script: str | bytes, name: str = "10-a", level: str = REQUIRED) -> None:
@@ -36,7 +36,7 @@ def put(host: Host, script: str | bytes, name: str = "10-a", level: str = REQUIR
 
 def run(host: Host, seconds: float = 20.0) -> tuple[OperatorCheck, ...]:
     config = Config(verify=VerifyConfig(check_seconds=seconds))
-    return operator_checks.run_checks(host, config, read_checks(host))
+    return operator_checks.run_checks(host, config, list_check_programs(host))
 
 
 @pytest.mark.parametrize(
@@ -139,7 +139,7 @@ def test_check_results_are_returned_and_stored_with_mode_600(host: Host) -> None
     assert json.loads(record.read_text())["value"][0]["output"] == "away\n"
 
 
-def test_a_host_without_checks_starts_nothing(tmp_path: Path) -> None:
+def test_no_service_is_started_without_operator_checks(tmp_path: Path) -> None:
     def never(*_: Any, **__: Any) -> Any:
         raise AssertionError
 

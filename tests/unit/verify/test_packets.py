@@ -11,7 +11,7 @@ from trialboot.core.verify.proof import Means, Way
 from trialboot.host.door import Host
 from trialboot.host.netns import Namespace, own_namespace_inode
 from trialboot.readers.reachability import Door
-from trialboot.verify.packets import Answered, probe_from_namespace, work
+from trialboot.verify.packets import Answered, probe_from_namespace, probe_requested_addresses
 
 DOOR = Door(index=0, gateway="")
 GATEWAY = Way(means=Means.GATEWAY)
@@ -30,7 +30,9 @@ def host_that_reaches(root: Path, *, in_time: bool = True) -> Host:
             started.append(words[0])
             assert started == ["trialboot-reach@77.service"]
             if in_time:
-                work(host, BytesIO(b"A=b\0KUBERNETES_SERVICE_HOST=10.43.0.1\0"))
+                probe_requested_addresses(
+                    host, BytesIO(b"A=b\0KUBERNETES_SERVICE_HOST=10.43.0.1\0")
+                )
         return {"Job": (0, "/"), "Result": "exit-code"}.get(words[-1], "/unit")
 
     host = Host(root=root, monotonic=lambda: 0.0, call=call)
@@ -59,7 +61,7 @@ def test_reach_service_exiting_without_result_gives_unknown(tmp_path: Path) -> N
 def test_reach_worker_refuses_without_request_or_in_wrong_namespace(tmp_path: Path) -> None:
     host = host_that_reaches(tmp_path, in_time=False)
     with pytest.raises(HostError, match="nothing is asked"):
-        work(host, BytesIO())
+        probe_requested_addresses(host, BytesIO())
     probe_from_namespace(host, Namespace(77, own_namespace_inode(host) + 1), DOOR, [GATEWAY], 1.0)
     with pytest.raises(HostError, match="this is another network"):
-        work(host, BytesIO())
+        probe_requested_addresses(host, BytesIO())

@@ -10,7 +10,7 @@ from trialboot.config import Config, ProveConfig
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.ping_plan import PingOrder
-from trialboot.core.verify.proof import Proof, Reach, proof_check
+from trialboot.core.verify.proof import Proof, Reach, check_active_proof
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.host.door import Host
 from trialboot.verify import proof as proving
@@ -33,7 +33,7 @@ def test_nothing_is_sent_if_pings_are_disabled(tmp_path: Path) -> None:
     assert proving.run_proof_in_service(Host(root=tmp_path), silent, PingOrder()) is None
 
 
-def test_without_systemd_nothing_is_pinged(tmp_path: Path) -> None:
+def test_no_pings_are_sent_without_systemd(tmp_path: Path) -> None:
     assert proving.run_proof_in_service(Host(root=tmp_path), Config(), PingOrder()) is None
 
 
@@ -43,11 +43,11 @@ def test_enabled_proof_is_unknown_if_its_service_cannot_start(tmp_path: Path) ->
     assert found == Unknown("StartUnit trialboot-prove.service: no")
 
 
-def test_default_pings_that_cannot_start_do_not_fail_the_check(tmp_path: Path) -> None:
+def test_failure_to_start_default_pings_does_not_fail_proof_check(tmp_path: Path) -> None:
     (tmp_path / "run/systemd/system").mkdir(parents=True)
     found = proving.run_proof_in_service(Host(root=tmp_path, call=refuse), Config(), PingOrder())
     assert found == Proof(pods=(), untried="StartUnit trialboot-prove.service: no")
-    assert proof_check(found, ("gateway",)).answer is CheckAnswer.PASS
+    assert check_active_proof(found, ("gateway",)).answer is CheckAnswer.PASS
 
 
 def test_reached_targets_are_stored_and_survive_an_empty_proof(tmp_path: Path) -> None:

@@ -13,12 +13,12 @@ from tests.unit.core.verify.recorded import FOLDER
 from tests.unit.core.verify.stories import promise
 from tests.unit.readers.cni import nodes
 from trialboot.config import Config
-from trialboot.core.verify.facts import Observation, or_empty
+from trialboot.core.verify.facts import Observation, empty_if_unknown
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
 from trialboot.host.door import Host
 from trialboot.readers.cni.agents import read_agents
-from trialboot.verify.verification import verify
+from trialboot.verify.verification import verify_this_boot
 from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
 
@@ -53,18 +53,18 @@ class Replay:
     def judge(self, healthy: Node, starting: Node, refused: Node) -> Verdict:
         """Return the verdict on a network that is `starting` until the first refusal."""
         # Only a silent gateway would be asked, through this machine's own links.
-        assert all(gateway.answers for gateway in or_empty(healthy.network.gateways))
+        assert all(gateway.answers for gateway in empty_if_unknown(healthy.network.gateways))
         store.save(self._host, CONTRACTS, (promise(healthy),))
 
         def look(host: Host) -> Observation:
             node = starting if self.uptime < FIRST_REFUSAL else refused
-            others = [one for one in or_empty(node.cni.agents) if one.name != self._agent]
-            agents = (*or_empty(read_agents(host)), *others)
+            others = [one for one in empty_if_unknown(node.cni.agents) if one.name != self._agent]
+            agents = (*empty_if_unknown(read_agents(host)), *others)
             return Observation(
                 network=node.network, cni=replace(node.cni, agents=agents), modules=()
             )
 
-        return verify(self._host, Config(), lambda _: None, look)[0].verdict
+        return verify_this_boot(self._host, Config(), lambda _: None, look)[0].verdict
 
     def _sleep(self, seconds: float) -> None:
         self.uptime += seconds
@@ -97,7 +97,7 @@ def test_refused_cilium_program_gives_worse_verdict_after_settling_time(
 
 def test_refused_kube_proxy_rules_give_worse_verdict_at_third_attempt(tmp_path: Path) -> None:
     node = as_recorded("bridge-kube-proxy-refused")
-    lines = [line for agent in or_empty(node.cni.agents) for line in agent.refusals]
+    lines = [line for agent in empty_if_unknown(node.cni.agents) for line in agent.refusals]
     boot = Replay(tmp_path, "kube-proxy", lines, every=30)
     verdict = boot.judge(node, node.less("links", "veth*").less("routes", "*cni0*"), node)
     assert (verdict.outcome, boot.uptime) == (Outcome.WORSE, 115)

@@ -60,7 +60,7 @@ def proof_of(slow_checks: SlowChecks) -> Check:
     return check
 
 
-def test_failed_proof_does_not_pass_until_a_pod_answers_again(tmp_path: Path) -> None:
+def test_failed_proof_check_passes_only_after_a_pod_answers_again(tmp_path: Path) -> None:
     slow_checks = SlowChecks(host_that_proves(tmp_path, SILENT, NO_PODS, WHOLE), ASKED)
     failed = proof_of(slow_checks)
     assert (failed.answer, failed.broken) == (CheckAnswer.FAIL, KINDS)
@@ -169,7 +169,7 @@ def silent(ping: Ping) -> Ping:
     return replace(ping, answered=False)
 
 
-def test_the_proof_runs_again_when_dns_pods_become_ready(tmp_path: Path) -> None:
+def test_proof_is_rerun_when_dns_pods_become_ready(tmp_path: Path) -> None:
     host = host_with_services(tmp_path, (API,), (API, silent(DNS)))
     slow_checks = SlowChecks(host, Config())
     untried = f"not tried: {DNS_SUBJECT}, because it has no ready backend"
@@ -184,7 +184,7 @@ def test_the_proof_runs_again_when_dns_pods_become_ready(tmp_path: Path) -> None
     )
 
 
-def test_the_verdict_waits_for_dns_pods_that_may_be_starting_here(tmp_path: Path) -> None:
+def test_proof_check_waits_for_dns_pod_starting_on_this_node(tmp_path: Path) -> None:
     slow_checks = SlowChecks(host_with_services(tmp_path, (API,), (API, DNS)), Config())
     starting = replace(NO_DNS_POD, pods=(NodePod(uid="1", name="kube-system/coredns-1"),))
     _, check = slow_checks.run_if_due((), starting)

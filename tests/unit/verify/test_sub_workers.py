@@ -60,7 +60,7 @@ def test_record_is_used_even_if_service_timed_out(tmp_path: Path) -> None:
     assert run(with_systemd(tmp_path, leave, "timeout"), never) == (1, 2)
 
 
-def test_the_record_of_an_earlier_run_does_not_count(tmp_path: Path) -> None:
+def test_stale_record_from_earlier_run_is_ignored(tmp_path: Path) -> None:
     leave(Host(root=tmp_path))
     host = with_systemd(tmp_path, leave_nothing, "oom-kill")
     assert run(host, never) == Unknown(
@@ -70,7 +70,7 @@ def test_the_record_of_an_earlier_run_does_not_count(tmp_path: Path) -> None:
 
 def leave_trouble(host: Host) -> None:
     trouble = store.Trouble(kind="HostError", why="pods: no rights")
-    store.save(host, store.trouble_record("numbers"), trouble)
+    store.save(host, store.worker_trouble_record("numbers"), trouble)
 
 
 def test_error_stored_by_sub_worker_is_returned_as_reason(tmp_path: Path) -> None:

@@ -71,7 +71,7 @@ def host(tmp_path: Path) -> Host:
 
 
 def test_fresh_host_has_no_contract(host: Host) -> None:
-    assert learning.newest_contract(host) is None
+    assert learning.load_newest_contract(host) is None
     assert learning.load_contracts(host) is None
 
 
@@ -79,7 +79,7 @@ def test_contract_is_learned_from_sound_boot(host: Host) -> None:
     learned = learning.learn_and_store_contract(host, judgement(), SEEN)
     assert isinstance(learned, Contract)
     assert (learned.kernel, learned.boot) == (OLD, BOOT)
-    assert learning.newest_contract(host) == learned
+    assert learning.load_newest_contract(host) == learned
 
 
 def test_pod_still_being_created_is_left_out_of_contract(host: Host) -> None:
@@ -117,7 +117,7 @@ def test_no_contract_is_learned_if_proc_version_is_missing(tmp_path: Path, host:
     assert learned == Unknown("/proc/version: No such file or directory")
 
 
-def test_the_last_three_contracts_are_kept_newest_first(host: Host) -> None:
+def test_last_three_contracts_are_kept_newest_first(host: Host) -> None:
     times = [f"2026-01-0{day}T00:00:00Z" for day in range(1, 6)]
     for at in times:
         learning.learn_and_store_contract(host, judgement(at=at), SEEN)
@@ -133,7 +133,7 @@ def test_corrupt_contract_file_is_not_overwritten_by_learning(
     file = tmp_path / CONTRACTS
     file.parent.mkdir(parents=True)
     file.write_text(content)
-    found = learning.newest_contract(host)
+    found = learning.load_newest_contract(host)
     assert isinstance(found, Unknown)
     assert "/var/lib/trialboot/contracts.json" in found.why
     assert learning.learn_and_store_contract(host, judgement(), SEEN) == found
@@ -148,18 +148,18 @@ def test_lost_contract_is_read_and_restored_from_backup_copy(
     learned = learning.learn_and_store_contract(host, judgement(), SEEN)
     file = tmp_path / CONTRACTS
     file.unlink() if content is None else file.write_text(content)
-    assert learning.newest_contract(host) == learned
+    assert learning.load_newest_contract(host) == learned
     again = learning.learn_and_store_contract(host, judgement(at="2026-01-02T00:00:00Z"), SEEN)
     assert learning.load_contracts(host) == (again, learned)
 
 
 def test_forgotten_contract_is_not_restored_from_backup_copy(host: Host) -> None:
     learning.learn_and_store_contract(host, judgement(), SEEN)
-    assert standalone.contract(host, as_json=False, forget=True) == 0
+    assert standalone.contract_command(host, as_json=False, forget=True) == 0
     learning.repair_contract_records(host)
-    assert learning.newest_contract(host) is None
+    assert learning.load_newest_contract(host) is None
     with pytest.raises(HostError, match="nothing was learned yet"):
-        standalone.contract(host, as_json=False, forget=True)
+        standalone.contract_command(host, as_json=False, forget=True)
     assert isinstance(learning.learn_and_store_contract(host, judgement(), SEEN), Contract)
 
 
@@ -173,15 +173,15 @@ def test_unrecoverable_contract_is_reported_until_contract_forget(
     for name in ("contracts.json", "copies/contracts.json"):
         (tmp_path / "var/lib/trialboot" / name).write_text("{")
     learning.repair_contract_records(host)
-    (told,) = record_repair.read_loss_messages(host)
+    (told,) = record_repair.read_record_loss_messages(host)
     assert "is lost, and there is no copy (/var/lib/trialboot/contracts.json: " in told
     for command in ("bless REASON", "roll-back REASON", "contract --forget"):
         assert f"«trialboot {command}»" in told
-    assert learning.learn_and_store_contract(host, judgement(), SEEN) == learning.newest_contract(
-        host
-    )
-    standalone.contract(host, as_json=False, forget=True)
-    assert record_repair.read_loss_messages(host) == ()
+    assert learning.learn_and_store_contract(
+        host, judgement(), SEEN
+    ) == learning.load_newest_contract(host)
+    standalone.contract_command(host, as_json=False, forget=True)
+    assert record_repair.read_record_loss_messages(host) == ()
 
 
 def test_backup_copy_is_used_if_contract_cannot_be_restored(tmp_path: Path, host: Host) -> None:
@@ -189,7 +189,7 @@ def test_backup_copy_is_used_if_contract_cannot_be_restored(tmp_path: Path, host
     (tmp_path / CONTRACTS).unlink()
     (tmp_path / "var/lib/trialboot/.contracts.json.draft").mkdir()
     learning.repair_contract_records(host)
-    assert learning.newest_contract(host) == learned
+    assert learning.load_newest_contract(host) == learned
 
 
 # --- asking -------------------------------------------------------------------------------------
@@ -212,7 +212,7 @@ def test_runs_with_and_without_contract_cover_all_fast_checks(tmp_path: Path) ->
     assert {check.answer for check in compared.values()} == {CheckAnswer.PASS}
 
 
-def test_an_unreadable_contract_gives_no_verdict_not_a_pass(tmp_path: Path) -> None:
+def test_unreadable_contract_gives_no_verdict(tmp_path: Path) -> None:
     checks = ask(debian(tmp_path), Unknown("not JSON"))
     assert checks["contract"].answer is CheckAnswer.NO_VERDICT
     why = "what this node's network promises cannot be read: not JSON"
@@ -272,8 +272,8 @@ def test_slow_checks_run_only_once_other_checks_pass_or_wait(
 def test_settle_times_and_deadline_come_from_configuration() -> None:
     short = VerifyConfig(minimum_settle_seconds=1.0, settle_seconds=2.5, deadline_seconds=3.0)
     expected = VerdictTimeLimits(minimum_settle=1.0, settle=2.5, deadline=3.0)
-    assert verification.settle_times_from_config(short) == expected
-    assert verification.settle_times_from_config(VerifyConfig()) == VerdictTimeLimits()
+    assert verification.verdict_time_limits_from_config(short) == expected
+    assert verification.verdict_time_limits_from_config(VerifyConfig()) == VerdictTimeLimits()
 
 
 @given(st.floats(0.1, 1000), st.floats(0, 3600))
@@ -327,23 +327,23 @@ def test_no_contract_is_learned_until_cni_agent_has_run_five_minutes(
     seen = observation(cni=Cni(configuration=None, agents=(agent,)))
     learned = learning.learn_and_store_contract(host, judgement(), seen)
     assert isinstance(learned, Contract) is learns
-    assert isinstance(learning.newest_contract(host), Contract) is learns
+    assert isinstance(learning.load_newest_contract(host), Contract) is learns
 
 
 def test_reason_for_missing_contract_is_stored_until_contract_is_learned(host: Host) -> None:
     agent = Agent(name="cilium-agent", age=60.0, restarts=0, image="")
     seen = observation(cni=Cni(configuration=None, agents=(agent,)))
     why = "cilium-agent has run for less than 5 minutes"
-    learning.store_why_nothing_learned(host, Unknown(why), seen)
+    learning.store_reason_for_no_contract(host, Unknown(why), seen)
     kept = store.load(host, store.UNLEARNED, Unlearned)
     assert isinstance(kept, Unlearned)
     assert (kept.why, kept.seconds) == (why, 240.0)
-    learning.store_why_nothing_learned(host, contract(), seen)
+    learning.store_reason_for_no_contract(host, contract(), seen)
     assert store.load(host, store.UNLEARNED, Unlearned) is None
 
 
-def test_a_host_without_a_pod_network_waits_for_no_contract(host: Host) -> None:
-    learning.store_why_nothing_learned(host, Unknown("modules: EPERM"), SEEN)
+def test_missing_contract_reason_is_not_stored_without_pod_network(host: Host) -> None:
+    learning.store_reason_for_no_contract(host, Unknown("modules: EPERM"), SEEN)
     assert store.load(host, store.UNLEARNED, Unlearned) is None
 
 
@@ -400,7 +400,7 @@ class Watched:
         self.while_asleep()
 
     def verify(self, config: Config | None = None) -> tuple[Judgement, Observation]:
-        found = verification.verify(self.host, config or Config(), self.said.append)
+        found = verification.verify_this_boot(self.host, config or Config(), self.said.append)
         if isinstance(found[1].network.attachments, Unknown):
             pytest.skip(f"eBPF programs cannot be listed here: {found[1].network.attachments.why}")
         return found
@@ -481,7 +481,7 @@ def test_slow_operator_check_does_not_delay_verdict(tmp_path: Path) -> None:
         folder.mkdir(parents=True)
         (folder / "10-slow").touch(mode=0o755)
         host = replace(watched.host, run_check=take_long)
-        found, _ = verification.verify(host, Config(), watched.said.append)
+        found, _ = verification.verify_this_boot(host, Config(), watched.said.append)
         assert found.verdict.outcome is Outcome.SOUND
         return watched.clock
 
@@ -547,7 +547,7 @@ def test_losing_learned_default_route_gives_worse_verdict_at_deadline(tmp_path: 
         (Phase.TRIAL, "", Outcome.WORSE),
     ],
 )
-def test_changed_cni_is_relearned_unless_in_trial_or_pinned_route_is_lost(
+def test_changed_cni_is_accepted_only_outside_trial_and_with_pinned_routes(
     tmp_path: Path, phase: Phase, pinned: str, outcome: Outcome
 ) -> None:
     configuration = tmp_path / "etc/cni/net.d/10-a.conflist"
@@ -563,7 +563,7 @@ def test_changed_cni_is_relearned_unless_in_trial_or_pinned_route_is_lost(
             (tmp_path / "etc/trialboot").mkdir()
             (tmp_path / "etc/trialboot/contract.toml").write_text(f'pin = ["{pinned}"]')
         store.save_decision(host, Decision(trial=Trial(phase=phase)))
-        verdict, learned = worked(host), learning.newest_contract(host)
+        verdict, learned = worked(host), learning.load_newest_contract(host)
         assert isinstance(learned, Contract)
         return verdict.outcome, learned.cni.plugins
 
@@ -604,7 +604,7 @@ def test_broken_network_is_never_sound_even_if_contract_is_lost(tmp_path: Path) 
             found.append(
                 (
                     verdict,
-                    record_repair.read_loss_messages(host),
+                    record_repair.read_record_loss_messages(host),
                     learning.load_contracts(host) == learned,
                 )
             )
@@ -707,7 +707,7 @@ def test_candidate_is_sound_only_after_api_server_has_answered(
     ("compiled_on", "outcome", "refused"),
     [("6.1", Outcome.WORSE, "these programs"), ("99.0", Outcome.SOUND, "")],
 )
-def test_a_worse_verdict_says_which_programs_the_kernel_has_refused(
+def test_worse_verdict_identifies_bpf_programs_refused_by_kernel(
     tmp_path: Path, compiled_on: str, outcome: Outcome, refused: str
 ) -> None:
     def flow(watched: Watched) -> Verdict:
@@ -730,7 +730,7 @@ def test_a_worse_verdict_says_which_programs_the_kernel_has_refused(
 
 @pytest.mark.host
 @pytest.mark.parametrize("phase", [Phase.TRIAL, Phase.CONDEMNED, Phase.STEADY])
-def test_a_contract_that_cannot_be_read_leaves_each_boot_unsure(
+def test_unreadable_contract_gives_unsure_verdict_in_any_phase(
     tmp_path: Path, phase: Phase
 ) -> None:
     def flow(watched: Watched) -> Judgement:

@@ -9,7 +9,7 @@ from tests.unit.loaders.host_folder import OLD, SIMPLE, Node, make_node
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import EntryId
 from trialboot.core.gate.board import Asked, Membership, Permission, Waiting
-from trialboot.core.loaders.menu import KNOWN_GOOD, ResolvedEntry, next_entry
+from trialboot.core.loaders.menu import KNOWN_GOOD, ResolvedEntry, resolve_next_boot_entry
 from trialboot.core.trial.actions import Action, BootOnce, Keep, PinKnownGood
 from trialboot.core.trial.values import Choice, Decision, Trial
 from trialboot.core.words import Answer, Phase
@@ -56,7 +56,7 @@ class ArmedNode:
 
     def boots(self) -> str:
         """Return the entry that GRUB would boot now."""
-        found = next_entry(Grub(self.host).state())
+        found = resolve_next_boot_entry(Grub(self.host).state())
         assert isinstance(found, ResolvedEntry), found
         return found.entry.id
 

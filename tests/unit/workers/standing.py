@@ -5,15 +5,15 @@ from pathlib import Path
 from tests.unit.loaders.host_folder import OLD, SIMPLE, Node, make_node
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import EntryId
-from trialboot.core.file_tree import tree_identity
-from trialboot.core.loaders.menu import Menu, ResolvedEntry, wanted_entry
+from trialboot.core.file_tree import hash_file_tree
+from trialboot.core.loaders.menu import Menu, ResolvedEntry, resolve_wanted_entry
 from trialboot.core.trial.actions import BootOnce, Keep, PinKnownGood
 from trialboot.core.trial.values import Choice, Decision, Trial
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
 from trialboot.host.hashes import file_sha256, hash_tree
 from trialboot.loaders.grub import Grub
-from trialboot.loaders.menu_files import read_menu, to_host_path
+from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
 from trialboot.workers import pin
 from trialboot.writers import store
 
@@ -27,17 +27,17 @@ def menu_of(host: Host) -> Menu:
 def older_and_own(host: Host) -> tuple[Choice, EntryId]:
     """Return the older kernel of a menu, and the entry that the host would boot by itself."""
     menu = menu_of(host)
-    own = wanted_entry(menu)
+    own = resolve_wanted_entry(menu)
     assert isinstance(own, ResolvedEntry), own
     older = next(each for each in menu.entries if each.kernel not in {"", own.entry.kernel})
-    places = [to_host_path(host, path) for path in (older.kernel, *older.initrds)]
+    places = [menu_path_to_host_path(host, path) for path in (older.kernel, *older.initrds)]
     kernel, initrd = (file_sha256(host.path(place)) for place in places if isinstance(place, str))
     boot_set = BootSet(
         release="6",
         kernel=kernel,
         initrd=initrd,
         modules="",
-        firmware=tree_identity(hash_tree(host.path("/lib/firmware"))),
+        firmware=hash_file_tree(hash_tree(host.path("/lib/firmware"))),
         command_line=older.arguments,
     )
     return Choice(entry=older.id, boot_set=boot_set), own.entry.id

@@ -12,21 +12,21 @@ from trialboot.workers import drill
 WATCHDOG = "/sys/class/watchdog/watchdog0/state"
 
 
-def test_panic_needs_no_watchdog(tmp_path):
+def test_panic_drill_runs_without_watchdog(tmp_path):
     made = make(tmp_path, Failure.PANIC)
     made.node.write(WATCHDOG, "inactive\n")
     with pytest.raises(HostError, match="the kernel did not panic"):  # that of a folder
         drill.work(made.host)
 
 
-def test_hang_waits_for_a_watchdog_whose_driver_loads_late(tmp_path):
+def test_hang_drill_waits_for_late_loading_watchdog_driver(tmp_path):
     made = make(tmp_path, Failure.HANG)
     made.node.write(WATCHDOG, "inactive\n")
     drill.work(replace(made.host, sleep=lambda _: made.node.write(WATCHDOG, "active\n")))
     assert made.text("sys/fs/cgroup/init.scope/cgroup.freeze") == "1"
 
 
-def test_nothing_fails_if_the_running_kernel_cannot_be_read(tmp_path, capsys):
+def test_drill_is_skipped_if_running_kernel_is_unreadable(tmp_path, capsys):
     made = make(tmp_path, Failure.PANIC)
     made.node.write("/proc/version", "odd")
     drill.work(made.host)
@@ -34,7 +34,7 @@ def test_nothing_fails_if_the_running_kernel_cannot_be_read(tmp_path, capsys):
     assert "what runs is not known" in capsys.readouterr().out
 
 
-def test_journal_gets_time_for_the_announcement_before_the_panic(tmp_path, capsys):
+def test_panic_drill_pauses_after_announcement_to_let_journal_flush(tmp_path, capsys):
     made, pauses = make(tmp_path, Failure.PANIC), []
 
     def sleep(seconds):

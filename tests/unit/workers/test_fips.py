@@ -12,7 +12,7 @@ from tests.fakes.folder import write
 from tests.unit.boot_hosts import FEDORA_OLD
 from tests.unit.loaders.machines import Machine, fedora, systemd_boot
 from trialboot.core.errors import LoaderError, VaultError
-from trialboot.core.file_tree import tree_identity
+from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.trial.actions import Repair
 from trialboot.features.doctor.examination import read_host_facts
 from trialboot.features.doctor.rules.diagnosis import arming_obstacles, diagnose
@@ -43,7 +43,7 @@ def with_fips(machine: Machine, *files: str, word: str = "fips=1") -> Machine:
 def machine(tmp_path: Path) -> Machine:
     made = fedora(tmp_path)
     write(tmp_path, f"{MODULES}/modules.dep", "")
-    modules = tree_identity(hash_tree(made.host.path(MODULES), endings=MODULE_ENDINGS))
+    modules = hash_file_tree(hash_tree(made.host.path(MODULES), endings=MODULE_ENDINGS))
     return replace(
         made,
         boot_set=replace(made.boot_set, modules=modules),
@@ -88,7 +88,7 @@ def test_arming_is_refused_until_the_hmac_is_intact(machine: Machine, file: str)
     assert fips_refusals(machine) == []
 
 
-def test_missing_hmac_is_no_obstacle_if_the_initrd_does_not_check(machine: Machine) -> None:
+def test_missing_hmac_is_no_obstacle_if_initrd_skips_fips_check(machine: Machine) -> None:
     assert fips_refusals(machine) == []
     write(machine.host.root, CHECKER, "")
     assert fips_refusals(machine, "fips=1 rd.fips.skipkernel") == []
@@ -102,11 +102,11 @@ def test_broken_hmac_is_no_obstacle_once_the_kernel_is_kept(machine: Machine) ->
     assert fips_refusals(machine) == []
 
 
-def test_boot_set_without_its_needed_hmac_is_not_kept(machine: Machine) -> None:
+def test_keep_fails_if_required_hmac_is_missing(machine: Machine) -> None:
     write(machine.host.root, CHECKER, "")
     with pytest.raises(VaultError, match="would halt in FIPS mode"):
         with_fips(machine).pin()
-    assert boot_sets.list_kept(machine.host) == ()
+    assert boot_sets.list_kept_fingerprints(machine.host) == ()
 
 
 @pytest.mark.parametrize("file", [BESIDE, IN_TREE])
@@ -122,7 +122,7 @@ def test_no_hmac_is_kept_if_fips_is_off_or_host_has_none(
 ) -> None:
     machine = with_fips(machine, *files, word=word)
     machine.pin()
-    boot_sets.verify(machine.host, machine.boot_set.fingerprint)
+    boot_sets.verify_kept_boot_set(machine.host, machine.boot_set.fingerprint)
     assert not kept_hmac(machine).exists()
 
 
@@ -138,17 +138,19 @@ def test_boot_set_with_a_broken_hmac_is_not_kept(machine: Machine, text: str) ->
     write(machine.host.root, BESIDE, text)
     with pytest.raises(VaultError, match="would halt in FIPS mode"):
         with_fips(machine).pin()
-    assert boot_sets.list_kept(machine.host) == ()
+    assert boot_sets.list_kept_fingerprints(machine.host) == ()
 
 
-def test_changed_hmac_is_damage_and_is_repaired_without_the_package(machine: Machine) -> None:
+def test_corrupt_kept_hmac_is_detected_and_repaired_without_kernel_package(
+    machine: Machine,
+) -> None:
     machine = with_fips(machine, BESIDE, IN_TREE)
     machine.pin()
     kept_hmac(machine).write_text(f"{'0' * 128}  vmlinuz\n")
     for path in (BESIDE, IN_TREE, machine.sources.kernel):
         machine.host.path(path).unlink()
     with pytest.raises(VaultError, match=r"\.vmlinuz\.hmac"):
-        boot_sets.verify(machine.host, machine.boot_set.fingerprint)
+        boot_sets.verify_kept_boot_set(machine.host, machine.boot_set.fingerprint)
     repair(machine)
     assert initrd_accepts(machine)
 
@@ -166,12 +168,14 @@ def test_repair_adds_hmac_to_known_good_kept_by_older_trialboot(machine: Machine
     machine = with_fips(machine, BESIDE)
     machine.pin()
     kept_hmac(machine).unlink()
-    manifest = parts.boot_folder(machine.host, machine.boot_set.fingerprint) / "manifest.json"
+    manifest = (
+        parts.kept_boot_files_folder(machine.host, machine.boot_set.fingerprint) / "manifest.json"
+    )
     values = json.loads(manifest.read_text())
     del values["hmac"]
     manifest.write_text(json.dumps(values))
     with pytest.raises(VaultError, match="would halt in FIPS mode"):
-        boot_sets.verify(machine.host, machine.boot_set.fingerprint)
+        boot_sets.verify_kept_boot_set(machine.host, machine.boot_set.fingerprint)
     repair(machine)
     assert initrd_accepts(machine)
 

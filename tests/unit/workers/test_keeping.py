@@ -10,7 +10,7 @@ from tests.unit.loaders.host_folder import OLD
 from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import VaultError
 from trialboot.core.facts import EntryId
-from trialboot.core.file_tree import tree_identity
+from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.trial.values import Choice
 from trialboot.host.hashes import file_sha256, hash_tree
 from trialboot.loaders.grub import Grub
@@ -32,7 +32,7 @@ def test_device_tree_of_the_entry_is_kept(node):
     assert node.host.read_text(kept.devicetree) == "tree"
 
 
-def test_unified_image_is_kept_although_a_power_cut_left_unpacked_files(tmp_path):
+def test_uki_is_kept_despite_leftover_unpacked_files(tmp_path):
     made = controlled_systemd_boot(tmp_path)
     image = image_parts(linux=b"kernel", initrd=b"initrd", cmdline=b"ro\0", osrel=b"ID=debian\n")
     made.write("/boot/efi/EFI/Linux/a.efi", image)
@@ -42,27 +42,27 @@ def test_unified_image_is_kept_although_a_power_cut_left_unpacked_files(tmp_path
         kernel=hashlib.sha256(b"kernel").hexdigest(),
         initrd=hashlib.sha256(b"initrd").hexdigest(),
         modules="",
-        firmware=tree_identity(hash_tree(tmp_path / "lib/firmware")),
+        firmware=hash_file_tree(hash_tree(tmp_path / "lib/firmware")),
         command_line="ro",
     )
     keep_entry_boot_set(
         made.host, SystemdBoot(made.host), Choice(entry=EntryId("a.efi"), boot_set=boot_set), {}
     )
-    assert boot_sets.list_kept(made.host) == (boot_set.fingerprint,)
+    assert boot_sets.list_kept_fingerprints(made.host) == (boot_set.fingerprint,)
 
 
-def test_boot_set_is_kept_again_from_the_vault_alone_and_its_hashes_are_cached(node):
+def test_boot_set_is_rebuilt_from_vault_files_and_hashes_are_cached(node):
     boot_set, grub, cache = node.boot_set(), Grub(node.host), {}
     keep_entry_boot_set(node.host, grub, Choice(entry=EntryId(OLD), boot_set=boot_set), {})
-    (parts.boot_folder(node.host, boot_set.fingerprint) / parts.SECOND).unlink()
+    (parts.kept_boot_files_folder(node.host, boot_set.fingerprint) / parts.SECOND).unlink()
     for kernel in (node.root / "boot").glob("vmlinuz-*"):
         kernel.unlink()
     repair_kept_boot_set(node.host, grub, boot_set, cache, "its second initrd is gone")
-    boot_sets.verify(node.host, boot_set.fingerprint)
+    boot_sets.verify_kept_boot_set(node.host, boot_set.fingerprint)
     assert hashlib.sha256(b"old firmware").hexdigest() in cache.values()
 
 
-def test_no_boot_set_is_evicted_for_an_error_other_than_lack_of_space(node):
+def test_boot_set_is_evicted_only_on_out_of_space_error(node):
     other, changed = node.boot_set("6.12.117-amd64"), node.boot_set()
     boot_sets.keep_boot_set(node.host, other, node.sources(other.release))
     node.write(f"/boot/vmlinuz-{changed.release}", "replaced after the snapshot")
@@ -70,4 +70,4 @@ def test_no_boot_set_is_evicted_for_an_error_other_than_lack_of_space(node):
         keep_entry_boot_set(
             node.host, Grub(node.host), Choice(entry=EntryId(OLD), boot_set=changed), {}
         )
-    assert boot_sets.list_kept(node.host) == (other.fingerprint,)
+    assert boot_sets.list_kept_fingerprints(node.host) == (other.fingerprint,)

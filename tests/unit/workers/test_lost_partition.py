@@ -13,11 +13,11 @@ from tests.unit.workers.pinned_node import Node
 from tests.unit.workers.standstill_systemd import REBOOT, Systemd
 from trialboot.core.errors import HostError, LoaderError, VaultError
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.loaders.efi import format_boot_number
+from trialboot.core.loaders.efi import encode_boot_number
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Decision
 from trialboot.core.words import Phase
-from trialboot.loaders.one_shots.efi_variable import set_variable
+from trialboot.loaders.one_shots.efi_variable import set_systemd_boot_variable
 from trialboot.nextboot.boot_marks import MARKS, read_boot_prediction
 from trialboot.nextboot.way_back import boot_partitions, unmounted_boot_partition
 from trialboot.workers import snapshot, standstill, take_turn
@@ -130,7 +130,7 @@ def left_no_mark(node):
 
 
 def is_for_the_firmware(node):
-    Firmware(node.root).put("BootNext", format_boot_number(7))
+    Firmware(node.root).put("BootNext", encode_boot_number(7))
 
 
 def is_at_work(node):
@@ -188,7 +188,7 @@ def test_rollback_is_refused_if_efi_variable_selects_another_entry(tmp_path, nam
     node = armed(machines.systemd_boot, tmp_path)
     take_turn.work(node.host)
     start(node, "boot/efi")
-    set_variable(node.host, name, value)
+    set_systemd_boot_variable(node.host, name, value)
     with pytest.raises(LoaderError, match=f"{name} is «x.conf»"):
         node.do("secure")
 
@@ -202,7 +202,7 @@ def test_rollback_proceeds_if_efivarfs_is_unavailable(tmp_path):
     node.do("secure")
 
 
-def test_menu_and_kept_boot_sets_may_have_a_partition_each(tmp_path):
+def test_boot_menu_and_vault_may_be_on_separate_partitions(tmp_path):
     """With UEFI, RHEL 8 has it on the ESP."""
     node = armed(machines.fedora, tmp_path)
     assert boot_partitions(node.host) == ("/boot",)

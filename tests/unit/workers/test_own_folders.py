@@ -12,7 +12,7 @@ from tests.unit.loaders.kexec_host import ALL_ON_RAID, ALLOWED
 from tests.unit.loaders.own_block_host import raid_node
 from tests.unit.workers.standing import menu_of, older_and_own
 from trialboot.config import PATH as CONFIG
-from trialboot.core.loaders.menu import KNOWN_GOOD, ResolvedEntry, next_entry
+from trialboot.core.loaders.menu import KNOWN_GOOD, ResolvedEntry, resolve_next_boot_entry
 from trialboot.core.trial.actions import BootOnce, ForgetOnce, Keep, PinKnownGood, Unpin
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.host.door import Host
@@ -102,7 +102,7 @@ def test_disarm_leaves_no_trialboot_files_or_directories(
     before = everything(host)
     for _ in range(2):
         arm(host)
-        reached = next_entry(menu_of(host))
+        reached = resolve_next_boot_entry(menu_of(host))
         assert isinstance(reached, ResolvedEntry)
         assert reached.entry.id != KNOWN_GOOD
         assert menu_of(host).known_good

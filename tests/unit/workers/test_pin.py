@@ -31,14 +31,14 @@ from tests.unit.loaders.host_folder import (
 )
 from tests.unit.workers.fleet_host import armed_node
 from tests.unit.workers.standing import menu_of, older_and_own
-from trialboot.core.boot_set import BootSet, initrd_identity
+from trialboot.core.boot_set import BootSet, combine_initrd_hashes
 from trialboot.core.errors import LoaderError, StoreError, VaultError, VaultRoomError
 from trialboot.core.facts import BootId, EntryId
-from trialboot.core.file_tree import tree_identity
+from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.gate.board import Waiting
 from trialboot.core.loaders.grub import format_environment
 from trialboot.core.loaders.kept_boot import KeptBoot
-from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, ResolvedEntry, next_entry
+from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, ResolvedEntry, resolve_next_boot_entry
 from trialboot.core.protection import Protection
 from trialboot.core.trial.actions import (
     Action,
@@ -59,7 +59,7 @@ from trialboot.core.words import Level, Phase
 from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.interface import Loader
-from trialboot.loaders.menu_files import to_host_path
+from trialboot.loaders.menu_files import menu_path_to_host_path
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
 from trialboot.loaders.systemd_boot import SystemdBoot
 from trialboot.workers import pin, uninstall
@@ -118,8 +118,8 @@ def test_keep_stores_files_in_vault_and_can_be_repeated_without_menu(
     wanted = keep(node)
     for _ in range(2):
         assert perform(node, wanted) == []
-        assert boot_sets.list_kept(node.host) == (wanted.boot_set.fingerprint,)
-        boot_sets.verify(node.host, wanted.boot_set.fingerprint)
+        assert boot_sets.list_kept_fingerprints(node.host) == (wanted.boot_set.fingerprint,)
+        boot_sets.verify_kept_boot_set(node.host, wanted.boot_set.fingerprint)
         (node.root / "boot/grub/grub.cfg").unlink(missing_ok=True)
 
 
@@ -137,10 +137,10 @@ def test_keep_fails_if_initrd_changed_since_snapshot(node: Node) -> None:
     node.write("/boot/initrd.img-6.1.0-56-amd64", "rebuilt")
     with pytest.raises(VaultError, match=r"initrd\.img is not what the boot set"):
         perform(node, wanted)
-    assert boot_sets.list_kept(node.host) == ()
+    assert boot_sets.list_kept_fingerprints(node.host) == ()
 
 
-def test_keep_of_missing_menu_entry_fails_with_its_name(node: Node) -> None:
+def test_keep_fails_naming_the_entry_if_menu_entry_is_missing(node: Node) -> None:
     with pytest.raises(VaultError, match="has no entry «gone» any more: nothing to keep"):
         perform(node, Keep(node.boot_set(), EntryId("gone")))
 
@@ -235,7 +235,7 @@ def test_keep_deletes_older_boot_set_when_disk_is_full(
     wanted = node.boot_set(NEW)
     disk = full_disk(node, monkeypatch, older.fingerprint)
     perform(node, Keep(wanted, EntryId(SIMPLE)))
-    assert boot_sets.list_kept(node.host) == (wanted.fingerprint,)
+    assert boot_sets.list_kept_fingerprints(node.host) == (wanted.fingerprint,)
     assert disk.asked > 1
     assert capsys.readouterr().err == (
         "the vault needs 1 MiB, /boot has 0 MiB free: remove old kernels, or what else fills its "
@@ -258,8 +258,8 @@ def test_keep_on_full_disk_spares_known_good_and_leaves_no_partial_copy(
             node.host, Grub(node.host), Keep(node.boot_set(NEW), EntryId(SIMPLE)), {}
         )
     assert (full.value.place, full.value.lacks) == ("/boot/trialboot", 1 << 20)
-    assert boot_sets.list_kept(node.host) == (good.fingerprint,)
-    boot_sets.verify(node.host, good.fingerprint)
+    assert boot_sets.list_kept_fingerprints(node.host) == (good.fingerprint,)
+    boot_sets.verify_kept_boot_set(node.host, good.fingerprint)
     assert not list(node.root.rglob(".*.draft"))
 
 
@@ -371,7 +371,7 @@ def keep_with_modules(node: Node) -> Keep:
     node.write(f"{TREE}/kernel/toy.ko", "module toy")
     node.write(f"{TREE}/modules.dep", "kernel/toy.ko:\n")
     tree = hash_tree(node.root / TREE, endings=MODULE_ENDINGS)
-    return Keep(replace(node.boot_set(), modules=tree_identity(tree)), EntryId(OLD))
+    return Keep(replace(node.boot_set(), modules=hash_file_tree(tree)), EntryId(OLD))
 
 
 def test_keep_stores_module_tree_in_vault(node: Node) -> None:
@@ -442,13 +442,13 @@ def test_repair_replaces_damaged_vault_files_from_host_copies(
     perform(node, wanted)
     damage(node.root / name.format(fingerprint))
     with pytest.raises(VaultError):
-        boot_sets.verify(node.host, fingerprint)
+        boot_sets.verify_kept_boot_set(node.host, fingerprint)
     for _ in range(2):
         assert perform(node, Repair(wanted.boot_set)) == [
             ("install", parts.boot_files(node.host, fingerprint)),
             ("make_default", KNOWN_GOOD),
         ]
-        boot_sets.verify(node.host, fingerprint)
+        boot_sets.verify_kept_boot_set(node.host, fingerprint)
     assert (
         node.root / layout.kept_modules_path(wanted.boot_set).lstrip("/") / "kernel/toy.ko"
     ).exists()
@@ -489,7 +489,7 @@ def test_failed_repair_lists_all_unrecoverable_parts(node: Node) -> None:
         perform(node, Repair(wanted.boot_set))
 
 
-def test_restored_modules_are_removed_on_drop_even_after_second_repair(
+def test_restored_modules_are_deleted_with_boot_set_after_second_repair(
     node: Node,
 ) -> None:
     wanted = keep_with_modules(node)
@@ -512,7 +512,7 @@ def test_repair_deletes_older_boot_set_when_disk_is_full(
     (node.root / "boot/trialboot" / wanted.boot_set.fingerprint / "vmlinuz").unlink()
     full_disk(node, monkeypatch, older.fingerprint)
     perform(node, Repair(wanted.boot_set))
-    assert boot_sets.list_kept(node.host) == (wanted.boot_set.fingerprint,)
+    assert boot_sets.list_kept_fingerprints(node.host) == (wanted.boot_set.fingerprint,)
 
 
 def test_repair_changes_nothing_if_no_space_can_be_freed(
@@ -545,7 +545,7 @@ def test_repair_does_not_restore_modules_from_damaged_vault_copy(node: Node) -> 
     assert not list(node.root.rglob(".*.draft"))
 
 
-def test_entry_and_default_are_repaired_even_where_modules_cannot_be(node: Node) -> None:
+def test_repair_restores_entry_and_default_even_if_modules_are_lost(node: Node) -> None:
     wanted = keep(node)  # as it was kept before modules were
     perform(node, wanted)
     loader = Recorder(node)
@@ -593,7 +593,7 @@ def work(node: Node, *todo: Action) -> None:
     pin.work(node.host)
 
 
-def test_the_worker_arms_a_trial_and_may_be_run_again(node: Node) -> None:
+def test_pin_worker_arms_trial_idempotently(node: Node) -> None:
     wanted = keep(node)
     decide(node, wanted, PinKnownGood(wanted.boot_set), BootOnce(EntryId(SIMPLE)))
     for _ in range(2):
@@ -625,7 +625,7 @@ def test_inherited_trialboot_arguments_are_stripped_before_trial(
     )
 
 
-def test_known_good_initrd_is_unshared_first_when_space_is_low(
+def test_known_good_initrd_is_copied_before_others_when_space_is_low(
     node: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     wanted, other = keep(node), Keep(node.boot_set(NEW), EntryId(SIMPLE))
@@ -646,11 +646,11 @@ def test_known_good_initrd_is_unshared_first_when_space_is_low(
     assert len(own_files.hard_linked_initrds(node.host, first.fingerprint)) == 1
 
 
-def test_give_up_deletes_boot_set_unless_menu_still_boots_it(node: Node) -> None:
+def test_give_up_action_deletes_boot_set_unless_menu_still_uses_it(node: Node) -> None:
     good, other = pinned(node), Keep(node.boot_set(NEW), EntryId(SIMPLE))
     perform(node, other)
     perform(node, GiveUp(good), GiveUp(other.boot_set), GiveUp(other.boot_set))
-    assert boot_sets.list_kept(node.host) == (good.fingerprint,)
+    assert boot_sets.list_kept_fingerprints(node.host) == (good.fingerprint,)
     assert reached(node) == KNOWN_GOOD
 
 
@@ -661,7 +661,7 @@ def test_non_utf8_kernel_argument_does_not_block_dropping_boot_set(node: Node) -
     script = node.root / "boot/trialboot/known-good.sh"
     script.write_bytes(script.read_bytes().replace(b"quiet", b"place=B\\\xfcro"))
     boot_sets.delete_boot_set(node.host, other.boot_set.fingerprint)
-    assert boot_sets.list_kept(node.host) == (node.boot_set().fingerprint,)
+    assert boot_sets.list_kept_fingerprints(node.host) == (node.boot_set().fingerprint,)
 
 
 def lose_kernel(node: Node, good: BootSet) -> None:
@@ -696,7 +696,7 @@ def test_host_default_is_restored_if_known_good_kernel_is_unrecoverable(node: No
     node.write(f"/{TREE}/modules.dep", "")
     pin.work(node.host)
     assert reached(node) == KNOWN_GOOD
-    boot_sets.verify(node.host, good.fingerprint)
+    boot_sets.verify_kept_boot_set(node.host, good.fingerprint)
 
 
 @pytest.mark.parametrize("drill", [None, Drill(failure=Failure.PANIC, at="t", boot=BootId("b"))])
@@ -721,7 +721,7 @@ def test_bls_and_systemd_boot_restore_host_default_if_known_good_is_lost(
     store.save_decision(host, Decision(trial=Trial(known_good=good), todo=todo))
     # Not the kernel: an entry that lacks it is not even in the menu of systemd-boot.
     (entry,) = (each for each in menu_of(host).entries if each.id == older.entry)
-    initrd = to_host_path(host, entry.initrds[0])
+    initrd = menu_path_to_host_path(host, entry.initrds[0])
     assert isinstance(initrd, str)
     pin.work(host)
     host.path(initrd).unlink()
@@ -729,7 +729,7 @@ def test_bls_and_systemd_boot_restore_host_default_if_known_good_is_lost(
     store.save_decision(host, Decision(trial=Trial(known_good=good), todo=(Repair(good),)))
     with pytest.raises(VaultError, match=f"the host's own again, with «{own}»"):
         pin.work(host)
-    found = next_entry(menu_of(host))
+    found = resolve_next_boot_entry(menu_of(host))
     assert isinstance(found, ResolvedEntry)
     assert (found.entry.id, menu_of(host).known_good) == (own, "")
 
@@ -781,7 +781,7 @@ def test_hard_linked_initrds_become_copies_once_dracut_is_installed(node: Node) 
     node.write("/usr/sbin/dracut", "")
     pin.work(node.host)
     host_file.write_text("what dracut wrote in place")
-    boot_sets.verify(node.host, wanted.boot_set.fingerprint)
+    boot_sets.verify_kept_boot_set(node.host, wanted.boot_set.fingerprint)
     kept.unlink()
     kept.hardlink_to(host_file)
     pin.work(node.host)  # damaged by now: left alone
@@ -816,7 +816,7 @@ def test_foreign_one_shot_set_after_snapshot_is_not_overwritten(
 # --- where reboots need leave -------------------------------------------------------------------
 
 
-def test_with_a_fleet_the_candidate_waits_and_the_known_good_boots(tmp_path: Path) -> None:
+def test_fleet_member_defers_one_shot_and_boots_known_good(tmp_path: Path) -> None:
     node = armed_node(tmp_path)
     EnvironmentBlock(node.host).set(EntryId(OLD))  # whatever was to be booted once before
     trial = node.arm(seen=True)
@@ -826,7 +826,7 @@ def test_with_a_fleet_the_candidate_waits_and_the_known_good_boots(tmp_path: Pat
     assert node.boots() == KNOWN_GOOD
 
 
-def test_without_a_fleet_the_loader_gets_the_one_shot_at_once(tmp_path: Path) -> None:
+def test_node_without_fleet_sets_one_shot_immediately(tmp_path: Path) -> None:
     node = armed_node(tmp_path)
     node.arm(seen=True)
     node.arm(seen=False)
@@ -910,7 +910,7 @@ def test_worker_deletes_unreferenced_boot_sets_from_vault(node: Node) -> None:
     store.save_decision(node.host, Decision(trial=trial, todo=(ForgetOnce(),)))
     pin.work(node.host)
     needed = {boot_set.fingerprint for boot_set in (good, old.boot_set, candidate)}
-    assert set(boot_sets.list_kept(node.host)) == needed
+    assert set(boot_sets.list_kept_fingerprints(node.host)) == needed
 
 
 def test_worker_does_not_modify_decision_record(node: Node) -> None:
@@ -929,13 +929,16 @@ def test_missing_or_corrupt_record_deletes_nothing_from_vault(
 ) -> None:
     """It may be of a version that this worker does not know: the daemon still runs the other."""
     work(node, keep(node))
-    kept, place = boot_sets.list_kept(node.host), node.root / "var/lib/trialboot/decision.json"
+    kept, place = (
+        boot_sets.list_kept_fingerprints(node.host),
+        node.root / "var/lib/trialboot/decision.json",
+    )
     place.unlink()
     if record is not None:
         place.write_text(record)
     with pytest.raises(StoreError, match=why):
         pin.work(node.host)
-    assert boot_sets.list_kept(node.host) == kept
+    assert boot_sets.list_kept_fingerprints(node.host) == kept
     assert place.exists() is (record is not None)
 
 
@@ -963,7 +966,7 @@ def test_hash_cache_stays_valid_after_keep(node: Node) -> None:
 def test_unwritable_hash_cache_does_not_fail_keep(node: Node) -> None:
     (node.root / "var/lib/trialboot/content-cache.json/x").mkdir(parents=True)
     work(node, keep(node))
-    assert boot_sets.list_kept(node.host) == (node.boot_set().fingerprint,)
+    assert boot_sets.list_kept_fingerprints(node.host) == (node.boot_set().fingerprint,)
 
 
 def test_uninstall_removes_apt_protection_even_if_loader_restore_fails(
@@ -1056,7 +1059,7 @@ def test_uki_is_kept_as_separate_kernel_and_initrd_files(tmp_path: Path) -> None
         kernel=hashlib.sha256(b"kernel").hexdigest(),
         initrd=hashlib.sha256(b"initrd" * 999).hexdigest(),
         modules="",
-        firmware=tree_identity(hash_tree(tmp_path / "lib/firmware")),
+        firmware=hash_file_tree(hash_tree(tmp_path / "lib/firmware")),
         command_line="root=UUID=a ro",
     )
     loader = SystemdBoot(made.host)
@@ -1088,14 +1091,14 @@ def test_uki_is_kept_as_separate_kernel_and_initrd_files(tmp_path: Path) -> None
     assert not (tmp_path / "var/lib/trialboot/unpacked").exists()
 
 
-def test_all_initrds_of_an_entry_are_kept_and_booted_in_their_order(node: Node) -> None:
+def test_multiple_initrds_are_kept_and_booted_in_order(node: Node) -> None:
     text = node.host.read_text("/boot/grub/grub.cfg")
     node.write("/boot/grub/grub.cfg", text.replace("initrd\t", "initrd\t/microcode.img "))
     files = [
         node.write("/boot/microcode.img", "microcode"),
         node.root / "boot/initrd.img-6.1.0-56-amd64",
     ]
-    both = initrd_identity([file_sha256(file) for file in files])
+    both = combine_initrd_hashes([file_sha256(file) for file in files])
     boot_set = replace(node.boot_set(), initrd=both)
     perform(node, Keep(boot_set, EntryId(OLD)))
     kept = parts.boot_files(node.host, boot_set.fingerprint)
@@ -1106,12 +1109,12 @@ def test_all_initrds_of_an_entry_are_kept_and_booted_in_their_order(node: Node) 
     ]
     for path, file in zip(kept.initrds, files, strict=False):
         assert node.host.path(path).samefile(file)
-    boot_sets.verify(node.host, boot_set.fingerprint)
+    boot_sets.verify_kept_boot_set(node.host, boot_set.fingerprint)
     node.host.path(kept.initrds[0]).unlink()
     perform(node, Keep(boot_set, EntryId(OLD)))
     node.host.path(kept.initrds[1]).unlink()
     with pytest.raises(VaultError, match="install its kernel's package again"):  # the modules
         perform(node, Repair(boot_set))
-    boot_sets.verify(node.host, boot_set.fingerprint)
+    boot_sets.verify_kept_boot_set(node.host, boot_set.fingerprint)
     Grub(node.host).install(kept)
     assert Grub(node.host).state().known_good == boot_set.fingerprint

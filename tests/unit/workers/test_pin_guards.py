@@ -26,7 +26,7 @@ from trialboot.core.trial.actions import (
 )
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.loaders.grub import Grub
-from trialboot.nextboot.boot_marks import MARKS, marked_boots
+from trialboot.nextboot.boot_marks import MARKS, list_marked_boot_ids
 from trialboot.workers import pin
 from trialboot.writers import store
 from trialboot.writers.vault import parts
@@ -52,14 +52,14 @@ def armed(tmp_path):
 @pytest.mark.parametrize(
     ("action", "error"), [(ForgetOnce(), LoaderError), (Unpin(), NotGivenBackError)]
 )
-def test_missing_loader_is_reported_with_the_error_of_the_action(node, action, error):
+def test_missing_boot_loader_raises_action_specific_error_type(node, action, error):
     (node.root / "boot/grub/grub.cfg").unlink()
     with pytest.raises(error) as raised:
         run(node.host, Trial(), action)
     assert raised.type is error
 
 
-def test_one_shot_is_not_written_to_a_menu_that_is_not_understood(armed):
+def test_one_shot_is_not_changed_if_menu_is_unparsable(armed):
     node, trial = armed
     custom = node.node.write("/boot/grub/custom.cfg", "for x in 1 2; do break; done\n")
     with pytest.raises(LoaderError):
@@ -69,7 +69,7 @@ def test_one_shot_is_not_written_to_a_menu_that_is_not_understood(armed):
 
 
 @pytest.mark.parametrize("gives_back", [True, False])
-def test_empty_menu_is_neither_given_back_nor_rolled_back_to(tmp_path, gives_back):
+def test_unpin_and_rollback_fail_if_boot_menu_is_empty(tmp_path, gives_back):
     """systemd-boot is detected by its variables, even if its partition is not mounted."""
     host = controlled_systemd_boot(tmp_path).host
     older, _ = older_and_own(host)
@@ -82,7 +82,7 @@ def test_empty_menu_is_neither_given_back_nor_rolled_back_to(tmp_path, gives_bac
     assert raised.type is (NotGivenBackError if gives_back else LoaderError)
 
 
-def test_rollback_waits_for_a_package_manager_and_writes_nothing(armed):
+def test_rollback_is_refused_while_package_manager_is_running(armed):
     node, trial = armed
     start_dpkg(node.node)
     with pytest.raises(HostError, match=r"\(dpkg\) must not be cut off"):
@@ -90,7 +90,7 @@ def test_rollback_waits_for_a_package_manager_and_writes_nothing(armed):
     assert node.boots() == SIMPLE
 
 
-def test_package_manager_does_not_delay_the_end_of_a_one_shot_without_the_partition(node, capsys):
+def test_running_dpkg_does_not_block_one_shot_cleanup_without_boot_partition(node, capsys):
     good = node.boot_set()
     lose_boot_partition(node, good)
     start_dpkg(node)
@@ -106,7 +106,7 @@ def test_failed_write_before_a_rollback_is_reported(armed, capsys):
 
 
 @pytest.mark.parametrize("foreign", [False, True])
-def test_marks_of_earlier_boots_are_deleted_for_a_new_one_shot(armed, foreign):
+def test_setting_one_shot_deletes_marks_of_earlier_boots(armed, foreign):
     """An old mark would count as evidence that the candidate has come up."""
     node, trial = armed
     write(node.node.root, f"{MARKS}/earlier.mark", "end\n")
@@ -114,10 +114,10 @@ def test_marks_of_earlier_boots_are_deleted_for_a_new_one_shot(armed, foreign):
         store.OUTLOOK.save(node.host, replace(OUTLOOK, once=None))
         Grub(node.host).boot_once(EntryId(OLD))
     run(node.host, trial, BootOnce(EntryId(SIMPLE)))
-    assert (marked_boots(node.host), node.boots()) == (set(), OLD if foreign else SIMPLE)
+    assert (list_marked_boot_ids(node.host), node.boots()) == (set(), OLD if foreign else SIMPLE)
 
 
-def test_boots_leave_no_marks_once_the_loader_is_given_back(armed):
+def test_unpin_deletes_boot_marks_folder(armed):
     node, trial = armed
     assert node.host.exists(MARKS)
     run(node.host, trial, ForgetOnce(), Unpin())
@@ -132,7 +132,7 @@ def test_waiting_record_survives_other_actions_of_an_armed_trial(tmp_path):
     assert node.waiting() == waiting is not None
 
 
-def test_drafts_of_an_interrupted_run_are_deleted(armed):
+def test_temp_files_of_interrupted_run_are_deleted(armed):
     node, trial = armed
     draft = node.node.write("/boot/trialboot/.0123.draft/vmlinuz", "half").parent
     run(node.host, trial)
@@ -147,14 +147,14 @@ def test_unchanged_hash_cache_is_not_written_again(armed):
     assert not cache.exists()
 
 
-def test_repair_reports_the_damage(armed, capsys):
+def test_repair_logs_restored_boot_set(armed, capsys):
     node, trial = armed
     node.host.path(parts.boot_files(node.host, trial.known_good.fingerprint).kernel).unlink()
     run(node.host, trial, Repair(trial.known_good))
     assert f"{trial.known_good.fingerprint[:12]} is kept again" in capsys.readouterr().err
 
 
-def test_repair_copies_an_initrd_that_dracut_would_overwrite(armed):
+def test_repair_replaces_hard_linked_initrd_with_copy_on_dracut_host(armed):
     node, trial = armed
     kept = node.host.path(parts.boot_files(node.host, trial.known_good.fingerprint).initrds[0])
     own = node.node.root / "boot/initrd.img-6.1.0-56-amd64"
@@ -164,7 +164,7 @@ def test_repair_copies_an_initrd_that_dracut_would_overwrite(armed):
     assert not kept.samefile(own)
 
 
-def test_failed_pin_does_not_give_the_default_back(node):
+def test_failed_pin_leaves_known_good_as_default(node):
     good = node.boot_set()
     trial = Trial(known_good=good, pinned=True)
     run(node.host, trial, Keep(good, EntryId(OLD)), PinKnownGood(good))
@@ -174,10 +174,10 @@ def test_failed_pin_does_not_give_the_default_back(node):
     assert reached(node) == KNOWN_GOOD
 
 
-def test_repair_first_restores_a_tree_that_a_power_cut_left_under_another_name(armed):
+def test_repair_recovers_tree_left_under_temp_name_by_power_cut(armed):
     """It may hold the only copy of the known-good's firmware."""
     node, trial = armed
-    tree = parts.tree_folder(node.host, trial.known_good.fingerprint)
+    tree = parts.kept_trees_folder(node.host, trial.known_good.fingerprint)
     tree.rename(tree.with_name(f".{tree.name}.damaged.draft"))
     (node.node.root / "lib/firmware/nic/fw.bin").unlink()
     run(node.host, trial, Repair(trial.known_good))

@@ -38,7 +38,7 @@ def test_shutdown_keeps_one_shot_of_probation_guard(
     assert (node.boots(), capsys.readouterr().out) == (SIMPLE, "")
 
 
-def test_shutdown_deletes_the_one_shot_of_an_entry_that_packages_have_changed(node: Any) -> None:
+def test_shutdown_clears_guard_one_shot_if_entry_files_changed(node: Any) -> None:
     node.node.write("/boot/initrd.img-6.12.117-amd64", "another one")
     take_turn.work(node.host)
     assert node.boots() == KNOWN_GOOD

@@ -13,7 +13,7 @@ from trialboot.writers import store
 EXTLINUX = "default linux\nlabel linux\n  kernel /vmlinuz\n  append root=/dev/sda2\n"
 
 
-def test_host_that_was_never_pinned_needs_no_boot_loader(tmp_path):
+def test_restore_on_never_pinned_host_succeeds_without_boot_loader(tmp_path):
     restore_host_configuration(folder_host(tmp_path))
     assert list(tmp_path.iterdir()) == []
 
@@ -29,7 +29,7 @@ def test_missing_boot_loader_is_an_error_on_a_pinned_host(node, evidence):
         restore_host_configuration(node.host)
 
 
-def test_loader_that_is_only_read_is_left_alone(tmp_path):
+def test_restore_leaves_unsupported_extlinux_menu_unchanged(tmp_path):
     """Even a record that cannot be read is no evidence that this loader was written."""
     host = folder_host(tmp_path)
     menu = write(tmp_path, "/boot/extlinux/extlinux.conf", EXTLINUX)

@@ -138,7 +138,7 @@ def stays(standing: Standing, capsys: pytest.CaptureFixture[str], why: str) -> N
 
 
 @pytest.mark.parametrize(("files", "why"), FILES.values(), ids=FILES)
-def test_no_reboot_if_unarmed_state_unreadable_or_host_busy(
+def test_no_reboot_if_unarmed_or_state_is_unreadable_or_host_is_busy(
     standing: Standing, capsys: pytest.CaptureFixture[str], files: dict[str, str | None], why: str
 ) -> None:
     for path, content in files.items():

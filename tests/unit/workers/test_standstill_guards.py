@@ -50,7 +50,7 @@ def test_unreadable_kernel_prevents_the_reboot(stuck, capsys):
 
 
 @pytest.mark.parametrize(("token", "done"), [("ours", [REBOOT]), ("another", [])])
-def test_boot_by_kexec_is_left_only_if_it_has_our_token(stuck, token, done):
+def test_stalled_kexec_boot_is_rebooted_only_with_matching_token(stuck, token, done):
     KexecCarrier(stuck.host).consume("ours")
     start_by_kexec(stuck, token)
     assert commands(stuck) == done
@@ -63,7 +63,7 @@ def test_unreadable_kexec_token_prevents_the_reboot(stuck, capsys):
     assert KexecCarrier(stuck.host).place in capsys.readouterr().out
 
 
-def test_lost_partition_without_a_record_prevents_the_reboot(stuck, capsys):
+def test_no_reboot_if_boot_partition_and_decision_record_are_missing(stuck, capsys):
     lose_boot_partition(stuck, stuck.boot_set())
     stuck.host.path(f"{store.STATE}/decision.json").unlink()
     assert commands(stuck) == []

@@ -47,7 +47,7 @@ def test_permission_sets_one_shot_and_clears_waiting_record(node, capsys):
     assert not node.host.exists(store.PERMISSION), "it is for one reboot"
 
 
-def test_without_permission_the_known_good_boots_and_the_console_says_why(node, capsys):
+def test_denied_permission_boots_known_good_and_prints_reason(node, capsys):
     node.is_told(WAIT)
     take_turn.work(node.host)
     assert node.boots() == KNOWN_GOOD
@@ -119,7 +119,7 @@ def test_candidate_with_files_changed_since_arming_is_not_booted(node, capsys):
         ("initrd.img", "its files have changed since it was armed"),
     ],
 )
-def test_an_entry_with_a_file_that_is_gone_is_not_tried(node, capsys, file, words):
+def test_candidate_with_missing_file_is_not_booted(node, capsys, file, words):
     node.is_told(GO)
     (node.node.root / f"boot/{file}-6.12.117-amd64").unlink()
     take_turn.work(node.host)
@@ -221,7 +221,7 @@ def _is_cut(node, effects):
 
 
 @pytest.mark.parametrize("seen", [True, False])
-def test_an_offline_update_boots_the_known_good_and_the_candidate_waits(tmp_path, capsys, seen):
+def test_offline_update_postpones_trial_and_boots_known_good(tmp_path, capsys, seen):
     node = armed_node(tmp_path)
     trial = node.arm(seen=seen)
     node.is_told(GO)
@@ -260,7 +260,7 @@ def test_expected_boot_entry_is_recorded_at_shutdown(tmp_path):
 
 
 @pytest.mark.parametrize("learns", [True, False])
-def test_reboot_before_boot_is_identified_keeps_record_of_candidate_start(tmp_path, learns):
+def test_early_reboot_preserves_record_of_candidate_start(tmp_path, learns):
     """Else one that has panicked would count as never started, and be tried again."""
     node = armed_node(tmp_path)
     trial = node.arm(seen=False)
@@ -273,7 +273,7 @@ def test_reboot_before_boot_is_identified_keeps_record_of_candidate_start(tmp_pa
     assert read_boot_prediction(node.host, BootId("next")).entry == SIMPLE
 
 
-def test_boot_of_other_entry_than_expected_default_is_counted(tmp_path):
+def test_unexpected_boot_entry_increments_missed_prediction_count(tmp_path):
     node = armed_node(tmp_path)
     trial = node.arm(seen=False)
     Grub(node.host).clear_one_shot()
@@ -298,7 +298,7 @@ def test_shutdown_resets_changed_default_to_known_good(tmp_path, capsys):
     assert "it is the known-good again" in capsys.readouterr().out
 
 
-def test_a_host_that_is_not_armed_stores_nothing(tmp_path):
+def test_unpinned_host_stores_no_boot_prediction(tmp_path):
     node = armed_node(tmp_path)
     trial = node.arm(seen=False)
     store.save_decision(node.host, Decision(trial=replace(trial, pinned=False)))
@@ -329,7 +329,7 @@ def default(misled):
     return Grub(misled.host).state().saved
 
 
-def test_keep_default_restores_known_good_and_reports_it_once(misled, capsys):
+def test_changed_default_is_reset_to_known_good_and_reported_once(misled, capsys):
     for _ in range(2):
         keep(misled, store.read_trial(misled.host))
         assert default(misled) == KNOWN_GOOD

@@ -30,7 +30,7 @@ def predicted(node):
     return read_boot_prediction(node.host, BootId("next")).entry
 
 
-def test_default_is_not_restored_while_the_loader_is_being_given_back(node):
+def test_default_is_not_reset_while_unpin_is_pending(node):
     trial = node.arm(seen=False)
     Grub(node.host).clear_one_shot()
     Grub(node.host).make_default(EntryId(SIMPLE))
@@ -40,7 +40,7 @@ def test_default_is_not_restored_while_the_loader_is_being_given_back(node):
     assert node.boots() == SIMPLE
 
 
-def test_prediction_follows_the_one_shot_that_the_shutdown_sets(node):
+def test_boot_prediction_names_one_shot_set_at_shutdown(node):
     node.arm(seen=True)
     node.is_told(GO)
     take_turn.work(node.host)
@@ -57,7 +57,7 @@ def test_prediction_is_deleted_if_the_next_entry_is_unknown(node):
     assert not node.host.exists(FORETOLD)
 
 
-def test_deleted_guard_is_announced_and_the_default_is_predicted(node, capsys):
+def test_changed_guard_entry_is_reported_and_default_is_predicted(node, capsys):
     armed = node.arm(seen=False)
     new = armed.candidate
     probation = Probation(blessed=new, since=NEVER, guard=new.entry)
@@ -71,7 +71,7 @@ def test_deleted_guard_is_announced_and_the_default_is_predicted(node, capsys):
     assert f"«{SIMPLE}» has changed and is not armed yet" in capsys.readouterr().out
 
 
-def test_candidate_waits_for_an_entry_that_the_firmware_starts_first(node, capsys):
+def test_uefi_boot_next_postpones_trial(node, capsys):
     node.arm(seen=False)
     set_boot_next(node.node.root)
     take_turn.work(node.host)
@@ -86,7 +86,7 @@ def test_unreadable_boot_next_does_not_withdraw_the_one_shot(node):
     assert node.boots() == SIMPLE
 
 
-def test_offline_update_changes_nothing_before_the_trial_has_seen_this_boot(node):
+def test_offline_update_does_not_postpone_trial_if_boot_is_unidentified(node):
     """The candidate may be running, and must not wait again."""
     trial = node.arm(seen=False)
     Grub(node.host).clear_one_shot()
@@ -96,7 +96,7 @@ def test_offline_update_changes_nothing_before_the_trial_has_seen_this_boot(node
     assert node.waiting() is None
 
 
-def test_one_shot_that_cannot_be_withdrawn_is_reported(node):
+def test_failure_to_clear_one_shot_raises_error(node):
     node.arm(seen=False)
     store.MEMBERSHIP.save(node.host, Membership(seen=True))
     with (
@@ -106,7 +106,7 @@ def test_one_shot_that_cannot_be_withdrawn_is_reported(node):
         take_turn.work(node.host)
 
 
-def test_marks_of_earlier_boots_are_deleted_when_the_candidate_gets_its_turn(node):
+def test_granted_permission_deletes_marks_of_earlier_boots(node):
     node.arm(seen=True)
     mark = node.node.write(f"{MARKS}/earlier.mark", "end\n")
     node.is_told(GO)
@@ -114,7 +114,7 @@ def test_marks_of_earlier_boots_are_deleted_when_the_candidate_gets_its_turn(nod
     assert not mark.exists()
 
 
-def test_damaged_answer_is_no_permission(node, capsys):
+def test_corrupt_permission_record_boots_known_good(node, capsys):
     node.arm(seen=True)
     node.is_told(GO)
     node.host.path(store.PERMISSION).write_text("{")

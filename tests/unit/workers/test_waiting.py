@@ -19,7 +19,7 @@ from trialboot.writers import store
         ("mode =\n", False, False),
     ],
 )
-def test_node_needs_permission_if_it_has_a_lock_or_uses_a_board(tmp_path, config, seen, asks):
+def test_permission_is_needed_with_fleet_lock_or_rollout_board(tmp_path, config, seen, asks):
     host = folder_host(tmp_path)
     write(tmp_path, "/etc/trialboot/trialboot.toml", config)
     store.MEMBERSHIP.save(host, Membership(seen=seen))

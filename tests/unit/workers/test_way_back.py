@@ -17,12 +17,12 @@ from trialboot.writers.vault import boot_sets, parts
 
 
 @pytest.mark.parametrize("trial", [None, Unknown("not JSON"), Trial()])
-def test_known_good_is_not_intact_if_the_record_names_none(node, trial):
+def test_missing_known_good_is_reported_as_damage(node, trial):
     assert way_back.why_known_good_damaged(node.host, trial) == "there is no known-good"
 
 
 @pytest.mark.parametrize("damaged", ["known_good", "previous"])
-def test_only_the_files_of_the_known_good_decide_whether_it_is_whole(node, damaged):
+def test_known_good_damage_check_ignores_previous_boot_set(node, damaged):
     kept = {"known_good": node.boot_set("6.12.117-amd64"), "previous": node.boot_set()}
     for boot_set in kept.values():
         boot_sets.keep_boot_set(node.host, boot_set, node.sources(boot_set.release))
@@ -38,14 +38,14 @@ def test_only_the_files_of_the_known_good_decide_whether_it_is_whole(node, damag
         (False, "BootNext names Boot0007, which the firmware does not have"),
     ],
 )
-def test_boot_next_of_the_firmware_prevents_relying_on_the_last_shutdown(node, exists, why):
+def test_uefi_boot_next_makes_rollback_without_boot_partition_unsafe(node, exists, why):
     lose_boot_partition(node, node.boot_set())
-    assert way_back.why_blind_rollback_unsafe(node.host, node.boot_set()) == ""
+    assert way_back.why_rollback_unsafe_without_menu(node.host, node.boot_set()) == ""
     set_boot_next(node.root, exists=exists)
-    assert way_back.why_blind_rollback_unsafe(node.host, node.boot_set()) == why
+    assert way_back.why_rollback_unsafe_without_menu(node.host, node.boot_set()) == why
 
 
-def test_known_good_is_behind_the_one_shot_only_if_it_is_kept_and_the_default(tmp_path):
+def test_fallback_is_verified_only_if_known_good_is_kept_and_default(tmp_path):
     node = armed_node(tmp_path)
     good = node.arm(seen=False).known_good
     menu = Grub(node.host).state()
@@ -57,11 +57,11 @@ def test_known_good_is_behind_the_one_shot_only_if_it_is_kept_and_the_default(tm
         )
         is None
     )
-    (parts.boot_folder(node.host, good.fingerprint) / "manifest.json").unlink()
+    (parts.kept_boot_files_folder(node.host, good.fingerprint) / "manifest.json").unlink()
     assert way_back.verified_fallback_fingerprint(node.host, menu, good) is None
 
 
-def test_no_partition_is_recorded_if_the_mounts_cannot_be_read(node):
+def test_boot_partition_list_is_empty_if_mounts_are_unreadable(node):
     node.write("/proc/self/mountinfo", "")
     assert way_back.boot_partitions(node.host) == ()
 

@@ -111,7 +111,7 @@ def test_snapshot_worker_saves_hash_cache_on_sigterm(tmp_path: Path) -> None:
 
 def test_render_worker_writes_world_readable_metrics_file(tmp_path: Path) -> None:
     host = debian(tmp_path).host
-    state_file.write_state(host, state(trial(Phase.STEADY)))
+    state_file.write_state_and_login_message(host, state(trial(Phase.STEADY)))
     render.work(host)
     page = tmp_path / "run/trialboot/metrics.prom"
     assert 'trialboot_phase{phase="steady"} 1.0' in page.read_text()
@@ -162,7 +162,7 @@ def test_boot_check_passes_immediately_in_observe_mode(tmp_path: Path) -> None:
     assert host.clock == 0
 
 
-def test_boot_check_does_not_block_grub_recordfail_unless_boot_is_counted(tmp_path: Path) -> None:
+def test_boot_check_passes_if_grub_requires_it_and_boot_counting_is_off(tmp_path: Path) -> None:
     host = armed(tmp_path)
     judge(host, Outcome.WORSE)
     unit = "/usr/lib/systemd/system/grub2-common.service"
@@ -221,7 +221,7 @@ def test_boot_check_waits_for_verdict_on_current_boot(
 # --- the load test ------------------------------------------------------------------------------
 
 
-def test_sound_boot_writes_object_manifest_even_without_objects(tmp_path: Path) -> None:
+def test_sound_boot_writes_bpf_object_manifest_even_if_empty(tmp_path: Path) -> None:
     if os.geteuid() != 0:
         pytest.skip("needs root: it walks the loaded programs")
     made = debian(tmp_path)
@@ -235,14 +235,16 @@ def test_sound_boot_writes_object_manifest_even_without_objects(tmp_path: Path) 
 
 
 @pytest.mark.parametrize("outcome", [Outcome.WORSE, Outcome.UNSURE])
-def test_no_objects_are_kept_on_worse_or_unsure_verdict(tmp_path: Path, outcome: Outcome) -> None:
+def test_no_bpf_objects_are_kept_on_worse_or_unsure_verdict(
+    tmp_path: Path, outcome: Outcome
+) -> None:
     host = debian(tmp_path)
     judge(host, outcome)
     keep_objects.work(host.host)
     assert store.load(host.host, MANIFEST, Manifest) is None
 
 
-def test_no_objects_are_kept_without_verdict_on_current_boot(tmp_path: Path) -> None:
+def test_no_bpf_objects_are_kept_without_verdict_on_current_boot(tmp_path: Path) -> None:
     host = debian(tmp_path)
     keep_objects.work(host.host)
     judge(host, Outcome.SOUND, "another boot")

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from tests.unit.answers import known
-from trialboot.core.file_tree import tree_identity
+from trialboot.core.file_tree import hash_file_tree
 from trialboot.host.hashes import MODULE_ENDINGS, hash_tree
 from trialboot.writers.vault import boot_sets, manifest, parts
 
@@ -12,7 +12,7 @@ TREE = f"/lib/modules/{RELEASE}"
 
 
 def folder_of(node, boot_set):
-    return parts.boot_folder(node.host, boot_set.fingerprint)
+    return parts.kept_boot_files_folder(node.host, boot_set.fingerprint)
 
 
 def change_manifest(node, boot_set, **changes):
@@ -25,7 +25,7 @@ def keep_with_modules(node):
     node.write(f"{TREE}/modules.dep", "")
     (node.host.path(TREE) / "alias").symlink_to("modules.dep")
     tree = hash_tree(node.host.path(TREE), endings=MODULE_ENDINGS)
-    boot_set = replace(node.boot_set(), modules=tree_identity(tree))
+    boot_set = replace(node.boot_set(), modules=hash_file_tree(tree))
     boot_sets.keep_boot_set(node.host, boot_set, replace(node.sources(), modules=TREE))
     return boot_set
 

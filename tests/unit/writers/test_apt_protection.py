@@ -41,7 +41,7 @@ def test_apt_config_protects_only_current_known_good_release(host: Host) -> None
     assert "6[.]12" not in (host.root / FILE).read_text()
 
 
-def test_protecting_twice_writes_once(host: Host) -> None:
+def test_protecting_same_release_again_does_not_rewrite_file(host: Host) -> None:
     apt_protection.protect_kernel_packages(host, RELEASE)
     inode = (host.root / FILE).stat().st_ino
     apt_protection.protect_kernel_packages(host, RELEASE)
@@ -86,7 +86,7 @@ def test_unwritable_config_path_raises_host_error(host: Host) -> None:
 
 
 @pytest.mark.parametrize("effects", range(5))
-def test_a_power_cut_leaves_the_old_file_or_the_new_one(host: Host, effects: int) -> None:
+def test_power_cut_leaves_old_or_new_apt_config_intact(host: Host, effects: int) -> None:
     apt_protection.protect_kernel_packages(host, "6.1.0-56-amd64")
     old = (host.root / FILE).read_bytes()
     try:
@@ -201,7 +201,7 @@ def test_autoremove_keeps_all_package_name_variants_of_release(host: Host) -> No
 
 
 @needs_apt
-def test_autoremove_keeps_packages_that_own_files_of_release(host: Host) -> None:
+def test_autoremove_keeps_packages_owning_files_of_protected_kernel(host: Host) -> None:
     """Their names need not tell which kernel they are for: dpkg knows whose files these are."""
     lists = {
         "vendor-nic+x.1": f"/.\n/lib/modules/{RELEASE}/updates/nic.ko\n",
@@ -257,7 +257,7 @@ def test_apt_config_dump_shows_pattern_unchanged(host: Host) -> None:
 @needs_apt
 @settings(deadline=None, max_examples=50)
 @given(release=st.from_regex(r"[A-Za-z0-9][A-Za-z0-9.+~_-]{0,40}", fullmatch=True))
-def test_any_valid_release_yields_config_that_apt_parses(
+def test_any_valid_kernel_release_yields_parsable_apt_config(
     tmp_path_factory: pytest.TempPathFactory, release: str
 ) -> None:
     root = tmp_path_factory.mktemp("root")

@@ -9,19 +9,19 @@ from trialboot.writers.dropins import DROP_INS, MARK, DoctorSetting
 
 
 @pytest.mark.parametrize("setting", DoctorSetting)
-def test_drop_in_has_trialboot_header_and_put_and_remove_are_idempotent(
+def test_drop_in_has_header_and_write_and_remove_are_idempotent(
     host: Host, setting: DoctorSetting
 ) -> None:
-    assert not dropins.is_set(host, setting)
+    assert not dropins.drop_in_exists(host, setting)
     assert dropins.write_drop_in(host, setting)
     assert not dropins.write_drop_in(host, setting), "twice is once"
     text = host.read_text(DROP_INS[setting].path)
     assert text.startswith(f"{MARK} (doctor --set {setting}); ")
     assert text.endswith(DROP_INS[setting].lines)
     assert host.path(DROP_INS[setting].path).stat().st_mode & 0o777 == 0o644
-    assert dropins.is_set(host, setting)
-    assert dropins.remove(host, setting)
-    assert not dropins.remove(host, setting)
+    assert dropins.drop_in_exists(host, setting)
+    assert dropins.remove_drop_in(host, setting)
+    assert not dropins.remove_drop_in(host, setting)
     assert not any(path.is_file() for path in host.root.rglob("*"))
 
 
@@ -29,7 +29,7 @@ def test_foreign_file_is_neither_overwritten_nor_removed(host: Host) -> None:
     path = host.path(DROP_INS[DoctorSetting.WATCHDOG].path)
     path.parent.mkdir(parents=True)
     path.write_text("[Manager]\n")
-    for act in (dropins.write_drop_in, dropins.remove):
+    for act in (dropins.write_drop_in, dropins.remove_drop_in):
         with pytest.raises(HostError, match="was not written by trialboot"):
             act(host, DoctorSetting.WATCHDOG)
     assert path.read_text() == "[Manager]\n"

@@ -58,13 +58,13 @@ def test_unwritable_cache_path_raises_store_error(host: Host) -> None:
         hash_cache.save(host, {})
 
 
-def test_vault_is_verified_from_its_files_and_not_from_cached_hashes(tmp_path: Path) -> None:
+def test_vault_verification_ignores_cached_hashes(tmp_path: Path) -> None:
     """A bad sector changes the content of a file, but not the inode by which it is cached."""
     node = make_node(tmp_path)
     fingerprint = kept(node).boot_set.fingerprint
-    file = parts.tree_folder(node.host, fingerprint) / "firmware/nic/fw.bin"
+    file = parts.kept_trees_folder(node.host, fingerprint) / "firmware/nic/fw.bin"
     intact = file_sha256(file)
     file.write_text("bad firmware")
     hash_cache.save(node.host, {file_cache_key(file.stat()): intact})
     with pytest.raises(VaultError, match="the firmware tree is not what"):
-        boot_sets.verify(node.host, fingerprint)
+        boot_sets.verify_kept_boot_set(node.host, fingerprint)

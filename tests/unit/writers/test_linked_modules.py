@@ -12,7 +12,7 @@ import pytest
 from tests.unit.loaders.host_folder import Node, PowerCutError, make_node, power_for
 from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import VaultError
-from trialboot.core.file_tree import Tree, tree_identity
+from trialboot.core.file_tree import Tree, hash_file_tree
 from trialboot.host.hashes import MODULE_ENDINGS, hash_tree
 from trialboot.host.module_links import resolve_external_module_links
 from trialboot.writers.vault import boot_sets, layout, linked_modules, module_trees, remains
@@ -37,11 +37,11 @@ class Host:
         return tree, resolve_external_module_links(self.node.host, TREE, tree, {})
 
     def boot_set(self) -> BootSet:
-        return replace(self.node.boot_set(), modules=tree_identity(self.read()[1]))
+        return replace(self.node.boot_set(), modules=hash_file_tree(self.read()[1]))
 
     def earlier(self) -> BootSet:
         """Return the boot set as earlier releases named it: by the text of the links."""
-        return replace(self.node.boot_set(), modules=tree_identity(self.read()[0]))
+        return replace(self.node.boot_set(), modules=hash_file_tree(self.read()[0]))
 
     def sources(self) -> BootSetSources:
         return replace(self.node.sources(), modules=TREE)
@@ -56,7 +56,7 @@ class Host:
         new.replace(self.module)
 
     def identity(self) -> str:
-        kept = boot_sets.list_kept(self.node.host)
+        kept = boot_sets.list_kept_fingerprints(self.node.host)
         return linked_modules.module_tree_identity(self.node.host, kept, RELEASE, *self.read())
 
     def damage(self, boot_set: BootSet) -> str:
@@ -97,12 +97,12 @@ def test_vault_stores_symlink_target_and_omits_dangling_symlink(host: Host) -> N
     assert not host.kept(boot_set).is_symlink()
     assert not host.kept(boot_set, STALE).is_symlink()
     shutil.rmtree(host.module.parent)
-    boot_sets.verify(host.node.host, boot_set.fingerprint)
+    boot_sets.verify_kept_boot_set(host.node.host, boot_set.fingerprint)
     assert host.damage(boot_set) == ""
 
 
 @pytest.mark.skipif(not Path("/dev/shm").is_dir(), reason="no second file system at hand")
-def test_a_module_on_another_file_system_is_copied(host: Host) -> None:
+def test_linked_module_on_other_filesystem_is_copied(host: Host) -> None:
     with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
         if Path(folder).stat().st_dev == host.module.stat().st_dev:
             pytest.skip("/dev/shm is on the same file system")
@@ -140,7 +140,7 @@ def test_repair_uses_intact_module_tree_from_host_or_vault(host: Host, lost: str
         host.kept(boot_set).unlink()
     else:
         host.replace_module("module nic 2")
-    places = (remains.kept_sources(host.node.host, boot_set), host.sources())
+    places = (remains.boot_set_sources_in_vault(host.node.host, boot_set), host.sources())
     sources = remains.find_intact_sources(host.node.host, boot_set, places, {})
     assert isinstance(sources, BootSetSources)
     assert (sources.modules == TREE) == (lost == "the vault's")
@@ -152,7 +152,7 @@ def test_repair_uses_intact_module_tree_from_host_or_vault(host: Host, lost: str
 def test_legacy_boot_set_with_symlink_verifies_and_keeps_identity(
     host: Host, earlier: BootSet
 ) -> None:
-    boot_sets.verify(host.node.host, earlier.fingerprint)
+    boot_sets.verify_kept_boot_set(host.node.host, earlier.fingerprint)
     assert host.identity() == earlier.modules != host.boot_set().modules
     # Nothing tells yet that another module was kept.
     host.replace_module("module nic 2")
@@ -164,23 +164,23 @@ def test_adding_linked_module_to_legacy_boot_set_keeps_fingerprint(
 ) -> None:
     assert host.damage(earlier) == f"the kept {NIC} is only a link to a module of another kernel"
     for _ in range(2):
-        linked_modules.keep_linked_modules(host.node.host, earlier, {})
+        linked_modules.keep_symlinked_modules(host.node.host, earlier, {})
         assert host.kept(earlier).samefile(host.module)
         assert host.damage(earlier) == ""
-        boot_sets.verify(host.node.host, earlier.fingerprint)
+        boot_sets.verify_kept_boot_set(host.node.host, earlier.fingerprint)
     assert host.identity() == earlier.modules
     host.replace_module("module nic 2")
     assert host.identity() == host.boot_set().modules != earlier.modules
     host.module.unlink()
     assert host.identity() == host.boot_set().modules != earlier.modules
-    boot_sets.verify(host.node.host, earlier.fingerprint)
+    boot_sets.verify_kept_boot_set(host.node.host, earlier.fingerprint)
 
 
 def test_legacy_boot_set_is_repaired_from_vault_or_unchanged_host_module(
     host: Host, earlier: BootSet
 ) -> None:
-    linked_modules.keep_linked_modules(host.node.host, earlier, {})
-    vault = remains.kept_sources(host.node.host, earlier)
+    linked_modules.keep_symlinked_modules(host.node.host, earlier, {})
+    vault = remains.boot_set_sources_in_vault(host.node.host, earlier)
 
     def left(*places: BootSetSources) -> object:
         return remains.find_intact_sources(host.node.host, earlier, places, {})
@@ -193,16 +193,16 @@ def test_legacy_boot_set_is_repaired_from_vault_or_unchanged_host_module(
     assert sources.modules == vault.modules
     (host.node.root / "boot/trialboot" / earlier.fingerprint / "vmlinuz").unlink()
     boot_sets.keep_boot_set(host.node.host, earlier, sources)
-    boot_sets.verify(host.node.host, earlier.fingerprint)
+    boot_sets.verify_kept_boot_set(host.node.host, earlier.fingerprint)
     assert host.kept(earlier).read_text() == "module nic 1"
 
 
 def test_loss_of_added_linked_module_is_detected(host: Host, earlier: BootSet) -> None:
-    linked_modules.keep_linked_modules(host.node.host, earlier, {})
+    linked_modules.keep_symlinked_modules(host.node.host, earlier, {})
     host.kept(earlier).unlink()
     assert host.damage(earlier) == "the kept modules have changed since they were kept"
     with pytest.raises(VaultError, match="module tree"):
-        boot_sets.verify(host.node.host, earlier.fingerprint)
+        boot_sets.verify_kept_boot_set(host.node.host, earlier.fingerprint)
 
 
 def test_dangling_symlink_in_legacy_boot_set_is_left_unchanged(
@@ -210,31 +210,31 @@ def test_dangling_symlink_in_legacy_boot_set_is_left_unchanged(
 ) -> None:
     host.module.unlink()
     assert host.damage(earlier) == ""
-    linked_modules.keep_linked_modules(host.node.host, earlier, {})
+    linked_modules.keep_symlinked_modules(host.node.host, earlier, {})
     assert host.kept(earlier).is_symlink()
-    boot_sets.verify(host.node.host, earlier.fingerprint)
+    boot_sets.verify_kept_boot_set(host.node.host, earlier.fingerprint)
 
 
-def test_add_linked_skips_boot_set_or_tree_missing_from_vault(
+def test_keep_linked_modules_skips_boot_set_or_tree_missing_from_vault(
     host: Host, earlier: BootSet
 ) -> None:
-    linked_modules.keep_linked_modules(host.node.host, host.boot_set(), {})
+    linked_modules.keep_symlinked_modules(host.node.host, host.boot_set(), {})
     shutil.rmtree(host.kept(earlier, ""))
-    linked_modules.keep_linked_modules(host.node.host, earlier, {})
+    linked_modules.keep_symlinked_modules(host.node.host, earlier, {})
     assert not host.kept(earlier, "").exists()
 
 
 @pytest.mark.parametrize("effects", range(8))
-def test_a_power_cut_while_a_module_is_added_is_repaired(
+def test_vault_is_repairable_after_power_cut_while_adding_linked_module(
     host: Host, earlier: BootSet, effects: int
 ) -> None:
     with suppress(PowerCutError), power_for(effects, host.node.root):
-        linked_modules.keep_linked_modules(host.node.host, earlier, {})
+        linked_modules.keep_symlinked_modules(host.node.host, earlier, {})
     try:
-        boot_sets.verify(host.node.host, earlier.fingerprint)
+        boot_sets.verify_kept_boot_set(host.node.host, earlier.fingerprint)
     except VaultError:  # the stale link is gone, the other one is not: kept anew
         boot_sets.keep_boot_set(host.node.host, earlier, host.sources())
-    linked_modules.keep_linked_modules(host.node.host, earlier, {})
+    linked_modules.keep_symlinked_modules(host.node.host, earlier, {})
     assert host.damage(earlier) == ""
     assert host.kept(earlier).read_text() == "module nic 1"
-    boot_sets.verify(host.node.host, earlier.fingerprint)
+    boot_sets.verify_kept_boot_set(host.node.host, earlier.fingerprint)

@@ -9,7 +9,7 @@ import pytest
 from tests.fakes.folder import folder_host
 from trialboot.core.errors import HostError
 from trialboot.host.door import Host
-from trialboot.writers.power import reboot
+from trialboot.writers.power import request_reboot_from_logind
 
 MASKED = [
     ("MaskUnitFiles", ["kexec-load.service", "kexec.service"], True, True),
@@ -44,14 +44,14 @@ def manager(tmp_path: Path) -> Manager:
     return Manager(tmp_path)
 
 
-def test_the_scripts_of_kexec_tools_are_masked_before_the_reboot(manager: Manager) -> None:
-    reboot(manager.host)
+def test_kexec_tools_units_are_masked_before_reboot(manager: Manager) -> None:
+    request_reboot_from_logind(manager.host)
     assert manager.asked == [*MASKED, ("RebootWithFlags", 1)]
 
 
-def test_without_kexec_tools_nothing_is_masked(tmp_path: Path) -> None:
+def test_no_unit_is_masked_without_kexec_tools(tmp_path: Path) -> None:
     manager = Manager(tmp_path)
-    reboot(manager.host, past_locks=True)
+    request_reboot_from_logind(manager.host, past_locks=True)
     assert manager.asked == [("RebootWithFlags", 16)]
 
 
@@ -59,12 +59,12 @@ def test_without_kexec_tools_nothing_is_masked(tmp_path: Path) -> None:
 def test_reboot_is_aborted_if_masking_kexec_units_fails(manager: Manager, refused: str) -> None:
     manager.refuses = refused
     with pytest.raises(HostError, match=f"{refused}: Access denied"):
-        reboot(manager.host)
+        request_reboot_from_logind(manager.host)
     assert "RebootWithFlags" not in [words[0] for words in manager.asked]
 
 
-def test_refused_reboot_is_not_requested_again_past_the_locks(manager: Manager) -> None:
+def test_refused_reboot_is_not_retried_ignoring_inhibitors(manager: Manager) -> None:
     manager.refuses = "RebootWithFlags"
     with pytest.raises(HostError, match="RebootWithFlags: Access denied"):
-        reboot(manager.host)
+        request_reboot_from_logind(manager.host)
     assert manager.asked == [*MASKED, ("RebootWithFlags", 1)]

@@ -10,7 +10,7 @@ from trialboot.writers.reboot_flag import (
     FLAG,
     PACKAGES,
     clear_reboot_required,
-    is_set_by_others,
+    is_reboot_requested_by_others,
     set_reboot_required,
 )
 
@@ -31,7 +31,7 @@ def test_reboot_required_files_are_created_and_removed_idempotently(host: Host) 
     set_reboot_required(host)
     assert files(host) == ["reboot-required", "reboot-required.pkgs"]
     assert host.path(FLAG).stat().st_mode & 0o777 == 0o644
-    assert not is_set_by_others(host)
+    assert not is_reboot_requested_by_others(host)
     set_reboot_required(host)
     clear_reboot_required(host)
     assert files(host) == []
@@ -40,7 +40,7 @@ def test_reboot_required_files_are_created_and_removed_idempotently(host: Host) 
 
 def test_flag_created_by_package_is_left_unchanged(host: Host) -> None:
     host.path(FLAG).write_text(THEIRS)
-    assert is_set_by_others(host)
+    assert is_reboot_requested_by_others(host)
     set_reboot_required(host)
     clear_reboot_required(host)
     assert host.read_text(FLAG) == THEIRS
@@ -59,7 +59,7 @@ def test_lines_added_by_packages_to_pkgs_file_are_kept(host: Host) -> None:
 
 def test_broken_symlink_as_flag_is_treated_as_foreign(host: Host) -> None:
     host.path(FLAG).symlink_to(FLAG.rpartition("/")[2])
-    assert is_set_by_others(host)
+    assert is_reboot_requested_by_others(host)
     set_reboot_required(host)
     assert files(host) == ["reboot-required"]
 

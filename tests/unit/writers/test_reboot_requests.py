@@ -2,20 +2,24 @@
 
 from tests.fakes.folder import folder_host
 from trialboot.core.errors import HostError
-from trialboot.writers.power import reboot, reboot_without_logind, shutdown_locks
+from trialboot.writers.power import (
+    list_shutdown_inhibitors,
+    reboot_without_logind,
+    request_reboot_from_logind,
+)
 
 
-def test_only_locks_that_block_a_shutdown_are_listed(tmp_path):
+def test_only_blocking_shutdown_inhibitors_are_listed(tmp_path):
     locks = [
         ("sleep:shutdown", "backup", "it runs", "block", 0, 7),
         ("shutdown", "kubelet", "pods", "delay", 0, 8),
         ("sleep", "player", "a film", "block", 0, 9),
     ]
     host = folder_host(tmp_path, call=lambda *_: locks)
-    assert [(lock.who, lock.pid) for lock in shutdown_locks(host)] == [("backup", 7)]
+    assert [(lock.who, lock.pid) for lock in list_shutdown_inhibitors(host)] == [("backup", 7)]
 
 
-def test_old_logind_is_asked_again_without_the_flag_to_skip_locks(tmp_path):
+def test_reboot_is_retried_without_skip_inhibitors_flag_on_old_logind(tmp_path):
     accepted = []
 
     def old_logind(*words, **_):
@@ -23,7 +27,7 @@ def test_old_logind_is_asked_again_without_the_flag_to_skip_locks(tmp_path):
             raise HostError("Invalid flags parameter")
         accepted.append(words[-2:])
 
-    reboot(folder_host(tmp_path, call=old_logind), past_locks=True)
+    request_reboot_from_logind(folder_host(tmp_path, call=old_logind), past_locks=True)
     assert accepted == [("RebootWithFlags", 0)]
 
 

@@ -90,11 +90,11 @@ def test_volatile_decision_overrides_stored_decision_until_next_save(
         Decision(trial=Trial(phase=phase)) for phase in (Phase.ARMED, Phase.TRIAL, Phase.STEADY)
     )
     store.save_decision(host, first)
-    store.save_decision_for_this_boot(host, held)
+    store.save_volatile_decision(host, held)
     assert store.load_decision(host) == store.read_decision(host) == held
     store.save_decision(host, last)
     assert store.load_decision(host) == last
-    store.save_decision_for_this_boot(host, held)
+    store.save_volatile_decision(host, held)
     (host.root / "run/trialboot/decision.json").write_text("half")
     assert store.load_decision(host) == last, "what is on disk still counts"
 
@@ -285,7 +285,7 @@ def test_decision_set_aside_by_downgrade_is_restored_after_upgrade(host: Host) -
     assert (host.root / OLDER.lstrip("/")).exists(), "nothing that was set aside is deleted"
 
 
-def test_newer_known_good_wins_over_decision_set_aside(host: Host) -> None:
+def test_newer_known_good_takes_precedence_over_set_aside_decision(host: Host) -> None:
     since = Trial(known_good=boot_set("new"), pinned=True)  # after «trialboot retry»
     downgrade(host, since)
     assert store.load_decision(host).trial == since
@@ -325,7 +325,7 @@ def test_full_disk_leaves_old_record_intact(host: Host, room: int) -> None:
     assert not list((host.root / DECISION).parent.glob(".*.draft"))
 
 
-def test_failed_save_reports_that_nothing_was_done(host: Host) -> None:
+def test_failed_save_error_says_no_action_was_taken(host: Host) -> None:
     (host.root / "var").write_text("not a folder", encoding="utf-8")
     with pytest.raises(StoreError, match="nothing was decided or done: make room or repair"):
         store.save_decision(host, FULL)
@@ -438,21 +438,21 @@ WAITING = Waiting(entry=EntryId("new"), fingerprint=Fingerprint("f"))
 
 
 def test_fleet_membership_round_trips(host: Host) -> None:
-    assert store.load_membership(host) == Membership()
+    assert store.load_fleet_membership(host) == Membership()
     membership = Membership(seen=True, looked_at="t", claim=CLAIM)
     store.save(host, store.MEMBERSHIP, membership)
-    assert store.load_membership(host) == membership
+    assert store.load_fleet_membership(host) == membership
 
 
-def test_unreadable_membership_falls_back_to_copy_else_assumes_board_seen(host: Host) -> None:
+def test_unreadable_membership_uses_backup_or_assumes_rollout_board_exists(host: Host) -> None:
     store.save(host, store.MEMBERSHIP, Membership(claim=CLAIM))
     place = host.path(store.MEMBERSHIP)
     place.unlink()
-    assert store.load_membership(host) == Membership(claim=CLAIM), "its copy is there"
+    assert store.load_fleet_membership(host) == Membership(claim=CLAIM), "its copy is there"
     place.write_text("half")
-    assert store.load_membership(host) == Membership(claim=CLAIM), "its copy can be read"
+    assert store.load_fleet_membership(host) == Membership(claim=CLAIM), "its copy can be read"
     host.path(f"{store.STATE}/copies/fleet.json").write_text("half")
-    assert store.load_membership(host) == Membership(seen=True)
+    assert store.load_fleet_membership(host) == Membership(seen=True)
 
 
 def test_remove_ignores_missing_record_and_raises_on_read_only_disk(host: Host) -> None:

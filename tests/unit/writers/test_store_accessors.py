@@ -9,14 +9,14 @@ from trialboot.core.trial.values import Decision, Trial
 from trialboot.writers import store
 
 
-def test_damaged_record_of_boot_ends_counts_as_none(host):
+def test_corrupt_boot_ends_record_loads_as_none(host):
     store.ENDS.save(host, Ends(boot="a"))
     assert store.load_boot_ends(host) == Ends(boot="a")
     write(host.root, store.ENDS, "half")
     assert store.load_boot_ends(host) is None
 
 
-def test_downtime_is_returned_only_for_the_boot_in_which_it_ended(host):
+def test_downtime_is_returned_only_for_matching_boot_id(host):
     assert store.load_downtime_seconds(host, "a") is None
     store.ABSENCE.save(host, Absence(boot="a", since=host.timestamp(), seconds=90.0))
     assert (store.load_downtime_seconds(host, "a"), store.load_downtime_seconds(host, "b")) == (
@@ -25,13 +25,13 @@ def test_downtime_is_returned_only_for_the_boot_in_which_it_ended(host):
     )
 
 
-def test_trial_without_a_readable_record_has_no_known_good(host):
+def test_missing_decision_gives_empty_trial_and_corrupt_one_report_only(host):
     assert store.read_trial(host) == Trial()
     write(host.root, f"{store.STATE}/decision.json", "half")
     assert "decision.json" in store.read_trial(host).report_only
 
 
-def test_seen_packages_are_accepted_durably_and_once(host, monkeypatch):
+def test_package_baseline_commit_is_durable_and_idempotent(host, monkeypatch):
     disk = Disk(monkeypatch)
     store.PACKAGES_SEEN.save(host, ())
     for _ in range(2):
@@ -40,10 +40,12 @@ def test_seen_packages_are_accepted_durably_and_once(host, monkeypatch):
     assert disk.is_synced(host.path(store.STATE))
 
 
-def test_trouble_and_judgement_are_deleted(host):
-    files = [write(host.root, path) for path in (store.trouble_record("pin"), store.JUDGEMENT)]
+def test_deleting_trouble_and_judgement_records_is_idempotent(host):
+    files = [
+        write(host.root, path) for path in (store.worker_trouble_record("pin"), store.JUDGEMENT)
+    ]
     for _ in range(2):
-        store.clear_trouble(host, "pin")
+        store.clear_worker_trouble(host, "pin")
         store.delete_judgement(host)
     assert not any(file.exists() for file in files)
 
@@ -53,13 +55,13 @@ def test_notices_are_not_recorded_before_a_first_delivery(host):
     assert store.load_delivered_state(host) is None
 
 
-def test_decision_that_only_reports_for_another_reason_is_kept(host):
+def test_report_only_decision_without_set_aside_file_loads_unchanged(host):
     decision = Decision(trial=Trial(report_only="the disk was full"))
     store.save_decision(host, decision)
     assert store.load_decision(host) == decision
 
 
-def test_file_that_was_set_aside_does_not_replace_a_known_good(host):
+def test_set_aside_decision_does_not_replace_current_known_good(host):
     store.save(host, "/older", Decision(trial=Trial(known_good=boot_set("old"))))
     trial = Trial(known_good=boot_set("new"), report_only="it was set aside as /older")
     store.save_decision(host, Decision(trial=trial))

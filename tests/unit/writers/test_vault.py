@@ -22,11 +22,11 @@ from tests.unit.loaders.host_folder import (
     power_for,
     refuse_links,
 )
-from trialboot.core.boot_set import BootSet, Fingerprint, initrd_identity
+from trialboot.core.boot_set import BootSet, Fingerprint, combine_initrd_hashes
 from trialboot.core.command_line import normalize_command_line
 from trialboot.core.errors import VaultError, VaultRoomError
 from trialboot.core.facts import Unknown
-from trialboot.core.file_tree import Tree, tree_identity
+from trialboot.core.file_tree import Tree, hash_file_tree
 from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
 from trialboot.writers.vault import (
     boot_sets,
@@ -62,9 +62,9 @@ def test_boot_set_is_stored_as_hard_links_and_loads_back(node: Node) -> None:
     firmware = node.root / layout.kept_firmware_path(fingerprint).lstrip("/")
     assert (firmware / "nic/fw.bin").samefile(node.root / "lib/firmware/nic/fw.bin")
     assert str((firmware / "nic/link.bin").readlink()) == "fw.bin"
-    assert boot_sets.list_kept(node.host) == (fingerprint,)
-    assert boot_sets.load(node.host, fingerprint) == node.boot_set()
-    boot_sets.verify(node.host, fingerprint)
+    assert boot_sets.list_kept_fingerprints(node.host) == (fingerprint,)
+    assert boot_sets.load_kept_boot_set(node.host, fingerprint) == node.boot_set()
+    boot_sets.verify_kept_boot_set(node.host, fingerprint)
     assert leftovers(node) == []
 
 
@@ -88,7 +88,7 @@ def test_initrd_is_copied_not_linked_on_dracut_host(node: Node, place: str) -> N
     node.write(place, "")
     fingerprint = kept(node)
     run_dracut(node.root)
-    boot_sets.verify(node.host, fingerprint)
+    boot_sets.verify_kept_boot_set(node.host, fingerprint)
     folder = folder_of(node, fingerprint)
     assert (folder / "initrd.img").read_text() == "initrd 6.1.0-56-amd64"
     assert (folder / "vmlinuz").samefile(node.root / "boot/vmlinuz-6.1.0-56-amd64")
@@ -111,7 +111,7 @@ def test_linked_initrd_becomes_copy_on_next_keep_after_dracut_install(
     assert own_files.hard_linked_initrds(node.host, fingerprint) == ()
     assert manifest.stat().st_mtime_ns == before  # not kept anew
     run_dracut(node.root)
-    boot_sets.verify(node.host, fingerprint)
+    boot_sets.verify_kept_boot_set(node.host, fingerprint)
     assert leftovers(node) == []
 
 
@@ -120,7 +120,7 @@ def test_initrd_overwritten_by_dracut_is_not_copied(node: Node) -> None:
     node.write("usr/bin/dracut", "")
     run_dracut(node.root)
     with pytest.raises(VaultError, match=r"initrd\.img is not what .* holds: it changed"):
-        own_files.unshare_initrds(node.host, fingerprint)
+        own_files.copy_hard_linked_initrds(node.host, fingerprint)
     assert len(own_files.hard_linked_initrds(node.host, fingerprint)) == 1
     assert leftovers(node) == []
 
@@ -134,7 +134,7 @@ def test_free_space_is_checked_before_copying_initrds(
     os.truncate(node.root / "boot/initrd.img-6.12.117-amd64", free)
     status = os.statvfs_result((4096, 1, free, free, free, 0, 0, 0, 0, 255))
     monkeypatch.setattr(os, "statvfs", lambda _: status)
-    own_files.unshare_initrds(node.host, fingerprint)
+    own_files.copy_hard_linked_initrds(node.host, fingerprint)
     new = node.boot_set("6.12.117-amd64")
     with pytest.raises(VaultRoomError, match="the vault needs 3 MiB, /boot has 2 MiB free"):
         boot_sets.keep_boot_set(node.host, new, node.sources("6.12.117-amd64"))
@@ -144,8 +144,8 @@ def test_free_space_is_checked_before_copying_initrds(
     node.write("usr/bin/dracut", "")
     monkeypatch.setattr(os, "statvfs", lambda _: status)
     with pytest.raises(VaultRoomError, match="the vault needs 3 MiB"):
-        own_files.unshare_initrds(node.host, new.fingerprint)
-    boot_sets.verify(node.host, new.fingerprint)
+        own_files.copy_hard_linked_initrds(node.host, new.fingerprint)
+    boot_sets.verify_kept_boot_set(node.host, new.fingerprint)
 
 
 def test_keeping_same_boot_set_again_does_not_rewrite_manifest(node: Node) -> None:
@@ -160,7 +160,7 @@ def test_kept_boot_set_survives_package_replacing_source_files(node: Node) -> No
     for path in ("boot/vmlinuz-6.1.0-56-amd64", "lib/firmware/nic/fw.bin"):
         new = node.write(f"{path}.dpkg-new", "new")
         new.replace(node.root / path)
-    boot_sets.verify(node.host, fingerprint)
+    boot_sets.verify_kept_boot_set(node.host, fingerprint)
 
 
 def test_symlinked_kernel_is_stored_as_regular_file(node: Node) -> None:
@@ -171,20 +171,20 @@ def test_symlinked_kernel_is_stored_as_regular_file(node: Node) -> None:
     assert not (folder_of(node, node.boot_set().fingerprint) / "vmlinuz").is_symlink()
 
 
-def test_a_boot_set_may_lack_initrd_and_firmware(node: Node) -> None:
+def test_boot_set_without_initrd_or_firmware_is_kept_and_verifies(node: Node) -> None:
     boot_set = replace(node.boot_set(), initrd="", firmware="")
     sources = BootSetSources(kernel="/boot/vmlinuz-6.1.0-56-amd64")
     boot_sets.keep_boot_set(node.host, boot_set, sources)
-    boot_sets.verify(node.host, boot_set.fingerprint)
+    boot_sets.verify_kept_boot_set(node.host, boot_set.fingerprint)
     names = {path.name for path in folder_of(node, boot_set.fingerprint).iterdir()}
     assert names == {"vmlinuz", "manifest.json"}
 
 
 def test_empty_firmware_tree_is_kept_and_passed_on_cmdline(node: Node) -> None:
-    none = replace(node.boot_set(), firmware=tree_identity(Tree(files=(), newest_change=0)))
+    none = replace(node.boot_set(), firmware=hash_file_tree(Tree(files=(), newest_change=0)))
     shutil.rmtree(node.root / "lib/firmware")
     boot_sets.keep_boot_set(node.host, none, node.sources())
-    boot_sets.verify(node.host, none.fingerprint)
+    boot_sets.verify_kept_boot_set(node.host, none.fingerprint)
     files = parts.boot_files(node.host, none.fingerprint)
     assert f"trialboot.firmware={layout.kept_firmware_path(none.fingerprint)}" in files.words
 
@@ -197,7 +197,7 @@ def test_source_changed_since_hashing_is_rejected(node: Node, part: str, why: st
     other = replace(node.boot_set(), **{part: "0" * 64})
     with pytest.raises(VaultError, match=why):
         boot_sets.keep_boot_set(node.host, other, node.sources())
-    assert boot_sets.list_kept(node.host) == ()
+    assert boot_sets.list_kept_fingerprints(node.host) == ()
     assert leftovers(node) == []
     assert not (node.root / "boot/trialboot").exists()
 
@@ -218,7 +218,7 @@ def overwrite(path: Path) -> None:
         ("usr/lib/trialboot/kept/{}/firmware/nic/fw.bin", Path.unlink, "firmware tree"),
     ],
 )
-def test_damage_is_found_and_repaired(
+def test_damaged_vault_file_is_detected_and_repaired(
     node: Node, name: str, damage: Callable[[Path], None], why: str
 ) -> None:
     fingerprint = kept(node)
@@ -226,13 +226,13 @@ def test_damage_is_found_and_repaired(
     content = place.read_bytes()
     damage(place)
     with pytest.raises(VaultError, match=why):
-        boot_sets.verify(node.host, fingerprint)
+        boot_sets.verify_kept_boot_set(node.host, fingerprint)
     if damage is overwrite and "vmlinuz" in name:
         node.write("/boot/vmlinuz-6.1.0-56-amd64.new", content.decode()).replace(
             node.root / "boot/vmlinuz-6.1.0-56-amd64"
         )
     boot_sets.keep_boot_set(node.host, boot_set, node.sources())
-    boot_sets.verify(node.host, fingerprint)
+    boot_sets.verify_kept_boot_set(node.host, fingerprint)
 
 
 def test_transient_io_error_is_not_treated_as_damage(node: Node) -> None:
@@ -240,25 +240,25 @@ def test_transient_io_error_is_not_treated_as_damage(node: Node) -> None:
     failed = []
     while not failed or failed[-1]:
         with failing_once(node.root, seen) as failure:
-            boot_sets.verify(node.host, fingerprint)
+            boot_sets.verify_kept_boot_set(node.host, fingerprint)
             parts.boot_files(node.host, fingerprint)
         failed.append(failure.what)
     assert {Path(what).name for what in failed} >= {"manifest.json", "vmlinuz", "fw.bin"}
 
 
-def test_a_manifest_of_another_boot_set_is_refused(node: Node) -> None:
+def test_verify_rejects_manifest_of_another_boot_set(node: Node) -> None:
     folder = folder_of(node, kept(node))
     other = folder.with_name("0" * 64)
     folder.rename(other)
     with pytest.raises(VaultError, match="another boot set"):
-        boot_sets.verify(node.host, Fingerprint(other.name))
+        boot_sets.verify_kept_boot_set(node.host, Fingerprint(other.name))
 
 
-def test_a_manifest_of_another_format_is_unknown(node: Node) -> None:
+def test_unsupported_manifest_format_loads_as_unknown(node: Node) -> None:
     fingerprint = kept(node)
     manifest = folder_of(node, fingerprint) / "manifest.json"
     manifest.write_text(json.dumps({"format": 2}), encoding="utf-8")
-    assert isinstance(boot_sets.load(node.host, fingerprint), Unknown)
+    assert isinstance(boot_sets.load_kept_boot_set(node.host, fingerprint), Unknown)
 
 
 def test_missing_source_file_raises_vault_error(node: Node) -> None:
@@ -273,7 +273,7 @@ def test_file_on_other_filesystem_is_copied_if_space_allows(
     node: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     refuse_links(monkeypatch)
-    boot_sets.verify(node.host, kept(node))
+    boot_sets.verify_kept_boot_set(node.host, kept(node))
     os.truncate(node.host.path(node.sources().kernel), 20 << 20)
     ten_mebibytes = os.statvfs_result((4096, 1 << 20, 99, 10, 10, 0, 0, 0, 0, 255))
     monkeypatch.setattr(os, "statvfs", lambda _: ten_mebibytes)
@@ -297,7 +297,7 @@ def test_copies_over_vault_size_limit_are_refused(tmp_path: Path) -> None:
         room.check_size_limit(host, room.MAX_BYTES + 1)
 
 
-def test_boot_set_cannot_be_dropped_while_known_good_entry_uses_it(node: Node) -> None:
+def test_deleting_boot_set_fails_while_known_good_entry_uses_it(node: Node) -> None:
     fingerprint = kept(node)
     node.write("/boot/trialboot/known-good.sh", f"FINGERPRINT='{fingerprint}'\n")
     with pytest.raises(VaultError, match="known-good"):
@@ -305,7 +305,7 @@ def test_boot_set_cannot_be_dropped_while_known_good_entry_uses_it(node: Node) -
     (node.root / "boot/trialboot/known-good.sh").unlink()
     for _ in range(2):
         boot_sets.delete_boot_set(node.host, fingerprint)
-    assert boot_sets.list_kept(node.host) == ()
+    assert boot_sets.list_kept_fingerprints(node.host) == ()
     assert not (node.root / "usr/lib/trialboot/kept").exists()
     assert not (node.root / "boot/trialboot").exists()
     assert (node.root / "lib/firmware/nic/fw.bin").exists()
@@ -329,7 +329,7 @@ def with_modules(node: Node) -> tuple[BootSet, BootSetSources]:
         node.write(f"{TREE}/{name}", content)
     (node.root / TREE / "build").symlink_to(f"/usr/src/linux-headers-{RELEASE}")
     tree = hash_tree(node.root / TREE, endings=MODULE_ENDINGS)
-    boot_set = replace(node.boot_set(), modules=tree_identity(tree))
+    boot_set = replace(node.boot_set(), modules=hash_file_tree(tree))
     return boot_set, replace(node.sources(), modules=f"/{TREE}")
 
 
@@ -345,19 +345,19 @@ def content_of(tree: Path) -> dict[str, str]:
 
 
 @pytest.mark.parametrize("name", ["boot/trialboot/{}", "usr/lib/trialboot/kept/{}"])
-def test_unlistable_vault_directory_is_replaced_and_blocks_nothing(node: Node, name: str) -> None:
+def test_unlistable_vault_directory_is_replaced_without_error(node: Node, name: str) -> None:
     boot_set, sources = with_modules(node)
     boot_sets.keep_boot_set(node.host, boot_set, sources)
     with never_listed(node.root / name.format(boot_set.fingerprint)):
-        remains.kept_sources(node.host, boot_set)
+        remains.boot_set_sources_in_vault(node.host, boot_set)
         boot_sets.keep_boot_set(node.host, boot_set, sources)
-        boot_sets.verify(node.host, boot_set.fingerprint)
+        boot_sets.verify_kept_boot_set(node.host, boot_set.fingerprint)
         boot_sets.clean_up_after_interruption(node.host)
         assert module_trees.restore_modules(node.host, boot_set) == ""
         other = replace(node.boot_set(), command_line="root=/dev/sda1")
         boot_sets.keep_boot_set(node.host, other, node.sources())
         boot_sets.delete_boot_set(node.host, other.fingerprint)
-        assert boot_sets.list_including_partial(node.host) == (boot_set.fingerprint,)
+        assert boot_sets.list_all_fingerprints(node.host) == (boot_set.fingerprint,)
     assert len(leftovers(node)) == 1
     boot_sets.clean_up_after_interruption(node.host)
     assert leftovers(node) == []
@@ -369,11 +369,11 @@ def test_entire_module_tree_is_stored_as_hard_links(node: Node) -> None:
     assert (tree / "kernel/net/toy.ko").samefile(node.root / TREE / "kernel/net/toy.ko")
     assert (tree / "modules.dep").samefile(node.root / TREE / "modules.dep")
     assert str((tree / "build").readlink()) == f"/usr/src/linux-headers-{RELEASE}"
-    boot_sets.verify(node.host, boot_set.fingerprint)
+    boot_sets.verify_kept_boot_set(node.host, boot_set.fingerprint)
     assert leftovers(node) == []
 
 
-def test_folders_are_kept_with_their_modes(node: Node) -> None:
+def test_kept_module_folders_preserve_permissions(node: Node) -> None:
     before = os.umask(0o077)
     try:
         boot_set, sources = with_modules(node)
@@ -390,22 +390,22 @@ def test_module_tree_changed_since_hashing_is_rejected(node: Node) -> None:
     node.write(f"{TREE}/kernel/net/new.ko", "not in the boot set")
     with pytest.raises(VaultError, match="module tree"):
         boot_sets.keep_boot_set(node.host, boot_set, sources)
-    assert boot_sets.list_kept(node.host) == ()
+    assert boot_sets.list_kept_fingerprints(node.host) == ()
     assert leftovers(node) == []
 
 
 @pytest.mark.parametrize("damage", [overwrite, Path.unlink])
-def test_a_damaged_kept_module_is_found(node: Node, damage: Callable[[Path], None]) -> None:
+def test_verify_detects_damaged_kept_module(node: Node, damage: Callable[[Path], None]) -> None:
     boot_set, tree = kept_with_modules(node)
     damage(tree / "kernel/net/toy.ko")
     with pytest.raises(VaultError, match="module tree"):
-        boot_sets.verify(node.host, boot_set.fingerprint)
+        boot_sets.verify_kept_boot_set(node.host, boot_set.fingerprint)
 
 
 def test_changed_depmod_output_does_not_fail_verification(node: Node) -> None:
     boot_set, tree = kept_with_modules(node)
     overwrite(tree / "modules.dep")
-    boot_sets.verify(node.host, boot_set.fingerprint)
+    boot_sets.verify_kept_boot_set(node.host, boot_set.fingerprint)
 
 
 def test_legacy_manifest_without_modules_key_still_verifies(node: Node) -> None:
@@ -414,9 +414,9 @@ def test_legacy_manifest_without_modules_key_still_verifies(node: Node) -> None:
     old = json.loads(manifest.read_text())
     del old["modules"]
     manifest.write_text(json.dumps(old))
-    boot_sets.verify(node.host, fingerprint)
+    boot_sets.verify_kept_boot_set(node.host, fingerprint)
     boot_sets.keep_boot_set(node.host, node.boot_set(), node.sources())
-    assert boot_sets.load(node.host, fingerprint) == node.boot_set()
+    assert boot_sets.load_kept_boot_set(node.host, fingerprint) == node.boot_set()
 
 
 def test_boot_set_without_firmware_still_boots_with_kept_modules(node: Node) -> None:
@@ -430,7 +430,7 @@ def test_boot_set_without_firmware_still_boots_with_kept_modules(node: Node) -> 
         f"trialboot.modules={layout.kept_modules_path(boot_set)}",
     )
     assert normalize_command_line(found.command_line) == boot_set.command_line
-    boot_sets.verify(node.host, boot_set.fingerprint)
+    boot_sets.verify_kept_boot_set(node.host, boot_set.fingerprint)
 
 
 def test_boot_set_without_initrd_gets_no_module_or_firmware_arguments(node: Node) -> None:
@@ -449,7 +449,7 @@ def test_legacy_manifest_without_initrds_key_still_verifies(node: Node) -> None:
     manifest.write_text(
         json.dumps({key: now[key] for key in now if key not in {"initrds", "firmware"}})
     )
-    boot_sets.verify(node.host, fingerprint)
+    boot_sets.verify_kept_boot_set(node.host, fingerprint)
     assert parts.boot_files(node.host, fingerprint) == words
 
 
@@ -457,10 +457,10 @@ def test_legacy_manifest_without_initrds_key_still_verifies(node: Node) -> None:
 def test_each_of_several_initrds_is_verified(node: Node, part: int) -> None:
     paths = ("/boot/microcode.img", f"/boot/initrd.img-{RELEASE}")
     node.write(paths[0], "microcode")
-    both = initrd_identity([file_sha256(node.root / path.lstrip("/")) for path in paths])
+    both = combine_initrd_hashes([file_sha256(node.root / path.lstrip("/")) for path in paths])
     boot_set = replace(node.boot_set(), initrd=both)
     boot_sets.keep_boot_set(node.host, boot_set, replace(node.sources(), initrds=paths))
-    boot_sets.verify(node.host, boot_set.fingerprint)
+    boot_sets.verify_kept_boot_set(node.host, boot_set.fingerprint)
     turned = replace(node.sources(), initrds=paths[::-1])
     with pytest.raises(VaultError, match=r"initrd-1.img \+ initrd-2.img is not what"):
         boot_sets.keep_boot_set(
@@ -468,18 +468,18 @@ def test_each_of_several_initrds_is_verified(node: Node, part: int) -> None:
         )
     overwrite(node.root / paths[part].lstrip("/"))
     with pytest.raises(VaultError, match=f"initrd-{part + 1}.img is not what"):
-        boot_sets.verify(node.host, boot_set.fingerprint)
+        boot_sets.verify_kept_boot_set(node.host, boot_set.fingerprint)
 
 
 @pytest.mark.parametrize("release", ["../../etc", "..", ".hidden", "a/b"])
-def test_a_release_that_is_a_path_is_refused(node: Node, release: str) -> None:
+def test_kernel_release_containing_path_is_rejected(node: Node, release: str) -> None:
     boot_set, sources = with_modules(node)
     with pytest.raises(VaultError, match="not the name of a module tree"):
         boot_sets.keep_boot_set(node.host, replace(boot_set, release=release), sources)
     assert leftovers(node) == []
 
 
-def test_drop_removes_kept_modules_but_not_host_modules(node: Node) -> None:
+def test_delete_removes_kept_modules_but_not_host_modules(node: Node) -> None:
     boot_set, tree = kept_with_modules(node)
     boot_sets.delete_boot_set(node.host, boot_set.fingerprint)
     assert not tree.exists()
@@ -498,7 +498,7 @@ def hashed(node: Node) -> dict[str, str]:
     return cache
 
 
-def test_hash_cache_stays_valid_across_keep_and_drop(node: Node) -> None:
+def test_hash_cache_stays_valid_across_keep_and_delete(node: Node) -> None:
     boot_set, sources = with_modules(node)
     cache = hashed(node)
     contents = sorted(cache.values())
@@ -541,7 +541,7 @@ def test_verify_detects_corruption_with_unchanged_size_and_mtime(node: Node) -> 
     kept_module.write_text("m0dule toy")
     os.utime(kept_module, ns=(status.st_atime_ns, status.st_mtime_ns))
     with pytest.raises(VaultError, match="module tree"):
-        boot_sets.verify(node.host, boot_set.fingerprint)
+        boot_sets.verify_kept_boot_set(node.host, boot_set.fingerprint)
 
 
 # --- putting the modules back -------------------------------------------------------------------
@@ -555,7 +555,7 @@ def remove_kernel(root: Path) -> None:
 def test_restore_does_nothing_when_no_module_is_missing(node: Node) -> None:
     boot_set, _ = kept_with_modules(node)
     (node.root / TREE / "build").unlink()  # the headers' package went: no boot needs it
-    assert module_trees.missing_modules(node.host, boot_set) == ()
+    assert module_trees.list_missing_module_files(node.host, boot_set) == ()
     assert module_trees.restore_modules(node.host, boot_set) == ""
     assert node.mkconfig.ran == []
 
@@ -563,7 +563,7 @@ def test_restore_does_nothing_when_no_module_is_missing(node: Node) -> None:
 def test_purged_module_tree_is_fully_restored(node: Node) -> None:
     boot_set, tree = kept_with_modules(node)
     shutil.rmtree(node.root / TREE)
-    assert set(module_trees.missing_modules(node.host, boot_set)) == set(MODULES)
+    assert set(module_trees.list_missing_module_files(node.host, boot_set)) == set(MODULES)
     told = module_trees.restore_modules(node.host, boot_set)
     assert told == f"/{TREE} was gone and is put back: 3 modules"
     assert content_of(node.root / TREE) == MODULES
@@ -603,9 +603,11 @@ def test_interrupted_module_copy_is_redone_on_next_restore(node: Node) -> None:
 def test_removed_dkms_module_is_restored_only_if_kernel_was_uninstalled(node: Node) -> None:
     boot_set, _ = kept_with_modules(node)
     (node.root / TREE / "updates/dkms/own.ko.zst").unlink()
-    assert module_trees.missing_modules(node.host, boot_set) == ()
+    assert module_trees.list_missing_module_files(node.host, boot_set) == ()
     (node.root / f"boot/vmlinuz-{RELEASE}").unlink()
-    assert module_trees.missing_modules(node.host, boot_set) == ("updates/dkms/own.ko.zst",)
+    assert module_trees.list_missing_module_files(node.host, boot_set) == (
+        "updates/dkms/own.ko.zst",
+    )
     module_trees.restore_modules(node.host, boot_set)
     assert content_of(node.root / TREE) == MODULES
 
@@ -690,7 +692,7 @@ def test_restore_removes_temp_directories_left_by_killed_processes(
     assert drafts(node) == [FOREIGN]
 
 
-def test_drop_removes_leftover_temp_module_directories(node: Node) -> None:
+def test_delete_removes_leftover_temp_module_directories(node: Node) -> None:
     boot_set, _ = kept_with_modules(node)
     leave_drafts(node)
     boot_sets.delete_boot_set(node.host, boot_set.fingerprint)
@@ -717,7 +719,7 @@ def restored(node: Node) -> BootSet:
     return boot_set
 
 
-def test_restored_module_tree_is_removed_when_boot_set_is_dropped(node: Node) -> None:
+def test_restored_module_tree_is_deleted_with_boot_set(node: Node) -> None:
     boot_set = restored(node)
     node.write(LIST, "/.\n/lib\n/lib/modules\n")  # removed, and its configuration left
     boot_sets.delete_boot_set(node.host, boot_set.fingerprint)
@@ -725,7 +727,7 @@ def test_restored_module_tree_is_removed_when_boot_set_is_dropped(node: Node) ->
     boot_sets.delete_boot_set(node.host, boot_set.fingerprint)
 
 
-def test_drop_keeps_module_tree_installed_by_packages(node: Node) -> None:
+def test_delete_spares_module_tree_installed_by_packages(node: Node) -> None:
     boot_set, _ = kept_with_modules(node)
     (node.root / f"boot/vmlinuz-{RELEASE}").unlink()
     node.write("/proc/sys/kernel/osrelease", "6.12.117-amd64\n")
@@ -746,7 +748,7 @@ def test_drop_keeps_module_tree_installed_by_packages(node: Node) -> None:
         (f"usr/lib/trialboot/kept/{'b' * 64}/modules/{RELEASE}/modules.dep", "another boot set"),
     ],
 )
-def test_drop_keeps_restored_module_tree_that_is_still_needed(
+def test_delete_spares_restored_module_tree_still_in_use(
     node: Node, path: str, content: str
 ) -> None:
     boot_set = restored(node)
@@ -755,7 +757,7 @@ def test_drop_keeps_restored_module_tree_that_is_still_needed(
     assert content_of(node.root / TREE) == MODULES
 
 
-def test_drop_keeps_modules_of_kernel_referenced_only_by_boot_entry(node: Node) -> None:
+def test_delete_spares_modules_of_kernel_referenced_only_by_boot_entry(node: Node) -> None:
     """kernel-install puts it into a folder of its own: BOOT/TOKEN/RELEASE/linux."""
     boot_set = restored(node)
     menu = node.host.read_text("/boot/grub/grub.cfg")
@@ -763,12 +765,12 @@ def test_drop_keeps_modules_of_kernel_referenced_only_by_boot_entry(node: Node) 
     node.write("/boot/grub/grub.cfg", menu.replace(f"/vmlinuz-{RELEASE}", place))
     node.write(f"/boot{place}", "installed again")
     (node.root / TREE / "updates/dkms/own.ko.zst").unlink()
-    assert module_trees.missing_modules(node.host, boot_set) == ()
+    assert module_trees.list_missing_module_files(node.host, boot_set) == ()
     boot_sets.delete_boot_set(node.host, boot_set.fingerprint)
     assert (node.root / TREE / "kernel/net/toy.ko").exists()
 
 
-def test_drop_fails_and_keeps_modules_if_running_release_is_unreadable(node: Node) -> None:
+def test_delete_fails_and_spares_modules_if_running_release_is_unreadable(node: Node) -> None:
     boot_set = restored(node)
     (node.root / "proc/sys/kernel/osrelease").unlink()
     with pytest.raises(VaultError, match="osrelease"):
@@ -797,8 +799,8 @@ def test_power_cut_leaves_intact_boot_set_or_none(node: Node, effects: int) -> N
     with suppress(PowerCutError), power_for(effects, node.root):
         boot_sets.keep_boot_set(node.host, boot_set, sources, hashed(node))
         boot_sets.delete_boot_set(node.host, boot_set.fingerprint)
-    for fingerprint in boot_sets.list_kept(node.host):
-        boot_sets.verify(node.host, fingerprint)
+    for fingerprint in boot_sets.list_kept_fingerprints(node.host):
+        boot_sets.verify_kept_boot_set(node.host, fingerprint)
     boot_sets.keep_boot_set(node.host, boot_set, sources)
-    boot_sets.verify(node.host, boot_set.fingerprint)
+    boot_sets.verify_kept_boot_set(node.host, boot_set.fingerprint)
     assert leftovers(node) == []

@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 
 from tests.unit.loaders.host_folder import Node, every_cut, make_node, refuse_links
-from trialboot.core.boot_set import BootSet, initrd_identity
-from trialboot.core.file_tree import tree_identity
-from trialboot.core.loaders.menu import KNOWN_GOOD, ResolvedEntry, next_entry
+from trialboot.core.boot_set import BootSet, combine_initrd_hashes
+from trialboot.core.file_tree import hash_file_tree
+from trialboot.core.loaders.menu import KNOWN_GOOD, ResolvedEntry, resolve_next_boot_entry
 from trialboot.core.trial.actions import Keep, PinKnownGood, Repair
 from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
 from trialboot.loaders.grub import Grub
-from trialboot.loaders.menu_files import to_host_path
+from trialboot.loaders.menu_files import menu_path_to_host_path
 from trialboot.workers import pin
 from trialboot.writers.vault import boot_sets, own_files
 from trialboot.writers.vault.boot_sets import BootSetSources
@@ -34,8 +34,8 @@ def make(root: Path, release: str = RELEASE) -> Made:
     paths = ("/boot/microcode.img", f"/boot/initrd.img-{release}")
     boot_set = replace(
         node.boot_set(release),
-        initrd=initrd_identity([file_sha256(root / path.lstrip("/")) for path in paths]),
-        modules=tree_identity(hash_tree(root / f"lib/modules/{release}", endings=MODULE_ENDINGS)),
+        initrd=combine_initrd_hashes([file_sha256(root / path.lstrip("/")) for path in paths]),
+        modules=hash_file_tree(hash_tree(root / f"lib/modules/{release}", endings=MODULE_ENDINGS)),
     )
     modules = f"/lib/modules/{release}"
     return node, boot_set, replace(node.sources(release), initrds=paths, modules=modules)
@@ -52,8 +52,8 @@ def make_pinned(root: Path) -> tuple[Node, BootSet, BootSetSources, Grub]:
 
 def assert_whole(node: Node) -> None:
     """Whatever is named must be whole, and nothing of the host may be lost."""
-    for fingerprint in boot_sets.list_kept(node.host):
-        boot_sets.verify(node.host, fingerprint)
+    for fingerprint in boot_sets.list_kept_fingerprints(node.host):
+        boot_sets.verify_kept_boot_set(node.host, fingerprint)
     assert (node.root / "lib/firmware/nic/fw.bin").read_text() == "old firmware"
     assert (node.root / f"boot/vmlinuz-{RELEASE}").read_text() == f"kernel {RELEASE}"
 
@@ -68,7 +68,7 @@ def cut_everywhere(tmp_path: Path, act: Callable[[Made], None]) -> int:
         if cut.happened:
             assert_whole(node)
             keep(made)
-            boot_sets.verify(node.host, boot_set.fingerprint)
+            boot_sets.verify_kept_boot_set(node.host, boot_set.fingerprint)
             assert not list(node.root.rglob(".*.draft"))
     return cut.effects
 
@@ -97,7 +97,7 @@ def test_power_cut_during_keep_on_dracut_host_leaves_vault_consistent(tmp_path: 
     assert cut_everywhere(tmp_path, act) > 20
 
 
-def test_power_cut_while_unsharing_initrds_leaves_boot_set_intact(tmp_path: Path) -> None:
+def test_power_cut_while_copying_linked_initrds_leaves_boot_set_intact(tmp_path: Path) -> None:
     """What is kept is whole at every instant: it is what the menu boots."""
     for cut in every_cut(tmp_path):
         made = make(cut.root)
@@ -105,8 +105,8 @@ def test_power_cut_while_unsharing_initrds_leaves_boot_set_intact(tmp_path: Path
         keep(made)
         node.write("/usr/bin/dracut", "")
         with cut.power():
-            own_files.unshare_initrds(node.host, boot_set.fingerprint)
-        assert boot_sets.list_kept(node.host) == (boot_set.fingerprint,)
+            own_files.copy_hard_linked_initrds(node.host, boot_set.fingerprint)
+        assert boot_sets.list_kept_fingerprints(node.host) == (boot_set.fingerprint,)
         assert_whole(node)
         keep(made)
         assert own_files.hard_linked_initrds(node.host, boot_set.fingerprint) == ()
@@ -174,14 +174,14 @@ def test_repair_removes_temp_files_left_by_power_cut(tmp_path: Path) -> None:
 
 
 def assert_default_is_on_disk(node: Node, grub: Grub) -> None:
-    default = next_entry(grub.state())
+    default = resolve_next_boot_entry(grub.state())
     assert isinstance(default, ResolvedEntry)
     assert default.entry.id == KNOWN_GOOD
     for file in (default.entry.kernel, *default.entry.initrds):
-        assert isinstance(to_host_path(node.host, file), str), file
+        assert isinstance(menu_path_to_host_path(node.host, file), str), file
 
 
-def test_power_cut_during_repair_keeps_files_that_exist_only_in_vault(tmp_path: Path) -> None:
+def test_power_cut_during_repair_preserves_vault_only_files(tmp_path: Path) -> None:
     """The kernel is the host's, the initrds are kept and nowhere else."""
     for cut in every_cut(tmp_path):
         node, good, sources, grub = make_pinned(cut.root)
@@ -196,13 +196,13 @@ def test_power_cut_during_repair_keeps_files_that_exist_only_in_vault(tmp_path: 
 
 
 def assert_repaired(node: Node, grub: Grub, good: BootSet) -> None:
-    assert boot_sets.list_kept(node.host) == (good.fingerprint,)
+    assert boot_sets.list_kept_fingerprints(node.host) == (good.fingerprint,)
     assert grub.state().known_good == good.fingerprint
     assert_whole(node)
     assert not list(node.root.rglob(".*.draft"))
 
 
-def test_power_cut_during_drop_leaves_vault_consistent(tmp_path: Path) -> None:
+def test_power_cut_during_delete_leaves_vault_consistent(tmp_path: Path) -> None:
     def act(made: Made) -> None:
         keep(made)
         boot_sets.delete_boot_set(made[0].host, made[1].fingerprint)
@@ -222,10 +222,10 @@ def test_power_cut_while_evicting_old_boot_set_leaves_known_good_intact(
         with monkeypatch.context() as patched, cut.power():
             patched.setattr(os, "statvfs", FullWhile(node, older))
             pin.perform_action(node.host, grub, Keep(node.boot_set(NEW), entry), {})
-        boot_sets.verify(node.host, good.fingerprint)
+        boot_sets.verify_kept_boot_set(node.host, good.fingerprint)
         assert grub.state().known_good == good.fingerprint
         assert_whole(node)
-    assert older.fingerprint not in boot_sets.list_kept(node.host)
+    assert older.fingerprint not in boot_sets.list_kept_fingerprints(node.host)
 
 
 class FullWhile:

@@ -48,7 +48,7 @@ def calls(node, monkeypatch):
     return found
 
 
-def test_new_boot_set_is_synced_and_its_boot_files_come_last(node, calls):
+def test_new_boot_set_is_synced_and_boot_folder_is_renamed_last(node, calls):
     kept(node)
     assert calls[-6:] == [
         *("syncfs trees/.ID.draft", "syncfs boot/.ID.draft"),
@@ -64,7 +64,7 @@ def test_boot_set_is_not_kept_if_its_sync_fails(node, monkeypatch):
     monkeypatch.setattr(LIBC, "syncfs", fail)
     with pytest.raises(VaultError, match="Input/output error"):
         kept(node)
-    assert boot_sets.list_kept(node.host) == ()
+    assert boot_sets.list_kept_fingerprints(node.host) == ()
 
 
 def test_repair_replaces_the_manifest_last(node, calls):
@@ -74,16 +74,16 @@ def test_repair_replaces_the_manifest_last(node, calls):
     assert calls[-2:] == ["rename boot/ID/manifest.json", "fsync boot/ID"]
 
 
-def test_deletion_begins_with_the_boot_files(node, calls):
+def test_delete_removes_boot_files_before_trees(node, calls):
     kept(node)
     calls.clear()
     boot_sets.delete_boot_set(node.host, node.boot_set().fingerprint)
     assert calls[:3] == ["rename boot/.ID.draft", "fsync boot", "rename trees/.ID.draft"]
 
 
-def test_trees_that_are_put_back_are_synced(node, calls):
+def test_trees_recovered_after_interruption_are_synced(node, calls):
     kept(node)
-    tree = parts.tree_folder(node.host, node.boot_set().fingerprint)
+    tree = parts.kept_trees_folder(node.host, node.boot_set().fingerprint)
     tree.rename(tree.with_name(f".{tree.name}.damaged.draft"))
     boot_sets.clean_up_after_interruption(node.host)
     assert calls[-2:] == ["rename trees/ID", "fsync trees"]
@@ -92,7 +92,7 @@ def test_trees_that_are_put_back_are_synced(node, calls):
 def test_copy_of_a_linked_initrd_is_synced(node, calls):
     kept(node)
     node.write("/usr/bin/dracut", "")
-    own_files.unshare_initrds(node.host, node.boot_set().fingerprint)
+    own_files.copy_hard_linked_initrds(node.host, node.boot_set().fingerprint)
     draft = "boot/ID/.initrd.img.draft"
     assert calls[-3:] == [f"fsync {draft}", "rename boot/ID/initrd.img", "fsync boot/ID"]
 
@@ -105,7 +105,7 @@ def test_restored_module_tree_is_synced(node, calls):
     assert calls[-3:] == [f"syncfs {draft}", f"rename {TREE[1:]}", "fsync lib/modules"]
 
 
-def test_copied_module_is_synced_before_and_after_it_gets_its_name(node, calls, monkeypatch):
+def test_copied_module_is_synced_before_and_after_rename(node, calls, monkeypatch):
     boot_set, module = keep_with_modules(node), f"{TREE}/kernel/net/toy.ko"
     node.host.path(module).unlink()
     refuse_links(monkeypatch)
@@ -113,6 +113,6 @@ def test_copied_module_is_synced_before_and_after_it_gets_its_name(node, calls, 
     assert calls[-3:] == [f"syncfs {TREE[1:]}", f"rename {module[1:]}", f"syncfs {TREE[1:]}"]
 
 
-def test_modules_that_replace_links_are_synced(node, calls):
-    linked_modules.keep_linked_modules(node.host, keep_with_linked_module(node), {})
+def test_linked_modules_added_to_vault_are_synced(node, calls):
+    linked_modules.keep_symlinked_modules(node.host, keep_with_linked_module(node), {})
     assert calls[-1] == f"syncfs trees/ID/modules/{RELEASE}"

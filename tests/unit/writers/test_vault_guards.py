@@ -49,7 +49,7 @@ def keep_in_fips_mode(node):
     return boot_set
 
 
-def test_damaged_hmac_is_replaced_only_by_the_same_one(node):
+def test_damaged_hmac_is_repaired_only_from_matching_host_file(node):
     node.write(HMAC, 64 * "a")
     boot_set = keep_in_fips_mode(node)
     copy = folder_of(node, boot_set) / ".vmlinuz.hmac"
@@ -62,17 +62,17 @@ def test_damaged_hmac_is_replaced_only_by_the_same_one(node):
     assert copy.read_text() == 64 * "a" + "\n"
 
 
-def test_boot_set_without_the_hmac_of_its_own_kernel_is_damaged(node):
+def test_verify_fails_if_host_hmac_for_same_kernel_was_not_kept(node):
     boot_set = keep_in_fips_mode(node)
     node.write(HMAC, 64 * "a")
     with pytest.raises(VaultError, match="would halt in FIPS mode"):
-        boot_sets.verify(node.host, boot_set.fingerprint)
+        boot_sets.verify_kept_boot_set(node.host, boot_set.fingerprint)
     node.host.path(f"/boot/vmlinuz-{RELEASE}").unlink()
     node.write(f"/boot/vmlinuz-{RELEASE}", "another build")
-    boot_sets.verify(node.host, boot_set.fingerprint)
+    boot_sets.verify_kept_boot_set(node.host, boot_set.fingerprint)
 
 
-def test_parts_are_listed_with_their_hashes_if_the_manifest_is_complete(node):
+def test_listing_boot_file_hashes_requires_complete_manifest(node):
     files, boot_set = kept(node), node.boot_set()
     listed = dict(parts.boot_file_hashes(node.host, boot_set.fingerprint))
     paths = (files.kernel, *files.initrds)
@@ -86,7 +86,7 @@ def test_parts_are_listed_with_their_hashes_if_the_manifest_is_complete(node):
         parts.boot_files(node.host, boot_set.fingerprint)
 
 
-def test_plain_second_initrd_is_compressed_if_the_kernel_would_miss_it(node):
+def test_misaligned_uncompressed_second_initrd_is_compressed(node):
     node.write(f"/boot/initrd.img-{RELEASE}", "odd")
     boot_set = node.boot_set()
     assert not second_initrd.is_second_initrd_misaligned(node.host, boot_set.fingerprint)
@@ -98,7 +98,7 @@ def test_plain_second_initrd_is_compressed_if_the_kernel_would_miss_it(node):
     for _ in range(2):
         second_initrd.compress_if_misaligned(node.host, boot_set.fingerprint)
         assert gzip.decompress(second.read_bytes()) == plain
-    boot_sets.verify(node.host, boot_set.fingerprint)
+    boot_sets.verify_kept_boot_set(node.host, boot_set.fingerprint)
 
 
 def test_keeping_again_deletes_stray_files(node):
@@ -110,19 +110,19 @@ def test_keeping_again_deletes_stray_files(node):
     assert not (folder / "initrd-2.img").exists()
 
 
-def test_trees_whose_replacement_was_interrupted_are_put_back(node):
+def test_cleanup_restores_trees_after_interrupted_replacement(node):
     kept(node)
     fingerprint = node.boot_set().fingerprint
-    tree = parts.tree_folder(node.host, fingerprint)
+    tree = parts.kept_trees_folder(node.host, fingerprint)
     tree.rename(tree.with_name(f".{tree.name}.damaged.draft"))
     boot_sets.clean_up_after_interruption(node.host)
-    boot_sets.verify(node.host, fingerprint)
+    boot_sets.verify_kept_boot_set(node.host, fingerprint)
 
 
 @pytest.mark.parametrize(
     ("size", "free", "is_in_the_way"), [(2, 0, True), (2, 9, False), (0, 0, False)]
 )
-def test_large_earlier_boot_set_crowds_the_vault_if_space_is_short(
+def test_large_previous_boot_set_is_reported_if_space_is_low(
     node, monkeypatch, size, free, is_in_the_way
 ):
     good = node.write("/good/vmlinuz", "k").parent
@@ -133,32 +133,32 @@ def test_large_earlier_boot_set_crowds_the_vault_if_space_is_short(
     assert bool(room.why_no_space_for_updates(good, before)) is is_in_the_way
 
 
-def test_links_are_restored_and_marked_trees_stay_marked(node):
+def test_symlinks_are_restored_and_restore_marker_survives_next_keep(node):
     boot_set = keep_with_modules(node)
     shutil.rmtree(node.host.path(f"{TREE}/kernel/net"))
     node.host.path(f"{TREE}/alias").unlink()
-    assert module_trees.missing_modules(node.host, boot_set, ("alias",)) == ("alias",)
+    assert module_trees.list_missing_module_files(node.host, boot_set, ("alias",)) == ("alias",)
     assert "2 files were gone" in module_trees.restore_modules(node.host, boot_set)
     assert str(node.host.path(f"{TREE}/alias").readlink()) == "modules.dep"
     (folder_of(node, boot_set) / parts.SECOND).write_text("damaged")
     boot_sets.keep_boot_set(node.host, boot_set, replace(node.sources(), modules=TREE))
-    assert (parts.tree_folder(node.host, boot_set.fingerprint) / "modules-restored").exists()
+    assert (parts.kept_trees_folder(node.host, boot_set.fingerprint) / "modules-restored").exists()
 
 
-def test_lost_hmac_is_missed_although_the_host_has_none_any_more(node):
+def test_verify_detects_lost_hmac_even_if_host_copy_is_gone(node):
     node.write(HMAC, 64 * "a")
     boot_set = keep_in_fips_mode(node)
-    boot_sets.verify(node.host, boot_set.fingerprint)
+    boot_sets.verify_kept_boot_set(node.host, boot_set.fingerprint)
     (folder_of(node, boot_set) / ".vmlinuz.hmac").unlink()
     node.host.path(HMAC).unlink()
     with pytest.raises(VaultError, match="would halt in FIPS mode"):
         keep_in_fips_mode(node)
 
 
-def test_hmac_is_looked_for_next_to_the_kernel_and_not_next_to_the_root(tmp_path):
+def test_hmac_is_searched_only_in_kernel_folder(tmp_path):
     node = make_node(tmp_path / "root")
     (tmp_path / ".root.hmac").write_text(64 * "a")
-    boot_sets.verify(node.host, keep_in_fips_mode(node).fingerprint)
+    boot_sets.verify_kept_boot_set(node.host, keep_in_fips_mode(node).fingerprint)
     node.write("/boot/token/linux", f"kernel {RELEASE}")
     node.write("/boot/token/.linux.hmac", 64 * "b")
     boot_set = replace(node.boot_set(), command_line="fips=1")
@@ -170,27 +170,29 @@ def test_hmac_is_looked_for_next_to_the_kernel_and_not_next_to_the_root(tmp_path
 def test_trees_without_boot_files_are_listed_as_partial(node):
     node.write(f"{KEPT_FIRMWARE}/abcd/firmware/fw.bin", "left")
     node.write(f"{KEPT_FIRMWARE}/notes", "no folder")
-    assert boot_sets.list_including_partial(node.host) == ("abcd",)
+    assert boot_sets.list_all_fingerprints(node.host) == ("abcd",)
 
 
-def test_other_boot_set_is_deleted_although_the_menu_is_unreadable(node):
+def test_unreadable_menu_does_not_block_deleting_unused_boot_set(node):
     install(node)
     other = node.boot_set("6.12.117-amd64")
     boot_sets.keep_boot_set(node.host, other, node.sources(other.release))
     make_unreadable(node.host.path("/boot/grub/grub.cfg"))
     boot_sets.delete_boot_set(node.host, other.fingerprint)
-    assert boot_sets.list_kept(node.host) == (node.boot_set().fingerprint,)
+    assert boot_sets.list_kept_fingerprints(node.host) == (node.boot_set().fingerprint,)
 
 
-def test_manifest_must_be_an_object_of_the_known_format(node):
+def test_manifest_with_wrong_format_or_json_type_is_rejected(node):
     kept(node)
     file = folder_of(node, node.boot_set()) / manifest.NAME
     for values in ({**json.loads(file.read_text()), "format": 2}, []):
         file.write_text(json.dumps(values))
-        assert "of format 1" in why_not(boot_sets.load(node.host, node.boot_set().fingerprint))
+        assert "of format 1" in why_not(
+            boot_sets.load_kept_boot_set(node.host, node.boot_set().fingerprint)
+        )
 
 
-def test_manifest_without_initrd_and_devicetree_suits_earlier_releases(node):
+def test_manifest_without_initrd_or_devicetree_is_backward_compatible(node):
     boot_set = replace(node.boot_set(), initrd="")
     boot_sets.keep_boot_set(node.host, boot_set, replace(node.sources(), initrds=()))
     file = folder_of(node, boot_set) / manifest.NAME
@@ -198,27 +200,27 @@ def test_manifest_without_initrd_and_devicetree_suits_earlier_releases(node):
     assert "devicetree" not in values["boot_set"]
     del values["initrds"]
     file.write_text(json.dumps(values))
-    boot_sets.verify(node.host, boot_set.fingerprint)
+    boot_sets.verify_kept_boot_set(node.host, boot_set.fingerprint)
 
 
-def test_boot_set_is_not_kept_without_its_initrd(node):
+def test_keep_fails_if_initrd_source_is_missing(node):
     with pytest.raises(VaultError, match="no initrd is not what"):
         boot_sets.keep_boot_set(node.host, node.boot_set(), replace(node.sources(), initrds=()))
 
 
-def test_entry_names_only_the_parts_that_were_kept(node):
+def test_boot_entry_lists_only_kept_parts(node):
     files, boot_set = kept(node), node.boot_set()
     assert not any(word.startswith(MODULES_WORD) for word in files.words)
     change_manifest(node, boot_set, second="")
     assert parts.boot_files(node.host, boot_set.fingerprint).initrds == files.initrds[:1]
 
 
-def test_boot_set_without_manifest_is_left_for_its_repair(node):
+def test_vault_maintenance_skips_boot_set_without_manifest(node):
     boot_set = keep_with_linked_module(node)
     fingerprint = boot_set.fingerprint
     node.write("/usr/bin/dracut", "")
     (folder_of(node, boot_set) / manifest.NAME).unlink()
-    linked_modules.keep_linked_modules(node.host, boot_set, {})
+    linked_modules.keep_symlinked_modules(node.host, boot_set, {})
     second_initrd.compress_if_misaligned(node.host, fingerprint)
     assert not (folder_of(node, boot_set) / manifest.NAME).exists()
     assert own_files.hard_linked_initrds(node.host, fingerprint) == ()
@@ -232,16 +234,16 @@ def test_missing_initrd_is_not_copied_and_needs_no_room(node, monkeypatch):
     node.write("/usr/bin/dracut", "")
     (folder_of(node, node.boot_set()) / "initrd.img").unlink()
     monkeypatch.setattr(os, "statvfs", lambda _: FULL)
-    own_files.unshare_initrds(node.host, node.boot_set().fingerprint)
+    own_files.copy_hard_linked_initrds(node.host, node.boot_set().fingerprint)
     assert own_files.hard_linked_initrds(node.host, node.boot_set().fingerprint) == ()
 
 
-def test_kernel_is_installed_by_its_file_or_an_unknown_menu_but_not_by_our_entry(node):
+def test_kernel_counts_as_installed_if_image_exists_or_menu_is_unreadable(node):
     boot_set = keep_with_modules(node)
     kernel, menu = node.host.path(f"/boot/vmlinuz-{RELEASE}"), "/boot/grub/grub.cfg"
 
     def is_installed():
-        return not module_trees.missing_modules(node.host, boot_set, ("dkms/own.ko",))
+        return not module_trees.list_missing_module_files(node.host, boot_set, ("dkms/own.ko",))
 
     ours = f"/trialboot/{node.boot_set().fingerprint}/vmlinuz"
     install(node)
@@ -255,7 +257,7 @@ def test_kernel_is_installed_by_its_file_or_an_unknown_menu_but_not_by_our_entry
     assert is_installed()
 
 
-def test_copied_modules_keep_their_links_and_modes_and_are_cached(node, monkeypatch):
+def test_restore_by_copy_preserves_symlinks_and_modes_and_fills_cache(node, monkeypatch):
     folder, cache = node.host.path(f"{TREE}/kernel/net"), {}
     folder.mkdir(parents=True, mode=0o710)
     boot_set = keep_with_modules(node)
@@ -272,13 +274,13 @@ def test_copied_modules_keep_their_links_and_modes_and_are_cached(node, monkeypa
     ("place", "why"),
     [(KEPT_FIRMWARE, f"8 MiB, {KEPT_FIRMWARE} has"), ("/boot/trialboot", "1 MiB, /boot has")],
 )
-def test_lack_of_room_names_the_place_and_what_it_needs(node, monkeypatch, place, why):
+def test_out_of_space_error_names_path_and_required_size(node, monkeypatch, place, why):
     monkeypatch.setattr(os, "statvfs", lambda _: FULL)
     with pytest.raises(VaultRoomError, match=why):
         room.check_free_space(node.host, place, 0)
 
 
-def test_vault_over_its_size_limit_takes_links_but_no_copies(node, monkeypatch):
+def test_vault_over_size_limit_allows_hard_links_but_not_copies(node, monkeypatch):
     kept(node)
     monkeypatch.setattr(room, "MAX_BYTES", 1)
     room.check_free_space(node.host, KEPT_FIRMWARE, 0)
@@ -286,11 +288,11 @@ def test_vault_over_its_size_limit_takes_links_but_no_copies(node, monkeypatch):
         room.check_free_space(node.host, KEPT_FIRMWARE, 1)
 
 
-def test_free_space_is_that_of_the_nearest_folder_that_exists(node):
+def test_free_space_of_missing_path_comes_from_existing_parent(node):
     assert room.free_bytes(node.host, "/boot/not/there") > 0
 
 
-def test_only_the_hooks_of_dracut_are_packed_twice(node):
+def test_only_dracut_hooks_are_duplicated_under_var_lib(node):
     kept(node)
     archive = gzip.decompress((folder_of(node, node.boot_set()) / parts.SECOND).read_bytes())
     assert b"var/lib/dracut/hooks/pre-pivot/" in archive

@@ -18,7 +18,7 @@ def intact(node, boot_set, sources):
 
 def test_unreadable_parts_count_as_lost(node):
     boot_set = keep_with_modules(node)
-    sources = remains.kept_sources(node.host, boot_set)
+    sources = remains.boot_set_sources_in_vault(node.host, boot_set)
 
     def lost():
         return why_not(remains.find_intact_sources(node.host, boot_set, [sources], {}))
@@ -43,21 +43,21 @@ def test_changed_parts_count_as_lost(node):
     assert why_not(intact(node, boot_set, sources)) == "initrd, firmware files"
 
 
-def test_device_is_not_read_as_a_kernel(node):
+def test_device_node_is_rejected_as_kernel_source(node):
     boot_set = replace(keep_with_modules(node), kernel=sha256(b""))
     node.host.path("/boot/device").symlink_to(os.devnull)
     sources = replace(node.sources(), kernel="/boot/device", modules=TREE)
     assert why_not(intact(node, boot_set, sources)) == "kernel"
 
 
-def test_trees_that_were_never_kept_are_not_missed(node):
+def test_firmware_tree_never_kept_is_not_reported_as_lost(node):
     kept(node)
     change_manifest(node, node.boot_set(), firmware=False)
     sources = replace(node.sources(), firmware="")
     assert known(intact(node, node.boot_set(), sources)) == sources
 
 
-def test_host_without_firmware_needs_no_firmware_folder(node):
+def test_empty_firmware_tree_is_intact_without_host_folder(node):
     shutil.rmtree(node.host.path("/lib/firmware/nic"))
     kept(node)
     boot_set = node.boot_set()
@@ -65,6 +65,8 @@ def test_host_without_firmware_needs_no_firmware_folder(node):
     assert known(intact(node, boot_set, node.sources())) == node.sources()
 
 
-def test_kept_devicetree_is_among_the_sources(node):
+def test_kept_sources_include_devicetree(node):
     boot_set = replace(node.boot_set(), devicetree=sha256(b"tree"))
-    assert remains.kept_sources(node.host, boot_set).devicetree.endswith("/devicetree.dtb")
+    assert remains.boot_set_sources_in_vault(node.host, boot_set).devicetree.endswith(
+        "/devicetree.dtb"
+    )

@@ -24,11 +24,11 @@ from trialboot.features.rehearsal.rules.guest import (
     NetworkNeeds,
     Plan,
     Report,
-    parse_report,
-    qemu_command,
+    build_qemu_command,
+    parse_guest_report,
 )
 from trialboot.host.door import Host
-from trialboot.host.installed import find_program
+from trialboot.host.installed import find_executable
 
 _SECONDS = 300
 _PACKAGES = (
@@ -57,7 +57,7 @@ class Kernel:
         """Boot it with an initramfs; give what came out of the second serial port."""
         host = Host()
         guest = Guest(kernel=str(self.file), initrd=str(image))
-        command = qemu_command(guest, str(folder), host.architecture)
+        command = build_qemu_command(guest, str(folder), host.architecture)
         host.run_check(command, seconds=_SECONDS, most_bytes=4096, environment={})
         return (folder / "result").read_text() or (folder / "console").read_text()[-2000:]
 
@@ -96,7 +96,7 @@ def read_node(kernel: Kernel, folder: Path, tools: dict[str, bytes]) -> NetworkN
     files.add_file(first_process.SCRIPT, Path(__file__).with_name("node.sh").read_bytes())
     for path, content in tools.items():
         files.add_file(path, content, 0o755)
-    files.add_host_files(["/etc/protocols", *(find_program(host, name) for name in _PROGRAMS)])
+    files.add_host_files(["/etc/protocols", *(find_executable(host, name) for name in _PROGRAMS)])
     files.add_host_files(
         map(str, Path("/usr/lib", host.architecture.libraries, "xtables").iterdir())
     )
@@ -120,6 +120,6 @@ def replay(kernel: Kernel, folder: Path, tools: dict[str, bytes], needs: Network
     contents = GuestContents(plan=plan, files=tools, taken=needs.programs, modules=tree)
     write_initramfs(Host(), str(image), contents)
     said = kernel.run(folder, image)
-    report = parse_report(said, plan.nonce)
+    report = parse_guest_report(said, plan.nonce)
     assert isinstance(report, Report), said
     return report

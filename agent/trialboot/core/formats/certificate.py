@@ -41,12 +41,12 @@ def parse_certificate(text: bytes) -> Certificate:
         _, _, _, (_, validity), (_, subject), *_ = fields
         _, (kind, end) = _iter_der_values(validity)
         until = datetime.strptime(end.decode("ascii"), _TIMES[kind]).replace(tzinfo=timezone.utc)
-        return Certificate(common_name=_common_name(subject), until=until.timestamp())
+        return Certificate(common_name=_parse_common_name(subject), until=until.timestamp())
     except (ValueError, IndexError, KeyError, StopIteration) as error:
         raise ValueError("the certificate is damaged") from error
 
 
-def _common_name(subject: bytes) -> str:
+def _parse_common_name(subject: bytes) -> str:
     for _, names in _iter_der_values(subject):
         for _, pair in _iter_der_values(names):
             (_, kind), (_, value) = _iter_der_values(pair)

@@ -72,7 +72,7 @@ def parse_modinfo(section: bytes) -> dict[str, tuple[str, ...]]:
     for word in section.split(b"\0"):
         key, equals, value = word.partition(b"=")
         if equals:
-            values.setdefault(_decode(key), []).append(_decode(value))
+            values.setdefault(_decode_utf8_lossy(key), []).append(_decode_utf8_lossy(value))
     return {key: tuple(texts) for key, texts in values.items()}
 
 
@@ -109,7 +109,9 @@ def parse_needed_libraries(dynamic: bytes, strings: bytes) -> tuple[str, ...]:
     whole = len(dynamic) - len(dynamic) % _ENTRY.size
     entries = _ENTRY.iter_unpack(dynamic[:whole])
     return tuple(
-        _decode(strings[value:].partition(b"\0")[0]) for tag, value in entries if tag == _NEEDED
+        _decode_utf8_lossy(strings[value:].partition(b"\0")[0])
+        for tag, value in entries
+        if tag == _NEEDED
     )
 
 
@@ -122,5 +124,5 @@ def _read_range(piece: Piece, size: int, offset: int, length: int, what: str) ->
     raise ValueError(f"it is cut short: {what} not whole")
 
 
-def _decode(raw: bytes) -> str:
+def _decode_utf8_lossy(raw: bytes) -> str:
     return raw.decode(errors="replace")

@@ -30,7 +30,7 @@ def parse_environment_file(text: str) -> dict[str, str]:
             value, at = _parse_value(text, setting.end())
             found[setting[1]] = value
         else:
-            at = _end_of_line(text, at)
+            at = _find_line_end(text, at)
         at += 1
     return found
 
@@ -42,10 +42,10 @@ def _parse_value(text: str, at: int) -> tuple[str, int]:
         at = quoted.end()
         single, double = quoted["single"], quoted["double"]
         value += single if double is None else _ESCAPED_IN_QUOTES.sub(r"\1", double)
-    end = _end_of_line(text, at)
+    end = _find_line_end(text, at)
     return value + _ESCAPED.sub(r"\1", text[at:end].rstrip()), end
 
 
-def _end_of_line(text: str, at: int) -> int:
+def _find_line_end(text: str, at: int) -> int:
     end = text.find("\n", at)
     return len(text) if end < 0 else end

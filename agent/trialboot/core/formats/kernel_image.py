@@ -38,7 +38,7 @@ class CompressedKernel(NamedTuple):
     """None: up to the end of the file."""
 
 
-def kernel_offset(head: bytes) -> int:
+def find_kernel_offset(head: bytes) -> int:
     """Return where the kernel begins in an image: in a stub's section `.linux`, or else at 0.
 
     A stub that brings its own initrd or arguments does not boot what a menu entry says, and is
@@ -65,7 +65,7 @@ def find_compressed_kernel(head: bytes) -> CompressedKernel | None:
     )
 
 
-def is_plain_image(head: bytes) -> bool:
+def is_uncompressed_kernel(head: bytes) -> bool:
     """Return whether this is an unpacked kernel whose banner has to be searched for."""
     return head[_MAGIC_OF_IMAGE] in _IMAGES
 

@@ -18,7 +18,7 @@ _RELEASE: Final = regex(r"CPU: \d+ .*Comm: .* (\d+\.\d+\S*) #\d")
 _ADDRESS: Final = regex(r"\bffff[0-9a-f]{12}\b")
 
 
-def panic_lines(log: str) -> tuple[str, ...]:
+def extract_panic_lines(log: str) -> tuple[str, ...]:
     """Return the lines that say what crashed. Kernel addresses are masked: anybody reads them."""
     found = [
         line for line in _lines_around_panic(log) if _HEADLINE.search(line) and "---[" not in line

@@ -37,7 +37,7 @@ class SectionHeader(NamedTuple):
     """An entry of the section table."""
 
     name: str
-    """A name of more than eight characters appears as `/NUMBER`: see `resolve_long_names`."""
+    """A name over eight characters appears as `/NUMBER`: see `resolve_long_section_names`."""
     memory: int
     """Its size in memory; its size in the file may be larger."""
     offset: int
@@ -94,11 +94,13 @@ def parse_headers(head: bytes) -> PeHeaders | None:
             for name, memory, _, size, offset, *_ in _SECTION.iter_unpack(whole)
         ),
         texts=symbols and symbols + number * _SYMBOL,
-        signatures=_certificate_table(head[at : at + optional]),
+        signatures=_locate_certificate_table(head[at : at + optional]),
     )
 
 
-def resolve_long_names(sections: Mapping[str, FileRange], texts: bytes) -> Mapping[str, FileRange]:
+def resolve_long_section_names(
+    sections: Mapping[str, FileRange], texts: bytes
+) -> Mapping[str, FileRange]:
     """Return sections by their full names; `texts` is the string table."""
 
     def resolve_name(name: str) -> str:
@@ -109,7 +111,7 @@ def resolve_long_names(sections: Mapping[str, FileRange], texts: bytes) -> Mappi
     return {resolve_name(name): part for name, part in sections.items()}
 
 
-def _certificate_table(optional: bytes) -> FileRange:
+def _locate_certificate_table(optional: bytes) -> FileRange:
     """Return the certificate table; its size is 0 if there is none."""
     counted = _COUNTS.get(optional[:2], len(optional))
     first = counted + 4

@@ -45,7 +45,7 @@ def parse_version(text: str) -> str:
     return version if version.isprintable() and len(version) <= _MAX_VERSION_LENGTH else ""
 
 
-def parse_automatic_level(section: bytes) -> str:
+def parse_shim_automatic_level(section: bytes) -> str:
     """Return the level that shim sets by itself, from its `.sbatlevel`; empty without one."""
     if len(section) < _OFFSETS.size:
         return ""
@@ -54,7 +54,7 @@ def parse_automatic_level(section: bytes) -> str:
     return text if kind == 0 and _DATE.match(text) else ""
 
 
-def newer_level(current: str, brought: str) -> str:
+def select_newer_sbat_level(current: str, brought: str) -> str:
     """Return the level that applies at the next boot: `brought` only if it is newer."""
     dates = [_DATE.match(level) for level in (current, brought)]
     then, now = (found[1] if found else "" for found in dates)

@@ -45,13 +45,13 @@ def read_settings(kind: Any, document: Document) -> tuple[dict[str, Any], list[M
     return values, mistakes
 
 
-def build_settings(kind: type[_T], values: Mapping[str, Any], section: str = "") -> _T:
+def build_settings_dataclass(kind: type[_T], values: Mapping[str, Any], section: str = "") -> _T:
     """Return the dataclass with these values, and its own defaults for all others."""
     hints = get_type_hints(kind)
     found: dict[str, Any] = {}
     for name, hint in hints.items():
         if is_dataclass(hint):
-            found[name] = build_settings(hint, values, f"{section}{name}.")  # type: ignore[arg-type]  # is_dataclass narrows to an instance too
+            found[name] = build_settings_dataclass(hint, values, f"{section}{name}.")  # type: ignore[arg-type]  # is_dataclass narrows to an instance too
         elif section + name in values:
             found[name] = values[section + name]
     return kind(**found)
@@ -84,7 +84,7 @@ def _describe_unknown_key(key: Key, hints: Mapping[str, Any]) -> str:
         if each.startswith(prefix) and "." not in each.removeprefix(prefix)
     }
     elsewhere = [each for each in hints if each.rpartition(".")[2] == name]
-    meant = _import_suggestions().closest_word(name, here)
+    meant = _import_suggestions_module().closest_word(name, here)
     if elsewhere:
         sections = (each.rpartition(".")[0] for each in elsewhere)
         places = (f"below [{each}]" if each else "above the first section" for each in sections)
@@ -120,7 +120,7 @@ def _is_valid_for_type(hint: Any, value: Any) -> bool:
 
 def _describe_expected_value(hint: Any, value: Any) -> str:
     """Return what a value must be, what it is instead, and what was probably meant."""
-    suggestions = _import_suggestions()
+    suggestions = _import_suggestions_module()
     if isinstance(hint, type) and issubclass(hint, Word):
         wanted = " or ".join(f'"{word}"' for word in hint)
         meant = suggestions.closest_value(value, [str(word) for word in hint])
@@ -138,7 +138,7 @@ def _describe_expected_value(hint: Any, value: Any) -> str:
     return f"{wanted}, not {found}{proposal}"
 
 
-def _import_suggestions() -> ModuleType:
+def _import_suggestions_module() -> ModuleType:
     """Import `suggestions` lazily: its libraries are needed only after a mistake."""
     from trialboot.core.formats import suggestions  # noqa: PLC0415  as the docstring says
 

@@ -31,7 +31,7 @@ class SmallFat:
     """The file's bytes; empty if the file is missing or damaged."""
 
 
-def format_small_fat(fat: SmallFat) -> bytes:
+def build_small_fat_image(fat: SmallFat) -> bytes:
     """Return the sectors of a file system whose file has exactly `FILE_SIZE` bytes."""
     if len(fat.content) != FILE_SIZE:
         raise ValueError(f"the file has {len(fat.content)} bytes, not {FILE_SIZE}")
@@ -39,8 +39,8 @@ def format_small_fat(fat: SmallFat) -> bytes:
     return (head + fat.content).ljust(SIZE, b"\0")
 
 
-def parse_small_fat(sectors: bytes) -> SmallFat | None:
-    """Parse a file system written by `format_small_fat`; None for any other bytes."""
+def parse_small_fat_image(sectors: bytes) -> SmallFat | None:
+    """Parse a file system written by `build_small_fat_image`; None for any other bytes."""
     if len(sectors) < SIZE:
         return None
     (number,) = struct.unpack_from("<I", sectors, _SERIAL_AT)

@@ -27,22 +27,22 @@ _UNITS: Final = {
 }
 
 
-def as_toml(value: Any) -> str:
+def format_toml_value(value: Any) -> str:
     """Return a value as it is written in TOML."""
     if isinstance(value, list | tuple):
-        return f"[{', '.join(map(as_toml, value))}]"
+        return f"[{', '.join(map(format_toml_value, value))}]"
     if isinstance(value, str | bool):
         return json.dumps(value, ensure_ascii=False)
-    return _safe_str(value)
+    return _to_str_or_hex_if_huge(value)
 
 
-def _safe_str(value: Any) -> str:
+def _to_str_or_hex_if_huge(value: Any) -> str:
     # Python refuses to write a number of thousands of digits, but not if it is hexadecimal.
     is_huge = isinstance(value, int) and value.bit_length() > _MAX_BITS
     return hex(value) if is_huge else str(value)
 
 
-def suggest_lines(row: str) -> Iterator[str]:
+def suggest_corrected_lines(row: str) -> Iterator[str]:
     """Yield what a line such as `mode: armed` may mean, likeliest first; not all are valid."""
     if len(row) > _MAX_LINE_LENGTH:
         return
@@ -50,41 +50,43 @@ def suggest_lines(row: str) -> Iterator[str]:
     if header := _HEADER.fullmatch(row):
         yield f"[{header[1]}]"
     elif setting := _SETTING.fullmatch(row):
-        yield from (f"{setting[1]} = {value}" for value in _suggest_values(setting[2]))
+        yield from (f"{setting[1]} = {value}" for value in _suggest_corrected_values(setting[2]))
 
 
-def _suggest_values(text: str) -> Iterator[str]:
+def _suggest_corrected_values(text: str) -> Iterator[str]:
     if not text:
         return
     yield text
     yield text.lower()
     if text.startswith("["):
         items = (item.strip(" \"'") for item in text.strip("[]").split(","))
-        yield as_toml([item for item in items if item])
+        yield format_toml_value([item for item in items if item])
     else:
-        yield as_toml(text.strip("\"'`"))
+        yield format_toml_value(text.strip("\"'`"))
 
 
-def closest_word(word: str, known: Iterable[str]) -> str | None:
+def find_closest_word(word: str, known: Iterable[str]) -> str | None:
     """Return the known word that is most like this one; case and kind of dash do not matter."""
-    plain = {_normalize(each): each for each in known}
-    found = get_close_matches(_normalize(word), plain, n=1)
+    plain = {_normalize_word(each): each for each in known}
+    found = get_close_matches(_normalize_word(word), plain, n=1)
     return plain[found[0]] if found else None
 
 
-def closest_value(value: Any, known: Iterable[str]) -> str | None:
-    """Like `closest_word`, but the first letter must match: «unarmed» is not «armed»."""
-    word = _safe_str(value)
-    return closest_word(word, [each for each in known if _normalize(word)[:1] == each[:1]])
+def find_closest_with_same_initial(value: Any, known: Iterable[str]) -> str | None:
+    """Like `find_closest_word`, but the first letter must match: «unarmed» is not «armed»."""
+    word = _to_str_or_hex_if_huge(value)
+    return find_closest_word(
+        word, [each for each in known if _normalize_word(word)[:1] == each[:1]]
+    )
 
 
-def _normalize(word: str) -> str:
+def _normalize_word(word: str) -> str:
     return unicodedata.normalize("NFKC", word).strip().casefold().replace("-", "_")
 
 
 def guess_boolean(value: Any) -> bool | None:
     """Return the boolean meant by a value such as `"yes"` or `1`; None if unclear."""
-    return _BOOLEANS.get(_safe_str(value).strip().lower())
+    return _BOOLEANS.get(_to_str_or_hex_if_huge(value).strip().lower())
 
 
 def guess_seconds(value: Any) -> float | None:
@@ -100,7 +102,7 @@ def guess_seconds(value: Any) -> float | None:
 def guess_string(value: Any) -> str | None:
     """Return the string meant by an unquoted number; None for any other value."""
     is_number = isinstance(value, int | float) and not isinstance(value, bool)
-    return _safe_str(value) if is_number else None
+    return _to_str_or_hex_if_huge(value) if is_number else None
 
 
 def guess_list(value: Any) -> list[str] | None:

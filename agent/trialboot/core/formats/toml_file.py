@@ -104,7 +104,7 @@ class Document:
         return found
 
 
-def decode(raw: bytes) -> str:
+def decode_toml_bytes(raw: bytes) -> str:
     """Decode a file for `tomllib`: without byte-order mark, and with line feeds as line ends.
 
     A byte that is not valid UTF-8 becomes a surrogate, which `encode` changes back.
@@ -113,7 +113,7 @@ def decode(raw: bytes) -> str:
     return text.replace("\r\n", "\n").replace("\r", "\n")
 
 
-def encode(text: str, before: bytes) -> bytes:
+def encode_in_original_format(text: str, before: bytes) -> bytes:
     """Encode a text with the byte-order mark and line endings of the file's old content."""
     if before.count(b"\r\n") * 2 > before.count(b"\n"):
         text = text.replace("\n", "\r\n")
@@ -121,7 +121,7 @@ def encode(text: str, before: bytes) -> bytes:
     return mark + text.encode("utf-8", "surrogateescape")
 
 
-def raise_first_mistake(path: str, mistakes: Sequence[Mistake]) -> None:
+def raise_first_config_error(path: str, mistakes: Sequence[Mistake]) -> None:
     """Raise `ConfigError` with the first mistake of a file, if it has one."""
     if mistakes:
         more = len(mistakes) - 1
@@ -137,13 +137,13 @@ def parse_document(raw: bytes) -> Document:
     if len(raw) > _MAX_BYTES:
         why = f"this file has more than {_MAX_BYTES >> 10} KiB: too large for a configuration"
         return Document(mistakes=(Mistake(1, why),))
-    text = decode(raw)
+    text = decode_toml_bytes(raw)
     mistakes: list[Mistake] = []
     while len(mistakes) < _MAX_MISTAKES:
         table = _try_parse_toml(text)
         if not isinstance(table, str):
-            return Document(table, (*mistakes, *_encoding_mistakes(text)), text)
-        mistake, text = _remove_first_mistake(text, table)
+            return Document(table, (*mistakes, *_iter_encoding_errors(text)), text)
+        mistake, text = _extract_first_syntax_error(text, table)
         mistakes.append(mistake)
     return Document(mistakes=tuple(mistakes))
 
@@ -157,23 +157,25 @@ def _try_parse_toml(text: str) -> dict[str, Any] | str:
     return table
 
 
-def _remove_first_mistake(text: str, error: str) -> tuple[Mistake, str]:
+def _extract_first_syntax_error(text: str, error: str) -> tuple[Mistake, str]:
     """Return the first mistake of a text, and the text without it."""
-    from trialboot.core.formats.suggestions import suggest_lines  # noqa: PLC0415  only a mistake needs it
+    from trialboot.core.formats.suggestions import suggest_corrected_lines  # noqa: PLC0415  only a mistake needs it
 
     statements = list(_split_statements(text))
-    at = _first_invalid_index(statements)
+    at = _first_invalid_statement_index(statements)
     wrong = statements[at]
     alone = _try_parse_toml(wrong.text)
     what, line, instead = _PLACE.sub("", error), wrong.line, ""
-    if _has_invalid_byte(wrong.text):
+    if _has_invalid_utf8(wrong.text):
         what = _not_utf8_message(what)
     elif "\n" in wrong.text:
         place = _PLACE.search(error)
         line = int(place[1]) if place and place[1] else line
         what += f", in what begins in line {wrong.line}" if line != wrong.line else ""
     elif isinstance(alone, str):
-        instead = next((row for row in suggest_lines(wrong.text) if not _is_invalid_toml(row)), "")
+        instead = next(
+            (row for row in suggest_corrected_lines(wrong.text) if not _is_invalid_toml(row)), ""
+        )
         advice = instead or "KEY = VALUE, and # before a comment"
         what = f"{_PLACE.sub('', alone)}: write {advice}"
     else:
@@ -187,7 +189,7 @@ def _remove_first_mistake(text: str, error: str) -> tuple[Mistake, str]:
     return Mistake(line, what), "\n".join([*kept[:at], instead + "\n" * gap, *kept[end:]])
 
 
-def _first_invalid_index(statements: Sequence[_Statement]) -> int:
+def _first_invalid_statement_index(statements: Sequence[_Statement]) -> int:
     """Return the index of the first statement that makes the text invalid TOML."""
 
     def is_prefix_invalid(last: int) -> bool:
@@ -200,10 +202,10 @@ def _is_invalid_toml(text: str) -> bool:
     return isinstance(_try_parse_toml(text), str)
 
 
-def _encoding_mistakes(text: str) -> Iterator[Mistake]:
+def _iter_encoding_errors(text: str) -> Iterator[Mistake]:
     if _INVALID_BYTE.search(text):
         for statement in _split_statements(text):
-            if _has_invalid_byte(statement.text):
+            if _has_invalid_utf8(statement.text):
                 yield Mistake(statement.line, _not_utf8_message("a value is misread"))
 
 
@@ -211,7 +213,7 @@ def _not_utf8_message(what: str) -> str:
     return f"{what}: this is not in UTF-8; save the file as UTF-8"
 
 
-def _has_invalid_byte(text: str) -> bool:
+def _has_invalid_utf8(text: str) -> bool:
     """Return whether a text has a byte that is not valid UTF-8, outside of comments."""
     without_comments = _TOKEN.sub(lambda it: "" if it[0].startswith("#") else it[0], text)
     return _INVALID_BYTE.search(without_comments) is not None

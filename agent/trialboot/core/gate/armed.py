@@ -6,7 +6,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Asked, Candidate, Membership, Waiting
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Choice, Decision, Trial, needs_no_permission
+from trialboot.core.trial.values import Choice, Decision, Trial, is_exempt_from_permission
 from trialboot.core.words import Phase, short_fingerprint
 
 IN_VAIN: Final = (
@@ -15,7 +15,7 @@ IN_VAIN: Final = (
 )
 
 
-def pinned_armed_candidate(decision: Decision) -> Choice | None:
+def armed_candidate_if_pinned(decision: Decision) -> Choice | None:
     """Return the armed candidate; None if none is, or if the known-good is not pinned."""
     trial = decision.trial
     return trial.candidate if trial.phase is Phase.ARMED and trial.pinned else None
@@ -66,9 +66,9 @@ def why_no_permission(trial: Trial, asked: Asked | None, *, seen: bool) -> str:
     if seen and trial.wants_reboot:
         return _why_no_reboot_turn(asked)
     candidate = candidate_if_armed(trial)
-    if candidate is None or not seen or needs_no_permission(trial):
+    if candidate is None or not seen or is_exempt_from_permission(trial):
         return ""
-    if asked is None or not has_answer_for(candidate, asked):
+    if asked is None or not has_fleet_answer_for_candidate(candidate, asked):
         return "the fleet has not been asked yet whether it may be tried"
     return "" if asked.permission.is_granted else asked.permission.why
 
@@ -79,6 +79,6 @@ def _why_no_reboot_turn(asked: Asked | None) -> str:
     return "" if asked.return_turn.is_granted else asked.return_turn.why
 
 
-def has_answer_for(candidate: Choice, asked: Asked | None) -> bool:
+def has_fleet_answer_for_candidate(candidate: Choice, asked: Asked | None) -> bool:
     """Return whether the last answer is about this candidate."""
     return asked is not None and asked.fingerprint == candidate.boot_set.fingerprint

@@ -14,7 +14,7 @@ from trialboot.core.candidate import Candidate as Candidate  # noqa: PLC0414  on
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.language import Word
-from trialboot.core.timestamp import NEVER, Timestamp, seconds_since
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.words import Answer, Said
 
 ENOUGH: Final = 16
@@ -224,5 +224,5 @@ class Asked:
 
 def is_confirmation_overdue(entry: Entry, soak: float, now: Timestamp) -> bool:
     """Return whether a node's soak is over, and it has neither confirmed it nor said why not."""
-    is_due = seconds_since(entry.at, now) >= soak + CONFIRMATION_GRACE
+    is_due = seconds_between(entry.at, now) >= soak + CONFIRMATION_GRACE
     return entry.soaking and not entry.why and is_due

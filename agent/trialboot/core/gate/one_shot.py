@@ -3,7 +3,7 @@
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.gate.board import Membership, Waiting
-from trialboot.core.loaders.menu import Menu, ResolvedEntry, next_entry
+from trialboot.core.loaders.menu import Menu, ResolvedEntry, resolve_next_boot_entry
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice, Trial, guard_one_shot
 from trialboot.core.words import Phase
@@ -26,7 +26,7 @@ def reboot_needs_permission(membership: Membership, settings: FleetSettings | Un
     return settings.has_lock or (membership.seen and settings.node_enabled)
 
 
-def new_foreign_one_shot(
+def find_new_foreign_one_shot(
     menu: Menu, outlook: Outlook | Unknown | None, trial: Trial
 ) -> EntryId | None:
     """Return the entry that somebody has set to boot once since the snapshot; ours then waits.
@@ -36,27 +36,27 @@ def new_foreign_one_shot(
     """
     if not isinstance(outlook, Outlook) or isinstance(outlook.once, Unknown):
         return None
-    once = next_entry(menu)
+    once = resolve_next_boot_entry(menu)
     if not menu.once or not isinstance(once, ResolvedEntry):
         return None
     ours = (outlook.once, trial.candidate, trial.replaced, trial.drill, guard_one_shot(trial))
     return None if once.entry.id in {each.entry for each in ours if each} else once.entry.id
 
 
-def deferred_one_shot(trial: Trial, *, asks: bool) -> Waiting | None:
+def waiting_record_if_deferred(trial: Trial, *, asks: bool) -> Waiting | None:
     """Return the record to store instead of a one-shot; None if the boot loader gets it at once.
 
     Only a candidate needs permission. The one-shot of a drill or a guard boots the known-good.
     """
-    return waiting_record(trial.candidate) if trial.candidate and asks else None
+    return make_waiting_record(trial.candidate) if trial.candidate and asks else None
 
 
-def waiting_record(candidate: Choice) -> Waiting:
+def make_waiting_record(candidate: Choice) -> Waiting:
     """Return the record that a candidate waits for a reboot with permission."""
     return Waiting(entry=candidate.entry, fingerprint=candidate.boot_set.fingerprint)
 
 
-def keeps_waiting_record(trial: Trial) -> bool:
+def should_keep_waiting_record(trial: Trial) -> bool:
     """Return whether that record stays. Only an armed candidate can wait."""
     return trial.phase is Phase.ARMED
 

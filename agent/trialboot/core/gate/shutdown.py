@@ -5,13 +5,13 @@ Whether the reboot tries the candidate is decided in `turn.py`.
 
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import BootId, EntryId, Unknown
-from trialboot.core.gate.armed import pinned_armed_candidate
+from trialboot.core.gate.armed import armed_candidate_if_pinned
 from trialboot.core.gate.board import Asked
 from trialboot.core.loaders.menu import (
     Menu,
     MenuEntry,
-    next_entry,
-    one_shot_entry,
+    resolve_next_boot_entry,
+    resolve_one_shot_entry_id,
     without_one_shot,
 )
 from trialboot.core.trial.marks import Foretold, count_missed_default_boots
@@ -20,9 +20,9 @@ from trialboot.core.trial.values import Choice, Decision, Trial, guard_one_shot,
 from trialboot.core.words import Phase
 
 
-def needs_loader(decision: Decision, *, asks: bool, waits: bool) -> bool:
+def requires_readable_loader(decision: Decision, *, asks: bool, waits: bool) -> bool:
     """Return whether an unreadable boot loader is an error: a candidate needs permission."""
-    return pinned_armed_candidate(decision) is not None and (asks or waits)
+    return armed_candidate_if_pinned(decision) is not None and (asks or waits)
 
 
 def why_wrong_default(menu: Menu, good: BootSet | None) -> str:
@@ -40,11 +40,13 @@ def must_restore_default(trial: Trial, menu: Menu, *, armed: bool | Unknown) -> 
     return is_ours and bool(why_wrong_default(menu, pinned_boot_set(trial)))
 
 
-def guard_entry(trial: Trial, menu: Menu) -> MenuEntry | None:
+def find_guard_one_shot_entry(trial: Trial, menu: Menu) -> MenuEntry | None:
     """Return the entry that the one-shot of a probation boots; None if it is not set."""
     guard = guard_one_shot(trial)
     return (
-        _find_entry(menu, guard.entry) if guard and one_shot_entry(menu) == guard.entry else None
+        _find_entry(menu, guard.entry)
+        if guard and resolve_one_shot_entry_id(menu) == guard.entry
+        else None
     )
 
 
@@ -57,7 +59,9 @@ def is_guard_intact(trial: Trial, loads: BootSet | Unknown) -> bool:
     return guard is not None and loads == guard.boot_set
 
 
-def permitted_entry(menu: Menu, candidate: Choice, answer: Asked | None) -> MenuEntry | Unknown:
+def candidate_entry_if_permitted(
+    menu: Menu, candidate: Choice, answer: Asked | None
+) -> MenuEntry | Unknown:
     """Return the candidate's entry if this reboot has permission; only then is it hashed."""
     entry = _find_entry(menu, candidate.entry)
     if entry is None:
@@ -69,7 +73,7 @@ def _find_entry(menu: Menu, name: EntryId) -> MenuEntry | None:
     return next((entry for entry in menu.entries if entry.id == name), None)
 
 
-def keeps_prediction(trial: Trial, boot: BootId, before: Foretold | None) -> bool:
+def should_keep_boot_prediction(trial: Trial, boot: BootId, before: Foretold | None) -> bool:
     """Return whether the prediction that led to this boot stays on disk.
 
     It stays until the trial knows what runs, because it shows whether an armed candidate was
@@ -86,7 +90,7 @@ def predict_next_entry(
     menu: Menu, trial: Trial, boot: BootId, before: Foretold | None
 ) -> Foretold | None:
     """Return which entry should boot next; None if that is not known."""
-    following = next_entry(menu)
+    following = resolve_next_boot_entry(menu)
     if isinstance(following, Unknown):
         return None
     missed = count_missed_default_boots(before, _running_entry_id(trial, boot))

@@ -8,7 +8,7 @@ also waits if the next boot is needed for other work, such as an offline update.
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.gate.armed import pinned_armed_candidate
+from trialboot.core.gate.armed import armed_candidate_if_pinned
 from trialboot.core.gate.board import Asked
 from trialboot.core.language import Word
 from trialboot.core.trial.actions import PIN_ACTIONS
@@ -66,9 +66,9 @@ def is_candidate_one_shot(trial: Trial, once: EntryId) -> bool:
     return any(choice is not None and choice.entry == once for choice in armed)
 
 
-def decide_at_shutdown(now: ShutdownFacts) -> ShutdownDecision:
+def decide_candidate_at_shutdown(now: ShutdownFacts) -> ShutdownDecision:
     """Decide what this reboot does with the candidate, given the fleet, a hold and other work."""
-    candidate, once = pinned_armed_candidate(now.decision), now.once
+    candidate, once = armed_candidate_if_pinned(now.decision), now.once
     needed = now.needed_by if now.armed is True and now.learned else ""
     # A hold disarms the candidate at the next snapshot, but this reboot may come first.
     held = "the operator holds it" if now.decision.trial.hold else ""
@@ -114,7 +114,7 @@ def _why_not_try_candidate(now: ShutdownFacts, candidate: Choice) -> str:
     return (
         _why_not_permitted(now, candidate)
         or now.against_default
-        or _why_files_differ(now, candidate)
+        or _why_candidate_files_changed(now, candidate)
     )
 
 
@@ -126,7 +126,7 @@ def _why_not_permitted(now: ShutdownFacts, candidate: Choice) -> str:
     return "" if now.answer.permission.is_granted else _permission_reason(now.answer)
 
 
-def _why_files_differ(now: ShutdownFacts, candidate: Choice) -> str:
+def _why_candidate_files_changed(now: ShutdownFacts, candidate: Choice) -> str:
     if isinstance(now.loads, Unknown):
         return f"whether its files are still the same is not known: {now.loads.why}"
     is_same = now.loads == candidate.boot_set.fingerprint

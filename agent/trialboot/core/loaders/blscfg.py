@@ -29,7 +29,7 @@ _MAY_BE_UNSET: Final = frozenset({"tuned_params", "tuned_initrd"})
 """RHEL's kernel packages use them even without tuned; GRUB drops a variable that is not set."""
 
 
-def blscfg_entries(
+def build_blscfg_entries(
     files: Sequence[EntryFile], variables: Mapping[str, str]
 ) -> tuple[MenuEntry, ...]:
     """Return the entries in GRUB's order, each with its index.
@@ -121,7 +121,7 @@ class _EntryParser:
             return None
         options = first.get("options") or self.variables.get("default_kernelopts", "")
         words = self._split_words(
-            f"{first['linux']} {_REFERENCE.sub(self._expand_reference, options)}"
+            f"{first['linux']} {_REFERENCE.sub(self._expand_variable_reference, options)}"
         )
         devicetree = "".join(self._split_words(first.get("devicetree", ""))[:1])
         initrds = self._initrd_paths(
@@ -136,17 +136,17 @@ class _EntryParser:
             devicetree=devicetree,
             arguments=to_kernel_command_line(tuple(words[1:])),
             doubt="; ".join(self.doubts),
-            unrestricted=self._is_unrestricted(first.get("grub_users", "")),
+            unrestricted=self._needs_no_password(first.get("grub_users", "")),
         )
 
-    def _is_unrestricted(self, users: str) -> bool:
+    def _needs_no_password(self, users: str) -> bool:
         """Return whether GRUB asks for no password: it ignores `grub_arg --unrestricted`.
 
         Entries name `$grub_users`, which is not set unless an administrator restricts them.
         """
         return not _REFERENCE.sub(lambda name: self.variables.get(name[2], ""), users)
 
-    def _expand_reference(self, reference: re.Match[str]) -> str:
+    def _expand_variable_reference(self, reference: re.Match[str]) -> str:
         """Return the expansion of a `$name`: its value and a blank (`expand_val`)."""
         escaped, name = reference.groups()
         if escaped or not name:

@@ -3,7 +3,7 @@
 import re
 from typing import Final
 
-from trialboot.core.command_line import argument_value
+from trialboot.core.command_line import get_argument_value
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.menu import (
     BOOT_WORD,
@@ -32,8 +32,8 @@ def find_booted_entry(menu: Menu, command_line: str) -> EntryId | Unknown:
 
 def possible_booted_entries(menu: Menu, command_line: str) -> tuple[EntryId, ...] | Unknown:
     """Return the entries that may have booted a running kernel: its initrd is not known."""
-    if is_booted_by_own_entry(command_line, menu.booted) is True:
-        kept = argument_value(command_line, BOOT_WORD)
+    if is_booted_by_known_good_entry(command_line, menu.booted) is True:
+        kept = get_argument_value(command_line, BOOT_WORD)
         if kept == menu.known_good:
             return (KNOWN_GOOD,)
         return Unknown(f"no entry boots the kept boot set {kept} any more")
@@ -46,14 +46,14 @@ def possible_booted_entries(menu: Menu, command_line: str) -> tuple[EntryId, ...
     return image if isinstance(image, Unknown) else _match_grub_entries(menu, image, command_line)
 
 
-def is_booted_by_own_entry(command_line: str, selected: str) -> bool | Unknown:
+def is_booted_by_known_good_entry(command_line: str, selected: str) -> bool | Unknown:
     """Return whether the known-good's own entry has started a kernel with this command line.
 
     The arguments alone prove nothing, because kernel-install and other tools copy the running
     command line into the next kernel's entry. Only the boot loader's own report counts:
     systemd-boot names the entry (`selected`), and GRUB puts the kernel's path first.
     """
-    kept = argument_value(command_line, BOOT_WORD)
+    kept = get_argument_value(command_line, BOOT_WORD)
     if isinstance(kept, Unknown):
         return False
     if selected:
@@ -99,11 +99,11 @@ def _match_systemd_boot_entry(menu: Menu, command_line: str) -> EntryId | Unknow
     words, linux = _split_sd_boot_arguments(command_line), [e for e in menu.entries if e.kernel]
     fitting = [e for e in linux if _split_sd_boot_arguments(e.arguments) == words]
     if not fitting:
-        plain, others = _drop_own_arguments(words), (e for e in linux if e.id != KNOWN_GOOD)
+        plain, others = _drop_trialboot_arguments(words), (e for e in linux if e.id != KNOWN_GOOD)
         fitting = [
             e
             for e in others
-            if _drop_own_arguments(_split_sd_boot_arguments(e.arguments)) == plain
+            if _drop_trialboot_arguments(_split_sd_boot_arguments(e.arguments)) == plain
         ]
     selected = [e for e in fitting if e.id == menu.booted]
     if selected or len(fitting) == 1:
@@ -131,5 +131,5 @@ def _split_sd_boot_arguments(line: str) -> list[str]:
     return [word for word in line.split() if not word.startswith("initrd=")]
 
 
-def _drop_own_arguments(words: list[str]) -> list[str]:
+def _drop_trialboot_arguments(words: list[str]) -> list[str]:
     return [word for word in words if not word.startswith(_OURS)]

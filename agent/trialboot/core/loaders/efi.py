@@ -80,7 +80,7 @@ def parse_boot_number(value: bytes) -> int | Unknown:
     )
 
 
-def format_boot_number(number: int) -> bytes:
+def encode_boot_number(number: int) -> bytes:
     """Return the value of BootNext for a number."""
     return _NUMBER.pack(number)
 
@@ -92,12 +92,12 @@ def parse_boot_order(value: bytes) -> tuple[int, ...] | Unknown:
     return tuple(number for (number,) in _NUMBER.iter_unpack(value))
 
 
-def format_boot_order(order: Iterable[int]) -> bytes:
+def encode_boot_order(order: Iterable[int]) -> bytes:
     """Return the value of BootOrder for these numbers."""
     return b"".join(map(_NUMBER.pack, order))
 
 
-def next_active_option(
+def find_fallback_load_option(
     order: Sequence[int], options: Mapping[int, LoadOption | Unknown], loader: int | None
 ) -> LoadOption | Unknown | None:
     """Return the option that the firmware starts after a boot loader returns an error (3.1.1).
@@ -124,15 +124,15 @@ def lowest_free_boot_number(taken: Iterable[int]) -> int | Unknown:
     return Unknown("all Boot#### are taken") if free is None else free
 
 
-def parse_description(option: bytes) -> str | Unknown:
+def parse_load_option_description(option: bytes) -> str | Unknown:
     """Return the description of a load option, given without the attributes of its variable."""
-    described = _split_description(option)
+    described = _parse_description_and_offset(option)
     return described if isinstance(described, Unknown) else described[0]
 
 
 def parse_load_option(option: bytes) -> LoadOption | Unknown:
     """Parse a load option, given without the attributes of its variable."""
-    described = _split_description(option)
+    described = _parse_description_and_offset(option)
     if isinstance(described, Unknown):
         return described
     description, at = described
@@ -159,7 +159,7 @@ def parse_load_option(option: bytes) -> LoadOption | Unknown:
     )
 
 
-def format_load_option(option: LoadOption) -> bytes:
+def encode_load_option(option: LoadOption) -> bytes:
     """Return the bytes of a load option that names a file on a partition; no optional data."""
     path = b"".join(_encode_device_path(option))
     text = f"{option.description}\0".encode("utf-16-le")
@@ -183,7 +183,7 @@ def format_partuuid(partition: Partition) -> str:
     return f"{int.from_bytes(partition.signature[:4], 'little'):08x}-{partition.number:02x}"
 
 
-def _split_description(option: bytes) -> tuple[str, int] | Unknown:
+def _parse_description_and_offset(option: bytes) -> tuple[str, int] | Unknown:
     """Return the description, and the offset at which the device path begins."""
     text = option[_OPTION.size :]
     ends = (at for at in range(0, len(text) - 1, 2) if text[at : at + 2] == b"\0\0")

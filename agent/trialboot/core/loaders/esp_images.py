@@ -51,7 +51,7 @@ def find_booted_grub_image(
     return _resolve_loader_image(architecture.removable_media_path, files, architecture)
 
 
-def find_grub_image_in(
+def find_grub_image_in_folder(
     folder: str, files: Sequence[str], architecture: Architecture
 ) -> LoaderImage | Unknown:
     """Return the GRUB that is installed in a folder of the ESP, with its shim if it has one."""
@@ -66,7 +66,7 @@ def is_grub_or_shim(file: str, architecture: Architecture) -> bool:
     return file.rpartition("/")[2].lower() in map(architecture.program, _LOADERS)
 
 
-def find_firmware_partition(
+def find_firmware_boot_partition(
     started: LoadOption | Unknown,
     order: Sequence[LoadOption | Unknown],
     partitions: Sequence[Partition],

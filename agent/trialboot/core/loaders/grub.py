@@ -16,7 +16,11 @@ from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.bls import EntryFile
 from trialboot.core.loaders.grub_commands import COMMANDS
 from trialboot.core.loaders.grub_conditions import is_known_before_boot
-from trialboot.core.loaders.grub_entries import RETRY, MenuEntryBuilder, flag_one_shot_differences
+from trialboot.core.loaders.grub_entries import (
+    RETRY,
+    MenuEntryBuilder,
+    flag_entries_differing_as_one_shot,
+)
 from trialboot.core.loaders.grub_interpreter import ParsedScript, ScriptRun, initial_script_state
 from trialboot.core.loaders.grub_lexer import split_commands
 from trialboot.core.loaders.grub_script import parse_script
@@ -99,7 +103,7 @@ def uses_blscfg(text: str) -> bool:
     return "blscfg" in text and any(command[0] == "blscfg" for command in split_commands(text))
 
 
-def sourced_files(text: str) -> tuple[str, ...]:
+def list_sourced_files(text: str) -> tuple[str, ...]:
     """Return the paths of the files that a script may source, named as `parse_menu` expects.
 
     Files next to the menu are named without a folder.
@@ -124,11 +128,11 @@ def parse_menu(
     """
     files = (Script("grub.cfg", text),) if isinstance(text, str) else tuple(text)
     entries = None if boot_entries is None else tuple(boot_entries)
-    return _parse_files(files, tuple(environment.items()), entries, platform)
+    return _parse_menu_cached(files, tuple(environment.items()), entries, platform)
 
 
 @lru_cache(maxsize=8)  # every snapshot has the same menu until a file changes
-def _parse_files(
+def _parse_menu_cached(
     files: tuple[Script, ...],
     block: tuple[tuple[str, str], ...],
     boot_entries: tuple[EntryFile, ...] | None,
@@ -172,12 +176,12 @@ def _parse_files(
         *now.troubles,
         *runs.later.troubles,
         *maker.troubles,
-        *_unknown_setting_errors(now, runs.later),
+        *_iter_unresolved_setting_errors(now, runs.later),
     ]
     if troubles:
         return Unknown(f"unevaluable {troubles[0]}")
     menu = _build_menu(environment, runs, maker)
-    return replace(menu, entries=flag_one_shot_differences(menu.entries, once.entries))
+    return replace(menu, entries=flag_entries_differing_as_one_shot(menu.entries, once.entries))
 
 
 def _parse_script_file(file: Script) -> ParsedScript:
@@ -206,15 +210,19 @@ def _build_menu(
     now, later = runs.now, runs.later
     entries = tuple(maker.entries)
     saved = now.state.block.get(_SAVED_ENTRY, "")
-    default, boots, asked = _default_entry(later), _default_entry(now), environment.get(ONCE, "")
-    obeys = _default_entry(runs.asked) == _MARK
+    default, boots, asked = (
+        _get_default_variable(later),
+        _get_default_variable(now),
+        environment.get(ONCE, ""),
+    )
+    obeys = _get_default_variable(runs.asked) == _MARK
     # An empty default boots the first entry, and still counts as a one-shot.
     is_once = boots != default or (obeys and boots == asked != "")
     return Menu(
         entries=entries,
         submenus=tuple(maker.submenus),
         default_spec=SAVED
-        if _default_entry(runs.saved) == _MARK and default == saved
+        if _get_default_variable(runs.saved) == _MARK and default == saved
         else default,
         saved=saved,
         once=(boots or "0") if is_once else "",
@@ -229,7 +237,7 @@ def _build_menu(
     )
 
 
-def _default_entry(run: ScriptRun) -> str:
+def _get_default_variable(run: ScriptRun) -> str:
     return run.state.variables.get("default", "0")
 
 
@@ -247,12 +255,15 @@ def _find_sourced_script(scripts: Mapping[str, ParsedScript], path: str) -> Pars
     return script if script and script.block else None
 
 
-def _unknown_setting_errors(now: ScriptRun, later: ScriptRun) -> Iterator[str]:
+def _iter_unresolved_setting_errors(now: ScriptRun, later: ScriptRun) -> Iterator[str]:
     """Yield the settings that are unknown, each with its file and line."""
     for run in (now, later):
-        if not is_known_before_boot(_default_entry(run)):
+        if not is_known_before_boot(_get_default_variable(run)):
             place = run.places.get("default", run.place)
-            yield f"{place}: what sets its default depends on the boot: «{_default_entry(run)}»"
+            yield (
+                f"{place}: what sets its default depends on the boot: "
+                f"«{_get_default_variable(run)}»"
+            )
     value = later.state.variables.get(_CARRIER)
     if value is not None and _parse_carrier(later) is None:
         yield f"{later.places[_CARRIER]}: what carries its one-shots is not known: «{value}»"

@@ -53,7 +53,7 @@ def _run_export(run: ScriptRun, arguments: Sequence[str]) -> bool:
 
 def _run_load_env(run: ScriptRun, arguments: Sequence[str]) -> bool:
     """Run `load_env`: load the named variables, or the whole environment block."""
-    file, names = _parse_env_arguments(arguments)
+    file, names = _parse_load_save_env_arguments(arguments)
     if file.endswith(_BLOCK):
         wanted = names or tuple(run.state.block)
         for name in wanted:
@@ -71,7 +71,7 @@ def _run_load_env(run: ScriptRun, arguments: Sequence[str]) -> bool:
 
 def _run_save_env(run: ScriptRun, arguments: Sequence[str]) -> bool:
     """Run `save_env`: write the named variables to the environment block."""
-    file, names = _parse_env_arguments(arguments)
+    file, names = _parse_load_save_env_arguments(arguments)
     if file.endswith(_BLOCK):
         known = run.state.variables
         run.state.block |= {name: known[name] for name in names if name in known}
@@ -81,7 +81,7 @@ def _run_save_env(run: ScriptRun, arguments: Sequence[str]) -> bool:
     return True
 
 
-def _run_test(run: ScriptRun, arguments: Sequence[str]) -> bool | None:
+def _run_test_command(run: ScriptRun, arguments: Sequence[str]) -> bool | None:
     """Run `[` and `test`."""
     words = arguments[:-1] if arguments[-1:] == ["]"] else arguments
     return evaluate_condition(words, partial(_evaluate_file_test, run))
@@ -141,7 +141,7 @@ def _run_return(run: ScriptRun, arguments: Sequence[str]) -> bool | None:
             # GRUB skips only some of the commands that follow.
             run.troubles.append(f"{run.place}: what «return» does in an entry is not followed")
         return False
-    _report_if_boot_dependent(run, "whether a function ends here")
+    _record_problem_if_conditional(run, "whether a function ends here")
     run.returns = True
     return arguments[0] == "0" if arguments else run.state.status
 
@@ -159,23 +159,23 @@ def _run_setparams(run: ScriptRun, arguments: Sequence[str]) -> bool:
     """Run `setparams`: replace the arguments of a function or an entry."""
     if run.state.words is None:
         return False
-    _report_if_boot_dependent(run, "which arguments a function has")
+    _record_problem_if_conditional(run, "which arguments a function has")
     run.state.words = tuple(arguments)
     return True
 
 
-def _report_if_boot_dependent(run: ScriptRun, what: str) -> None:
+def _record_problem_if_conditional(run: ScriptRun, what: str) -> None:
     """Record a problem if it is only known at boot time whether the current command runs."""
     if run.undecided != run.called:
         run.troubles.append(f"{run.place}: {what} is decided by the boot")
 
 
-def _report_unsupported(name: str, run: ScriptRun, _: Sequence[str]) -> None:
+def _record_unsupported_command(name: str, run: ScriptRun, _: Sequence[str]) -> None:
     """Record a problem: this command changes the order or the arguments of other commands."""
     run.troubles.append(f"{run.place}: what «{name}» does is not followed")
 
 
-def _load_kernel(run: ScriptRun, arguments: Sequence[str]) -> bool:
+def _run_linux(run: ScriptRun, arguments: Sequence[str]) -> bool:
     """Run `linux`: the last kernel that is loaded is booted, with the initrds after it."""
     if arguments:
         kernel, *words = arguments
@@ -188,7 +188,7 @@ def _load_kernel(run: ScriptRun, arguments: Sequence[str]) -> bool:
     return True
 
 
-def _load_initrds(run: ScriptRun, arguments: Sequence[str]) -> bool:
+def _run_initrd(run: ScriptRun, arguments: Sequence[str]) -> bool:
     before, initrds = run.state.variables.get(INITRDS, ""), "\0".join(arguments)
     if before not in {"", initrds}:
         run.state.variables[DOUBT] = "it names more than one initrd"
@@ -196,7 +196,7 @@ def _load_initrds(run: ScriptRun, arguments: Sequence[str]) -> bool:
     return True
 
 
-def _load_devicetree(run: ScriptRun, arguments: Sequence[str]) -> bool:
+def _run_devicetree(run: ScriptRun, arguments: Sequence[str]) -> bool:
     """Run `devicetree`: the last one counts, for any kernel; without an argument it is reset."""
     run.state.variables[DEVICETREE] = "".join(arguments[:1])
     return True
@@ -237,7 +237,7 @@ def _run_search_by_key(run: ScriptRun, arguments: Sequence[str]) -> bool | None:
     return None
 
 
-def _parse_env_arguments(arguments: Sequence[str]) -> tuple[str, tuple[str, ...]]:
+def _parse_load_save_env_arguments(arguments: Sequence[str]) -> tuple[str, tuple[str, ...]]:
     """Return the file of `load_env` or `save_env`, by default GRUB's block, and the names."""
     file, names = _BLOCK, []
     words = iter(arguments)
@@ -257,8 +257,8 @@ COMMANDS: Final[Mapping[str, Command]] = {
     "export": _run_export,
     "load_env": _run_load_env,
     "save_env": _run_save_env,
-    "[": _run_test,
-    "test": _run_test,
+    "[": _run_test_command,
+    "test": _run_test_command,
     "true": lambda *_: True,
     "false": lambda *_: False,
     "echo": lambda *_: True,
@@ -267,12 +267,12 @@ COMMANDS: Final[Mapping[str, Command]] = {
     "shift": _run_shift,
     "setparams": _run_setparams,
     "eval": _run_eval,
-    "devicetree": _load_devicetree,
+    "devicetree": _run_devicetree,
     "search": _run_search,
     **dict.fromkeys(("search.fs_uuid", "search.fs_label", "search.file"), _run_search_by_key),
     "configfile": _run_configfile,
-    **{name: partial(_report_unsupported, name) for name in ("break", "continue")},
+    **{name: partial(_record_unsupported_command, name) for name in ("break", "continue")},
     **dict.fromkeys(("source", ".", "extract_entries_source"), _run_source),
-    **dict.fromkeys(("linux", "linuxefi", "linux16"), _load_kernel),
-    **dict.fromkeys(("initrd", "initrdefi", "initrd16"), _load_initrds),
+    **dict.fromkeys(("linux", "linuxefi", "linux16"), _run_linux),
+    **dict.fromkeys(("initrd", "initrdefi", "initrd16"), _run_initrd),
 }

@@ -51,10 +51,10 @@ def is_known_before_boot(word: str) -> bool:
 
 def evaluate_condition(words: Sequence[str], file_check: FileCheck) -> bool | None:
     """Evaluate the words between `[` and `]`."""
-    return _evaluate_group(list(words)[::-1], file_check)
+    return _evaluate_until_closing_paren(list(words)[::-1], file_check)
 
 
-def _evaluate_group(rest: list[str], file_check: FileCheck) -> bool | None:
+def _evaluate_until_closing_paren(rest: list[str], file_check: FileCheck) -> bool | None:
     """Evaluate words up to a closing parenthesis; the next word is the last one of `rest`."""
     alternative: bool | None = False
     both: bool | None = True
@@ -84,15 +84,19 @@ def _is_operator_next(rest: Sequence[str]) -> bool:
 
 def _evaluate_term(word: str, rest: list[str], file_check: FileCheck) -> bool | None:
     if _is_operator_next(rest):
-        return _compare(word, rest.pop(), rest.pop())
+        return _evaluate_comparison(word, rest.pop(), rest.pop())
     if rest and word in {"-n", "-z"}:
-        return _test_emptiness(rest.pop(), empty=word == "-z")
+        return _evaluate_empty_string_test(rest.pop(), empty=word == "-z")
     if rest and word in _FILES:
         return file_check(word, rest.pop())
-    return _evaluate_group(rest, file_check) if word == "(" else _test_emptiness(word, empty=False)
+    return (
+        _evaluate_until_closing_paren(rest, file_check)
+        if word == "("
+        else _evaluate_empty_string_test(word, empty=False)
+    )
 
 
-def _compare(one: str, operator: str, two: str) -> bool | None:
+def _evaluate_comparison(one: str, operator: str, two: str) -> bool | None:
     if not (is_known_before_boot(one) and is_known_before_boot(two)):
         return None
     if operator in _TEXT:
@@ -114,7 +118,7 @@ def _parse_leading_number(word: str) -> int:
     return -value if sign else value
 
 
-def _test_emptiness(word: str, *, empty: bool) -> bool | None:
+def _evaluate_empty_string_test(word: str, *, empty: bool) -> bool | None:
     """Return whether a word is (not) empty; text around an unknown value makes it non-empty."""
     if is_known_before_boot(word):
         return (word == "") == empty

@@ -9,7 +9,7 @@ from typing import Final, NamedTuple, TypeAlias
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import EntryId
 from trialboot.core.loaders.bls import EntryFile
-from trialboot.core.loaders.blscfg import blscfg_entries
+from trialboot.core.loaders.blscfg import build_blscfg_entries
 from trialboot.core.loaders.grub_commands import (
     ARGUMENTS,
     DEVICETREE,
@@ -156,10 +156,10 @@ class MenuEntryBuilder:
         if self.uses_boot_entries:
             return ()
         self.uses_boot_entries = True
-        return blscfg_entries(self.boot_entries, item.variables)
+        return build_blscfg_entries(self.boot_entries, item.variables)
 
 
-def flag_one_shot_differences(
+def flag_entries_differing_as_one_shot(
     entries: Sequence[MenuEntry], once: Sequence[MenuEntry]
 ) -> tuple[MenuEntry, ...]:
     """Put entries in doubt that load something different when they are booted as a one-shot.
@@ -197,11 +197,11 @@ def _with_loaded_files(entry: MenuEntry, run: ScriptRun) -> MenuEntry:
         arguments=to_kernel_command_line(tuple(words)),
         disk=loaded.get(DISK, ""),
         hint=loaded.get(HINT, "").partition("\0")[::2],
-        doubt=entry.doubt or next(_iter_load_doubts(kernel, words, initrds, run), ""),
+        doubt=entry.doubt or next(_iter_unknown_load_reasons(kernel, words, initrds, run), ""),
     )
 
 
-def _iter_load_doubts(
+def _iter_unknown_load_reasons(
     kernel: str, words: Sequence[str], initrds: Sequence[str], run: ScriptRun
 ) -> Iterator[str]:
     """Yield why it is not known what an entry loads."""

@@ -21,7 +21,7 @@ from trialboot.core.loaders.saved_entry import (
     PREVIOUS,
     REPEATED,
     SAVED,
-    without_own_settings,
+    without_trialboot_settings,
 )
 from trialboot.core.regex import regex
 
@@ -75,7 +75,7 @@ def parse_block_list(block_list: str) -> tuple[int, int] | Unknown:
     return int(match[1]) * _SECTOR, int(match[2]) * _SECTOR
 
 
-def has_our_default(values: Mapping[str, str]) -> bool:
+def is_default_set_by_trialboot(values: Mapping[str, str]) -> bool:
     """Return whether our default has replaced the host's."""
     return ADMIN_SAVED in values or values.get(SAVED) == KNOWN_GOOD
 
@@ -115,23 +115,23 @@ def restore_host_environment(
     Without `before`, which older versions did not save, only our variables are removed.
     """
     present = parse_variables_or_empty(block)
-    if before is None or not has_our_default(present):
-        return edit_environment(block, without_own_settings(present))
+    if before is None or not is_default_set_by_trialboot(present):
+        return edit_environment(block, without_trialboot_settings(present))
     own = before.block or b""
-    values = _restored_values(
+    values = _restore_host_variables(
         present, parse_variables_or_empty(own), is_same_boot=before.boot == boot
     )
     return None if before.block is None and not values else edit_environment(own, values)
 
 
-def _restored_values(
+def _restore_host_variables(
     present: Mapping[str, str], own: Mapping[str, str], *, is_same_boot: bool
 ) -> dict[str, str]:
     """Return the variables without ours, and with those that ours displaced.
 
     Variables that apply to the next boot only are restored only if the host has not rebooted.
     """
-    values = without_own_settings(present)
+    values = without_trialboot_settings(present)
     if is_same_boot:
         defaults = (present.get(SAVED), present.get(ADMIN_SAVED))
         if own.get(PREVIOUS) and defaults == (KNOWN_GOOD, own[PREVIOUS]):

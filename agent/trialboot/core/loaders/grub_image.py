@@ -134,7 +134,7 @@ def core_image_start_sector(boot_sector: bytes) -> int:
     return sector if sector < _MAX_SECTOR else 0
 
 
-def remaining_sector_ranges(first: bytes, sector: int) -> Sequence[tuple[int, int]]:
+def parse_core_image_block_list(first: bytes, sector: int) -> Sequence[tuple[int, int]]:
     """Return the rest of an image as (start, count) pairs, from the list in its first sector.
 
     There may be several pieces, because GRUB skips sectors that other programs use. Without a

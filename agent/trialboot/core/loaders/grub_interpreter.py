@@ -136,7 +136,7 @@ class ScriptRun:
     def run(self, block: Block) -> None:
         """Run a block of commands."""
         for node in block:
-            if self.returns or self._check_step_limit():
+            if self.returns or self._detect_step_limit_exceeded():
                 return
             if isinstance(node, SimpleCommand):
                 self._run_command(node)
@@ -147,7 +147,7 @@ class ScriptRun:
             else:
                 self.state.functions[node.name] = node.block
 
-    def _check_step_limit(self) -> bool:
+    def _detect_step_limit_exceeded(self) -> bool:
         if self.steps > _MAX_STEPS and not self.troubles:
             self.troubles.append(f"{self.place}: its loops do not end")
         return self.steps > _MAX_STEPS
@@ -215,7 +215,7 @@ class ScriptRun:
             self.assign(loop.name, f"${{{loop.name}}}")
             self._run_both_branches(loop.block, ())
             return
-        while not self.returns and not self._check_step_limit():
+        while not self.returns and not self._detect_step_limit_exceeded():
             holds = self._run_condition(loop.condition)
             if holds is None:
                 self._run_both_branches(loop.block, ())
@@ -234,11 +234,11 @@ class ScriptRun:
             return
         self.line = command.line
         is_negated = words[0] == "!" and len(words) > 1
-        self._execute(words[is_negated:], command.block)
+        self._dispatch_command(words[is_negated:], command.block)
         if is_negated and self.state.status is not None:
             self.state.status = not self.state.status
 
-    def _execute(self, words: Sequence[str], block: Block | None) -> None:
+    def _dispatch_command(self, words: Sequence[str], block: Block | None) -> None:
         """Run a GRUB command, a function or an assignment, in this order of precedence."""
         verb, *arguments = words
         if verb in MENU_ITEMS:

@@ -87,7 +87,7 @@ class ScriptTrace:
     """It has menu entries of its own."""
 
 
-def initial_menu_steps(
+def list_menu_search_steps(
     image: EmbeddedConfig | Unknown, folder: str, files: Files
 ) -> tuple[MenuStep, ...] | Unknown:
     """Return the files in which an image of GRUB looks for its menu, in this order.
@@ -113,7 +113,7 @@ def initial_menu_steps(
     return MenuStep(beside, perhaps=True), MenuStep(own)
 
 
-def trace_script(text: str, folder: str, files: Files) -> ScriptTrace | Unknown:
+def trace_esp_script(text: str, folder: str, files: Files) -> ScriptTrace | Unknown:
     """Run a script from a folder of the ESP until it hands over to another file."""
     return _ScriptTracer(files, folder, folder).run_script(text)
 

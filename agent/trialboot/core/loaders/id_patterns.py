@@ -19,12 +19,12 @@ _ESCAPED: Final = r"\\\g<0>"
 _RANGE: Final = regex(r"\\?(.)(?:-\\?(.))?", re.DOTALL)
 
 
-def escape(text: str) -> str:
+def escape_glob(text: str) -> str:
     """Return a pattern that matches only this text."""
     return _SPECIAL.sub(_ESCAPED, text)
 
 
-def parse_pattern(pattern: str) -> Pattern | None:
+def parse_glob_pattern(pattern: str) -> Pattern | None:
     """Parse a pattern; None if it is invalid."""
     segments: Pattern = [[]]
     at = 0
@@ -36,11 +36,11 @@ def parse_pattern(pattern: str) -> Pattern | None:
         if token["star"]:
             segments.append([])
         else:
-            segments[-1].append(_character_ranges(token))
+            segments[-1].append(_parse_character_ranges(token))
     return segments
 
 
-def _character_ranges(token: re.Match[str]) -> _Ranges:
+def _parse_character_ranges(token: re.Match[str]) -> _Ranges:
     if token["any"]:
         return _ANY
     if token["set"] is None:

@@ -11,7 +11,7 @@ from typing import Final
 
 from trialboot.core import words
 from trialboot.core.boot_set import Fingerprint
-from trialboot.core.command_line import argument_value
+from trialboot.core.command_line import get_argument_value
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.uki import UnifiedImage
@@ -180,7 +180,7 @@ class ResolvedEntry:
     """The name in the setting; empty if it is not set, which means the first entry too."""
 
 
-def next_entry(menu: Menu) -> ResolvedEntry | Unknown:
+def resolve_next_boot_entry(menu: Menu) -> ResolvedEntry | Unknown:
     """Return the entry that the loader would boot now."""
     if menu.once_doubt not in {"", NOT_STARTED}:
         return Unknown(menu.once_doubt)
@@ -196,7 +196,7 @@ def may_have_one_shot(menu: Menu) -> bool:
     return bool(menu.once) or menu.once_doubt not in {"", NOT_STARTED}
 
 
-def one_shot_entry(menu: Menu) -> EntryId | Unknown | None:
+def resolve_one_shot_entry_id(menu: Menu) -> EntryId | Unknown | None:
     """Return the entry that the loader boots once; None without a one-shot.
 
     A name that does not resolve with certainty is returned unchanged, because our one-shot is
@@ -206,7 +206,7 @@ def one_shot_entry(menu: Menu) -> EntryId | Unknown | None:
         return Unknown(menu.once_doubt)
     if not menu.once:
         return None
-    found = next_entry(menu)
+    found = resolve_next_boot_entry(menu)
     if isinstance(found, Unknown) or found.fell_back:
         return EntryId(menu.once)
     return found.entry.id
@@ -219,7 +219,7 @@ def without_one_shot(menu: Menu) -> Menu:
 
 def why_default_not_pinned(menu: Menu) -> str | Unknown:
     """Return what is wrong with the default, apart from a one-shot; empty if it is our entry."""
-    default = next_entry(without_one_shot(menu))
+    default = resolve_next_boot_entry(without_one_shot(menu))
     if isinstance(default, Unknown):
         return default
     if default.entry.id != KNOWN_GOOD:
@@ -246,11 +246,11 @@ def unattended_boot_obstacles(menu: Menu, entry: MenuEntry) -> Iterator[str]:
 
 def known_good_fingerprint(entries: Sequence[MenuEntry]) -> str:
     """Return the fingerprint that our own entry boots; empty without one."""
-    words = (argument_value(e.arguments, BOOT_WORD) for e in entries if e.id == KNOWN_GOOD)
+    words = (get_argument_value(e.arguments, BOOT_WORD) for e in entries if e.id == KNOWN_GOOD)
     return next((word for word in words if isinstance(word, str)), "")
 
 
-def wanted_entry(menu: Menu) -> ResolvedEntry | Unknown:
+def resolve_wanted_entry(menu: Menu) -> ResolvedEntry | Unknown:
     """Return the entry that the host's own configuration boots by default, without us.
 
     A one-shot does not count. If the host's default is `saved`, the result is the entry that an
@@ -260,10 +260,10 @@ def wanted_entry(menu: Menu) -> ResolvedEntry | Unknown:
     if spec == SAVED:
         spec = menu.admin_saved if menu.saved == KNOWN_GOOD else menu.saved
         setting = "the host's own saved default"
-    return _resolve_default(_without_known_good(menu), spec, setting)
+    return _resolve_default(_without_known_good_entry(menu), spec, setting)
 
 
-def _without_known_good(menu: Menu) -> Menu:
+def _without_known_good_entry(menu: Menu) -> Menu:
     """Remove our entry, and number the first level without it, as the host's own settings do."""
     ours = [entry.place[0] for entry in menu.entries if entry.id == KNOWN_GOOD]
     if not ours:
@@ -289,7 +289,7 @@ def _resolve_default(menu: Menu, spec: str, setting: str) -> ResolvedEntry | Unk
     place: tuple[int, ...] = ()
     fell_back = not spec
     while level := _entries_at_level(menu, place):
-        part, rest = _split_first_level(rest) if menu.loader in GRUBS else (spec, "")
+        part, rest = _split_menu_path_head(rest) if menu.loader in GRUBS else (spec, "")
         if menu.loader in {GRUB, GRUB2} and _ODD_NUMBER.match(part):
             why = "GRUB versions differ over names that start with a digit"
             return Unknown(f"{setting} «{spec}»: {why}")
@@ -313,7 +313,7 @@ def _resolve_default(menu: Menu, spec: str, setting: str) -> ResolvedEntry | Unk
     return Unknown(f"{setting} «{spec}» leads to an empty menu")
 
 
-def _split_first_level(spec: str) -> tuple[str, str]:
+def _split_menu_path_head(spec: str) -> tuple[str, str]:
     """Split a default into the name for the current level and the rest for its submenu."""
     match = _FIRST_PART.match(spec)
     end = match.end() if match else 0

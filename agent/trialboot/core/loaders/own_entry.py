@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from trialboot.core.command_line import normalize_command_line, removed_arguments
+from trialboot.core.command_line import find_removed_arguments, normalize_command_line
 from trialboot.core.loaders.bls import parse_key_values
 from trialboot.core.loaders.blscfg import parse_entry_fields
 from trialboot.core.loaders.grub_lexer import format_word
@@ -52,8 +52,8 @@ def describe_argument_changes(found: str, written: str) -> str:
     changes = [
         f"{verb} «{' '.join(words)}»"
         for verb, words in (
-            ("adds", removed_arguments(found, written)),
-            ("lacks", removed_arguments(written, found)),
+            ("adds", find_removed_arguments(found, written)),
+            ("lacks", find_removed_arguments(written, found)),
         )
         if words
     ]
@@ -105,22 +105,22 @@ def describe_changed_keys(text: str, loader: str) -> tuple[str, ...]:
     )
 
 
-def find_copied_argument(text: str) -> str:
+def find_known_good_argument(text: str) -> str:
     """Return the first known-good argument in a command line or settings file, without value."""
     found = _ANYWHERE.search(_NOTE.sub("", text))
     return found[0] if found else ""
 
 
-def strip_copied_arguments(entry: str) -> str:
+def strip_known_good_arguments(entry: str) -> str:
     """Return a file of `loader/entries` without known-good arguments in its options.
 
     An entry that starts a kept kernel is returned unchanged: it needs them, and somebody created
     it on purpose.
     """
-    return entry if _KEPT_KERNEL.search(entry) else _OPTIONS.sub(_strip_options_line, entry)
+    return entry if _KEPT_KERNEL.search(entry) else _OPTIONS.sub(_strip_arguments_from_line, entry)
 
 
-def _strip_options_line(line: re.Match[str]) -> str:
+def _strip_arguments_from_line(line: re.Match[str]) -> str:
     """Remove the arguments from a line; drop a line left without a value, as GRUB stops there."""
     left = _COPIED.sub("", line[0])
     return left if left == line[0] or left.split()[1:] else ""

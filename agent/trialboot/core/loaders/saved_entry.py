@@ -41,18 +41,18 @@ def with_one_shot(values: Mapping[str, str], once: EntryId) -> dict[str, str]:
     return {**others, ONCE: once}
 
 
-def with_fallback(values: Mapping[str, str]) -> dict[str, str]:
+def with_known_good_fallback(values: Mapping[str, str]) -> dict[str, str]:
     """Return the values with our entry as the first one that GRUB falls back to.
 
     The entry is named by id, because its index changes with each kernel. Fedora's GRUB accepts ids
     there, others do not.
     """
-    others = without_fallback(values)
+    others = without_known_good_fallback(values)
     own = others.get(FALLBACK)
     return {**others, FALLBACK: f"{KNOWN_GOOD} {own}" if own else KNOWN_GOOD}
 
 
-def without_fallback(values: Mapping[str, str]) -> dict[str, str]:
+def without_known_good_fallback(values: Mapping[str, str]) -> dict[str, str]:
     """Return the values without our entry among those that GRUB falls back to."""
     first, _, others = values.get(FALLBACK, "").partition(" ")
     if first != KNOWN_GOOD:
@@ -66,13 +66,13 @@ def without_any_one_shot(values: Mapping[str, str]) -> dict[str, str]:
     return {name: value for name, value in values.items() if name not in {ONCE, REPEATED}}
 
 
-def without_own_settings(values: Mapping[str, str]) -> dict[str, str]:
+def without_trialboot_settings(values: Mapping[str, str]) -> dict[str, str]:
     """Return the values without our entry, with the default that was saved before ours.
 
     A one-shot for another entry is kept, because it may be the operator's. `clear_one_shot`
     deletes ours.
     """
-    restored = without_fallback(values)
+    restored = without_known_good_fallback(values)
     restored.pop(ADMIN_SAVED, None)
     saved = values.get(ADMIN_SAVED)
     if restored.get(ONCE) == KNOWN_GOOD:

@@ -23,7 +23,7 @@ from trialboot.core.loaders.bls import (
     sort_entries,
     strip_boot_counters,
 )
-from trialboot.core.loaders.id_patterns import escape, matches_pattern, parse_pattern
+from trialboot.core.loaders.id_patterns import escape_glob, matches_pattern, parse_glob_pattern
 from trialboot.core.loaders.menu import (
     KNOWN_GOOD,
     SYSTEMD_BOOT,
@@ -155,7 +155,7 @@ def ids_have_boot_counters(info: str, names: Sequence[str]) -> bool | None:
     return int(version[1]) <= _COUNTED_UNTIL
 
 
-def parse_features(raw: bytes) -> int | Unknown:
+def parse_loader_features(raw: bytes) -> int | Unknown:
     """Parse LoaderFeatures: a 64-bit number after the attributes."""
     if len(raw) != _FEATURES_SIZE:
         return Unknown("LoaderFeatures is not eight bytes long")
@@ -223,13 +223,13 @@ def why_menu_waits(settings: str, variable: str) -> str:
     )
 
 
-def can_reboot_on_error(info: str) -> bool:
+def supports_reboot_on_error(info: str) -> bool:
     """Return whether a loader supports the setting `reboot-on-error`. `info` is LoaderInfo."""
     version = _VERSION.match(info)
     return version is not None and int(version[1]) >= _REBOOTS_SINCE
 
 
-def reboots_on_error(settings: str) -> bool:
+def is_reboot_on_error_enabled(settings: str) -> bool:
     """Return whether loader.conf requests a reboot after each entry that cannot be loaded.
 
     Without that setting, the reboot depends on the tries that the entry has left.
@@ -249,7 +249,7 @@ def entry_image_path(file: EntryFile) -> str:
     entry = parse_entry(file)
     if not isinstance(entry, BootEntry) or entry.kind == "uki-url":
         return ""
-    return _host_path(entry, entry.image)
+    return _to_host_path(entry, entry.image)
 
 
 def build_menu(
@@ -275,7 +275,9 @@ def build_menu(
     known = [entry for _, entry in parsed if isinstance(entry, BootEntry)]
     placed = sort_entries(known, is_counted=choices.is_counted is not False)
     unread = [
-        _placeholder_entry(name, entry.why) for name, entry in parsed if isinstance(entry, Unknown)
+        _make_placeholder_entry(name, entry.why)
+        for name, entry in parsed
+        if isinstance(entry, Unknown)
     ]
     own = {"", choices.architecture}
     entries = [
@@ -284,12 +286,12 @@ def build_menu(
         *(entry for entry in unread if has_no_tries_left(entry.name)),
         *_auto_detected_entries(choices),
     ]
-    single = _flag_ambiguous_ids(_without_duplicates(entries))
+    single = _flag_ambiguous_ids(_without_duplicate_entries(entries))
     numbered = [replace(e, place=(n,)) for n, e in enumerate(single)]
-    return _apply_settings(numbered, choices)
+    return _apply_selection_settings(numbered, choices)
 
 
-def _without_duplicates(entries: Sequence[MenuEntry]) -> list[MenuEntry]:
+def _without_duplicate_entries(entries: Sequence[MenuEntry]) -> list[MenuEntry]:
     """Drop each entry that has the same id and loads the same as an earlier one.
 
     systemd 252's kernel-install writes a file with a new counter next to the blessed one whenever
@@ -332,7 +334,7 @@ def _is_entry_file_name(name: str, ending: str) -> bool:
     return lower.endswith(ending) and not lower.startswith((".", _AUTOMATIC))
 
 
-def _placeholder_entry(name: str, doubt: str) -> MenuEntry:
+def _make_placeholder_entry(name: str, doubt: str) -> MenuEntry:
     return MenuEntry(
         id=_id_from_file_name(name), name=name.lower(), title=name, place=(), doubt=doubt
     )
@@ -352,7 +354,7 @@ def _auto_detected_entries(choices: EntrySelectionSettings) -> list[MenuEntry]:
     )
     named = sorted({name.lower() for name in asked if name.lower().startswith(_AUTOMATIC)})
     return [
-        _placeholder_entry(name, "only systemd-boot knows whether it finds this entry")
+        _make_placeholder_entry(name, "only systemd-boot knows whether it finds this entry")
         for name in named
     ]
 
@@ -364,21 +366,23 @@ def _to_menu_entry(entry: BootEntry) -> MenuEntry:
         name=entry.name.lower(),
         title=entry.title or entry.name,
         place=(),
-        kernel=_host_path(entry, entry.image) if understood else "",
-        initrds=tuple(_host_path(entry, path) for path in entry.initrds),
-        devicetree=_host_path(entry, entry.devicetree) if entry.devicetree else "",
+        kernel=_to_host_path(entry, entry.image) if understood else "",
+        initrds=tuple(_to_host_path(entry, path) for path in entry.initrds),
+        devicetree=_to_host_path(entry, entry.devicetree) if entry.devicetree else "",
         arguments=entry.options,
         image=entry.unified,
         doubt="" if understood else f"what it starts is not understood yet: {entry.image}",
     )
 
 
-def _host_path(entry: BootEntry, path: str) -> str:
+def _to_host_path(entry: BootEntry, path: str) -> str:
     """Return the host's path of a file that an entry names with slashes or backslashes."""
     return "/".join((entry.folder, path.replace("\\", "/").lstrip("/")))
 
 
-def _apply_settings(entries: Sequence[MenuEntry], choices: EntrySelectionSettings) -> Menu:
+def _apply_selection_settings(
+    entries: Sequence[MenuEntry], choices: EntrySelectionSettings
+) -> Menu:
     """Return the menu, with the settings applied as in `config_select_default_entry`."""
     booted = [entry.id for entry in entries if entry.id == _id_from_file_name(choices.booted)]
     return Menu(
@@ -386,7 +390,7 @@ def _apply_settings(entries: Sequence[MenuEntry], choices: EntrySelectionSetting
         default_spec=_select_default_entry(entries, choices),
         saved=choices.last.lower(),
         once=_find_matching_id(entries, choices.once, choices),
-        host_default=_host_default(entries, choices),
+        host_default=_default_entry_without_trialboot(entries, choices),
         known_good=known_good_fingerprint(entries),
         loader=SYSTEMD_BOOT,
         booted="".join(booted[:1]),
@@ -408,7 +412,9 @@ def _select_default_entry(entries: Sequence[MenuEntry], choices: EntrySelectionS
     return next(filter(None, found), "")
 
 
-def _host_default(entries: Sequence[MenuEntry], choices: EntrySelectionSettings) -> str:
+def _default_entry_without_trialboot(
+    entries: Sequence[MenuEntry], choices: EntrySelectionSettings
+) -> str:
     """Return the host's own default; empty if neither an entry nor the default is ours."""
     others = [entry for entry in entries if entry.id != KNOWN_GOOD]
     is_ours = choices.default.lower() == OURS
@@ -423,7 +429,7 @@ def _host_default(entries: Sequence[MenuEntry], choices: EntrySelectionSettings)
     return _select_default_entry(others, own) or first
 
 
-def pattern_for_entry(entries: Sequence[MenuEntry], entry: MenuEntry, info: str = "") -> str:
+def glob_for_entry_id(entries: Sequence[MenuEntry], entry: MenuEntry, info: str = "") -> str:
     """Return a pattern that matches an entry whether or not the loader's ids have counters.
 
     Return the file name instead if the pattern would also match another entry, or if the loader
@@ -433,7 +439,7 @@ def pattern_for_entry(entries: Sequence[MenuEntry], entry: MenuEntry, info: str 
     if plain == entry.name or (version and int(version[1]) < _PATTERNS_SINCE):
         return entry.name
     stem, _, ending = plain.rpartition(".")
-    pattern = f"{escape(stem)}*.{ending}"
+    pattern = f"{escape_glob(stem)}*.{ending}"
     fitting = [known for known in entries if _find_matching_id([known], pattern, _EITHER)]
     return pattern if fitting == [entry] else entry.name
 
@@ -442,7 +448,7 @@ def _find_matching_id(
     entries: Sequence[MenuEntry], pattern: str, choices: EntrySelectionSettings
 ) -> str:
     """Return the first entry whose systemd-boot id matches a pattern; empty if none does."""
-    wanted = parse_pattern(pattern.lower()) if pattern else None
+    wanted = parse_glob_pattern(pattern.lower()) if pattern else None
     if wanted is None:
         return ""
     for entry in entries:

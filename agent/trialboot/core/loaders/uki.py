@@ -101,7 +101,7 @@ def parse_image(
     names = _parse_os_release(os_release)
     if isinstance(names, Unknown):
         return names
-    title = _first_set_value(names, "PRETTY_NAME", "IMAGE_ID", "NAME", "ID")
+    title = _value_of_first_present_key(names, "PRETTY_NAME", "IMAGE_ID", "NAME", "ID")
     if not title:
         return None
     unsupported = next((why for name, why in _UNSUPPORTED.items() if name in sections), "")
@@ -119,8 +119,10 @@ def parse_image(
         command_line=str(line),
         release=str(release),
         title=title,
-        version=_first_set_value(names, "IMAGE_VERSION", "VERSION", "VERSION_ID", "BUILD_ID"),
-        sort_key=_first_set_value(names, "IMAGE_ID", "ID"),
+        version=_value_of_first_present_key(
+            names, "IMAGE_VERSION", "VERSION", "VERSION_ID", "BUILD_ID"
+        ),
+        sort_key=_value_of_first_present_key(names, "IMAGE_ID", "ID"),
     )
 
 
@@ -163,6 +165,6 @@ def _parse_os_release(raw: bytes) -> dict[str, str] | Unknown:
     return values
 
 
-def _first_set_value(values: Mapping[str, str], *names: str) -> str:
+def _value_of_first_present_key(values: Mapping[str, str], *names: str) -> str:
     """Return the first value that is set (`bootspec_pick_name_version_sort_key`)."""
     return next((values[name] for name in names if name in values), "")

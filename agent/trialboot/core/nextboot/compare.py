@@ -16,7 +16,7 @@ from trialboot.core.nextboot.module_changes import (
     module_changes,
 )
 from trialboot.core.nextboot.objection import objection_for_change
-from trialboot.core.nextboot.program_changes import program_changes, unsigned_kernel_changes
+from trialboot.core.nextboot.program_changes import boot_program_changes, unsigned_kernel_changes
 from trialboot.core.nextboot.snapshot import BootDetail, FactsOutsideBootSet, Snapshot
 from trialboot.core.words import Risk
 
@@ -77,7 +77,7 @@ def list_boot_changes(
             what = ("default", "an entry by name", "the first one")
             rows.append(make_change(Kind.FIRST_ENTRY, *what, why=ahead.fell_back))
     rows += unsigned_kernel_changes(ahead.signed, after.boot_set.release)
-    rows += program_changes(ahead.programs_then, taken.programs)
+    rows += boot_program_changes(ahead.programs_then, taken.programs)
     rows += _changes_outside_boot_set(ahead, taken)
     return sort_by_risk(tuple(rows))
 
@@ -199,10 +199,10 @@ def _changes_outside_boot_set(ahead: FactsOutsideBootSet, taken: Snapshot) -> It
         if device.stored:
             what = (f"{device.kind} {device.name}", device.running, device.stored)
             yield make_change(Kind.DEVICE_FIRMWARE, *what, why="trialboot cannot undo it")
-    yield from _setting_changes(ahead.settings_then, taken.settings, taken.modules)
+    yield from _boot_setting_changes(ahead.settings_then, taken.settings, taken.modules)
 
 
-def _setting_changes(
+def _boot_setting_changes(
     then: tuple[Setting, ...] | Unknown,
     now: tuple[Setting, ...] | Unknown,
     loaded: tuple[Module, ...] | Unknown,

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from trialboot.core.command_line import argument_value
+from trialboot.core.command_line import get_argument_value
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.change import Change, Kind, make_change
 from trialboot.core.nextboot.facts import Module
@@ -63,7 +63,7 @@ def missing_firmware_changes(
     if isinstance(loaded, Unknown):
         return
     following = {file.name: file.firmware for file in after.modules.used}
-    endings_differ = _readable_suffixes(before) != _readable_suffixes(after)
+    endings_differ = _supported_firmware_suffixes(before) != _supported_firmware_suffixes(after)
     asking = [
         (module, module.firmware, asked)
         for module in loaded
@@ -72,9 +72,9 @@ def missing_firmware_changes(
     if not asking:
         return
     old, new, unpacked = (
-        _firmware_files(before),
-        _firmware_files(after),
-        _firmware_files(after, _readable_suffixes(before)),
+        _build_firmware_lookup(before),
+        _build_firmware_lookup(after),
+        _build_firmware_lookup(after, _supported_firmware_suffixes(before)),
     )
     for module, names, asked in asking:
         if isinstance(names, Unknown) or not any(map(old.resolve_request, names)):
@@ -111,7 +111,7 @@ def _resolve_requested_firmware(
     if _has_firmware_path_option(boot):
         return Unknown(f"{_PATH_OPTION} on the command line names another folder")
     found: dict[str, tuple[str, ...]] = {}
-    files = _firmware_files(boot)
+    files = _build_firmware_lookup(boot)
     for module in loaded:
         if isinstance(module.firmware, Unknown):
             return Unknown(f"{module.name}: {module.firmware.why}")
@@ -122,13 +122,15 @@ def _resolve_requested_firmware(
 
 
 def _has_firmware_path_option(boot: BootDetail) -> bool:
-    return isinstance(argument_value(boot.boot_set.command_line, _PATH_OPTION), str)
+    return isinstance(get_argument_value(boot.boot_set.command_line, _PATH_OPTION), str)
 
 
-def _firmware_files(boot: BootDetail, endings: tuple[str, ...] = ()) -> FirmwareFiles:
-    return FirmwareFiles(boot.firmware, boot.boot_set.release, endings or _readable_suffixes(boot))
+def _build_firmware_lookup(boot: BootDetail, endings: tuple[str, ...] = ()) -> FirmwareFiles:
+    return FirmwareFiles(
+        boot.firmware, boot.boot_set.release, endings or _supported_firmware_suffixes(boot)
+    )
 
 
-def _readable_suffixes(boot: BootDetail) -> tuple[str, ...]:
+def _supported_firmware_suffixes(boot: BootDetail) -> tuple[str, ...]:
     """Return the firmware file suffixes that a kernel can read."""
     return firmware_suffixes({} if isinstance(boot.options, Unknown) else dict(boot.options))

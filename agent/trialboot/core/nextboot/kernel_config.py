@@ -26,7 +26,7 @@ _SET: Final = {f"CONFIG_{name}": name for name in _NAMES}
 _OFF: Final = {f"# CONFIG_{name} is not set": name for name in _NAMES}
 
 
-def parse_options(text: str) -> dict[str, str]:
+def parse_relevant_kernel_options(text: str) -> dict[str, str]:
     """Return the options above in a configuration with their values: `y`, `m`, `n` or another.
 
     The format is that of Documentation/kbuild/kconfig.rst. An option that the kernel does not

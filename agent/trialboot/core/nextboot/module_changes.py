@@ -7,7 +7,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.change import Change, Kind, make_change
 from trialboot.core.nextboot.facts import Driver, Interface, Module, ModuleFile, ModuleTree
 from trialboot.core.nextboot.network_modules import MERGED, find_network_modules
-from trialboot.core.nextboot.sentence import USED_LATELY, format_first_names
+from trialboot.core.nextboot.sentence import USED_LATELY, format_truncated_name_list
 from trialboot.core.nextboot.snapshot import BootDetail, Snapshot
 from trialboot.core.nextboot.used_modules import (
     IN_TREE,
@@ -92,12 +92,12 @@ def _missing_module_changes(
     ]
     missing = [one for one in missing if not one.name.startswith(_LIVE_PATCHES)]
     merged_into = {module.name for module in missing if MERGED.get(module.name) in there}
-    libraries = _obsolete_library_modules(missing, there | merged_into)
+    libraries = _find_obsolete_dependencies(missing, there | merged_into)
     rows = []
     for module in missing:
         state = USED_LATELY if module in unloaded else "loaded"
         merged = MERGED.get(module.name)
-        others = _replacement_modules(module, answers)
+        others = _find_replacement_modules(module, answers)
         instead = others or ((merged,) if merged in there else ())
         if instead:
             after_it = f"is {' or '.join(map(str, instead))} now"
@@ -108,7 +108,9 @@ def _missing_module_changes(
         if not needed and module_name_in_tree(module) in for_work:
             why, needed = for_work[module_name_in_tree(module)], True
         if module.name in libraries and not needed:
-            why = f"its users no longer need it: {format_first_names(sorted(module.users))}"
+            why = (
+                f"its users no longer need it: {format_truncated_name_list(sorted(module.users))}"
+            )
             what = (module.name, "loaded", "not needed any more")
             rows.append(make_change(Kind.MODULE_RENAMED, *what, Risk.NOTICE, why))
             continue
@@ -123,7 +125,7 @@ def _missing_module_changes(
     )
 
 
-def _replacement_modules(
+def _find_replacement_modules(
     module: Module, answers: Mapping[str, tuple[str, ...]]
 ) -> tuple[str, ...]:
     """Return the other modules that match this module's name, or each of its protocols."""
@@ -135,7 +137,7 @@ def _replacement_modules(
     return ()
 
 
-def _obsolete_library_modules(missing: list[Module], there: set[str]) -> set[str]:
+def _find_obsolete_dependencies(missing: list[Module], there: set[str]) -> set[str]:
     """Return the missing modules whose users all exist in the next kernel or are obsolete too.
 
     Libraries are merged and split from one kernel to the next (t10_pi, libcrc32c), and each module

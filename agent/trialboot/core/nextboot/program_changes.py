@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.formats.sbat import newer_level, why_revoked
+from trialboot.core.formats.sbat import select_newer_sbat_level, why_revoked
 from trialboot.core.nextboot.boot_programs import (
     BootProgram,
     BootPrograms,
@@ -17,7 +17,9 @@ from trialboot.core.words import Risk
 _NO_WAY_BACK: Final = "the known-good needs it too"
 
 
-def program_changes(then: BootPrograms | Unknown, now: BootPrograms | Unknown) -> Iterator[Change]:
+def boot_program_changes(
+    then: BootPrograms | Unknown, now: BootPrograms | Unknown
+) -> Iterator[Change]:
     """Compare what started before this boot's kernel with what is on disk now.
 
     This boot has proven every program that has not changed since.
@@ -34,7 +36,7 @@ def program_changes(then: BootPrograms | Unknown, now: BootPrograms | Unknown) -
     yield from broken
     reported = {row.subject for row in broken}
     for program in now.programs:
-        old, name = before.get(program.place), _display_name(program)
+        old, name = before.get(program.place), _program_display_name(program)
         if old and old.content != program.content and name not in reported:
             yield _replaced_program_change(old, program)
 
@@ -47,7 +49,7 @@ def unsigned_kernel_changes(kernels: SignedKernels | None, release: str) -> Iter
         yield make_change(Kind.KERNEL_UNSIGNED, *what, Risk.DANGER, why)
 
 
-def _display_name(program: BootProgram) -> str:
+def _program_display_name(program: BootProgram) -> str:
     """Return a program's display name: `GRUB on DISK`, or the path of its file."""
     return f"GRUB on {program.place}" if program.is_in_boot_sectors else program.place
 
@@ -57,7 +59,7 @@ def _replaced_program_change(old: BootProgram, new: BootProgram) -> Change:
     has_versions = all(versions) and old.version != new.version
     why = "it starts before any trial: trialboot cannot undo it"
     what = versions if has_versions else ("as before", "replaced")
-    return make_change(Kind.LOADER_REPLACED, _display_name(new), *what, why=why)
+    return make_change(Kind.LOADER_REPLACED, _program_display_name(new), *what, why=why)
 
 
 def _missing_program_changes(then: BootPrograms | Unknown, now: BootPrograms) -> Iterator[Change]:
@@ -76,7 +78,7 @@ def _missing_program_changes(then: BootPrograms | Unknown, now: BootPrograms) ->
             why = f"{_NO_WAY_BACK}: run «{_grub_install_command(program, now.modules)}»"
             risk = Risk.DANGER if is_certain else Risk.CAUTION
             yield make_change(
-                Kind.LOADER_DAMAGED, _display_name(program), "there", "gone", risk, why
+                Kind.LOADER_DAMAGED, _program_display_name(program), "there", "gone", risk, why
             )
 
 
@@ -97,7 +99,7 @@ def _revoked_program_changes(now: BootPrograms) -> Iterator[Change]:
     for program in now.programs:
         # shim does not set a level that would revoke itself.
         if program.revokes and not why_revoked(program.revokes, program.generations):
-            level = newer_level(level, program.revokes)
+            level = select_newer_sbat_level(level, program.revokes)
     for program in now.programs:
         if refused := why_revoked(level, program.generations):
             installer = _grub_install_command(program, now.modules)
@@ -126,7 +128,7 @@ def _grub_mismatch_changes(then: BootPrograms | Unknown, now: BootPrograms) -> I
             f"«{_grub_install_command(program, modules)}»"
         )
         what = (
-            _display_name(program),
+            _program_display_name(program),
             "of the build of its modules",
             "of another build than its modules",
         )

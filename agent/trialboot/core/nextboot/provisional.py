@@ -8,7 +8,7 @@ from trialboot.core.nextboot.compare import list_boot_changes, list_objections
 from trialboot.core.nextboot.snapshot import BootDetail, Snapshot
 
 
-def can_be_provisional(
+def can_be_provisional_known_good(
     present: BootDetail, wanted: BootDetail, taken: Snapshot, *, release: str, build: str
 ) -> bool:
     """Return whether `present` is a way back from `wanted` to the running `release` and `build`.

@@ -20,7 +20,7 @@ def format_count(number: int, thing: str) -> str:
     return f"{number} {thing}{'' if number == 1 else 's'}"
 
 
-def format_first_names(names: Sequence[str]) -> str:
+def format_truncated_name_list(names: Sequence[str]) -> str:
     """Return the first of these names: `a, b, c, …`."""
     return ", ".join(names[:_MAX_NAMES]) + (", …" if len(names) > _MAX_NAMES else "")
 
@@ -32,16 +32,16 @@ def summarize_changes(rows: Sequence[Change]) -> str:
     of = {kind: [row for row in rows if row.kind is kind] for kind in Kind}
     only_loader = all(row.area is Area.LOADER for row in rows)
     nothing = "changes nothing" if only_loader else "changes what is listed below"
-    parts = list(filter(None, _change_clauses(of))) or [nothing]
+    parts = list(filter(None, _build_change_clauses(of))) or [nothing]
     head = f"{', '.join(parts[:-1])} and {parts[-1]}" if len(parts) > 1 else parts[0]
-    text = "; ".join([f"The next boot {head}", *filter(None, _warning_clauses(of))])
+    text = "; ".join([f"The next boot {head}", *filter(None, _build_warning_clauses(of))])
     return text if text.endswith("…") else f"{text}."
 
 
 _Rows = Mapping[Kind, Sequence[Change]]
 
 
-def _change_clauses(of: _Rows) -> list[str]:
+def _build_change_clauses(of: _Rows) -> list[str]:
     return [
         *(f"switches the kernel {row.before} → {row.after}" for row in of[Kind.KERNEL_SWITCHED]),
         *(f"loads a rebuilt {row.subject}" for row in of[Kind.KERNEL_REBUILT]),
@@ -53,7 +53,7 @@ def _change_clauses(of: _Rows) -> list[str]:
         "starts another boot loader" if of[Kind.LOADER_REPLACED] else "",
         "loads other CPU microcode" if of[Kind.MICROCODE] else "",
         "changes the kernel command line" if of[Kind.COMMAND_LINE] else "",
-        _describe_lost_options(of[Kind.OPTION_LOST]),
+        _describe_missing_kernel_options(of[Kind.OPTION_LOST]),
         _describe_with_count(
             of[Kind.DEVICE_FIRMWARE], "activates firmware that waits in", "device"
         ),
@@ -61,10 +61,10 @@ def _change_clauses(of: _Rows) -> list[str]:
     ]
 
 
-def _warning_clauses(of: _Rows) -> list[str]:
+def _build_warning_clauses(of: _Rows) -> list[str]:
     """Return what will be missing, and what may boot instead."""
     unbuilt = ", ".join(row.subject for row in of[Kind.DKMS_NOT_BUILT])
-    firmware = format_first_names([row.subject for row in of[Kind.FIRMWARE_MISSING]])
+    firmware = format_truncated_name_list([row.subject for row in of[Kind.FIRMWARE_MISSING]])
     return [
         "but a kernel is staged for kexec, and a reboot may start that one"
         if of[Kind.KEXEC_STAGED]
@@ -79,11 +79,11 @@ def _warning_clauses(of: _Rows) -> list[str]:
         _describe_affected_modules(of[Kind.MODULE_MISSING], "missing from it"),
         f"firmware that it asks for is missing: {firmware}" if firmware else "",
         _describe_affected_modules(of[Kind.MODULE_REJECTED], "not signed as it demands"),
-        _describe_refusals(of),
+        _describe_rehearsal_refusals(of),
     ]
 
 
-def _describe_refusals(of: _Rows) -> str:
+def _describe_rehearsal_refusals(of: _Rows) -> str:
     """Return the refusals of a rehearsal that would make a trial fail."""
     if of[Kind.REHEARSAL_INITRD]:
         return "its kernel cannot use its initrd"
@@ -98,7 +98,10 @@ def _describe_affected_modules(rows: Sequence[Change], what: str) -> str:
         return ""
     are = "module is" if len(rows) == 1 else "modules are"
     state = "used" if any(row.before == USED_LATELY for row in rows) else "loaded"
-    return f"{len(rows)} {state} {are} {what}: {format_first_names([row.module for row in rows])}"
+    return (
+        f"{len(rows)} {state} {are} {what}: "
+        f"{format_truncated_name_list([row.module for row in rows])}"
+    )
 
 
 def _describe_module_changes(of: _Rows) -> str:
@@ -107,7 +110,7 @@ def _describe_module_changes(of: _Rows) -> str:
     if of[Kind.MODULE_FILES] or of[Kind.MODULE_REBUILT]:
         return "loads other module files"
     newer = [row.module for row in of[Kind.MODULE_VERSION]]
-    return f"loads another version of {format_first_names(newer)}" if newer else ""
+    return f"loads another version of {format_truncated_name_list(newer)}" if newer else ""
 
 
 def _describe_driver_changes(of: _Rows) -> str:
@@ -128,10 +131,10 @@ def _describe_firmware_changes(of: _Rows) -> str:
     if not used:
         return f"{total} (none that a loaded module names)"
     if not unused:
-        return f"{total} ({format_first_names(used)}) that this host uses"
+        return f"{total} ({format_truncated_name_list(used)}) that this host uses"
     return (
         f"{total}, of which this host uses {format_count(len(used), 'file')} "
-        f"({format_first_names(used)})"
+        f"({format_truncated_name_list(used)})"
     )
 
 
@@ -147,10 +150,10 @@ def _describe_initrd_changes(of: _Rows) -> str:
     return "loads an initrd that is older than its parts" if of[Kind.INITRD_STALE] else ""
 
 
-def _describe_lost_options(lost: Sequence[Change]) -> str:
+def _describe_missing_kernel_options(lost: Sequence[Change]) -> str:
     if not lost:
         return ""  # the list below shows options that are new
-    names = format_first_names([row.subject for row in lost])
+    names = format_truncated_name_list([row.subject for row in lost])
     return f"lacks {format_count(len(lost), 'kernel option')} that a CNI may need ({names})"
 
 

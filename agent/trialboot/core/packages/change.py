@@ -31,7 +31,7 @@ def diff_packages(
     or added (dnf installs several kernels), each of them is a change.
     """
     old, new = ({((p.name, p.architecture), p.version) for p in side} for side in (before, after))
-    return _pair_into_changes(old - new, new - old)
+    return _pair_versions_into_changes(old - new, new - old)
 
 
 def merge_package_changes(
@@ -42,21 +42,25 @@ def merge_package_changes(
         return first
     if isinstance(second, Unknown):
         return second
-    gone, came = removed_and_added(first)
-    then_gone, then_came = removed_and_added(second)
-    return _pair_into_changes(
+    gone, came = removed_and_added_versions(first)
+    then_gone, then_came = removed_and_added_versions(second)
+    return _pair_versions_into_changes(
         (gone - then_came) | (then_gone - came), (came - then_gone) | (then_came - gone)
     )
 
 
-def removed_and_added(changes: tuple[PackageChange, ...]) -> tuple[set[Version], set[Version]]:
+def removed_and_added_versions(
+    changes: tuple[PackageChange, ...],
+) -> tuple[set[Version], set[Version]]:
     """Return the removed and the added versions."""
     gone = {((each.name, each.architecture), each.before) for each in changes if each.before}
     came = {((each.name, each.architecture), each.after) for each in changes if each.after}
     return gone, came
 
 
-def _pair_into_changes(gone: set[Version], came: set[Version]) -> tuple[PackageChange, ...]:
+def _pair_versions_into_changes(
+    gone: set[Version], came: set[Version]
+) -> tuple[PackageChange, ...]:
     before, after = _group_by_package(gone), _group_by_package(came)
     rows: list[PackageChange] = []
     for place in before.keys() | after.keys():

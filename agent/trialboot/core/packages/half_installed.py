@@ -33,7 +33,7 @@ def _iter_half_installed(condition: Condition) -> Iterator[HalfInstalled]:
     packages = condition.half_done if isinstance(condition.half_done, tuple) else ()
     cut_short = [each for each in packages if each.state == _CUT_SHORT]
     others = [each for each in packages if each.state != _CUT_SHORT]
-    to_configure = [_describe_states(others)] if others else []
+    to_configure = [_describe_package_states(others)] if others else []
     if isinstance(condition.updates, tuple) and condition.updates:
         # apt installs nothing until this is fixed.
         to_configure.append("dpkg was interrupted while updating its database")
@@ -42,14 +42,14 @@ def _iter_half_installed(condition: Condition) -> Iterator[HalfInstalled]:
     if cut_short:
         names = " ".join(each.name for each in cut_short)
         command = f"apt-get install --reinstall {names}"
-        yield HalfInstalled(what=_describe_states(cut_short), command=command)
+        yield HalfInstalled(what=_describe_package_states(cut_short), command=command)
     if isinstance(condition.unfinished, tuple):
         for run in condition.unfinished:
             # «history redo» does nothing if the files exist, and scripts may not have run.
             yield HalfInstalled(what=run, command="dnf reinstall PACKAGE")
 
 
-def _describe_states(packages: Iterable[HalfDone]) -> str:
+def _describe_package_states(packages: Iterable[HalfDone]) -> str:
     states = [f"{each.name} is {each.state}" for each in packages]
     more = len(states) - _MAX_NAMES
     return ", ".join(states[:_MAX_NAMES]) + (f" and {more} more" if more > 0 else "")

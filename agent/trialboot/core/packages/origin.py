@@ -61,14 +61,14 @@ def find_boot_set_origin(
     runs = [
         (run, rows)
         for run in reversed(journal)
-        if run.time <= until and (rows := _boot_changes(run))
+        if run.time <= until and (rows := _boot_package_changes(run))
     ]
     if not runs:
         return None
     if new_kernel:
         for run, rows in runs:
             if kernels := [
-                row for row in rows if row.after and _is_package_of_kernel(row, release)
+                row for row in rows if row.after and _belongs_to_kernel_release(row, release)
             ]:
                 return _origin_with_kernel_advice(run, kernels, release)
     run, rows = runs[0]
@@ -101,15 +101,15 @@ def is_metapackage(name: str) -> bool:
     return bool(_METAPACKAGE.fullmatch(name))
 
 
-def _known_changes(run: Transaction) -> tuple[PackageChange, ...]:
+def _package_changes_or_empty(run: Transaction) -> tuple[PackageChange, ...]:
     return run.changes if isinstance(run.changes, tuple) else ()
 
 
-def _boot_changes(run: Transaction) -> list[PackageChange]:
-    return [row for row in _known_changes(run) if has_boot_package((row.name,))]
+def _boot_package_changes(run: Transaction) -> list[PackageChange]:
+    return [row for row in _package_changes_or_empty(run) if has_boot_package((row.name,))]
 
 
-def _is_package_of_kernel(row: PackageChange, release: str) -> bool:
+def _belongs_to_kernel_release(row: PackageChange, release: str) -> bool:
     if not _KERNEL_PART.fullmatch(row.name):
         return False
     if row.architecture in _RPM_ARCHITECTURES:
@@ -125,7 +125,7 @@ def _origin_with_kernel_advice(
     if kernels[0].architecture in _RPM_ARCHITECTURES:
         # `before` is the oldest kernel, which installonly_limit has removed: it stays removed.
         return BootSetOrigin(run=run, undo=_dnf_remove_command(kernels))
-    changes = _known_changes(run)
+    changes = _package_changes_or_empty(run)
     if any(r.after and is_metapackage(r.name) and r not in kernels for r in changes):
         return BootSetOrigin(run=run)
     # It may sort above all later kernels. Unlike apt, dpkg never removes more than it is told.

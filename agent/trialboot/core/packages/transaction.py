@@ -98,7 +98,7 @@ class Transaction:
     """The names of the packages, in the order of the plan."""
     changes: tuple[PackageChange, ...] | Unknown = ()
     changed: int | None = None
-    """How many changes there were, if some of them were dropped; see `changed_count`."""
+    """How many changes there were, if some of them were dropped; see `count_changed_packages`."""
     frontend: bool = False
     """A frontend reported the beginning, so notes of its dpkg runs belong to this transaction."""
     settled: bool = False
@@ -116,7 +116,7 @@ def find_open_transaction(journal: Journal) -> Transaction | None:
     return next((each for each in journal if each.state is State.OPEN), None)
 
 
-def changed_count(transaction: Transaction) -> int | None:
+def count_changed_packages(transaction: Transaction) -> int | None:
     """Return how many changes a transaction made, with those that were dropped; None if unknown.
 
     A dropped change counts twice if a later cycle changed the same package again.
@@ -147,7 +147,7 @@ def _describe_package_count(transaction: Transaction) -> str:
         return f"what it changed is not known ({changes.why})"
     if transaction.state is State.OPEN:
         return f"{_format_package_count(len(transaction.planned))} planned"
-    return f"{_format_package_count(changed_count(transaction) or 0)} changed"
+    return f"{_format_package_count(count_changed_packages(transaction) or 0)} changed"
 
 
 def _format_package_count(number: int) -> str:

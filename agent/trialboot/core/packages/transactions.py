@@ -1,8 +1,8 @@
 """Builds the journal of package transactions from the hooks' notes and the package database.
 
 Notes show when and why packages change; the difference of the package database shows what has
-changed. `add_notes` adds the notes to the journal, `reconcile` the difference. Both may be
-repeated with the same input. At most one transaction is open at any time.
+changed. `apply_notes_to_journal` adds the notes to the journal, `reconcile` the difference.
+Both may be repeated with the same input. At most one transaction is open at any time.
 """
 
 from collections.abc import Iterable, Sequence
@@ -15,7 +15,7 @@ from trialboot.core.packages.change import (
     PackageChange,
     merge_package_changes,
     most_relevant_changes,
-    removed_and_added,
+    removed_and_added_versions,
 )
 from trialboot.core.packages.half_installed import list_half_installed
 from trialboot.core.packages.note import (
@@ -32,7 +32,7 @@ from trialboot.core.packages.transaction import (
     Journal,
     State,
     Transaction,
-    changed_count,
+    count_changed_packages,
 )
 
 QUIET: Final = 60.0
@@ -50,7 +50,7 @@ MAX_TEXT: Final = 1000
 """The maximum length of a stored command, user name or reason, in characters."""
 
 
-def leaders_to_check(
+def list_possibly_dead_leaders(
     journal: Journal, notes: Iterable[HookNote] = ()
 ) -> tuple[tuple[int, float], ...]:
     """Return the leaders that may have died: the pid, and the uptime at which each was seen."""
@@ -67,7 +67,7 @@ _BEGINS: Final = frozenset({"begin", "dpkg-begin"})
 _ENDS: Final = frozenset({"end", "dpkg-end"})
 
 
-def add_notes(
+def apply_notes_to_journal(
     journal: Journal,
     notes: Sequence[HookNote],
     *,
@@ -79,8 +79,9 @@ def add_notes(
     """Add notes to the journal, in the order in which they were written.
 
     `boot` is the running boot, `uptime` the seconds since its kernel started. `alive` are the pids
-    of those `leaders_to_check` that still run. `locked` means that a process holds a package
-    database: if a leader was killed, its dpkg may still be running. Incomplete notes, and notes
+    of those `list_possibly_dead_leaders` that still run. `locked` means that a process holds a
+    package database: if a leader was killed, its dpkg may still be running.
+    Incomplete notes, and notes
     from kernel hooks and triggers, change nothing; they only show when to take a snapshot.
     """
     for note in notes:
@@ -91,7 +92,7 @@ def add_notes(
                 if begins
                 else _apply_end_note(journal, note)
             )
-    return _trim_journal(_interrupt_dead_transactions(journal, boot, uptime, alive, locked=locked))
+    return _trim_journal(_mark_dead_as_interrupted(journal, boot, uptime, alive, locked=locked))
 
 
 def _is_begin_or_end_note(note: HookNote) -> bool:
@@ -101,18 +102,18 @@ def _is_begin_or_end_note(note: HookNote) -> bool:
 
 def _is_note_already_added(journal: Journal, note: HookNote) -> bool:
     """Return whether a note was added before: the daemon may have died before it deleted it."""
-    last = _last_transaction_for(journal, note)
+    last = _find_last_transaction_for_note(journal, note)
     return last is not None and note.pid > 0 and (note.at, note.pid) <= last.heard
 
 
-def _last_transaction_for(journal: Journal, note: HookNote) -> Transaction | None:
+def _find_last_transaction_for_note(journal: Journal, note: HookNote) -> Transaction | None:
     leader = find_leader_process(note)
     own = (each for each in reversed(journal) if (each.boot, each.leader) == (note.boot, leader))
     return next(own, None)
 
 
 def _apply_begin_note(journal: Journal, note: HookNote, alive: frozenset[int]) -> Journal:
-    last = _last_transaction_for(journal, note)
+    last = _find_last_transaction_for_note(journal, note)
     if last is not None and last.state is State.OPEN and _is_duplicate_begin(last, note):
         return _replace_transaction(journal, last, _mark_note_seen(last, note))
     if journal and _continues_transaction(journal[-1], note):
@@ -179,7 +180,7 @@ def _supersede_if_open(each: Transaction, note: HookNote, alive: frozenset[int])
 
 
 def _apply_end_note(journal: Journal, note: HookNote) -> Journal:
-    last = _last_transaction_for(journal, note)
+    last = _find_last_transaction_for_note(journal, note)
     if last is None or not _accepts_end_note(last, note):
         lone = _close_transaction(_open_transaction(journal, note), note)
         return (*journal, replace(lone, why="its start was not reported"))
@@ -205,7 +206,7 @@ def _close_transaction(each: Transaction, note: HookNote) -> Transaction:
 def _open_transaction(journal: Journal, note: HookNote) -> Transaction:
     leader = find_leader_process(note)
     return Transaction(
-        key=_new_key(journal, note.boot, note.at, leader.pid),
+        key=_make_unique_transaction_key(journal, note.boot, note.at, leader.pid),
         manager=package_manager_name(note),
         boot=note.boot,
         leader=leader,
@@ -219,7 +220,7 @@ def _open_transaction(journal: Journal, note: HookNote) -> Transaction:
     )
 
 
-def _new_key(journal: Journal, boot: str, at: float, pid: int) -> str:
+def _make_unique_transaction_key(journal: Journal, boot: str, at: float, pid: int) -> str:
     base = f"{boot[:8]}-{at:.2f}-{pid}"
     taken = {each.key for each in journal}
     return next(key for key in (f"{base}-{n}" for n in count(1)) if key not in taken)
@@ -235,7 +236,7 @@ def _add_planned_packages(before: tuple[str, ...], note: HookNote) -> tuple[str,
 # --- transactions without an end note -----------------------------------------------------------
 
 
-def _interrupt_dead_transactions(
+def _mark_dead_as_interrupted(
     journal: Journal, boot: BootId, uptime: float, alive: frozenset[int], *, locked: bool
 ) -> Journal:
     """End transactions that are over without an end note, unless a database is still locked."""
@@ -265,7 +266,7 @@ def _why_interrupted(each: Transaction, boot: str, alive: frozenset[int]) -> str
 # --- the package database -----------------------------------------------------------------------
 
 
-def reconcile(
+def reconcile_journal_with_database(
     journal: Journal,
     condition: Condition,
     changes: tuple[PackageChange, ...] | Unknown,
@@ -280,18 +281,20 @@ def reconcile(
     their own, with the manager `NO_REPORT`. The same changes are added only once, so the journal
     may be stored before the package list that the next difference is computed from.
     """
-    journal = _interrupt_dead_transactions(journal, now.boot, now.uptime, alive, locked=locked)
+    journal = _mark_dead_as_interrupted(journal, now.boot, now.uptime, alive, locked=locked)
     if not journal or journal[-1].settled:
         if isinstance(changes, Unknown) or not changes or _has_recorded_changes(journal, changes):
             return journal
         journal = (*journal, _new_unreported_transaction(journal, now))
-    last = _with_changes(journal[-1], changes)
+    last = _with_merged_package_changes(journal[-1], changes)
     if last.state is not State.OPEN:
         last = _finalize_transaction(last, condition)
     return _trim_journal((*journal[:-1], last))
 
 
-def _with_changes(last: Transaction, changes: tuple[PackageChange, ...] | Unknown) -> Transaction:
+def _with_merged_package_changes(
+    last: Transaction, changes: tuple[PackageChange, ...] | Unknown
+) -> Transaction:
     whole, changed = merge_package_changes(last.changes, changes), last.changed
     if isinstance(whole, Unknown) or isinstance(last.changes, Unknown):
         changed = None
@@ -311,14 +314,17 @@ def _has_recorded_changes(journal: Journal, changes: tuple[PackageChange, ...]) 
         return False
     if journal and journal[-1].changed is not None:
         return bool(known) and most_relevant_changes(changes, len(known)) == known
-    (known_gone, known_came), (gone, came) = removed_and_added(known), removed_and_added(changes)
+    (known_gone, known_came), (gone, came) = (
+        removed_and_added_versions(known),
+        removed_and_added_versions(changes),
+    )
     replaced = {place for place, _ in came}
     return came <= known_came and {row for row in gone if row[0] not in replaced} <= known_gone
 
 
 def _new_unreported_transaction(journal: Journal, now: ClockReading) -> Transaction:
     return Transaction(
-        key=_new_key(journal, now.boot, now.uptime, 0),
+        key=_make_unique_transaction_key(journal, now.boot, now.uptime, 0),
         manager=NO_REPORT,
         boot=now.boot,
         opened_at=now.uptime,
@@ -379,14 +385,14 @@ def _trim_journal(journal: Iterable[Transaction]) -> Journal:
         )
         if not kept:
             short = _truncate_changes(short, ROWS - len(short.planned))
-        if _count_rows(short) > room:
+        if _count_package_rows(short) > room:
             short, room = _truncate_changes(replace(short, planned=()), 0), 0
-        room -= _count_rows(short)
+        room -= _count_package_rows(short)
         kept.append(short)
     return tuple(reversed(kept))
 
 
-def _count_rows(each: Transaction) -> int:
+def _count_package_rows(each: Transaction) -> int:
     changes = 0 if isinstance(each.changes, Unknown) else len(each.changes)
     return len(each.planned) + changes
 
@@ -396,4 +402,4 @@ def _truncate_changes(each: Transaction, most: int) -> Transaction:
     if isinstance(each.changes, Unknown) or len(each.changes) <= most:
         return each
     relevant = most_relevant_changes(each.changes, most)
-    return replace(each, changes=relevant, changed=changed_count(each))
+    return replace(each, changes=relevant, changed=count_changed_packages(each))

@@ -4,7 +4,13 @@ from dataclasses import replace
 
 from trialboot.core.facts import BootId
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.values import NO_BOOT, Decision, Trial, with_log_entry, without_candidate
+from trialboot.core.trial.values import (
+    NO_BOOT,
+    Decision,
+    Trial,
+    with_timeline_entry,
+    without_candidate,
+)
 
 
 def is_placeholder_record(trial: Trial) -> bool:
@@ -12,7 +18,7 @@ def is_placeholder_record(trial: Trial) -> bool:
     return bool(trial.report_only) and trial.known_good is None
 
 
-def restore_decision(older: Decision, at: Timestamp, boot: BootId) -> Decision:
+def restore_set_aside_decision(older: Decision, at: Timestamp, boot: BootId) -> Decision:
     """Return the valid part of a decision that was set aside; `boot` is the running boot.
 
     In the boot in which it was made, all of it is valid, because trialboot has only reported
@@ -33,4 +39,4 @@ def restore_decision(older: Decision, at: Timestamp, boot: BootId) -> Decision:
         drill=None,
     )
     words = "restored the record that an older release could not read"
-    return Decision(trial=with_log_entry(trial, at, words))
+    return Decision(trial=with_timeline_entry(trial, at, words))

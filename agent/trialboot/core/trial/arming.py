@@ -18,12 +18,12 @@ from trialboot.core.trial.values import (
     is_failed_boot_set,
     is_network_drill_active,
     is_own_one_shot,
-    is_same_choice,
+    is_same_entry_or_boot_set,
     make_node_update,
     obstacles_and_objections,
     remaining_objections,
     trial_obstacles,
-    with_log_entry,
+    with_timeline_entry,
     without_candidate,
 )
 from trialboot.core.words import Phase, short_fingerprint
@@ -40,11 +40,11 @@ def on_snapshot(trial: Trial, event: Seen, policy: Policy) -> Decision:
     trial, good = first.trial, first.trial.known_good
     if good is None or not trial.pinned or first.todo:
         return first  # the same snapshot then counts again: `guard.snapshot_after_guard_end`
-    rest = _reconcile_one_shot(_on_snapshot_pinned(trial, event, good), event, good)
+    rest = _reconcile_one_shot(_on_snapshot_while_pinned(trial, event, good), event, good)
     return rest if rest.todo else guard.set_guard(rest.trial, event)
 
 
-def on_unknown_for_long(trial: Trial, event: UnknownForLong) -> Decision:
+def on_next_boot_unknown_too_long(trial: Trial, event: UnknownForLong) -> Decision:
     """Unpin the boot loader of a host at rest that would otherwise stay on the known-good forever.
 
     It is pinned again after a sound verdict, once the wanted boot set is known.
@@ -52,7 +52,7 @@ def on_unknown_for_long(trial: Trial, event: UnknownForLong) -> Decision:
     good, is_at_rest = trial.known_good, trial.phase is Phase.STEADY and not trial.condemned
     if good is None or not (trial.pinned and trial.next_unknown and is_at_rest):
         return Decision(trial=trial)
-    forget = () if _foreign_one_shot(trial, event) else (ForgetOnce(),)
+    forget = () if _find_foreign_one_shot(trial, event) else (ForgetOnce(),)
     words = (
         f"for a day it was not known what this host itself boots next ({trial.next_unknown}): the "
         f"boot loader is its own again, and {good.release} is not the default any more"
@@ -62,7 +62,7 @@ def on_unknown_for_long(trial: Trial, event: UnknownForLong) -> Decision:
     return Decision(trial=replace(trial, drill=None), todo=(*forget, Unpin(), tell))
 
 
-def _on_snapshot_pinned(trial: Trial, event: Seen, good: BootSet) -> Decision:
+def _on_snapshot_while_pinned(trial: Trial, event: Seen, good: BootSet) -> Decision:
     if (
         isinstance(event.wanted, Unknown)
         or trial.running is None
@@ -76,7 +76,7 @@ def _on_snapshot_pinned(trial: Trial, event: Seen, good: BootSet) -> Decision:
         case Phase.STEADY | Phase.RECOVERED:
             return _on_snapshot_at_rest(trial, event, event.wanted, good)
         case Phase.ARMED:
-            return _on_snapshot_armed(trial, event, event.wanted, good)
+            return _on_snapshot_while_armed(trial, event, event.wanted, good)
         case Phase.TRIAL | Phase.CONDEMNED | Phase.STRANDED:
             return Decision(trial=trial)
 
@@ -85,11 +85,13 @@ def _on_snapshot_before_drill(
     trial: Trial, event: Seen, wanted: Choice, good: BootSet
 ) -> Decision:
     """Prepare a drill, or call it off and decide as if there were none."""
-    if once := _foreign_one_shot(trial, event):
+    if once := _find_foreign_one_shot(trial, event):
         trial = replace(trial, drill=None)
         words = f"the drill is called off: {_describe_foreign_one_shot(once)}"
-        return _on_snapshot_at_rest(with_log_entry(trial, event.at, words), event, wanted, good)
-    why = drill.why_cancel_drill(trial, wanted, good)
+        return _on_snapshot_at_rest(
+            with_timeline_entry(trial, event.at, words), event, wanted, good
+        )
+    why = drill.why_drill_must_be_cancelled(trial, wanted, good)
     if not why:
         return drill.on_snapshot(trial, event, wanted, good)
     off = drill.cancel_drill(trial, event.at, why)
@@ -99,12 +101,12 @@ def _on_snapshot_before_drill(
     return after if is_replaced else replace(after, todo=(*off.todo, *after.todo))
 
 
-def _foreign_one_shot(trial: Trial, event: Seen | UnknownForLong) -> Choice | None:
+def _find_foreign_one_shot(trial: Trial, event: Seen | UnknownForLong) -> Choice | None:
     """Return a one-shot that somebody else has set, for example with grub-reboot; or None."""
     once, wanted = event.once, event.wanted if isinstance(event, Seen) else None
     if not isinstance(once, Choice):
         return None
-    as_wanted = isinstance(wanted, Choice) and is_same_choice(once, wanted)
+    as_wanted = isinstance(wanted, Choice) and is_same_entry_or_boot_set(once, wanted)
     as_wanted |= trial.drill is not None and once.entry == trial.drill.entry
     ours = as_wanted or is_own_one_shot(trial, once) or is_failed_boot_set(trial, once.boot_set)
     return None if ours else once
@@ -131,20 +133,20 @@ def _reconcile_one_shot(decision: Decision, event: Seen, good: BootSet) -> Decis
     else:
         return decision
     todo = _arming_actions(good, candidate) if candidate else (ForgetOnce(), *decision.todo)
-    return Decision(trial=with_log_entry(trial, event.at, words), todo=todo)
+    return Decision(trial=with_timeline_entry(trial, event.at, words), todo=todo)
 
 
 def _unpin_and_uncordon(trial: Trial, event: Seen) -> Decision:
     """Undo the pin and the cordon in observe mode, in any phase."""
     if not trial.pinned and not trial.cordon:
         return Decision(trial=trial)
-    forget = () if _foreign_one_shot(trial, event) else (ForgetOnce(),)
+    forget = () if _find_foreign_one_shot(trial, event) else (ForgetOnce(),)
     unpinned = replace(without_candidate(trial), hold=None, drill=None)
     words = "observe mode: boot loader and cordon are the host's own again"
     tell = make_node_update(trial, event.at, "Observing", words)
     if trial.pinned:  # the record says so until `Unpin` has been performed (see `loader_release`)
         return Decision(trial=unpinned, todo=(*forget, Unpin(), tell))
-    return Decision(trial=with_log_entry(unpinned, event.at, words), todo=(tell,))
+    return Decision(trial=with_timeline_entry(unpinned, event.at, words), todo=(tell,))
 
 
 def _record_objections(trial: Trial, event: Seen) -> Trial:
@@ -153,7 +155,7 @@ def _record_objections(trial: Trial, event: Seen) -> Trial:
         return trial
     # Obstacles only prevent trials, and there are none in observe mode.
     wanted = replace(event.wanted, obstacles=())
-    if _is_refused(trial, wanted):
+    if _has_obstacle_or_objection(trial, wanted):
         return _refuse_boot_set(trial, event.at, wanted).trial
     return replace(trial, refused=None)
 
@@ -163,34 +165,34 @@ def _on_snapshot_at_rest(trial: Trial, event: Seen, wanted: Choice, good: BootSe
         trial = replace(trial, refused=None)
         if trial.phase is Phase.RECOVERED:
             words = "the change that failed is gone from this host"
-            trial = with_log_entry(without_candidate(trial), event.at, words)
+            trial = with_timeline_entry(without_candidate(trial), event.at, words)
         return Decision(trial=trial)
     if trial.hold or is_failed_boot_set(trial, wanted.boot_set):
         return Decision(trial=replace(trial, refused=None))
-    if _is_refused(trial, wanted):
+    if _has_obstacle_or_objection(trial, wanted):
         return _refuse_boot_set(trial, event.at, wanted)
-    if once := _foreign_one_shot(trial, event):
+    if once := _find_foreign_one_shot(trial, event):
         # Arm nothing now: the first snapshot after that boot arms the change.
         why = f"{_describe_foreign_one_shot(once)}; the change is tried after that"
         return _refuse_boot_set(
             trial, event.at, replace(wanted, obstacles=(why,)), head="not armed yet"
         )
-    return _arm(replace(trial, story=()), event.at, wanted, good)
+    return _arm_candidate(replace(trial, story=()), event.at, wanted, good)
 
 
-def _on_snapshot_armed(trial: Trial, event: Seen, wanted: Choice, good: BootSet) -> Decision:
+def _on_snapshot_while_armed(trial: Trial, event: Seen, wanted: Choice, good: BootSet) -> Decision:
     at, armed, disarmed = event.at, trial.candidate, without_candidate(trial)
     fingerprint = wanted.boot_set.fingerprint
-    if once := _foreign_one_shot(trial, event):
+    if once := _find_foreign_one_shot(trial, event):
         # It has replaced our one-shot. A failure of its boot must not count against our candidate.
-        disarmed = with_log_entry(
+        disarmed = with_timeline_entry(
             disarmed, at, f"no longer armed: {_describe_foreign_one_shot(once)}"
         )
         return _on_snapshot_at_rest(disarmed, event, wanted, good)
     if trial.hold:
         words = "no longer armed: the operator holds changes"
-        return Decision(trial=with_log_entry(disarmed, at, words), todo=(ForgetOnce(),))
-    if _is_refused(trial, wanted):
+        return Decision(trial=with_timeline_entry(disarmed, at, words), todo=(ForgetOnce(),))
+    if _has_obstacle_or_objection(trial, wanted):
         # This can happen to an armed candidate: a module may have come into use since.
         return replace(_refuse_boot_set(disarmed, at, wanted), todo=(ForgetOnce(),))
     if armed and armed.entry == wanted.entry and armed.boot_set.fingerprint == fingerprint:
@@ -200,11 +202,11 @@ def _on_snapshot_armed(trial: Trial, event: Seen, wanted: Choice, good: BootSet)
     elif is_failed_boot_set(trial, wanted.boot_set):
         words = "the host is back at a boot set that has failed: not tried again"
     else:
-        return _arm(trial, at, wanted, good)
-    return Decision(trial=with_log_entry(disarmed, at, words), todo=(ForgetOnce(),))
+        return _arm_candidate(trial, at, wanted, good)
+    return Decision(trial=with_timeline_entry(disarmed, at, words), todo=(ForgetOnce(),))
 
 
-def _is_refused(trial: Trial, wanted: Choice) -> bool:
+def _has_obstacle_or_objection(trial: Trial, wanted: Choice) -> bool:
     return bool(obstacles_and_objections(trial, wanted))
 
 
@@ -225,10 +227,10 @@ def _refuse_boot_set(trial: Trial, at: Timestamp, wanted: Choice, *, head: str =
         return Decision(trial=trial)
     why = "this host cannot try it" if refused.obstacles else "a pre-check failed"
     words = f"{head or why}: {refused.release}: {obstacles_and_objections(trial, wanted)[0]}"
-    return Decision(trial=with_log_entry(replace(trial, refused=refused), at, words))
+    return Decision(trial=with_timeline_entry(replace(trial, refused=refused), at, words))
 
 
-def _arm(trial: Trial, at: Timestamp, wanted: Choice, good: BootSet) -> Decision:
+def _arm_candidate(trial: Trial, at: Timestamp, wanted: Choice, good: BootSet) -> Decision:
     replaced = trial.candidate if trial.phase is Phase.ARMED else None
     trial = replace(trial, phase=Phase.ARMED, candidate=wanted, replaced=replaced)
     trial = replace(trial, refused=None, lack=None)
@@ -237,7 +239,7 @@ def _arm(trial: Trial, at: Timestamp, wanted: Choice, good: BootSet) -> Decision
         f"({short_fingerprint(wanted.boot_set.fingerprint)})"
     )
     return Decision(
-        trial=with_log_entry(trial, at, f"armed: {name}"), todo=_arming_actions(good, wanted)
+        trial=with_timeline_entry(trial, at, f"armed: {name}"), todo=_arming_actions(good, wanted)
     )
 
 

@@ -15,9 +15,9 @@ from trialboot.core.trial.values import (
     is_failed_boot_set,
     is_known_good,
     is_own_one_shot,
-    is_same_choice,
+    is_same_entry_or_boot_set,
     make_node_update,
-    with_log_entry,
+    with_timeline_entry,
     without_candidate,
 )
 from trialboot.core.words import Phase, short_fingerprint
@@ -38,7 +38,7 @@ def on_boot(trial: Trial, event: Booted, policy: Policy) -> Decision:
         # Decide nothing yet; the next snapshot tries again to read it.
         trial = replace(trial, boot=event.boot, running=None, judged=None, misled=event.misled)
         words = f"what this boot loaded is not known: {event.running.why}"
-        return Decision(trial=with_log_entry(trial, event.at, words))
+        return Decision(trial=with_timeline_entry(trial, event.at, words))
     trial = replace(
         trial, boot=event.boot, running=event.running, judged=None, misled=event.misled
     )
@@ -53,12 +53,14 @@ def _on_boot_in_observe_mode(trial: Trial, event: Booted) -> Decision:
     if trial.drill and event.boot != trial.drill.boot:
         todo = (ForgetOnce(),) if drill.is_one_shot_pending(trial.drill, event) else ()
         words = "observe mode: the drill was given up"
-        trial = with_log_entry(replace(trial, drill=None), event.at, words)
+        trial = with_timeline_entry(replace(trial, drill=None), event.at, words)
     waits = trial.phase is Phase.ARMED and event.once_pending
     if waits or trial.phase not in {Phase.ARMED, Phase.TRIAL, Phase.CONDEMNED}:
         return Decision(trial=trial, todo=todo)
     words = "observe mode: the trial was given up"
-    return Decision(trial=with_log_entry(without_candidate(trial), event.at, words), todo=todo)
+    return Decision(
+        trial=with_timeline_entry(without_candidate(trial), event.at, words), todo=todo
+    )
 
 
 def _on_identified_boot(trial: Trial, event: Booted, running: Choice) -> Decision:
@@ -70,7 +72,7 @@ def _on_identified_boot(trial: Trial, event: Booted, running: Choice) -> Decisio
         case Phase.TRIAL:
             return _on_boot_during_trial(trial, event, running)
         case Phase.CONDEMNED:
-            return _on_boot_after_failure(trial, event, running)
+            return _on_boot_after_failed_trial(trial, event, running)
         case Phase.STEADY | Phase.RECOVERED | Phase.STRANDED:
             return Decision(trial=trial)
 
@@ -80,17 +82,17 @@ def _on_boot_while_armed(trial: Trial, event: Booted, running: Choice) -> Decisi
         return _on_known_good_booted_instead(trial, event)
     if is_failed_boot_set(trial, running.boot_set):
         words = f"{running.boot_set.release} was booted, which has failed here: no second trial"
-        trial = with_log_entry(without_candidate(trial), event.at, words)
+        trial = with_timeline_entry(without_candidate(trial), event.at, words)
         return Decision(trial=trial, todo=(ForgetOnce(),))
-    if not _runs_armed_candidate(trial, event, running):
+    if not _is_armed_candidate_running(trial, event, running):
         words = f"{running.boot_set.release} was booted from the menu: respected, and not on trial"
-        return _disarm(trial, event, words)
+        return _disarm_candidate(trial, event, words)
     # After a power cut between setting the one-shot and recording it, the one-shot may have been
     # set again while the candidate was running already.
     forget = (ForgetOnce(),) if _is_own_one_shot_pending(trial, event) else ()
     release, digits = running.boot_set.release, short_fingerprint(running.boot_set.fingerprint)
     trial = replace(trial, phase=Phase.TRIAL, candidate=running, once_lost=False)
-    trial = with_log_entry(trial, event.at, f"trial: {release} has booted ({digits})")
+    trial = with_timeline_entry(trial, event.at, f"trial: {release} has booted ({digits})")
     tell = make_node_update(trial, event.at, "TrialRunning", f"first boot of {release}")
     return Decision(trial=trial, todo=(*forget, tell))
 
@@ -114,7 +116,7 @@ def _on_one_shot_gone(trial: Trial, event: Booted) -> Decision:
             f"the known-good was picked in the boot menu, not {_candidate_release(trial)}: "
             "respected"
         )
-        return _disarm(trial, event, words)
+        return _disarm_candidate(trial, event, words)
     if event.instead == FALLBACK:
         return _fail_candidate(trial, event, "could not be loaded by the boot loader")
     if event.needed_by:
@@ -122,7 +124,7 @@ def _on_one_shot_gone(trial: Trial, event: Booted) -> Decision:
             f"{event.needed_by} used the boot of {_candidate_release(trial)}, which is tried "
             "after that"
         )
-        return _disarm(trial, event, words)
+        return _disarm_candidate(trial, event, words)
     if event.unproven:
         return _on_possibly_lost_one_shot(trial, event)
     ends = "a panic, a hang, emergency mode or a power cut"
@@ -140,11 +142,13 @@ def _on_possibly_lost_one_shot(trial: Trial, event: Booted) -> Decision:
     """Retry a candidate whose one-shot vanished; after a second loss, stop trials on this host."""
     if not trial.once_lost:
         words = f"{_candidate_release(trial)} is tried once more, because {event.unproven}"
-        return _disarm(replace(trial, once_lost=True), event, words)
+        return _disarm_candidate(replace(trial, once_lost=True), event, words)
     why = f"this host loses one-shots: {event.unproven} («trialboot retry» tries it again)"
     words = f"{_candidate_release(trial)} has not failed, and is not tried: {why}"
     trial = replace(without_candidate(trial), once_lost=False, loses_once=why)
-    return Decision(trial=with_log_entry(trial, event.at, words), todo=(ForgetOnce(spent=True),))
+    return Decision(
+        trial=with_timeline_entry(trial, event.at, words), todo=(ForgetOnce(spent=True),)
+    )
 
 
 def _is_own_one_shot_pending(trial: Trial, event: Booted) -> bool:
@@ -157,7 +161,7 @@ def _is_own_one_shot_pending(trial: Trial, event: Booted) -> bool:
     return event.once_pending and (not isinstance(once, Choice) or is_own_one_shot(trial, once))
 
 
-def _runs_armed_candidate(trial: Trial, event: Booted, running: Choice) -> bool:
+def _is_armed_candidate_running(trial: Trial, event: Booted, running: Choice) -> bool:
     """Return whether the running boot set was armed; its files may have changed since.
 
     After a power cut before the new one-shot was set, the replaced candidate runs. A candidate
@@ -167,16 +171,18 @@ def _runs_armed_candidate(trial: Trial, event: Booted, running: Choice) -> bool:
         return True
     replaced = trial.replaced if event.once_pending else None
     return any(
-        is_same_choice(running, choice)
+        is_same_entry_or_boot_set(running, choice)
         for choice in (trial.candidate, replaced)
         if choice is not None
     )
 
 
-def _disarm(trial: Trial, event: Booted, words: str) -> Decision:
+def _disarm_candidate(trial: Trial, event: Booted, words: str) -> Decision:
     """Disarm the candidate without failing it: the next snapshot may arm it again."""
     todo = (ForgetOnce(),) if _is_own_one_shot_pending(trial, event) else ()
-    return Decision(trial=with_log_entry(without_candidate(trial), event.at, words), todo=todo)
+    return Decision(
+        trial=with_timeline_entry(without_candidate(trial), event.at, words), todo=todo
+    )
 
 
 def _on_boot_during_trial(trial: Trial, event: Booted, running: Choice) -> Decision:
@@ -188,7 +194,7 @@ def _on_boot_during_trial(trial: Trial, event: Booted, running: Choice) -> Decis
             f"{event.needed_by} ended the trial of {_candidate_release(trial)}, which is tried "
             "after that"
         )
-        return Decision(trial=with_log_entry(without_candidate(trial), event.at, words))
+        return Decision(trial=with_timeline_entry(without_candidate(trial), event.at, words))
     return fail_trial(
         trial, event.at, f"{_candidate_release(trial)} went down before it was proven"
     )
@@ -198,10 +204,10 @@ def _candidate_release(trial: Trial) -> str:
     return trial.candidate.boot_set.release if trial.candidate else "the candidate"
 
 
-def _on_boot_after_failure(trial: Trial, event: Booted, running: Choice) -> Decision:
+def _on_boot_after_failed_trial(trial: Trial, event: Booted, running: Choice) -> Decision:
     if is_known_good(trial, running):
         words = f"back on the known-good {running.boot_set.release}"
-        return Decision(trial=with_log_entry(trial, event.at, words))
+        return Decision(trial=with_timeline_entry(trial, event.at, words))
     why = (
         f"the rollback did not stick: {running.boot_set.release} runs, not the known-good; "
         "no further reboot will be made"

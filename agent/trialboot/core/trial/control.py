@@ -6,22 +6,22 @@ proven either, so its boot set stays among those that are not tried again (ADR 2
 
 from dataclasses import replace
 
-from trialboot.core.trial.values import Comparison, Trial, first_reason
+from trialboot.core.trial.values import Comparison, Trial, summarize_verdict_reasons
 from trialboot.core.verify.verdict import Verdict, broken_subjects
 from trialboot.core.words import SAME_FAULT, Control, Outcome
 
 
-def verdict_faults(verdict: Verdict) -> frozenset[str]:
+def list_verdict_faults(verdict: Verdict) -> frozenset[str]:
     """Return the subjects of what is broken; the reasons, if no check names a subject."""
     return frozenset(broken_subjects(verdict.checks) or verdict.reasons)
 
 
-def begin_comparison(verdict: Verdict) -> Comparison | None:
+def make_fault_comparison(verdict: Verdict) -> Comparison | None:
     """Return what the known-good is compared with; None if the verdict found no fault."""
     if verdict.outcome is not Outcome.WORSE:
         return None
     result = Control.DOUBTED if verdict.elsewhere else Control.PENDING
-    return Comparison(result=result, faults=tuple(sorted(verdict_faults(verdict))))
+    return Comparison(result=result, faults=tuple(sorted(list_verdict_faults(verdict))))
 
 
 def last_candidate_faults(trial: Trial) -> frozenset[str]:
@@ -34,14 +34,14 @@ def with_shared_fault(trial: Trial, verdict: Verdict) -> Trial:
     """Record that the known-good, which got this verdict, has the faults of the last candidate."""
     shared = replace(
         trial.condemned[-1],
-        why=f"{SAME_FAULT}: {first_reason(verdict)}",
+        why=f"{SAME_FAULT}: {summarize_verdict_reasons(verdict)}",
         reasons=(*verdict.reasons, *verdict.evidence),
         comparison=Comparison(result=Control.ELSEWHERE if verdict.elsewhere else Control.NODE),
     )
     return replace(trial, condemned=(*trial.condemned[:-1], shared))
 
 
-def without_open_comparison(trial: Trial) -> Trial:
+def end_comparison_as_not_shared(trial: Trial) -> Trial:
     """End a comparison that found no shared fault: the failure counts against the change."""
     return _replace_comparisons(trial, {Control.PENDING, Control.DOUBTED}, None)
 

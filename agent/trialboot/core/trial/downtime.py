@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId
-from trialboot.core.timestamp import Timestamp, seconds_since
+from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.reboot_cordon import AHEAD
 
@@ -46,7 +46,7 @@ def update_downtime(
         return Absence(boot=boot, since=now, earlier=earlier)
     if before is None or before.seconds is not None or cordoned:
         return before
-    seconds = before.earlier + seconds_since(before.since, now)
+    seconds = before.earlier + seconds_between(before.since, now)
     was_called_off = before.boot == boot
     if was_called_off or late or seconds < 0:
         return None

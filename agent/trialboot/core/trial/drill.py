@@ -33,11 +33,11 @@ from trialboot.core.trial.values import (
     Failure,
     Policy,
     Trial,
-    first_reason,
     is_known_good,
     is_network_drill_active,
     make_node_update,
-    with_log_entry,
+    summarize_verdict_reasons,
+    with_timeline_entry,
 )
 from trialboot.core.words import KNOWN_GOOD, Outcome, Phase
 
@@ -54,11 +54,11 @@ def why_no_drill(trial: Trial, event: DrillWanted, policy: Policy) -> str:
         return "this host is not armed: its boot loader is its own (trialboot arm)"
     if trial.running is None or event.boot != trial.boot:
         return "what runs is not known yet: try again in a moment"
-    unsteady = why_not_steady(trial.phase, pinned=trial.pinned)
-    return unsteady or _why_not_at_rest(trial, trial.running)
+    unsteady = why_phase_forbids_drill(trial.phase, pinned=trial.pinned)
+    return unsteady or _why_host_not_ready_for_drill(trial, trial.running)
 
 
-def why_not_steady(phase: Phase, *, pinned: bool) -> str:
+def why_phase_forbids_drill(phase: Phase, *, pinned: bool) -> str:
     """Return why a host in this phase cannot run a drill; empty if it can."""
     if not pinned:
         return "there is no known-good yet to come back to: that needs a sound verdict"
@@ -67,7 +67,7 @@ def why_not_steady(phase: Phase, *, pinned: bool) -> str:
     return ""
 
 
-def _why_not_at_rest(trial: Trial, running: Choice) -> str:
+def _why_host_not_ready_for_drill(trial: Trial, running: Choice) -> str:
     if not is_known_good(trial, running):
         return "what runs is not the known-good: a reboot leads back to that"
     if trial.hold:
@@ -86,11 +86,11 @@ def on_drill_requested(trial: Trial, event: DrillWanted, policy: Policy) -> Deci
         return Decision(trial=trial)
     drill = Drill(failure=event.failure, at=event.at, boot=event.boot)
     words = f"drill: the next boot is to end in a {event.failure.display_name} on purpose"
-    trial = with_log_entry(replace(trial, drill=drill), event.at, words)
+    trial = with_timeline_entry(replace(trial, drill=drill), event.at, words)
     return Decision(trial=trial)
 
 
-def why_not_cancel_drill(trial: Trial, policy: Policy) -> str:
+def why_cannot_cancel_drill(trial: Trial, policy: Policy) -> str:
     """Return why a drill cannot be called off now; empty if it can."""
     if trial.drill is None:
         return "no drill is under way"
@@ -101,7 +101,7 @@ def why_not_cancel_drill(trial: Trial, policy: Policy) -> str:
 
 def on_cancel_requested(trial: Trial, event: DrillCalledOff, policy: Policy) -> Decision:
     """Call a drill off on request. If it has cut this boot off from the network, reboot."""
-    if why_not_cancel_drill(trial, policy):
+    if why_cannot_cancel_drill(trial, policy):
         return Decision(trial=trial)
     if is_network_drill_active(trial):
         return _reboot_to_known_good(trial, event.at, f"the drill is called off: {event.why}")
@@ -111,11 +111,11 @@ def on_cancel_requested(trial: Trial, event: DrillCalledOff, policy: Policy) -> 
 def cancel_drill(trial: Trial, at: Timestamp, why: str) -> Decision:
     """Cancel a drill that has not booted, and delete its one-shot."""
     has_one_shot = trial.drill is not None and trial.drill.entry is not None
-    trial = with_log_entry(replace(trial, drill=None), at, f"the drill is called off: {why}")
+    trial = with_timeline_entry(replace(trial, drill=None), at, f"the drill is called off: {why}")
     return Decision(trial=trial, todo=(ForgetOnce(),) if has_one_shot else ())
 
 
-def why_cancel_drill(trial: Trial, wanted: Choice, good: BootSet) -> str:
+def why_drill_must_be_cancelled(trial: Trial, wanted: Choice, good: BootSet) -> str:
     """Return why the host's next boot is no longer suitable for a drill; empty if it is."""
     if trial.hold:
         return "the operator holds all changes"
@@ -153,7 +153,7 @@ def on_boot(trial: Trial, event: Booted, running: Choice) -> Decision:
     drilled = Drilled(
         failure=drill.failure, at=event.at, boot=event.boot, survived=survived, text=text
     )
-    trial = with_log_entry(replace(trial, drill=None, drilled=drilled), event.at, text)
+    trial = with_timeline_entry(replace(trial, drill=None, drilled=drilled), event.at, text)
     # After a power cut the one-shot may have been set again.
     return Decision(
         trial=trial, todo=(ForgetOnce(), make_node_update(trial, event.at, "Drilled", text))
@@ -172,7 +172,7 @@ def on_network_drill_boot(trial: Trial, event: Booted, drill: Drill) -> Decision
     if drill.cut_off == event.boot:
         return Decision(trial=trial)
     trial = replace(trial, drill=replace(drill, cut_off=event.boot))
-    trial = with_log_entry(trial, event.at, "drill: this boot has no network on purpose")
+    trial = with_timeline_entry(trial, event.at, "drill: this boot has no network on purpose")
     return Decision(trial=trial, todo=(ForgetOnce(),))
 
 
@@ -186,7 +186,7 @@ def on_verdict(trial: Trial, event: Judgement) -> Decision:
         return _reboot_to_known_good(
             trial, event.at, "the drill has failed: the lost network was not noticed"
         )
-    words = f"verdict {outcome}: {first_reason(event.verdict)}"
+    words = f"verdict {outcome}: {summarize_verdict_reasons(event.verdict)}"
     trial = replace(trial, drill=replace(drill, left=words))
     return _reboot_to_known_good(trial, event.at, f"drill: {words}")
 
@@ -203,7 +203,7 @@ def on_known_good_damaged(trial: Trial, at: Timestamp, why: str) -> Decision:
 def _reboot_to_known_good(trial: Trial, at: Timestamp, words: str) -> Decision:
     good = trial.known_good  # a drill has one
     todo = (Secure(good), Reboot(words, trial.boot)) if good else ()
-    return Decision(trial=with_log_entry(trial, at, words), todo=todo)
+    return Decision(trial=with_timeline_entry(trial, at, words), todo=todo)
 
 
 def _describe_drill_result(event: Booted, drill: Drill, *, is_back: bool) -> str:

@@ -5,7 +5,7 @@ from trialboot.core.command_line import normalize_command_line
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
-from trialboot.core.loaders.booted_entry import is_booted_by_own_entry
+from trialboot.core.loaders.booted_entry import is_booted_by_known_good_entry
 from trialboot.core.loaders.menu import Menu
 from trialboot.core.safety import (
     hardware_watchdog_obstacles,
@@ -44,7 +44,7 @@ class DrillBootFacts:
     """What the firmware starts once, instead of the boot loader's default; or empty."""
 
 
-def drill_failure_obstacles(failure: Failure, reset: ResetFacts) -> tuple[str, ...]:
+def drill_recovery_obstacles(failure: Failure, reset: ResetFacts) -> tuple[str, ...]:
     """Return why this failure would leave the host waiting for a person; empty if it resets."""
     if failure is Failure.PANIC:
         return panic_reset_obstacles("running", reset.command_line)
@@ -81,7 +81,7 @@ def why_not_inject_failure(now: DrillBootFacts) -> str:
     selected = now.menu.booted if isinstance(now.menu, Menu) else ""
     return (
         _why_not_drill_boot(now.kernel, selected, drill, good)
-        or "; ".join(drill_failure_obstacles(drill.failure, now.reset))
+        or "; ".join(drill_recovery_obstacles(drill.failure, now.reset))
         or why_reset_may_miss_known_good(now.menu, now.boot_next, good)
     )
 
@@ -90,7 +90,7 @@ def _why_not_drill_boot(kernel: Kernel, selected: str, drill: Drill, good: BootS
     """Return why the running boot is not the drill's boot; empty if it is."""
     if kernel.boot == drill.boot:
         return "this is the boot in which the drill was asked for"
-    if is_booted_by_own_entry(kernel.command_line, selected) is not False:
+    if is_booted_by_known_good_entry(kernel.command_line, selected) is not False:
         return "the known-good's own entry runs"
     running = (kernel.release, normalize_command_line(kernel.command_line))
     if kernel.by_kexec or running != (good.release, good.command_line):

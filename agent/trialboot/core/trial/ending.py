@@ -28,7 +28,6 @@ from trialboot.core.trial.values import (
     Probation,
     Refused,
     Trial,
-    first_reason,
     guard_one_shot,
     is_failed_boot_set,
     is_known_good,
@@ -37,7 +36,8 @@ from trialboot.core.trial.values import (
     last_failure_reason,
     make_node_update,
     pinned_boot_set,
-    with_log_entry,
+    summarize_verdict_reasons,
+    with_timeline_entry,
     without_candidate,
 )
 from trialboot.core.words import SAME_FAULT, Outcome, Phase
@@ -73,7 +73,7 @@ def _on_verdict_at_rest(trial: Trial, event: Judgement, policy: Policy) -> Decis
             no = "no reboot" if cordons else "no reboot, and no cordon by verify.cordon_at_rest"
             if event.verdict.elsewhere:
                 no = "no reboot, and no cordon for a fault that may lie elsewhere"
-            words = f"no change to blame, so {no}: {first_reason(event.verdict)}"
+            words = f"no change to blame, so {no}: {summarize_verdict_reasons(event.verdict)}"
             tell = make_node_update(trial, event.at, "NetworkWorse", words, cordon=cordons)
             return Decision(trial=trial, todo=(tell,))
         case Outcome.SOUND:
@@ -88,10 +88,10 @@ def _on_sound_verdict_at_rest(trial: Trial, event: Judgement) -> Decision:
     # If a known-good is pinned, another boot set that the operator boots does not replace it. A
     # host whose wanted boot set is unknown is not pinned to the running one.
     if running and trial.phase is Phase.STEADY and not (trial.pinned or trial.next_unknown):
-        pin = pin_actions(running)
+        pin = make_keep_and_pin_actions(running)
         trial = replace(trial, known_good=running.boot_set, pinned=True, previous=None)
         story = f"{running.boot_set.release} has proven itself and is the known-good"
-        trial = with_log_entry(trial, event.at, story)
+        trial = with_timeline_entry(trial, event.at, story)
     words = f"{running.boot_set.release if running else 'this boot'} has passed its checks"
     reason = "BootProven"
     if trial.next_unknown:
@@ -103,7 +103,7 @@ def _on_sound_verdict_at_rest(trial: Trial, event: Judgement) -> Decision:
     return Decision(trial=trial, todo=(*pin, tell))
 
 
-def pin_actions(good: Choice) -> tuple[Action, ...]:
+def make_keep_and_pin_actions(good: Choice) -> tuple[Action, ...]:
     """Return the actions that keep a boot set and make it the known-good of the boot loader."""
     return (Keep(good.boot_set, good.entry), PinKnownGood(good.boot_set))
 
@@ -114,22 +114,24 @@ def _on_verdict_during_trial(trial: Trial, event: Judgement, policy: Policy) -> 
         return Decision(trial=trial)
     match event.verdict.outcome:
         case Outcome.SOUND:
-            return bless(trial, event.at, "has proven itself and is the known-good", policy)
+            return bless_candidate(
+                trial, event.at, "has proven itself and is the known-good", policy
+            )
         case Outcome.WORSE:
             return _roll_back(trial, event)
         case Outcome.UNSURE if policy.unsure_rolls_back:
             return _roll_back(trial, event)
         case Outcome.UNSURE:
-            reason = first_reason(event.verdict)
+            reason = summarize_verdict_reasons(event.verdict)
             words = f"not proven and not refuted: {reason}"
             tell = make_node_update(
-                trial, event.at, "TrialUnsure", _prefix_with_release(trial, words)
+                trial, event.at, "TrialUnsure", _prefix_with_kernel_release(trial, words)
             )
-            trial = with_log_entry(trial, event.at, f"unsure: {reason}")
+            trial = with_timeline_entry(trial, event.at, f"unsure: {reason}")
             return Decision(trial=trial, todo=(tell,))
 
 
-def bless(trial: Trial, at: Timestamp, why: str, policy: Policy) -> Decision:
+def bless_candidate(trial: Trial, at: Timestamp, why: str, policy: Policy) -> Decision:
     """Make the candidate on trial the known-good, and begin its probation."""
     proven = trial.candidate
     if proven is None:
@@ -142,17 +144,22 @@ def bless(trial: Trial, at: Timestamp, why: str, policy: Policy) -> Decision:
         probation=Probation(blessed=proven, since=at) if policy.probation_seconds else None,
     )
     words = f"{proven.boot_set.release} {why}"
-    trial = with_log_entry(trial, at, f"blessed: {words}")
+    trial = with_timeline_entry(trial, at, f"blessed: {words}")
     tell = make_node_update(trial, at, "BootProven", words, notice="Normal")
     # The spent one-shot is deleted last: after a power cut before that, its remains still lead to
     # the default.
-    return Decision(trial=trial, todo=(*pin_actions(proven), ForgetOnce(spent=True), tell))
+    return Decision(
+        trial=trial, todo=(*make_keep_and_pin_actions(proven), ForgetOnce(spent=True), tell)
+    )
 
 
 def _roll_back(trial: Trial, event: Judgement) -> Decision:
-    words = f"verdict {event.verdict.outcome}: {first_reason(event.verdict)}"
+    words = f"verdict {event.verdict.outcome}: {summarize_verdict_reasons(event.verdict)}"
     reasons = (*event.verdict.reasons, *event.verdict.evidence)
-    programs, comparison = event.verdict.refused_programs, control.begin_comparison(event.verdict)
+    programs, comparison = (
+        event.verdict.refused_programs,
+        control.make_fault_comparison(event.verdict),
+    )
     decision = fail_trial(trial, event.at, words, reasons, programs, comparison=comparison)
     if trial.known_good is None:
         return decision  # nothing to go back to
@@ -193,12 +200,12 @@ def fail_trial(
             comparison=comparison,
         )
         trial = add_failed_boot_set(trial, failed)
-    trial = with_log_entry(replace(trial, phase=Phase.CONDEMNED), at, f"failed: {why}")
-    tell = make_node_update(trial, at, "TrialFailed", _prefix_with_release(trial, why))
+    trial = with_timeline_entry(replace(trial, phase=Phase.CONDEMNED), at, f"failed: {why}")
+    tell = make_node_update(trial, at, "TrialFailed", _prefix_with_kernel_release(trial, why))
     return Decision(trial=trial, todo=(ForgetOnce(), tell))
 
 
-def _prefix_with_release(trial: Trial, why: str) -> str:
+def _prefix_with_kernel_release(trial: Trial, why: str) -> str:
     """Return why a trial ended, with the kernel that was tried, for an Event."""
     release = trial.candidate.boot_set.release if trial.candidate else ""
     return why if why.startswith(release) else f"trial of {release}: {why}"
@@ -220,8 +227,8 @@ def _on_verdict_after_rollback(trial: Trial, event: Judgement) -> Decision:
 
 def _compare_with_failed_trial(trial: Trial, event: Judgement) -> Decision:
     """Decide what a worse verdict on the known-good says about the change, and about the node."""
-    verdict, reason = event.verdict, first_reason(event.verdict)
-    candidates, own = control.last_candidate_faults(trial), control.verdict_faults(verdict)
+    verdict, reason = event.verdict, summarize_verdict_reasons(event.verdict)
+    candidates, own = control.last_candidate_faults(trial), control.list_verdict_faults(verdict)
     common = candidates & own
     if not common:
         how = "fails too, in another way" if candidates else "fails too"
@@ -232,19 +239,23 @@ def _compare_with_failed_trial(trial: Trial, event: Judgement) -> Decision:
     if not verdict.elsewhere:
         return mark_stranded(trial, event.at, why)
     why = f"{why}; its cause may lie outside this node, which is not kept cordoned"
-    trial = with_log_entry(replace(trial, phase=Phase.RECOVERED), event.at, f"recovered: {why}")
-    tell = make_node_update(trial, event.at, "FaultElsewhere", _prefix_with_release(trial, why))
+    trial = with_timeline_entry(
+        replace(trial, phase=Phase.RECOVERED), event.at, f"recovered: {why}"
+    )
+    tell = make_node_update(
+        trial, event.at, "FaultElsewhere", _prefix_with_kernel_release(trial, why)
+    )
     return Decision(trial=trial, todo=(tell,))
 
 
 def mark_recovered(trial: Trial, at: Timestamp, good: BootSet, why: str) -> Decision:
     """End a rollback on the known-good; the failed boot set is not tried again."""
     trial = replace(trial, phase=Phase.RECOVERED)
-    trial = with_log_entry(trial, at, f"recovered: {good.release} {why}")
+    trial = with_timeline_entry(trial, at, f"recovered: {good.release} {why}")
     unproven = "; the change is not proven" if last_failure_is_shared(trial) else ""
     words = (
         f"back on {good.release}{unproven}: "
-        f"{_prefix_with_release(trial, last_failure_reason(trial))}"
+        f"{_prefix_with_kernel_release(trial, last_failure_reason(trial))}"
     )
     return Decision(trial=trial, todo=(make_node_update(trial, at, "Recovered", words),))
 
@@ -255,8 +266,8 @@ def mark_stranded(trial: Trial, at: Timestamp, why: str) -> Decision:
     Our own one-shot was deleted when the candidate failed. A pending one belongs to whoever is
     repairing this node.
     """
-    trial = with_log_entry(replace(trial, phase=Phase.STRANDED), at, f"stranded: {why}")
-    tell = make_node_update(trial, at, "Stranded", _prefix_with_release(trial, why))
+    trial = with_timeline_entry(replace(trial, phase=Phase.STRANDED), at, f"stranded: {why}")
+    tell = make_node_update(trial, at, "Stranded", _prefix_with_kernel_release(trial, why))
     return Decision(trial=trial, todo=(ForgetOnce(spent=True), tell))
 
 
@@ -269,17 +280,17 @@ def on_keep_failed(trial: Trial, event: KeepFailed, policy: Policy) -> Decision:
         return guard.on_guard_setup_failed(trial, event)
     if trial.probation and trial.drill and trial.drill.entry is None:  # the guard's end has failed
         trial = replace(trial, drill=None)
-    return _on_keep_failed_unguarded(trial, event, policy)
+    return _on_keep_failed_without_guard(trial, event, policy)
 
 
-def _on_keep_failed_unguarded(trial: Trial, event: KeepFailed, policy: Policy) -> Decision:
+def _on_keep_failed_without_guard(trial: Trial, event: KeepFailed, policy: Policy) -> Decision:
     if is_network_drill_active(trial):
         return drill.on_known_good_damaged(trial, event.at, event.why)
     if trial.drill:
         return drill.cancel_drill(trial, event.at, f"the known-good is damaged: {event.why}")
     match trial.phase:
         case Phase.ARMED:
-            return _withdraw_unkept_candidate(trial, event)
+            return _disarm_after_keep_failure(trial, event)
         case Phase.STEADY:
             words = f"could not be kept, so nothing was pinned: {event.why}"
             before = trial.previous
@@ -287,9 +298,9 @@ def _on_keep_failed_unguarded(trial: Trial, event: KeepFailed, policy: Policy) -
             rest = _without_recall(rest)
             # The boot itself was sound, so the node is not cordoned.
             tell = make_node_update(rest, event.at, "BootUnkept", words)
-            return Decision(trial=with_log_entry(rest, event.at, words), todo=(tell,))
+            return Decision(trial=with_timeline_entry(rest, event.at, words), todo=(tell,))
         case Phase.CONDEMNED:
-            return _fall_back_to_previous(trial, event, policy)
+            return _fall_back_to_previous_known_good(trial, event, policy)
         case Phase.TRIAL | Phase.RECOVERED | Phase.STRANDED:
             return Decision(trial=trial)
 
@@ -301,7 +312,7 @@ def _without_recall(trial: Trial) -> Trial:
     return replace(trial, condemned=failed)
 
 
-def _withdraw_unkept_candidate(trial: Trial, event: KeepFailed) -> Decision:
+def _disarm_after_keep_failure(trial: Trial, event: KeepFailed) -> Decision:
     """Withdraw an armed candidate. It counts as refused until a snapshot arms it again.
 
     If the vault had no space, no snapshot arms it until there is more, because each attempt would
@@ -313,9 +324,12 @@ def _withdraw_unkept_candidate(trial: Trial, event: KeepFailed) -> Decision:
     if event.boot == trial.boot:
         refused = _refusal_for_keep_failure(trial.candidate, event)
         rest = replace(
-            rest, phase=Phase.STEADY, refused=refused, lack=_space_shortage(refused, event)
+            rest,
+            phase=Phase.STEADY,
+            refused=refused,
+            lack=_make_space_shortage_record(refused, event),
         )
-    return Decision(trial=with_log_entry(rest, event.at, words), todo=(ForgetOnce(),))
+    return Decision(trial=with_timeline_entry(rest, event.at, words), todo=(ForgetOnce(),))
 
 
 def _refusal_for_keep_failure(candidate: Choice | None, event: KeepFailed) -> Refused | None:
@@ -331,7 +345,7 @@ def _refusal_for_keep_failure(candidate: Choice | None, event: KeepFailed) -> Re
     )
 
 
-def _space_shortage(refused: Refused | None, event: KeepFailed) -> Lack | None:
+def _make_space_shortage_record(refused: Refused | None, event: KeepFailed) -> Lack | None:
     if refused is None or not event.place:
         return None
     return Lack(
@@ -339,17 +353,19 @@ def _space_shortage(refused: Refused | None, event: KeepFailed) -> Lack | None:
     )
 
 
-def _fall_back_to_previous(trial: Trial, event: KeepFailed, policy: Policy) -> Decision:
+def _fall_back_to_previous_known_good(trial: Trial, event: KeepFailed, policy: Policy) -> Decision:
     """Fall back to the previous known-good, because a reboot must not lead to damaged files."""
     good, before = trial.known_good, trial.previous
     words = f"the known-good {good.release if good else ''} is damaged: {event.why}"
     running = trial.running if event.boot == trial.boot else None
     if not policy.armed or running is None or is_known_good(trial, running):
-        return Decision(trial=with_log_entry(trial, event.at, words))  # no candidate runs any more
+        return Decision(
+            trial=with_timeline_entry(trial, event.at, words)
+        )  # no candidate runs any more
     if before is None or is_failed_boot_set(trial, before):
         return mark_stranded(trial, event.at, f"{words}; no further reboot will be made")
     words = f"{before.release} is the known-good again, because {words}"
-    back = with_log_entry(replace(trial, known_good=before, previous=None), event.at, words)
+    back = with_timeline_entry(replace(trial, known_good=before, previous=None), event.at, words)
     tell = make_node_update(back, event.at, "KnownGoodDamaged", words)
     return with_rollback_actions(
         trial, Decision(trial=back, todo=(tell,)), before, last_failure_reason(trial)
@@ -373,5 +389,5 @@ def on_boot_partition_full(trial: Trial, event: BootPartitionFull, policy: Polic
     if before.fingerprint != event.fingerprint or before in needed:
         return Decision(trial=trial)
     words = f"{before.release}, from before the known-good, is no longer kept: {event.why}"
-    rest = with_log_entry(replace(trial, previous=None), event.at, words)
+    rest = with_timeline_entry(replace(trial, previous=None), event.at, words)
     return Decision(trial=rest, todo=(GiveUp(before),))

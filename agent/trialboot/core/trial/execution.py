@@ -39,7 +39,7 @@ class Batch:
     """The action that the daemon performs after them."""
 
 
-def next_batch(todo: Sequence[Action], boot: BootId) -> Batch:
+def next_action_batch(todo: Sequence[Action], boot: BootId) -> Batch:
     """Return the next action, or all consecutive pin actions. `boot` is the running boot.
 
     `Secure` and the reboot after it are one batch: if the reboot fails, both are performed again.
@@ -58,7 +58,7 @@ def next_batch(todo: Sequence[Action], boot: BootId) -> Batch:
     return Batch(size=len(pins), pins=pins)
 
 
-def may_proceed_unsaved(decision: Decision) -> bool:
+def may_execute_unsaved_decision(decision: Decision) -> bool:
     """Return whether a decision is performed even if it cannot be stored on disk.
 
     A full disk must not keep a node on a bad candidate, so this is true for decisions that only
@@ -71,7 +71,7 @@ def may_proceed_unsaved(decision: Decision) -> bool:
     return decision.trial.phase is Phase.TRIAL and harmless
 
 
-def must_be_stored_again(decision: Decision) -> bool:
+def must_store_decision_again(decision: Decision) -> bool:
     """Return whether an unfinished decision is stored once more before it is continued.
 
     A one-shot may have been set and booted already, and its candidate may be running. If the disk
@@ -80,7 +80,7 @@ def must_be_stored_again(decision: Decision) -> bool:
     return _has_action(decision.todo, BootOnce)
 
 
-def preempting_event(decision: Decision, event: Event, policy: Policy) -> Event | None:
+def event_if_preempting(decision: Decision, event: Event, policy: Policy) -> Event | None:
     """Return the event if it can be decided before the stored decision is finished, or None.
 
     Two events can. If the armed candidate is running, the rest of arming it is no longer needed;
@@ -99,7 +99,7 @@ def preempting_event(decision: Decision, event: Event, policy: Policy) -> Event 
 # --- failures
 
 
-def is_give_back_postponed(pins: Sequence[Action], *, armed: bool, once_pending: bool) -> bool:
+def is_failed_unpin_postponed(pins: Sequence[Action], *, armed: bool, once_pending: bool) -> bool:
     """Return whether a failed run of the pin worker counts as a `NotGivenBackError`.
 
     After any failure, a later decision may give the loader back. But not in observe mode while a

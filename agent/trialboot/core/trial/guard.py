@@ -8,7 +8,7 @@ boot set, and a crash before any of our programs starts leads to the previous on
 from dataclasses import replace
 
 from trialboot.core.boot_set import BootSet
-from trialboot.core.timestamp import Timestamp, seconds_since
+from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce, PinKnownGood
 from trialboot.core.trial.events import KeepFailed, Seen
 from trialboot.core.trial.values import (
@@ -19,15 +19,15 @@ from trialboot.core.trial.values import (
     Trial,
     guard_one_shot,
     is_known_good,
-    runs_previous,
+    is_previous_known_good_running,
     trial_obstacles,
     usable_previous_known_good,
-    with_log_entry,
+    with_timeline_entry,
 )
 from trialboot.core.words import KNOWN_GOOD, Phase
 
 
-def why_no_guard(trial: Trial, event: Seen, good: BootSet) -> str:
+def why_guard_impossible(trial: Trial, event: Seen, good: BootSet) -> str:
     """Return why no one-shot can boot the known-good now; empty if one can."""
     wanted, once = event.wanted, event.once
     if not isinstance(wanted, Choice) or wanted.boot_set != good or wanted.entry == KNOWN_GOOD:
@@ -48,17 +48,17 @@ def end_guard_or_probation(trial: Trial, event: Seen, policy: Policy) -> Decisio
         return Decision(trial=trial)
     good = probation.blessed.boot_set
     is_over = _is_probation_over(trial, probation, event, policy, trial.running)
-    why = "its probation is over" if is_over else why_no_guard(trial, event, good)
+    why = "its probation is over" if is_over else why_guard_impossible(trial, event, good)
     todo: tuple[Action, ...] = ()
     if guard and why:
         forget = () if _has_foreign_one_shot(event, guard) else (ForgetOnce(),)
-        if runs_previous(trial):  # the new boot set may no longer come up
+        if is_previous_known_good_running(trial):  # the new boot set may no longer come up
             return Decision(trial=revoke_blessing(trial, event.at, why), todo=forget)
         todo = (*forget, PinKnownGood(good))  # no one-shot stays behind if the pin fails
         trial = replace(trial, probation=replace(probation, guard=None))
     if is_over:
         words = f"the probation of {good.release} is over"
-        trial = with_log_entry(replace(trial, probation=None), event.at, words)
+        trial = with_timeline_entry(replace(trial, probation=None), event.at, words)
     return Decision(trial=trial, todo=todo)
 
 
@@ -84,7 +84,7 @@ def _is_probation_over(
         return False
     if not policy.probation_seconds:
         return True
-    has_passed = seconds_since(probation.since, event.at) >= policy.probation_seconds
+    has_passed = seconds_between(probation.since, event.at) >= policy.probation_seconds
     return has_passed and event.clock_is_right and is_known_good(trial, runs)
 
 
@@ -93,7 +93,7 @@ def set_guard(trial: Trial, event: Seen) -> Decision:
     probation, earlier, wanted = trial.probation, usable_previous_known_good(trial), event.wanted
     if not (probation and earlier and trial.running and isinstance(wanted, Choice)):
         return Decision(trial=trial)
-    if event.once is not None or why_no_guard(trial, event, probation.blessed.boot_set):
+    if event.once is not None or why_guard_impossible(trial, event, probation.blessed.boot_set):
         return Decision(trial=trial)
     # The one-shot first: after a power cut in between, the known-good still boots.
     pin = () if probation.guard else (PinKnownGood(earlier),)
@@ -104,7 +104,7 @@ def set_guard(trial: Trial, event: Seen) -> Decision:
 def on_guard_setup_failed(trial: Trial, event: KeepFailed) -> Decision:
     """Give up a previous known-good that is too damaged to become the default."""
     words = f"the boot set from before the known-good is no longer kept: {event.why}"
-    trial = with_log_entry(replace(trial, previous=None), event.at, words)
+    trial = with_timeline_entry(replace(trial, previous=None), event.at, words)
     return Decision(trial=trial, todo=(ForgetOnce(),))
 
 
@@ -112,4 +112,4 @@ def revoke_blessing(trial: Trial, at: Timestamp, why: str) -> Trial:
     """Keep the previous known-good, which runs and is the default. Nothing has failed."""
     words = f"the boot set that runs is the known-good again; the change needs a new trial: {why}"
     trial = replace(trial, known_good=trial.previous, previous=None, probation=None)
-    return with_log_entry(trial, at, words)
+    return with_timeline_entry(trial, at, words)

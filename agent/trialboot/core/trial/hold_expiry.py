@@ -3,8 +3,8 @@
 from dataclasses import replace
 from typing import Final
 
-from trialboot.core.timestamp import Timestamp, seconds_since
-from trialboot.core.trial.values import Hold, Trial, with_log_entry
+from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.core.trial.values import Hold, Trial, with_timeline_entry
 
 LOOK_AGAIN: Final = 600.0
 """Seconds until an untrusted clock is checked again."""
@@ -14,7 +14,7 @@ def without_expired_hold(trial: Trial, at: Timestamp, *, clock_is_right: bool = 
     """End an expired hold if the clock can be trusted; otherwise return the trial unchanged."""
     if trial.hold is None or not is_hold_expired(trial.hold, at) or not clock_is_right:
         return trial
-    return with_log_entry(replace(trial, hold=None), at, "the operator's hold has ended")
+    return with_timeline_entry(replace(trial, hold=None), at, "the operator's hold has ended")
 
 
 def is_hold_expired(hold: Hold, now: Timestamp) -> bool:
@@ -29,4 +29,4 @@ def seconds_until_expiry_check(hold: Hold, now: Timestamp) -> float | None:
     """
     if not hold.until:
         return None
-    return LOOK_AGAIN if is_hold_expired(hold, now) else seconds_since(now, hold.until) + 1
+    return LOOK_AGAIN if is_hold_expired(hold, now) else seconds_between(now, hold.until) + 1

@@ -24,7 +24,7 @@ def verdict_can_wait(trial: Trial, boot: BootId) -> bool:
     return trial.boot == boot and trial.judged is not None and trial.phase in AT_REST
 
 
-def counts_during_shutdown(judgement: Judgement | None) -> bool:
+def result_counts_during_shutdown(judgement: Judgement | None) -> bool:
     """Return whether a result counts although the system goes down.
 
     Unless it is sound, the worker was stopped, or saw the network being shut down. The next
@@ -33,12 +33,12 @@ def counts_during_shutdown(judgement: Judgement | None) -> bool:
     return judgement is not None and judgement.verdict.outcome is Outcome.SOUND
 
 
-def began_too_early(trial: Trial, boot: BootId, *, began_unknown: bool) -> bool:
+def verification_began_too_early(trial: Trial, boot: BootId, *, began_unknown: bool) -> bool:
     """Return whether a verification is repeated because it may not have known of the trial."""
     return began_unknown and is_running_boot_set_known(trial, boot) and _is_trial_under_way(trial)
 
 
-def is_failure_excused(trial: Trial, *, cancellations: int, seconds_left: float) -> bool:
+def is_worker_failure_excused(trial: Trial, *, cancellations: int, seconds_left: float) -> bool:
     """Return whether a verification without a verdict is repeated, and not counted as unsure.
 
     `cancellations` is 0 if the worker has failed, or else how many were cancelled since the last

@@ -6,7 +6,13 @@ and the one-shot stays pending.
 
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.loaders.menu import KEXEC, Menu, MenuEntry, next_entry, without_one_shot
+from trialboot.core.loaders.menu import (
+    KEXEC,
+    Menu,
+    MenuEntry,
+    resolve_next_boot_entry,
+    without_one_shot,
+)
 from trialboot.core.trial.standstill import why_reset_may_miss_known_good
 from trialboot.core.trial.values import Trial, guard_one_shot, pinned_boot_set
 from trialboot.core.words import Phase
@@ -32,7 +38,7 @@ class KexecFacts:
     """What the firmware would start once after a reset; or empty."""
 
 
-def candidate_to_start(now: KexecFacts) -> MenuEntry | Unknown:
+def select_kexec_entry(now: KexecFacts) -> MenuEntry | Unknown:
     """Return the entry that kexec must start, or why the reboot must be an ordinary one."""
     why = _why_no_kexec(now)
     if why:
@@ -67,7 +73,7 @@ def _why_no_kexec(now: KexecFacts) -> str:
 
 
 def _next_entry_if_armed(menu: Menu, armed: EntryId) -> MenuEntry | Unknown:
-    following = next_entry(menu)
+    following = resolve_next_boot_entry(menu)
     if isinstance(following, Unknown):
         return following
     if following.entry.id != armed:

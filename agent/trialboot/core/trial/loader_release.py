@@ -4,17 +4,17 @@ from dataclasses import replace
 
 from trialboot.core.trial.actions import Action, Tell, Unpin
 from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.values import Decision, with_log_entry
+from trialboot.core.trial.values import Decision, with_timeline_entry
 
 
-def remaining_decision(decision: Decision, done: int) -> Decision:
+def without_completed_actions(decision: Decision, done: int) -> Decision:
     """Return the remaining decision after its first `done` actions were performed."""
     performed, rest = decision.todo[:done], decision.todo[done:]
     trial = decision.trial
     if trial.pinned and any(isinstance(action, Unpin) for action in performed):
         trial = replace(trial, pinned=False, probation=None, wants_reboot="")
-        for desired in _desired_states(decision.todo):
-            trial = with_log_entry(trial, desired.at, desired.message)
+        for desired in _desired_states_in_actions(decision.todo):
+            trial = with_timeline_entry(trial, desired.at, desired.message)
     return Decision(trial=trial, todo=rest)
 
 
@@ -31,17 +31,19 @@ def on_unpin_failed(decision: Decision, why: str) -> Decision:
     words = f"the boot loader could not be given back, and {good} is still its default: {why}"
     # An older version may have recorded the boot loader as unpinned before it was.
     trial = replace(trial, pinned=trial.known_good is not None)
-    for desired in _desired_states(rest):
+    for desired in _desired_states_in_actions(rest):
         if all(moment.text != words for moment in trial.story):
-            trial = with_log_entry(trial, desired.at, words)
-    return Decision(trial=trial, todo=tuple(_with_message(action, words) for action in rest))
+            trial = with_timeline_entry(trial, desired.at, words)
+    return Decision(
+        trial=trial, todo=tuple(_replace_node_update_message(action, words) for action in rest)
+    )
 
 
-def _desired_states(todo: tuple[Action, ...]) -> tuple[DesiredState, ...]:
+def _desired_states_in_actions(todo: tuple[Action, ...]) -> tuple[DesiredState, ...]:
     return tuple(action.desired for action in todo if isinstance(action, Tell))
 
 
-def _with_message(action: Action, words: str) -> Action:
+def _replace_node_update_message(action: Action, words: str) -> Action:
     """Return a Node update with another message and new Event keys; other actions unchanged."""
     if not isinstance(action, Tell):
         return action

@@ -66,7 +66,7 @@ from typing import Final
 
 from trialboot.core.trial import control, drill, probation, requests
 from trialboot.core.trial.actions import Repair, Tell
-from trialboot.core.trial.arming import on_snapshot, on_unknown_for_long
+from trialboot.core.trial.arming import on_next_boot_unknown_too_long, on_snapshot
 from trialboot.core.trial.booting import on_boot
 from trialboot.core.trial.ending import on_boot_partition_full, on_keep_failed, on_verdict
 from trialboot.core.trial.events import (
@@ -96,10 +96,10 @@ from trialboot.core.trial.values import (
     Decision,
     Policy,
     Trial,
+    is_exempt_from_permission,
     is_known_good,
-    needs_no_permission,
     pinned_boot_set,
-    with_log_entry,
+    with_timeline_entry,
 )
 from trialboot.core.words import Phase
 
@@ -147,7 +147,11 @@ def _dispatch_event(trial: Trial, event: Event, policy: Policy) -> Decision:  # 
         case Seen():
             return on_snapshot(trial, event, policy)
         case UnknownForLong():
-            return on_unknown_for_long(trial, event) if policy.armed else Decision(trial=trial)
+            return (
+                on_next_boot_unknown_too_long(trial, event)
+                if policy.armed
+                else Decision(trial=trial)
+            )
         case Judgement():
             return on_verdict(trial, event, policy)
         case KeepFailed():
@@ -171,7 +175,7 @@ def _dispatch_event(trial: Trial, event: Event, policy: Policy) -> Decision:  # 
         case Held():
             return requests.on_hold(trial, event, policy)
         case Released():
-            return requests.on_release(trial, event)
+            return requests.on_hold_released(trial, event)
         case GoesAlone():
             return requests.on_go_alone(trial, event, policy)
         case RolledBack():
@@ -186,11 +190,11 @@ def _validate_and_normalize(before: Trial, decision: Decision) -> Decision:
     if before.phase is not after.phase and (before.phase, after.phase) not in LEGAL:
         raise IllegalMoveError(f"{before.phase} to {after.phase}")
     if after.phase is not Phase.CONDEMNED:
-        after = control.without_open_comparison(after)
+        after = control.end_comparison_as_not_shared(after)
     desired_states = [action.desired for action in decision.todo if isinstance(action, Tell)]
     cordon = desired_states[-1].cordoned if desired_states else after.cordon
     replaced = after.replaced if after.phase is Phase.ARMED and after.candidate else None
-    alone = after.alone if needs_no_permission(after) else None
+    alone = after.alone if is_exempt_from_permission(after) else None
     # A decision that changes the phase or unpins has also replaced or deleted a drill's one-shot.
     keeps_drill = after.phase is Phase.STEADY and after.pinned
     after = replace(
@@ -200,10 +204,10 @@ def _validate_and_normalize(before: Trial, decision: Decision) -> Decision:
         alone=alone,
         drill=after.drill if keeps_drill else None,
     )
-    return replace(decision, trial=_with_valid_probation(after))
+    return replace(decision, trial=_drop_obsolete_probation_state(after))
 
 
-def _with_valid_probation(trial: Trial) -> Trial:
+def _drop_obsolete_probation_state(trial: Trial) -> Trial:
     """Drop a probation, a guard and a request for a reboot that have lost their subject."""
     current = trial.probation
     if current and not (trial.pinned and current.blessed.boot_set == trial.known_good):
@@ -222,5 +226,5 @@ def _on_known_good_damaged(trial: Trial, event: Damaged, policy: Policy) -> Deci
         return Decision(trial=trial)
     words = f"the known-good is damaged, and is being repaired: {event.why[0]}"
     if not trial.story or trial.story[-1].text != words:
-        trial = with_log_entry(trial, event.at, words)
+        trial = with_timeline_entry(trial, event.at, words)
     return Decision(trial=trial, todo=(Repair(good),))

@@ -12,12 +12,12 @@ but nothing can have changed them either, so a restart boots what the shutdown r
 from collections.abc import Collection, Sequence
 
 from trialboot.core.boot_set import BootSet, Fingerprint
-from trialboot.core.command_line import argument_value, normalize_command_line
+from trialboot.core.command_line import get_argument_value, normalize_command_line
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.loaders.booted_entry import (
     boot_image_path,
-    is_booted_by_own_entry,
+    is_booted_by_known_good_entry,
     possible_booted_entries,
 )
 from trialboot.core.loaders.menu import INSTEAD_WORD, KEXEC, KNOWN_GOOD, Menu
@@ -73,14 +73,18 @@ def parse_mark(text: str, boot: BootId, at: Timestamp) -> Mark | Unknown:
     )
 
 
-def other_work_needing_boot(marks: Sequence[Mark]) -> str:
+def find_other_work_that_used_boot(marks: Sequence[Mark]) -> str:
     """Return the other work that has used a boot since the last one-shot was set; or empty."""
     return next((mark.needed_by for mark in marks if mark.needed_by), "")
 
 
 def why_one_shot_skipped(marks: Sequence[Mark]) -> str:
     """Return why the boot loader started the known-good in place of a one-shot; or empty."""
-    words = (argument_value(m.command_line, INSTEAD_WORD) for m in marks if _is_known_good(m))
+    words = (
+        get_argument_value(m.command_line, INSTEAD_WORD)
+        for m in marks
+        if _is_mark_from_known_good(m)
+    )
     return next((word for word in words if isinstance(word, str)), "")
 
 
@@ -89,13 +93,13 @@ def has_candidate_booted(marks: Sequence[Mark], candidate: BootSet) -> bool:
     return any(
         mark.release == candidate.release
         and normalize_command_line(mark.command_line) == candidate.command_line
-        and not _is_known_good(mark)
+        and not _is_mark_from_known_good(mark)
         for mark in marks
     )
 
 
-def _is_known_good(mark: Mark) -> bool:
-    return is_booted_by_own_entry(mark.command_line, mark.selected) is True
+def _is_mark_from_known_good(mark: Mark) -> bool:
+    return is_booted_by_known_good_entry(mark.command_line, mark.selected) is True
 
 
 def why_loader_uses_other_menu(foretold: Foretold, menu: Menu, command_line: str) -> str:
@@ -109,7 +113,8 @@ def why_loader_uses_other_menu(foretold: Foretold, menu: Menu, command_line: str
         still_there = menu.once == foretold.entry and not by_linux
         seen = f"«{foretold.entry}» was to boot once, and still is" if still_there else ""
     elif (
-        foretold.entry == KNOWN_GOOD and is_booted_by_own_entry(command_line, menu.booted) is False
+        foretold.entry == KNOWN_GOOD
+        and is_booted_by_known_good_entry(command_line, menu.booted) is False
     ):
         seen = _why_default_not_booted(foretold, menu, command_line)
     else:

@@ -65,13 +65,15 @@ def why_outlook_outdated(package_run: str, *, stale: bool) -> str:
     return NOT_LOOKED_AT if stale else ""
 
 
-def half_installed_if_current(outlook: Outlook | None, outdated: str) -> tuple[HalfInstalled, ...]:
+def current_half_installed_packages(
+    outlook: Outlook | None, outdated: str
+) -> tuple[HalfInstalled, ...]:
     """Return the half-installed packages; none if the outlook is missing or `outdated`."""
     return () if outlook is None or outdated else list_half_installed(outlook.condition)
 
 
 def _package_obstacles(outlook: Outlook | None, outdated: str) -> Iterator[str]:
-    for row in half_installed_if_current(outlook, outdated):
+    for row in current_half_installed_packages(outlook, outdated):
         yield f"{row.what}: «{row.command}» first"
 
 
@@ -82,7 +84,7 @@ def _transient_obstacles(package_run: str, *, unfinished: bool, stale: bool) -> 
         yield "the boot loader is not set as decided yet"
 
 
-def describe_stranded(trial: Trial) -> str:
+def describe_stranded_phase(trial: Trial) -> str:
     """Return what the phase `stranded` means. A known-good that does not run may be intact."""
     if trial.known_good and trial.running and not is_known_good(trial, trial.running):
         return "the known-good has not booted: this node needs a human"
@@ -102,7 +104,7 @@ def _phase_obstacles(trial: Trial) -> Iterator[str]:
         case Phase.CONDEMNED:
             yield "the trial failed and the known-good has not proven itself yet"
         case Phase.STRANDED:
-            yield describe_stranded(trial)
+            yield describe_stranded_phase(trial)
         case Phase.STEADY | Phase.ARMED | Phase.RECOVERED:
             return
 

@@ -22,7 +22,7 @@ class RebootGate(Word):
     """It stays in the decision until the configuration has been read again."""
 
 
-def refuses_to_start(
+def is_config_error_fatal(
     stored: Decision | Unknown | None, *, is_readable: bool, says_observe: bool
 ) -> bool:
     """Return whether an error in the configuration ends the daemon at its start.
@@ -35,7 +35,7 @@ def refuses_to_start(
     return is_readable and not says_observe and not is_pinned
 
 
-def has_lost_mode(trial: Trial, *, has_mode: bool) -> bool:
+def is_armed_host_missing_mode(trial: Trial, *, has_mode: bool) -> bool:
     """Return whether this host was armed, and its configuration no longer names a mode."""
     return trial.pinned and not has_mode
 
@@ -47,15 +47,15 @@ def may_act(trial: Trial, outlook: Outlook | None, *, says_armed: bool, has_mode
     """
     if outlook is not None and not outlook.controlled:
         return False
-    return says_armed or has_lost_mode(trial, has_mode=has_mode)
+    return says_armed or is_armed_host_missing_mode(trial, has_mode=has_mode)
 
 
-def may_pin(pins: Sequence[Action], *, armed: bool) -> bool:
+def may_run_pin_worker(pins: Sequence[Action], *, armed: bool) -> bool:
     """Return whether the pin worker runs. In observe mode it only undoes our changes."""
     return armed or all(isinstance(action, ForgetOnce | Unpin) for action in pins)
 
 
-def with_only_one_shot_deletion(decision: Decision, skipped: int) -> Decision | None:
+def reduce_to_one_shot_deletion(decision: Decision, skipped: int) -> Decision | None:
     """Return a decision with `ForgetOnce` in place of its skipped actions; None if they have none.
 
     The record no longer names that one-shot, so it would stay for good, as somebody else's.
@@ -65,7 +65,9 @@ def with_only_one_shot_deletion(decision: Decision, skipped: int) -> Decision | 
     return replace(decision, todo=(ForgetOnce(), *decision.todo[skipped:]))
 
 
-def reboot_gate(*, stopping: bool, armed: bool, armed_on_disk: bool | Unknown) -> RebootGate:
+def decide_reboot_gate(
+    *, stopping: bool, armed: bool, armed_on_disk: bool | Unknown
+) -> RebootGate:
     """Return whether a reboot may be requested now.
 
     `armed_on_disk` is read afresh, because a `Reload` that arrived while a worker ran is still in

@@ -10,7 +10,7 @@ from itertools import takewhile
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import LoaderError, TrialbootError, VaultError
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, MenuEntry, next_entry
+from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, MenuEntry, resolve_next_boot_entry
 from trialboot.core.trial.actions import (
     PIN_ACTIONS,
     Action,
@@ -24,12 +24,12 @@ from trialboot.core.trial.values import Decision, Trial
 from trialboot.core.words import Phase
 
 
-def pin_actions(decision: Decision) -> tuple[Action, ...]:
+def leading_pin_worker_actions(decision: Decision) -> tuple[Action, ...]:
     """Return the actions of one run of the pin worker: all before the first of the daemon's."""
     return tuple(takewhile(lambda action: isinstance(action, PIN_ACTIONS), decision.todo))
 
 
-def has_unpin(actions: Iterable[Action]) -> bool:
+def has_unpin_action(actions: Iterable[Action]) -> bool:
     """Return whether these actions give the boot loader back to the host."""
     return any(isinstance(action, Unpin) for action in actions)
 
@@ -44,16 +44,16 @@ def is_menu_empty(menu: Menu | Unknown) -> bool:
     return isinstance(menu, Menu) and not menu.entries
 
 
-def our_next_entry(menu: Menu) -> MenuEntry | None:
+def known_good_entry_if_next(menu: Menu) -> MenuEntry | None:
     """Return the known-good's entry if it is certain that the boot loader starts it next."""
-    found = next_entry(menu)
+    found = resolve_next_boot_entry(menu)
     return None if isinstance(found, Unknown) or found.entry.id != KNOWN_GOOD else found.entry
 
 
 # --- the vault ------------------------------------------------------------------------------
 
 
-def needed_boot_sets(trial: Trial) -> set[Fingerprint]:
+def boot_sets_to_keep(trial: Trial) -> set[Fingerprint]:
     """Return what stays in the vault: the known-good, the one before it and the candidate."""
     candidate = trial.candidate.boot_set if trial.candidate else None
     return {each.fingerprint for each in (trial.known_good, trial.previous, candidate) if each}
@@ -88,7 +88,7 @@ def unmounted_partition_error(action: Action, lost: str) -> TrialbootError | Non
     return LoaderError(f"{lost}: the boot loader's files are there")
 
 
-def may_give_back(trial: Trial, failed: Action) -> bool:
+def may_restore_host_default(trial: Trial, failed: Action) -> bool:
     """Return whether the host may get its default back after the vault has refused an action.
 
     That is the last resort for a known-good that cannot be repaired: a boot without a trial is
@@ -98,6 +98,6 @@ def may_give_back(trial: Trial, failed: Action) -> bool:
     return isinstance(failed, Repair) and trial.phase is Phase.STEADY and not trial.condemned
 
 
-def cleanup_before_giving_back(trial: Trial) -> ForgetOnce:
+def one_shot_cleanup_before_unpin(trial: Trial) -> ForgetOnce:
     """Return what becomes of the one-shot then: only a drill has one of ours, and others stay."""
     return ForgetOnce(spent=trial.drill is None)

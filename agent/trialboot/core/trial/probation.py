@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.boot_set import BootSet, Fingerprint
-from trialboot.core.timestamp import seconds_since
+from trialboot.core.timestamp import seconds_between
 from trialboot.core.trial.actions import ForgetOnce, PinKnownGood
 from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.ending import fail_trial, with_rollback_actions
@@ -26,10 +26,10 @@ from trialboot.core.trial.values import (
     Trial,
     guard_one_shot,
     is_known_good,
+    is_previous_known_good_running,
     make_node_update,
-    runs_previous,
     usable_previous_known_good,
-    with_log_entry,
+    with_timeline_entry,
     without_candidate,
 )
 from trialboot.core.words import Phase
@@ -61,12 +61,14 @@ def has_failed_probation(probation: Probation) -> bool:
 def _describe_crashes(probation: Probation) -> str:
     unexplained = probation.abrupt_ends - probation.crashes
     counts = (("crashed", probation.crashes), ("ended without a shutdown", unexplained))
-    times = " and ".join(f"{verb} {_format_times(count)}" for verb, count in counts if count)
+    times = " and ".join(
+        f"{verb} {_format_occurrence_count(count)}" for verb, count in counts if count
+    )
     cause = f": {probation.cause}" if probation.cause else ""
     return f"{probation.blessed.boot_set.release} has {times} on probation{cause}"
 
 
-def _format_times(count: int) -> str:
+def _format_occurrence_count(count: int) -> str:
     return {1: "once", 2: "twice"}.get(count, f"{count} times")
 
 
@@ -101,9 +103,11 @@ def _count_abrupt_ends(
 ) -> Trial:
     """Count the abrupt ends of the known-good, and a start of it that did not come up."""
     abrupt = [end for end in event.ends if end.found_in == event.boot and end.is_abrupt]
-    ends = [end for end in abrupt if _is_end_of_boot_set(probation.blessed.boot_set, end, before)]
+    ends = [
+        end for end in abrupt if _ended_boot_ran_boot_set(probation.blessed.boot_set, end, before)
+    ]
     guard = guard_one_shot(trial)
-    if guard and not runs_previous(trial):
+    if guard and not is_previous_known_good_running(trial):
         trial = replace(trial, once_lost=False)
     elif guard and event.instead != PICKED:
         trial = replace(trial, wants_reboot=f"{guard.boot_set.release} has not booted")
@@ -123,12 +127,12 @@ def _count_abrupt_ends(
         abrupt_ends=probation.abrupt_ends + len(ends),
         cause=_describe_crash_cause(crashes[-1]) if crashes else probation.cause,
     )
-    return with_log_entry(
+    return with_timeline_entry(
         replace(trial, probation=probation), event.at, _describe_crashes(probation)
     )
 
 
-def _is_end_of_boot_set(good: BootSet, end: BootEnd, before: Trial) -> bool:
+def _ended_boot_ran_boot_set(good: BootSet, end: BootEnd, before: Trial) -> bool:
     """Return whether a boot ran the known-good. The daemon may not have run in that boot."""
     if end.boot == before.boot and before.running:
         return before.running.boot_set == good
@@ -159,7 +163,7 @@ def _with_crash_baseline(
         for end in ends
         if end.is_abrupt
         and end.release not in failed
-        and 0 <= seconds_since(end.at, probation.since) <= policy.probation_seconds
+        and 0 <= seconds_between(end.at, probation.since) <= policy.probation_seconds
         and end.found_in != trial.boot
     ]
     crashes = sum(end.is_crash for end in usual)
@@ -171,7 +175,7 @@ def _on_one_shot_lost(trial: Trial, event: Booted, guard: Choice) -> Trial:
     release, how = guard.boot_set.release, event.unproven or "its one-shot was not used"
     if not trial.once_lost:
         words = f"{release} has not booted, and has not failed: {how}"
-        return with_log_entry(replace(trial, once_lost=True), event.at, words)
+        return with_timeline_entry(replace(trial, once_lost=True), event.at, words)
     why = f"this host loses one-shots: {how} («trialboot retry» tries it again)"
     return revoke_blessing(replace(trial, once_lost=False, loses_once=why), event.at, why)
 
@@ -186,7 +190,7 @@ def _roll_back_failed_probation(trial: Trial, event: Booted) -> Decision | None:
         or running is None
     ):
         return None
-    is_back = runs_previous(trial)
+    is_back = is_previous_known_good_running(trial)
     if trial.phase not in AT_REST or not (is_back or is_known_good(trial, running)):
         return None  # the next change is on trial, or a person has picked another entry
     why = _describe_crashes(probation)
@@ -201,7 +205,7 @@ def _roll_back_failed_probation(trial: Trial, event: Booted) -> Decision | None:
 # --- a recall -----------------------------------------------------------------------------------
 
 
-def why_no_recall(trial: Trial, fingerprint: Fingerprint) -> str:
+def why_cannot_recall_now(trial: Trial, fingerprint: Fingerprint) -> str:
     """Return why this node cannot take a boot set back now; empty if it can."""
     good = trial.known_good
     if good is None or good.fingerprint != fingerprint or not trial.pinned:
@@ -214,7 +218,11 @@ def why_no_recall(trial: Trial, fingerprint: Fingerprint) -> str:
 def on_recall(trial: Trial, event: Recalled, policy: Policy) -> Decision:
     """Make the previous known-good the default, and ask for a reboot without causing one."""
     good, earlier = trial.known_good, usable_previous_known_good(trial)
-    if not policy.armed or why_no_recall(trial, event.fingerprint) or not (good and earlier):
+    if (
+        not policy.armed
+        or why_cannot_recall_now(trial, event.fingerprint)
+        or not (good and earlier)
+    ):
         return Decision(trial=trial)
     why = f"{good.release} is recalled: {event.why}"
     failed = Condemned(
@@ -224,9 +232,11 @@ def on_recall(trial: Trial, event: Recalled, policy: Policy) -> Decision:
     forget = (ForgetOnce(),) if guard_one_shot(trial) or trial.phase is Phase.ARMED else ()
     pin = () if guard_one_shot(trial) else (PinKnownGood(earlier),)
     # It stays in the vault, because the running kernel may use its kept modules and firmware.
-    kept = None if guard_one_shot(trial) and runs_previous(trial) else good
+    kept = None if guard_one_shot(trial) and is_previous_known_good_running(trial) else good
     trial = replace(without_candidate(trial), known_good=earlier, previous=kept, wants_reboot=why)
-    trial = with_log_entry(replace(trial, condemned=(*trial.condemned, failed)), event.at, why)
+    trial = with_timeline_entry(
+        replace(trial, condemned=(*trial.condemned, failed)), event.at, why
+    )
     words = f"{why}; the next reboot starts {earlier.release}"
     tell = make_node_update(trial, event.at, "Recalled", words, cordon=trial.cordon)
     return Decision(trial=trial, todo=(*forget, *pin, tell))

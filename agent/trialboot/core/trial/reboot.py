@@ -32,7 +32,7 @@ def why_held_back(trial: Trial, outlook: Outlook | None, *, no_permission: str =
     if outlook is None or good is None or not trial.pinned or _wants_reboot_without_trial(trial):
         return ""
     if trial.phase is Phase.ARMED:
-        return _why_armed_waits(trial, outlook, no_permission)
+        return _why_change_waits_for_fleet(trial, outlook, no_permission)
     why = _why_not_tried(trial, outlook, good)
     if why or trial.phase is not Phase.CONDEMNED:
         return why
@@ -44,7 +44,7 @@ def _wants_reboot_without_trial(trial: Trial) -> bool:
     return bool(trial.wants_reboot) and trial.phase is not Phase.ARMED
 
 
-def _why_armed_waits(trial: Trial, outlook: Outlook, no_permission: str) -> str:
+def _why_change_waits_for_fleet(trial: Trial, outlook: Outlook, no_permission: str) -> str:
     """Return why the fleet makes a change wait. The wanted boot set may not be armed yet."""
     wanted, candidate = outlook.wanted, trial.candidate
     if isinstance(wanted, Unknown) or candidate is None or not no_permission:
@@ -95,11 +95,11 @@ def next_boot_differs(
     good, is_back = trial.known_good, trial.pinned and outlook.changes == ()
     if good is None or not (is_back or why_held_back(trial, outlook, no_permission=no_permission)):
         return None if isinstance(outlook.changes, Unknown) else bool(outlook.changes)
-    loads = _foreign_one_shot(outlook) or good
+    loads = _foreign_one_shot_boot_set(outlook) or good
     return None if trial.running is None else trial.running.boot_set != loads
 
 
-def _foreign_one_shot(outlook: Outlook) -> BootSet | None:
+def _foreign_one_shot_boot_set(outlook: Outlook) -> BootSet | None:
     """Return what a one-shot boots that is not for the wanted boot set; None without one."""
     rows = () if isinstance(outlook.changes, Unknown) else outlook.changes
     has_one = any(row.kind is Kind.ONE_SHOT for row in rows)

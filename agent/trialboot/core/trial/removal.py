@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, one_shot_entry
+from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, resolve_one_shot_entry_id
 from trialboot.core.trial.actions import BootOnce, ForgetOnce, Repair
 from trialboot.core.trial.pinning import decision_if_pinned
 from trialboot.core.trial.values import Decision, guard_one_shot, pinned_boot_set
@@ -19,7 +19,7 @@ def is_foreign_one_shot(menu: Menu | Unknown, record: Decision | Unknown | None)
     ours = {each.entry for each in ones if each}
     if isinstance(menu, Unknown):  # then its one-shot is unknown, too
         return not ours and not any(isinstance(action, ForgetOnce) for action in record.todo)
-    once = one_shot_entry(menu)
+    once = resolve_one_shot_entry_id(menu)
     return isinstance(once, str) and once not in {KNOWN_GOOD, *ours}
 
 

@@ -9,12 +9,12 @@ from dataclasses import replace
 from trialboot.core.boot_set import BootSet
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.actions import ForgetOnce
-from trialboot.core.trial.drill import CUT_OFF, why_no_drill, why_not_cancel_drill
+from trialboot.core.trial.drill import CUT_OFF, why_cannot_cancel_drill, why_no_drill
 from trialboot.core.trial.ending import (
-    bless,
+    bless_candidate,
     fail_trial,
+    make_keep_and_pin_actions,
     mark_recovered,
-    pin_actions,
     with_rollback_actions,
 )
 from trialboot.core.trial.events import (
@@ -40,11 +40,11 @@ from trialboot.core.trial.values import (
     guard_one_shot,
     is_known_good,
     is_network_drill_active,
+    is_previous_known_good_running,
     make_node_update,
     pinned_boot_set,
-    runs_previous,
     usable_previous_known_good,
-    with_log_entry,
+    with_timeline_entry,
     without_candidate,
 )
 from trialboot.core.words import Phase
@@ -58,7 +58,7 @@ def why_request_refused(trial: Trial, event: Event, policy: Policy) -> str:
     if isinstance(event, DrillWanted):
         return why_no_drill(trial, event, policy)
     if isinstance(event, DrillCalledOff):
-        return why_not_cancel_drill(trial, policy)
+        return why_cannot_cancel_drill(trial, policy)
     if isinstance(event, Released):
         return "" if trial.hold else "nothing is held"
     if isinstance(event, Held | GoesAlone | RolledBack | Blessed) and not policy.armed:
@@ -66,20 +66,20 @@ def why_request_refused(trial: Trial, event: Event, policy: Policy) -> str:
     if isinstance(event, GoesAlone):
         return "" if trial.phase is Phase.ARMED else "no change waits for a reboot here"
     return (
-        _why_not_roll_back_or_bless(trial, event)
+        _why_rollback_or_bless_refused(trial, event)
         if isinstance(event, RolledBack | Blessed)
         else ""
     )
 
 
-def _why_not_roll_back_or_bless(trial: Trial, event: RolledBack | Blessed) -> str:
+def _why_rollback_or_bless_refused(trial: Trial, event: RolledBack | Blessed) -> str:
     """Return why the running boot cannot be rolled back or blessed now; empty if it can."""
     if trial.running is None or event.boot != trial.boot:
         return _UNKNOWN
     if is_network_drill_active(trial):
         return CUT_OFF
     if isinstance(event, Blessed):
-        return _why_not_bless(trial)
+        return _why_bless_refused(trial)
     return "" if _rollback_target(trial) else _why_no_rollback_target(trial)
 
 
@@ -98,7 +98,7 @@ def on_retry(trial: Trial, event: Retried) -> Decision:
     trial = replace(trial, condemned=(), cures=(), forgiven=forgiven)
     trial = replace(trial, report_only="", once_lost=False, loses_once="")
     words = "retry: the operator lets what has failed be tried again"
-    return Decision(trial=with_log_entry(trial, event.at, words))
+    return Decision(trial=with_timeline_entry(trial, event.at, words))
 
 
 def on_allow(trial: Trial, event: Allowed) -> Decision:
@@ -109,7 +109,7 @@ def on_allow(trial: Trial, event: Allowed) -> Decision:
     fingerprints = (*trial.allowed, refused.fingerprint)[-MAX_ALLOWED:]
     words = f"allow: the operator wants {refused.release} to be tried anyway"
     trial = replace(trial, allowed=fingerprints, refused=None)
-    return Decision(trial=with_log_entry(trial, event.at, words))
+    return Decision(trial=with_timeline_entry(trial, event.at, words))
 
 
 # --- hold and release ---------------------------------------------------------------------------
@@ -126,16 +126,16 @@ def on_hold(trial: Trial, event: Held, policy: Policy) -> Decision:
     until = f" until {event.until}" if event.until else ""
     trial = replace(trial, hold=Hold(at=event.at, why=event.why, until=event.until))
     return Decision(
-        trial=with_log_entry(trial, event.at, f"held by the operator{until}: {event.why}")
+        trial=with_timeline_entry(trial, event.at, f"held by the operator{until}: {event.why}")
     )
 
 
-def on_release(trial: Trial, event: Released) -> Decision:
+def on_hold_released(trial: Trial, event: Released) -> Decision:
     """End a hold: the next snapshot may arm the change."""
     if trial.hold is None:
         return Decision(trial=trial)
     words = "released by the operator: changes are tried again"
-    return Decision(trial=with_log_entry(replace(trial, hold=None), event.at, words))
+    return Decision(trial=with_timeline_entry(replace(trial, hold=None), event.at, words))
 
 
 # --- go-alone -----------------------------------------------------------------------------------
@@ -150,7 +150,7 @@ def on_go_alone(trial: Trial, event: GoesAlone, policy: Policy) -> Decision:
         f"go-alone: {boot_set.release} is tried here without the fleet's permission: {event.why}"
     )
     trial = replace(trial, alone=boot_set.fingerprint)
-    return Decision(trial=with_log_entry(trial, event.at, words))
+    return Decision(trial=with_timeline_entry(trial, event.at, words))
 
 
 # --- roll-back ----------------------------------------------------------------------------------
@@ -189,7 +189,7 @@ def _why_no_rollback_target(trial: Trial) -> str:
 # --- bless --------------------------------------------------------------------------------------
 
 
-def _why_not_bless(trial: Trial) -> str:
+def _why_bless_refused(trial: Trial) -> str:
     running = trial.running
     if running and _has_nothing_to_bless(trial, running):
         return f"{running.boot_set.release} is the known-good already"
@@ -205,7 +205,7 @@ def on_bless(trial: Trial, event: Blessed, policy: Policy) -> Decision:
         return Decision(trial=trial)
     words = f"is the known-good by the operator's decision: {event.why}"
     if trial.phase is Phase.TRIAL:
-        return bless(trial, event.at, words, policy)
+        return bless_candidate(trial, event.at, words, policy)
     if is_known_good(trial, running) and trial.phase not in AT_REST:
         return mark_recovered(trial, event.at, running.boot_set, words)
     return _bless_without_trial(trial, event.at, running, words)
@@ -220,7 +220,9 @@ def _bless_without_trial(trial: Trial, at: Timestamp, running: Choice, words: st
     fingerprint, release = running.boot_set.fingerprint, running.boot_set.release
     before = trial.previous if is_known_good(trial, running) else pinned_boot_set(trial)
     forget = (ForgetOnce(),) if guard_one_shot(trial) else ()
-    if forget and runs_previous(trial):  # the one on probation may no longer come up
+    if forget and is_previous_known_good_running(
+        trial
+    ):  # the one on probation may no longer come up
         before = None
     trial = replace(
         without_candidate(trial),
@@ -229,6 +231,6 @@ def _bless_without_trial(trial: Trial, at: Timestamp, running: Choice, words: st
         previous=before,
         condemned=tuple(c for c in trial.condemned if c.fingerprint != fingerprint),
     )
-    trial = with_log_entry(trial, at, f"blessed: {release} {words}")
+    trial = with_timeline_entry(trial, at, f"blessed: {release} {words}")
     tell = make_node_update(trial, at, "BootProven", f"{release} {words}")
-    return Decision(trial=trial, todo=(*pin_actions(running), *forget, tell))
+    return Decision(trial=trial, todo=(*make_keep_and_pin_actions(running), *forget, tell))

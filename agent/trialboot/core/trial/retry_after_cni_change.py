@@ -15,7 +15,7 @@ from trialboot.core.trial.values import (
     Decision,
     Policy,
     Trial,
-    with_log_entry,
+    with_timeline_entry,
 )
 
 
@@ -34,13 +34,13 @@ def on_cni_programs_accepted(trial: Trial, event: Cured, policy: Policy) -> Deci
         trial,
         condemned=tuple(c for c in trial.condemned if c is not failed),
         forgiven=(failed,),
-        cures=(*_cures_except(trial, failed.fingerprint), cure)[-MAX_CURES:],
+        cures=(*_cures_for_other_boot_sets(trial, failed.fingerprint), cure)[-MAX_CURES:],
     )
     words = (
         f"{failed.release} may be tried again: its kernel refused programs of the CNI, and "
         "accepts those that the CNI has now"
     )
-    return Decision(trial=with_log_entry(trial, event.at, words))
+    return Decision(trial=with_timeline_entry(trial, event.at, words))
 
 
 def _is_worth_retrying(failed: Condemned, programs: str) -> bool:
@@ -56,9 +56,9 @@ def add_failed_boot_set(trial: Trial, failed: Condemned) -> Trial:
     before = next((c.programs for c in trial.cures if c.fingerprint == failed.fingerprint), ())
     programs = tuple(dict.fromkeys((*before, *failed.programs))) if failed.programs else ()
     failed = replace(failed, programs=programs)
-    cures = _cures_except(trial, failed.fingerprint)
+    cures = _cures_for_other_boot_sets(trial, failed.fingerprint)
     return replace(trial, condemned=(*trial.condemned, failed), cures=cures)
 
 
-def _cures_except(trial: Trial, fingerprint: Fingerprint) -> tuple[Cure, ...]:
+def _cures_for_other_boot_sets(trial: Trial, fingerprint: Fingerprint) -> tuple[Cure, ...]:
     return tuple(cure for cure in trial.cures if cure.fingerprint != fingerprint)

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 
 from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, next_entry
+from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, resolve_next_boot_entry
 
 
 def why_rollback_waits(work: str | Unknown) -> str:
@@ -21,12 +21,12 @@ def why_rollback_waits(work: str | Unknown) -> str:
     return f"the reboot into the known-good waits: {why}"
 
 
-def why_no_rollback(menu: Menu, good: BootSet, faults: Iterable[str]) -> str:
+def why_restart_may_miss_boot_set(menu: Menu, good: BootSet, faults: Iterable[str]) -> str:
     """Return why a restart may not boot this kept boot set; empty if it does.
 
     `faults` are the missing files and the edits of our menu entry. Empty texts do not count.
     """
-    reached = next_entry(menu)
+    reached = resolve_next_boot_entry(menu)
     if isinstance(reached, Unknown):
         return uncertain_restart_message(reached.why)
     if reached.entry.id != KNOWN_GOOD or menu.known_good != good.fingerprint:

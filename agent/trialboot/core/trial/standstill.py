@@ -13,12 +13,25 @@ entry, which a person must have picked.
 from typing import Final
 
 from trialboot.core.boot_set import BootSet
-from trialboot.core.command_line import argument_value, normalize_command_line, without_argument
+from trialboot.core.command_line import (
+    get_argument_value,
+    normalize_command_line,
+    without_argument,
+)
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
-from trialboot.core.loaders.booted_entry import is_booted_by_own_entry, possible_booted_entries
-from trialboot.core.loaders.menu import BOOT_WORD, KEXEC_WORD, SYSTEMD_BOOT, Menu, next_entry
+from trialboot.core.loaders.booted_entry import (
+    is_booted_by_known_good_entry,
+    possible_booted_entries,
+)
+from trialboot.core.loaders.menu import (
+    BOOT_WORD,
+    KEXEC_WORD,
+    SYSTEMD_BOOT,
+    Menu,
+    resolve_next_boot_entry,
+)
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Phase
 
@@ -50,7 +63,7 @@ class StuckBootFacts:
     password_asked: bool
     """The boot asks for a password: it waits for a human by design."""
     at_work: str | Unknown = ""
-    """The work that a reset would interrupt (`find_critical_work`); empty if there is none."""
+    """The work that a reset would interrupt; empty if there is none."""
     out_of_reach: str | None = None
     """Why a restart may not boot the known-good, if the boot loader's files are not mounted.
 
@@ -58,7 +71,7 @@ class StuckBootFacts:
     """
 
 
-def why_not_reboot(now: StuckBootFacts) -> str:
+def why_not_reboot_stalled_boot(now: StuckBootFacts) -> str:
     """Return the first reason to stay, or an empty string if a reboot must end the trial."""
     if isinstance(now.armed, Unknown):
         return now.armed.why
@@ -84,7 +97,7 @@ def _why_stall_is_expected(now: StuckBootFacts, trial: Trial) -> str:
     if isinstance(now.kernel, Unknown):
         return now.kernel.why
     selected = now.menu.booted if isinstance(now.menu, Menu) else ""
-    if is_booted_by_own_entry(now.kernel.command_line, selected) is not False:
+    if is_booted_by_known_good_entry(now.kernel.command_line, selected) is not False:
         return "the known-good runs"
     if isinstance(now.by_kexec, Unknown):
         return now.by_kexec.why
@@ -147,9 +160,9 @@ def why_reset_may_miss_known_good(
         return boot_next.why
     if menu.once or boot_next:
         return f"«{boot_next or menu.once}» is to be booted once more"
-    default = next_entry(menu)
+    default = resolve_next_boot_entry(menu)
     if isinstance(default, Unknown):
         return default.why
-    if good and argument_value(default.entry.arguments, BOOT_WORD) == good.fingerprint:
+    if good and get_argument_value(default.entry.arguments, BOOT_WORD) == good.fingerprint:
         return ""
     return f"the boot loader's default, «{default.entry.id}», is not the known-good"

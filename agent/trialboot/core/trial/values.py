@@ -300,7 +300,7 @@ def usable_previous_known_good(trial: Trial) -> BootSet | None:
     return None if before is None or is_failed_boot_set(trial, before) else before
 
 
-def runs_previous(trial: Trial) -> bool:
+def is_previous_known_good_running(trial: Trial) -> bool:
     """Return whether the running boot set is the previous known-good."""
     return trial.running is not None and trial.running.boot_set == trial.previous
 
@@ -318,7 +318,7 @@ def pinned_boot_set(trial: Trial) -> BootSet | None:
     return trial.previous if guard_one_shot(trial) else trial.known_good
 
 
-def is_same_choice(one: Choice, other: Choice) -> bool:
+def is_same_entry_or_boot_set(one: Choice, other: Choice) -> bool:
     """Return whether entry or boot set are the same: a package run may change an entry's files."""
     return one.entry == other.entry or one.boot_set.fingerprint == other.boot_set.fingerprint
 
@@ -330,10 +330,10 @@ def is_own_one_shot(trial: Trial, once: Choice) -> bool:
         if trial.phase is Phase.ARMED
         else (guard_one_shot(trial),)
     )
-    return any(choice is not None and is_same_choice(once, choice) for choice in armed)
+    return any(choice is not None and is_same_entry_or_boot_set(once, choice) for choice in armed)
 
 
-def needs_no_permission(trial: Trial) -> bool:
+def is_exempt_from_permission(trial: Trial) -> bool:
     """Return whether the operator has exempted the armed candidate from the fleet's permission."""
     candidate = trial.candidate if trial.phase is Phase.ARMED else None
     return candidate is not None and trial.alone == candidate.boot_set.fingerprint
@@ -370,13 +370,13 @@ def without_candidate(trial: Trial) -> Trial:
     return replace(trial, phase=Phase.STEADY, candidate=None)
 
 
-def with_log_entry(trial: Trial, at: Timestamp, text: str) -> Trial:
+def with_timeline_entry(trial: Trial, at: Timestamp, text: str) -> Trial:
     """Add one line to a trial's story, and drop the oldest lines beyond `MAX_MOMENTS`."""
     story = (*trial.story, Moment(at=at, boot=trial.boot, text=text))
     return replace(trial, story=story[-MAX_MOMENTS:])
 
 
-def first_reason(verdict: Verdict) -> str:
+def summarize_verdict_reasons(verdict: Verdict) -> str:
     """Return a verdict's first reason, and how many more there are."""
     more = len(verdict.reasons) - 1
     return f"{verdict.reasons[0]}{f' (and {more} more)' if more > 0 else ''}"

@@ -15,21 +15,21 @@ from typing import Final
 from trialboot.core.facts import Unknown
 from trialboot.core.verify import reach, routing
 from trialboot.core.verify.check_name import CheckName
-from trialboot.core.verify.cluster_checks import cluster_checks, with_implied_readiness
+from trialboot.core.verify.cluster_checks import add_ready_promise_if_unready, build_cluster_checks
 from trialboot.core.verify.comparison import (
     CHANGED,
     ComparisonContext,
     build_comparison_context,
     can_check_promise,
+    drop_ignored_items,
     is_ephemeral_link,
     split_failures_and_notes,
-    without_ignored,
 )
 from trialboot.core.verify.contract import (
     Amendments,
     Contract,
     current_cni_promise,
-    promise_matches,
+    promise_matches_any_pattern,
 )
 from trialboot.core.verify.datapath import check_node_programs, check_pod_programs
 from trialboot.core.verify.earlier_failures import (
@@ -37,11 +37,11 @@ from trialboot.core.verify.earlier_failures import (
     apply_earlier_failures,
     update_known_failures,
 )
-from trialboot.core.verify.facts import Network, Observation, or_empty
-from trialboot.core.verify.host_checks import host_checks
+from trialboot.core.verify.facts import Network, Observation, empty_if_unknown
+from trialboot.core.verify.host_checks import build_host_checks
 from trialboot.core.verify.network_summary import summarize_network
 from trialboot.core.verify.promises import MacOrigins, NodeLink, PodPorts, PromisedSysctl
-from trialboot.core.verify.running import agent_check
+from trialboot.core.verify.running import check_cni_agents
 from trialboot.core.verify.verdict import NOT_TRIED, UNPROMISED, Check, Finding, make_check
 
 _FORWARDING: Final = ("net.ipv4.ip_forward", "net.ipv?.conf.*.forwarding")
@@ -65,7 +65,7 @@ def compare_with_contract(
     result for the previous sample.
     """
     case = build_comparison_context(
-        with_implied_readiness(contract, seen.cluster) if on_trial else contract,
+        add_ready_promise_if_unready(contract, seen.cluster) if on_trial else contract,
         seen.network,
         amendments,
         young=seen.young,
@@ -73,15 +73,15 @@ def compare_with_contract(
         on_trial=on_trial,
         may_get_pods=seen.cni.bound_pods != 0,
     )
-    agents = agent_check(case.contract.cni, seen.cni, amendments.pin)
-    checks = (*network_checks(case), agents)
+    agents = check_cni_agents(case.contract.cni, seen.cni, amendments.pin)
+    checks = (*build_network_checks(case), agents)
     failures = update_known_failures(failures, checks, case, seen.cni)
-    work = cluster_checks(case.contract, seen.cluster, on_trial=on_trial, pinned=case.pinned)
-    host = host_checks(case.contract, seen.host, on_trial=on_trial, pinned=case.pinned)
+    work = build_cluster_checks(case.contract, seen.cluster, on_trial=on_trial, pinned=case.pinned)
+    host = build_host_checks(case.contract, seen.host, on_trial=on_trial, pinned=case.pinned)
     return (*apply_earlier_failures(checks, failures), *work, *host), failures
 
 
-def network_checks(case: ComparisonContext) -> tuple[Check, ...]:
+def build_network_checks(case: ComparisonContext) -> tuple[Check, ...]:
     """Compare the network of a sample: one check for each kind of promise."""
     checks = (
         check_node_programs(case),
@@ -126,7 +126,9 @@ def _check_links(case: ComparisonContext) -> Check:
         added = not promised.kind and not promised.mtu
         if link is None or (not added and promised.kind != link.kind):
             words = f"link {promised.name} ({promised.kind or 'device'}) is gone or has no carrier"
-            if is_ephemeral_link(case, promised) and not promise_matches(promised, case.pinned):
+            if is_ephemeral_link(case, promised) and not promise_matches_any_pattern(
+                promised, case.pinned
+            ):
                 notes.append(f"{words} (it comes with pods, programs or other nodes)")
             else:
                 failed.append(Finding(promised.subject, words))
@@ -137,10 +139,10 @@ def _check_links(case: ComparisonContext) -> Check:
         else:
             notes += _link_notes(promised, link)
     known = {link.name for link in case.contract.links}
-    new = without_ignored(case, [link for link in now if link.name not in known])
+    new = drop_ignored_items(case, [link for link in now if link.name not in known])
     notes += [f"new link {link.name} ({link.kind or 'device'})" for link in new]
     changed, excused = split_failures_and_notes(
-        case, [*_changed_mac_origins(case), *_pods_detached_from_bridge(case)]
+        case, [*_find_mac_assignment_changes(case), *_pods_detached_from_bridge(case)]
     )
     notes += _address_notes(case)
     # All else follows from a dead uplink, and no agent or pod will bring it back.
@@ -152,7 +154,10 @@ def _check_links(case: ComparisonContext) -> Check:
 
 def _pods_detached_from_bridge(case: ComparisonContext) -> Iterator[tuple[PodPorts, str, str]]:
     """Yield the classes of pods that were all on a working bridge, and now mostly are not."""
-    had, present = Counter(dict(case.contract.pods)), Counter(dict(or_empty(case.now.pods)))
+    had, present = (
+        Counter(dict(case.contract.pods)),
+        Counter(dict(empty_if_unknown(case.now.pods))),
+    )
     now = Counter({ports.pods: ports.carried for ports in case.now.pod_ports})
     for promised in case.contract.pod_ports:
         pods, on = present[promised.pods], now[promised.pods]
@@ -181,7 +186,7 @@ def _link_notes(before: NodeLink, now: NodeLink) -> Iterator[str]:
         yield f"MAC of {now.name} is {now.mac}, was {before.mac}"
 
 
-def _changed_mac_origins(case: ComparisonContext) -> Iterator[tuple[MacOrigins, str, str]]:
+def _find_mac_assignment_changes(case: ComparisonContext) -> Iterator[tuple[MacOrigins, str, str]]:
     """Yield the promises on pods whose MACs are no longer assigned as they were.
 
     Something other than the CNI sets them, and the pods' static neighbours still have the MAC that
@@ -222,7 +227,7 @@ def _check_sysctls(case: ComparisonContext) -> Check:
         if (
             _is_sysctl_required(case, promised)
             or (strict and _must_disable_rp_filter(case, promised.name))
-            or promise_matches(promised, case.pinned)
+            or promise_matches_any_pattern(promised, case.pinned)
         ):
             failed.append(Finding(promised.subject, words))
         else:
@@ -276,14 +281,14 @@ def check_basic_network_health(network: Network) -> Check:
         part = getattr(now, name)
         if isinstance(part, Unknown):
             return make_check(CheckName.HEALTHY, undecided=[f"network: {name}: {part.why}"])
-    links, routes = or_empty(now.links), or_empty(now.routes)
+    links, routes = empty_if_unknown(now.links), empty_if_unknown(now.routes)
     up = {link.name for link in links}
     if not any(r.destination == "default" and r.link in up for r in routes):
         why = "there is no default route through a link with carrier to learn from"
         return make_check(CheckName.HEALTHY, undecided=[why])
     # The counts make two samples differ while the network is still being built.
     seen = (
-        f"{len(or_empty(now.roles))} eBPF roles, {len(links)} links, "
-        f"{len(routes)} routes and {len(or_empty(now.rules))} rules to learn from"
+        f"{len(empty_if_unknown(now.roles))} eBPF roles, {len(links)} links, "
+        f"{len(routes)} routes and {len(empty_if_unknown(now.rules))} rules to learn from"
     )
     return make_check(CheckName.HEALTHY, notes=[seen], state=seen)

@@ -18,12 +18,12 @@ from trialboot.core.verify.cluster_promises import (
     Resource,
     RunningPods,
     Workload,
-    has_just_started,
+    has_just_started_container,
     is_crash_looping,
     is_pod_up,
 )
 from trialboot.core.verify.cluster_view import ClusterView, NodePod, PodContainer
-from trialboot.core.verify.contract import Contract, promise_matches
+from trialboot.core.verify.contract import Contract, promise_matches_any_pattern
 from trialboot.core.verify.promises import Promise
 from trialboot.core.verify.verdict import (
     NOT_TRIED,
@@ -52,7 +52,7 @@ _STALE: Final = "the kubelet has not reported in this boot"
 _AT_REST: Final = "no change is on trial"
 
 
-def cluster_checks(
+def build_cluster_checks(
     contract: Contract,
     view: ClusterView | Unknown | None,
     *,
@@ -92,7 +92,7 @@ def is_poll_due(
     return any(check.answer is not CheckAnswer.PASS for check in last)
 
 
-def mark_as_waiting(checks: Sequence[Check]) -> tuple[Check, ...]:
+def mark_checks_as_waiting(checks: Sequence[Check]) -> tuple[Check, ...]:
     """Return the checks with pods and resources that are not up marked as merely awaited.
 
     Packets are sent without waiting for them, because a dead Service may be why they are not up.
@@ -105,7 +105,9 @@ def mark_as_waiting(checks: Sequence[Check]) -> tuple[Check, ...]:
     )
 
 
-def with_implied_readiness(contract: Contract, view: ClusterView | Unknown | None) -> Contract:
+def add_ready_promise_if_unready(
+    contract: Contract, view: ClusterView | Unknown | None
+) -> Contract:
     """Return the contract with the line «node: Ready» if the Node is known not to be Ready.
 
     Contracts of 0.3.0 and older lack the line, but none was learned from such a Node.
@@ -141,8 +143,16 @@ def _split_failures_and_notes(
 ) -> tuple[list[Finding], list[str]]:
     """Split losses into failures, for the lines that `strict` names, and notes."""
     return (
-        [Finding(one.subject, words) for one, words in losses if promise_matches(one, strict)],
-        [f"{words} ({_AT_REST})" for one, words in losses if not promise_matches(one, strict)],
+        [
+            Finding(one.subject, words)
+            for one, words in losses
+            if promise_matches_any_pattern(one, strict)
+        ],
+        [
+            f"{words} ({_AT_REST})"
+            for one, words in losses
+            if not promise_matches_any_pattern(one, strict)
+        ],
     )
 
 
@@ -178,13 +188,15 @@ def _check_workloads(
         healthy = [pod for pod in pods if is_pod_up(pod) and not is_crash_looping(pod)]
         if healthy:
             up.append(promised.name)
-            if all(map(has_just_started, healthy)) and promise_matches(promised, strict):
+            if all(map(has_just_started_container, healthy)) and promise_matches_any_pattern(
+                promised, strict
+            ):
                 young.append(f"{promised.name} has just started")
-        elif any(map(_waits_for_trial, pods)):
+        elif any(map(_is_pod_blocked_until_verdict, pods)):
             excused.append(f"{promised.name} waits for the end of the trial")
-        elif (excuse := why_workload_excused(promised, pods, view)) and not promise_matches(
-            promised, pinned
-        ):
+        elif (
+            excuse := why_workload_excused(promised, pods, view)
+        ) and not promise_matches_any_pattern(promised, pinned):
             excused.append(f"{promised.name} {excuse}")
         else:
             losses.append((promised, f"{promised.name} {_describe_workload_fault(pods)}"))
@@ -206,7 +218,7 @@ def _check_workloads(
     )
 
 
-def _waits_for_trial(pod: NodePod) -> bool:
+def _is_pod_blocked_until_verdict(pod: NodePod) -> bool:
     """Return whether a pod cannot be ready before the verdict, so that waiting would deadlock."""
     return any(one.is_gate and one.age is not None for one in pod.containers)
 
@@ -228,12 +240,14 @@ def _why_pod_blocked_externally(pod: NodePod, view: ClusterView) -> str:
     # In a small cluster the drain leaves the DNS pods without a node until this trial has ended.
     is_drained = all(other.workload for other in view.pods)
     has_no_dns = is_drained and view.dns_service is not None and not view.dns_service.backends
-    has_run = any(one.age is not None or _has_exited(one) for one in pod.containers)
+    has_run = any(
+        one.age is not None or _has_container_exited_with_error(one) for one in pod.containers
+    )
     needs_dns = has_no_dns and has_run and not pod.in_host_network
     return "may wait for the cluster's DNS, which has no ready pod" if needs_dns else ""
 
 
-def _has_exited(container: PodContainer) -> bool:
+def _has_container_exited_with_error(container: PodContainer) -> bool:
     """Return whether a container's program ran in this boot, and failed by itself."""
     return container.has_started and container.last_end == _EXITED
 

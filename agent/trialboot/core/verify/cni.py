@@ -253,7 +253,7 @@ def is_per_peer_link(link: str) -> bool:
     return any(p.peers and p.peers.fullmatch(link) for p in PROFILES)
 
 
-def leads_to_other_nodes(link: str) -> bool:
+def is_inter_node_link(link: str) -> bool:
     """Return whether each route over a device leads to another node, gateway or not."""
     return bool(_TO_OTHER_NODES.fullmatch(link))
 

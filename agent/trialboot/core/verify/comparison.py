@@ -29,9 +29,9 @@ from trialboot.core.verify.contract import (
     Contract,
     apply_amendments,
     parse_promise_line,
-    promise_matches,
+    promise_matches_any_pattern,
 )
-from trialboot.core.verify.facts import MAIN, Network, or_empty
+from trialboot.core.verify.facts import MAIN, Network, empty_if_unknown
 from trialboot.core.verify.network_summary import TUNNEL, NetworkSummary, summarize_network
 from trialboot.core.verify.promises import (
     LinkGateway,
@@ -130,7 +130,7 @@ def build_comparison_context(
         ),
         renames=tuple(renames.items()),
         promised_links={link.name: link for link in contract.links},
-        present_links=frozenset(link.name for link in or_empty(now.links)),
+        present_links=frozenset(link.name for link in empty_if_unknown(now.links)),
         default_links=uplinks,
     )
 
@@ -146,7 +146,9 @@ def _uplinks_with_strict_rp_filter(
     ways_out = {route.link for route in contract.routes if route.destination == "default"}
     if not contract.pod_rules or ways_out == uplinks:
         return ()
-    return links_with_newly_strict_filter(contract.sysctls, or_empty(now.sysctls), sorted(uplinks))
+    return links_with_newly_strict_filter(
+        contract.sysctls, empty_if_unknown(now.sysctls), sorted(uplinks)
+    )
 
 
 def has_cni_changed(promised: CniPromise, now: CniPromise) -> bool:
@@ -188,8 +190,10 @@ def _detect_link_renames(
     """
     same: dict[str, str] = {}
     for address in (attrgetter("mac"), attrgetter("bus")):
-        before = _index_by_address(address, [link for link in promised if link.name not in same])
-        now = _index_by_address(
+        before = _index_links_by_address(
+            address, [link for link in promised if link.name not in same]
+        )
+        now = _index_links_by_address(
             address, [link for link in present if link.name not in same.values()]
         )
         same |= {link.name: now[key].name for key, link in before.items() if key in now}
@@ -198,7 +202,7 @@ def _detect_link_renames(
     return renames if lost.isdisjoint(renames.values()) else {}
 
 
-def _index_by_address(
+def _index_links_by_address(
     address: Callable[[NodeLink], str], links: Iterable[NodeLink]
 ) -> dict[str, NodeLink]:
     """Index devices by an address, leaving out those that have none or share one.
@@ -248,7 +252,7 @@ def split_failures_and_notes(
     """
     failed, notes = [], []
     for item, words, excuse in missing:
-        if excuse and not promise_matches(item, case.pinned):
+        if excuse and not promise_matches_any_pattern(item, case.pinned):
             notes.append(f"{words} ({excuse})")
         else:
             failed.append(Finding(item.subject, words))
@@ -260,7 +264,7 @@ def why_missing_program_excused(case: ComparisonContext, item: Role | PodRole) -
     owner = program_owner(item.program if isinstance(item, Role) else item.role.program)
     if owner not in case.owners:
         return "not the CNI's"
-    if isinstance(item, Role) and is_link_excused(case, item.place.removeprefix("dev:")):
+    if isinstance(item, Role) and is_missing_link_excused(case, item.place.removeprefix("dev:")):
         return ITS_LINK
     if case.changed and _owner_has_other_programs(case, item, owner):
         return CHANGED
@@ -273,13 +277,13 @@ def _owner_has_other_programs(case: ComparisonContext, item: Role | PodRole, own
     For a program of pods, the others must be on the same class of pods, and the program itself
     must be on none of those pods.
     """
-    on_pods = or_empty(case.now.pod_roles)
+    on_pods = empty_if_unknown(case.now.pod_roles)
     if isinstance(item, PodRole):
         attached = [p.role for p in on_pods if p.pods == item.pods]
         if item.role in attached:
             return False
     else:
-        attached = [*or_empty(case.now.roles), *(p.role for p in on_pods)]
+        attached = [*empty_if_unknown(case.now.roles), *(p.role for p in on_pods)]
     return any(program_owner(role.program) == owner for role in attached)
 
 
@@ -292,7 +296,7 @@ def is_ephemeral_link(case: ComparisonContext, link: NodeLink) -> bool:
     return link.name not in {_LOOPBACK, *case.default_links}
 
 
-def is_link_excused(case: ComparisonContext, name: str) -> bool:
+def is_missing_link_excused(case: ComparisonContext, name: str) -> bool:
     """Return whether a link is gone and allowed to be, which excuses its routes and programs.
 
     A VPN's tunnel excuses them even while it exists, because the VPN removes its routes itself.
@@ -303,9 +307,9 @@ def is_link_excused(case: ComparisonContext, name: str) -> bool:
     return name not in case.present_links or link.kind == TUNNEL
 
 
-def without_ignored(case: ComparisonContext, new: Sequence[_P]) -> list[_P]:
+def drop_ignored_items(case: ComparisonContext, new: Sequence[_P]) -> list[_P]:
     """Return the new items, except those that the operator ignores."""
-    return [item for item in new if not promise_matches(item, case.ignored)]
+    return [item for item in new if not promise_matches_any_pattern(item, case.ignored)]
 
 
 def can_check_promise(promise: Promise, case: ComparisonContext) -> bool:
@@ -315,12 +319,12 @@ def can_check_promise(promise: Promise, case: ComparisonContext) -> bool:
     """
     pods = getattr(promise, "pods", None)
     if pods is not None:
-        return pods in dict(or_empty(case.now.pods))
+        return pods in dict(empty_if_unknown(case.now.pods))
     match promise:
         case LinkGateway():
-            return promise.subject in {one.subject for one in or_empty(case.now.gateways)}
+            return promise.subject in {one.subject for one in empty_if_unknown(case.now.gateways)}
         case PromisedSysctl():
-            return promise.subject in {one.subject for one in or_empty(case.now.sysctls)}
+            return promise.subject in {one.subject for one in empty_if_unknown(case.now.sysctls)}
         case Role(place=place) if place.startswith("dev:"):
             links = {place.removeprefix("dev:")}
         case NodeLink(name=link) | NodeRoute(link=link) | NodeRule(input_link=link) if link:

@@ -19,7 +19,7 @@ from trialboot.core.verify.cluster_promises import (
     Resource,
     RunningPods,
     Workload,
-    cluster_promises,
+    learn_cluster_promises,
 )
 from trialboot.core.verify.facts import (
     INET,
@@ -28,17 +28,17 @@ from trialboot.core.verify.facts import (
     CniConfiguration,
     Network,
     Observation,
-    or_empty,
+    empty_if_unknown,
 )
 from trialboot.core.verify.host_promises import (
     DeviceDriver,
     HostMount,
     KernelHealth,
     RaidMembers,
-    device_promises,
-    kernel_health_promises,
-    mount_promises,
-    raid_promises,
+    learn_device_promises,
+    learn_kernel_health_promises,
+    learn_mount_promises,
+    learn_raid_promises,
 )
 from trialboot.core.verify.network_summary import NetworkSummary, summarize_network
 from trialboot.core.verify.promises import (
@@ -192,11 +192,11 @@ def with_non_network_promises(
     A part that cannot be read, as while the API server is away, keeps its lines from `old`.
     """
     parts: dict[str, Any] = {
-        **cluster_promises(seen.cluster),
-        "devices": device_promises(seen.host),
-        "mounts": mount_promises(seen.host),
-        "raids": raid_promises(seen.host),
-        "kernel_health": kernel_health_promises(seen.host),
+        **learn_cluster_promises(seen.cluster),
+        "devices": learn_device_promises(seen.host),
+        "mounts": learn_mount_promises(seen.host),
+        "raids": learn_raid_promises(seen.host),
+        "kernel_health": learn_kernel_health_promises(seen.host),
     }
     parts |= {name: getattr(old, name, ()) for name in parts if isinstance(parts[name], Unknown)}
     return replace(fresh, **parts)
@@ -219,7 +219,7 @@ def stable_cni_promise(cni: Cni) -> CniPromise | Unknown:
 
 def current_cni_promise(cni: Cni) -> CniPromise:
     """Return which CNI runs. Fields that are not known are left empty."""
-    agents = or_empty(cni.agents)
+    agents = empty_if_unknown(cni.agents)
     promise = CniPromise(
         agents=tuple(sorted({agent.name for agent in agents})),
         images=tuple(sorted({(agent.name, agent.image) for agent in agents if agent.image})),
@@ -243,7 +243,8 @@ def renew_contract(old: Contract, fresh: Contract, pin: tuple[str, ...] = ()) ->
         kept = [
             item
             for item in getattr(old, part)
-            if getattr(item, "pods", None) not in {None, *present} or promise_matches(item, pin)
+            if getattr(item, "pods", None) not in {None, *present}
+            or promise_matches_any_pattern(item, pin)
         ]
         parts[part] = _merge_promises(getattr(fresh, part), kept)
     absent = (pods for pods in old.pods if pods[0] not in present)
@@ -261,7 +262,7 @@ def _merge_promises(first: Iterable[Any], second: Iterable[Any]) -> tuple[Any, .
 def iter_promises(contract: Contract | NetworkSummary) -> Iterator[Promise]:
     """Yield every promise that has a line, in the order in which they are printed."""
     for part in _PARTS:
-        yield from or_empty(getattr(contract, part, ()))
+        yield from empty_if_unknown(getattr(contract, part, ()))
 
 
 def promise_subjects_and_lines(contract: Contract) -> tuple[tuple[str, str], ...]:
@@ -270,19 +271,19 @@ def promise_subjects_and_lines(contract: Contract) -> tuple[tuple[str, str], ...
     return (*((one.subject, one.line) for one in iter_promises(contract)), *agents)
 
 
-def promise_matches(promise: Promise, patterns: tuple[str, ...]) -> bool:
+def promise_matches_any_pattern(promise: Promise, patterns: tuple[str, ...]) -> bool:
     """Return whether one of the operator's patterns matches this promise.
 
     A route or rule also matches without its extra attributes, which is how 0.2.0 printed it.
     """
-    if line_matches(promise.subject, patterns):
+    if line_matches_any_pattern(promise.subject, patterns):
         return True
     if not isinstance(promise, NodeRoute | NodeRule):
         return False
-    return line_matches(replace(promise, more=()).subject, patterns)
+    return line_matches_any_pattern(replace(promise, more=()).subject, patterns)
 
 
-def line_matches(line: str, patterns: tuple[str, ...]) -> bool:
+def line_matches_any_pattern(line: str, patterns: tuple[str, ...]) -> bool:
     """Return whether one of the operator's patterns matches, or is, this line."""
     return any(line == pattern or fnmatchcase(line, pattern) for pattern in patterns)
 
@@ -294,7 +295,9 @@ def apply_amendments(contract: Contract, amendments: Amendments) -> Contract:
     """
     parts: dict[str, Any] = {
         part: tuple(
-            i for i in getattr(contract, part) if not promise_matches(i, amendments.ignore)
+            i
+            for i in getattr(contract, part)
+            if not promise_matches_any_pattern(i, amendments.ignore)
         )
         for part in _PARTS
     }
@@ -309,7 +312,7 @@ def apply_amendments(contract: Contract, amendments: Amendments) -> Contract:
     agents = tuple(
         name
         for name in contract.cni.agents
-        if not line_matches(f"agent: {name}", amendments.ignore)
+        if not line_matches_any_pattern(f"agent: {name}", amendments.ignore)
     )
     return replace(contract, cni=replace(contract.cni, agents=agents), **parts)
 

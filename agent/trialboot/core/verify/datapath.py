@@ -10,12 +10,12 @@ from trialboot.core.verify.cni import PROFILES, program_owner
 from trialboot.core.verify.comparison import (
     CHANGED,
     ComparisonContext,
+    drop_ignored_items,
     split_failures_and_notes,
     why_missing_program_excused,
-    without_ignored,
 )
-from trialboot.core.verify.contract import promise_matches
-from trialboot.core.verify.facts import or_empty
+from trialboot.core.verify.contract import promise_matches_any_pattern
+from trialboot.core.verify.facts import empty_if_unknown
 from trialboot.core.verify.promises import PodRole, PodRoutes, PodRules, address_family_name
 from trialboot.core.verify.verdict import Check, Finding, make_check
 
@@ -41,7 +41,7 @@ def check_node_programs(case: ComparisonContext) -> Check:
     new = [role for role in now if role not in known]
     notes += [
         f"new eBPF {role.program} at {role.place} {role.direction}"
-        for role in without_ignored(case, new)
+        for role in drop_ignored_items(case, new)
     ]
     # Kernels and CNI versions differ in how they attach. That is healthy: one note per change.
     ways = dict(case.contract.ways)
@@ -65,9 +65,9 @@ def check_pod_programs(case: ComparisonContext) -> Check:
     partial = {profile.name for profile in PROFILES if profile.partial}
     missing = [
         (promised, words, why_missing_program_excused(case, promised))
-        for promised, words in _pod_coverage_losses(case, case.contract.pod_roles, now)
+        for promised, words in _find_reduced_pod_coverage(case, case.contract.pod_roles, now)
         if program_owner(promised.role.program) not in partial
-        or promise_matches(promised, case.pinned)
+        or promise_matches_any_pattern(promised, case.pinned)
     ]
     failed, notes = split_failures_and_notes(case, missing)
     # A node that was drained, or where no pod has started yet, shows nothing of its pods.
@@ -92,20 +92,20 @@ def judge_pod_routing(
     if isinstance(now, Unknown):
         return [], []  # rules of pods are unknown where routes are: the check of routes reports it
     # A CNI that was changed may route by its programs now.
-    programmed = {p.pods for p in or_empty(case.now.pod_roles)} if case.changed else set()
+    programmed = {p.pods for p in empty_if_unknown(case.now.pod_roles)} if case.changed else set()
     missing = [
         (promised, words, CHANGED if promised.pods in programmed else "")
-        for promised, words in _pod_coverage_losses(case, promises, now)
+        for promised, words in _find_reduced_pod_coverage(case, promises, now)
     ]
     return split_failures_and_notes(case, missing)
 
 
-def _pod_coverage_losses(
+def _find_reduced_pod_coverage(
     case: ComparisonContext, promises: Iterable[_OfPods], now: Iterable[_OfPods]
 ) -> Iterator[tuple[_OfPods, str]]:
     """Yield each promise that holds for a smaller share of pods than before, with a sentence."""
     carried = {one.subject: one.carried for one in now}
-    present, before = dict(or_empty(case.now.pods)), dict(case.contract.pods)
+    present, before = dict(empty_if_unknown(case.now.pods)), dict(case.contract.pods)
     for promised in promises:
         has, there = carried.get(promised.subject, 0), present.get(promised.pods, 0)
         # A pod that starts between the reads of links and programs appears in only one.

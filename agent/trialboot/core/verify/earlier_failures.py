@@ -11,7 +11,7 @@ from typing import NamedTuple
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.comparison import ComparisonContext, can_check_promise
 from trialboot.core.verify.contract import iter_promises
-from trialboot.core.verify.facts import Cni, or_empty
+from trialboot.core.verify.facts import Cni, empty_if_unknown
 from trialboot.core.verify.running import LOOPING_SECONDS
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, truncate_reasons
 
@@ -26,7 +26,7 @@ class BrokenPromise(NamedTuple):
     """Seen twice in a row. A single sample may show a pod that is being created or deleted."""
 
 
-def broken_promises_in(verdict: Verdict | None) -> tuple[BrokenPromise, ...]:
+def broken_promises_at_last_verdict(verdict: Verdict | None) -> tuple[BrokenPromise, ...]:
     """Return the promises broken at this boot's last verdict; `verdict` is None without one."""
     checks = verdict.checks if verdict else ()
     return tuple(
@@ -59,7 +59,9 @@ def update_known_failures(
     promised = {promise.subject: promise for promise in iter_promises(case.contract)}
     # A running agent that is younger than LOOPING_SECONDS does not prove a repair either.
     young = {
-        f"agent: {agent.name}" for agent in or_empty(cni.agents) if 0 < agent.age < LOOPING_SECONDS
+        f"agent: {agent.name}"
+        for agent in empty_if_unknown(cni.agents)
+        if 0 < agent.age < LOOPING_SECONDS
     }
     gone = [
         failure

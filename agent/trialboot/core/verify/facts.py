@@ -21,7 +21,7 @@ _NO_HOST: Final = HostState()
 _NO_PODS: Final = Unknown("pods were not counted")
 
 
-def or_empty(part: tuple[_T, ...] | Unknown) -> tuple[_T, ...]:
+def empty_if_unknown(part: tuple[_T, ...] | Unknown) -> tuple[_T, ...]:
     """Return a part, or () if it is unknown. Only for notes, or if another check reports that."""
     return () if isinstance(part, Unknown) else part
 

@@ -12,7 +12,7 @@ from typing import Final, NamedTuple, TypeVar
 
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.check_name import CheckName
-from trialboot.core.verify.contract import Contract, promise_matches
+from trialboot.core.verify.contract import Contract, promise_matches_any_pattern
 from trialboot.core.verify.host_facts import HostState
 from trialboot.core.verify.host_promises import (
     KERNEL_FAULTS,
@@ -56,7 +56,7 @@ class _Difference(NamedTuple):
     words: str
 
 
-def host_checks(
+def build_host_checks(
     contract: Contract, state: HostState, *, on_trial: bool, pinned: tuple[str, ...]
 ) -> tuple[Check, ...]:
     """Compare one sample of the host with an amended contract: one check for each kind."""
@@ -65,7 +65,7 @@ def host_checks(
         check(CheckName.DEVICES, contract.devices, _device_differences),
         check(CheckName.MOUNTS, contract.mounts, _mount_differences),
         check(CheckName.RAIDS, contract.raids, _raid_differences),
-        _kernel_check(contract.kernel_health, state),
+        _check_kernel_health(contract.kernel_health, state),
     )
 
 
@@ -85,7 +85,9 @@ def _check_promises(
         return make_check(name, undecided=[f"{name}: {differences.why}"])
     failed, awaited, notes, clear = [], [], [], []
     for promise, weight, words in differences:
-        is_pinned = weight is not _Severity.HARMLESS and promise_matches(promise, pinned)
+        is_pinned = weight is not _Severity.HARMLESS and promise_matches_any_pattern(
+            promise, pinned
+        )
         if is_pinned or (on_trial and weight in {_Severity.LOST, _Severity.MISSING}):
             failed.append(Finding(promise.subject, words))
             if weight is _Severity.LOST:
@@ -216,7 +218,7 @@ def _raid_differences(
 # --- the kernel ---------------------------------------------------------------------------------
 
 
-def _kernel_check(promises: Sequence[KernelHealth], state: HostState) -> Check:
+def _check_kernel_health(promises: Sequence[KernelHealth], state: HostState) -> Check:
     """Fail on a fault that the last good boot did not have, in a trial or not: it never heals."""
     if not promises or not state.kernel:
         return make_check(CheckName.KERNEL, idle=UNPROMISED)

@@ -70,7 +70,7 @@ class DeviceDriver(Promise):
         return f"{self.subject}: {self.count} with {' or '.join(self.drivers)}"
 
 
-def device_promises(state: HostState) -> tuple[DeviceDriver, ...] | Unknown:
+def learn_device_promises(state: HostState) -> tuple[DeviceDriver, ...] | Unknown:
     """Return a promise for each model of which a device has a driver."""
     if isinstance(state.devices, Unknown):
         return state.devices
@@ -147,7 +147,7 @@ class HostMount(Promise):
         return f"{self.subject}: {self.file_system}{'' if self.is_writable else ', read-only'}"
 
 
-def mount_promises(state: HostState) -> tuple[HostMount, ...] | Unknown:
+def learn_mount_promises(state: HostState) -> tuple[HostMount, ...] | Unknown:
     """Return a promise for the root, and for each mount that systemd or ZFS makes at boot."""
     if isinstance(state.mounts, Unknown):
         return state.mounts
@@ -198,7 +198,7 @@ class RaidMembers(Promise):
     count: int
 
 
-def raid_promises(state: HostState) -> tuple[RaidMembers, ...] | Unknown:
+def learn_raid_promises(state: HostState) -> tuple[RaidMembers, ...] | Unknown:
     """Return a promise for each running array that is on local disks or in mdadm.conf."""
     if isinstance(state.raids, Unknown):
         return state.raids
@@ -255,7 +255,7 @@ class KernelHealth(Promise):
     fault: str
 
 
-def kernel_health_promises(state: HostState) -> tuple[KernelHealth, ...] | Unknown:
+def learn_kernel_health_promises(state: HostState) -> tuple[KernelHealth, ...] | Unknown:
     """Return a promise for each kind of fault that this boot's kernel has not had."""
     values = state.kernel
     if isinstance(values, Unknown):

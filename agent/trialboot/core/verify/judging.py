@@ -12,7 +12,7 @@ from trialboot.core.verify.verdict import (
     CheckAnswer,
     Verdict,
     broken_subjects,
-    is_idle,
+    is_check_idle,
 )
 from trialboot.core.words import Outcome
 
@@ -33,7 +33,7 @@ class Sample:
     at: float
     checks: tuple[Check, ...]
     refusals: tuple[str, ...] = ()
-    """The kernel's refusals of programs that are missing (`refusals_of_missing_programs`)."""
+    """The kernel's refusals of programs that are missing (`refusals_for_missing_programs`)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -61,9 +61,9 @@ def judge_samples(samples: Sequence[Sample], patience: VerdictTimeLimits) -> Ver
     if latest.at < patience.minimum_settle:
         return None
     if _is_failure_certain(samples, patience):
-        return _worse_verdict(latest)
-    if _has_settled(samples, patience):
-        return _sound_verdict(latest)
+        return _make_worse_verdict(latest)
+    if _have_samples_settled(samples, patience):
+        return _make_sound_verdict(latest)
     if latest.at < patience.deadline or latest.at - samples[0].at < patience.settle:
         return None  # a deadline may be set so early that nothing could settle before it
     verdict = _judge_at_deadline(samples, patience)
@@ -76,7 +76,9 @@ def _is_failure_certain(samples: Sequence[Sample], patience: VerdictTimeLimits) 
     latest = samples[-1]
     return (
         any(check.answer is CheckAnswer.FAIL and check.conclusive for check in latest.checks)
-        or _has_held_for(samples, patience.settle, lambda sample: bool(sample.refusals))
+        or _holds_for_recent_samples(
+            samples, patience.settle, lambda sample: bool(sample.refusals)
+        )
         or any(
             _has_failure_persisted(samples, subject, patience)
             for subject in _failures_with_known_cause(latest)
@@ -87,7 +89,7 @@ def _is_failure_certain(samples: Sequence[Sample], patience: VerdictTimeLimits) 
 def _has_failure_persisted(
     samples: Sequence[Sample], subject: str, patience: VerdictTimeLimits
 ) -> bool:
-    return _has_held_for(
+    return _holds_for_recent_samples(
         samples,
         max(STANDING, patience.settle),
         lambda one: subject in _failures_with_known_cause(one),
@@ -98,7 +100,7 @@ def _failures_with_known_cause(sample: Sample) -> set[str]:
     return {subject for check in sample.checks for subject in check.clear}
 
 
-def _has_held_for(
+def _holds_for_recent_samples(
     samples: Sequence[Sample], seconds: float, holds: Callable[[Sample], bool]
 ) -> bool:
     """Return whether something holds for all samples of the last `seconds`."""
@@ -110,7 +112,7 @@ def _has_held_for(
     return False
 
 
-def _has_settled(samples: Sequence[Sample], patience: VerdictTimeLimits) -> bool:
+def _have_samples_settled(samples: Sequence[Sample], patience: VerdictTimeLimits) -> bool:
     """Return whether all samples of the last `settle` seconds pass, with the same states.
 
     Notes may change: pods and other programs come and go. It is enough if an agent reaches its
@@ -120,7 +122,7 @@ def _has_settled(samples: Sequence[Sample], patience: VerdictTimeLimits) -> bool
     if any(check.answer is not CheckAnswer.PASS for check in latest):
         return False
     states = {check.name: check.state for check in latest}
-    return _has_held_for(
+    return _holds_for_recent_samples(
         samples,
         patience.settle,
         lambda sample: (
@@ -151,13 +153,15 @@ def _judge_at_deadline(samples: Sequence[Sample], patience: VerdictTimeLimits) -
     On a node whose pods come and go, any single sample may show a pod that is being created.
     """
     latest = samples[-1]
-    if _has_settled([_pass_waiting_checks(sample) for sample in samples], patience):
-        return _sound_verdict(_pass_waiting_checks(latest))
+    if _have_samples_settled(
+        [_mark_waiting_checks_passed(sample) for sample in samples], patience
+    ):
+        return _make_sound_verdict(_mark_waiting_checks_passed(latest))
     # Slow checks may run between two samples, but one sample never fills the settling time.
     since = max(s.at for s in samples if latest.at - s.at >= patience.settle)
     window = [sample for sample in samples if sample.at >= since]
     if set.intersection(*(broken_subjects(sample.checks) for sample in window)):
-        return _worse_verdict(latest)
+        return _make_worse_verdict(latest)
     undecided = [c for c in latest.checks if c.answer is CheckAnswer.NO_VERDICT]
     failing = [c for c in latest.checks if c.answer is CheckAnswer.FAIL]
     reasons = (
@@ -171,13 +175,15 @@ def _judge_at_deadline(samples: Sequence[Sample], patience: VerdictTimeLimits) -
     )
 
 
-def _pass_waiting_checks(sample: Sample) -> Sample:
+def _mark_waiting_checks_passed(sample: Sample) -> Sample:
     """Return the sample with its waiting checks passed, and what they awaited as not tried."""
-    checks = tuple(_pass_as_untried(check) if check.waits else check for check in sample.checks)
+    checks = tuple(
+        _mark_passed_but_untried(check) if check.waits else check for check in sample.checks
+    )
     return replace(sample, checks=checks)
 
 
-def _pass_as_untried(check: Check) -> Check:
+def _mark_passed_but_untried(check: Check) -> Check:
     return replace(
         check,
         answer=CheckAnswer.PASS,
@@ -188,7 +194,7 @@ def _pass_as_untried(check: Check) -> Check:
     )
 
 
-def _sound_verdict(sample: Sample) -> Verdict:
+def _make_sound_verdict(sample: Sample) -> Verdict:
     return Verdict(
         outcome=Outcome.SOUND,
         reasons=(f"all {len(sample.checks)} checks passed",),
@@ -197,7 +203,7 @@ def _sound_verdict(sample: Sample) -> Verdict:
     )
 
 
-def _worse_verdict(sample: Sample) -> Verdict:
+def _make_worse_verdict(sample: Sample) -> Verdict:
     failed = [check for check in sample.checks if check.answer is CheckAnswer.FAIL]
     failed.sort(key=_root_cause_sort_key)
     reasons = (reason for check in failed for reason in check.reasons)
@@ -229,7 +235,7 @@ def mark_untested_checks(verdict: Verdict) -> Verdict:
     passed = sum(check.answer is CheckAnswer.PASS for check in checks)
     reasons = [f"all {passed} checks passed"]
     if passed < len(checks):
-        idle = [check.name for check in checks if is_idle(check)]
+        idle = [check.name for check in checks if is_check_idle(check)]
         reasons = [
             f"{passed} check{'' if passed == 1 else 's'} passed, none failed",
             *(reason for check in checks for reason in check.reasons),

@@ -10,7 +10,7 @@ from typing import Final
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.cni import KUBELETS, SERVICE_PROXIES
 from trialboot.core.verify.contract import STABLE_SECONDS, Contract
-from trialboot.core.verify.facts import Cni, CniConfiguration, or_empty
+from trialboot.core.verify.facts import Cni, CniConfiguration, empty_if_unknown
 from trialboot.core.verify.running import RESTARTS_THAT_PROVE
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.words import WAITS_FOR_CONTRACT
@@ -20,12 +20,12 @@ _FORGET: Final = "«trialboot contract --forget» has the next sound verdict lea
 
 def has_pod_network(cni: Cni) -> bool:
     """Return whether a host has a pod network to promise, or is about to get one."""
-    return cni.configuration is not None or bool(or_empty(cni.agents))
+    return cni.configuration is not None or bool(empty_if_unknown(cni.agents))
 
 
-def explain_unlearned_contract(why: str, cni: Cni, now: datetime) -> Unlearned:
+def explain_why_no_contract_learned(why: str, cni: Cni, now: datetime) -> Unlearned:
     """Return why nothing was learned from a sample, and when the next one is worth taking."""
-    young = [agent for agent in or_empty(cni.agents) if agent.age < STABLE_SECONDS]
+    young = [agent for agent in empty_if_unknown(cni.agents) if agent.age < STABLE_SECONDS]
     if not young:
         return Unlearned(why=why)
     seconds = STABLE_SECONDS - min(agent.age for agent in young)
@@ -47,7 +47,7 @@ def why_trial_awaits_contract(
     if isinstance(contracts, Unknown):
         return f"what this node's network promises is lost ({contracts.why}): {_FORGET}"
     if contracts:
-        if not _is_for_different_cni(contracts[0], configuration):
+        if not _is_contract_for_different_cni(contracts[0], configuration):
             return ""
         lack = "the last one is older than its CNI"
     elif configuration is None and unlearned is None:
@@ -69,11 +69,15 @@ def is_cni_replaced(contract: Contract, cni: Cni) -> bool:
     It has not while agents of the learned CNI still run: the new configuration may be a mistake.
     """
     own = {*contract.cni.agents} - {*SERVICE_PROXIES, *KUBELETS}
-    if isinstance(cni.agents, Unknown) or not _is_for_different_cni(contract, cni.configuration):
+    if isinstance(cni.agents, Unknown) or not _is_contract_for_different_cni(
+        contract, cni.configuration
+    ):
         return False
     return own.isdisjoint(agent.name for agent in cni.agents)
 
 
-def _is_for_different_cni(contract: Contract, now: CniConfiguration | Unknown | None) -> bool:
+def _is_contract_for_different_cni(
+    contract: Contract, now: CniConfiguration | Unknown | None
+) -> bool:
     """Return whether the configured CNI differs from the contract's, or the contract has none."""
     return isinstance(now, CniConfiguration) and now.plugins[:1] != contract.cni.plugins[:1]

@@ -18,7 +18,7 @@ from trialboot.core.verify.cni import (
     is_temporary_link,
     program_owner,
 )
-from trialboot.core.verify.facts import Attachment, Link, Network, or_empty
+from trialboot.core.verify.facts import Attachment, Link, Network, empty_if_unknown
 from trialboot.core.verify.promises import (
     LinkGateway,
     MacOrigins,
@@ -35,7 +35,7 @@ from trialboot.core.verify.promises import (
     Role,
     Tunnels,
 )
-from trialboot.core.verify.sysctls import promised_sysctls
+from trialboot.core.verify.sysctls import learn_sysctl_promises
 
 TUNNEL: Final = "tun"
 """tun and tap devices: they exist as long as a VPN or a virtual machine runs."""
@@ -84,7 +84,9 @@ def summarize_network(
     to attach to a new pod. `own` are links that belonged to the node itself before.
     """
     own |= route_summary.uplink_names(network)
-    known_links = {link.name: _pod_class_for_link(link, own) for link in or_empty(network.links)}
+    known_links = {
+        link.name: _pod_class_for_link(link, own) for link in empty_if_unknown(network.links)
+    }
 
     def pod_class(link: str) -> str | None:
         """Return a link's class of pods, by its name alone if it went away between two reads."""
@@ -94,36 +96,38 @@ def summarize_network(
         """Return a link's class of pods; None if its CNI may still be at work on it."""
         return None if link in young else pod_class(link)
 
-    links = _map_if_known(
+    links = _apply_if_known(
         network.links, lambda part: tuple(x for x in part if x.name not in young)
     )
-    routes, attachments = or_empty(network.routes), network.attachments
+    routes, attachments = empty_if_unknown(network.routes), network.attachments
     return NetworkSummary(
-        roles=_map_if_known(attachments, lambda part: _node_roles(part, pod_class)),
-        ways=_attach_mechanisms(or_empty(attachments), pod_class),
-        pod_roles=_map_if_known(attachments, lambda part: _pod_roles(part, pod_class_if_settled)),
-        pods=_map_if_known(links, lambda part: _count_pod_links(part, pod_class)),
-        links=_map_if_known(links, lambda part: _node_links(part, pod_class)),
-        mac_origins=_mac_origins(or_empty(links), pod_class),
-        routes=route_summary.node_routes(network, pod_class),
-        remote_routes=route_summary.remote_routes(routes, pod_class),
-        pod_routes=route_summary.pod_routes(routes, pod_class_if_settled),
-        rules=route_summary.node_rules(network, pod_class),
-        pod_rules=route_summary.pod_rules(network, pod_class_if_settled),
-        neighbours=_map_if_known(
+        roles=_apply_if_known(attachments, lambda part: _summarize_node_roles(part, pod_class)),
+        ways=_attachment_types_by_role(empty_if_unknown(attachments), pod_class),
+        pod_roles=_apply_if_known(
+            attachments, lambda part: _summarize_pod_roles(part, pod_class_if_settled)
+        ),
+        pods=_apply_if_known(links, lambda part: _count_pod_links(part, pod_class)),
+        links=_apply_if_known(links, lambda part: _summarize_node_links(part, pod_class)),
+        mac_origins=_summarize_pod_mac_origins(empty_if_unknown(links), pod_class),
+        routes=route_summary.summarize_node_routes(network, pod_class),
+        remote_routes=route_summary.count_remote_routes(routes, pod_class),
+        pod_routes=route_summary.count_pods_with_own_route(routes, pod_class_if_settled),
+        rules=route_summary.summarize_node_rules(network, pod_class),
+        pod_rules=route_summary.count_pods_with_own_rule(network, pod_class_if_settled),
+        neighbours=_apply_if_known(
             network.neighbours,
             lambda part: _count_per_link(
                 Neighbours, (n.link for n in part if pod_class(n.link) is None)
             ),
         ),
-        sysctls=_map_if_known(
-            network.sysctls, lambda part: promised_sysctls(part, pod_class, young)
+        sysctls=_apply_if_known(
+            network.sysctls, lambda part: learn_sysctl_promises(part, pod_class, young)
         ),
-        tunnels=_map_if_known(
+        tunnels=_apply_if_known(
             network.tunnels, lambda part: _count_per_link(Tunnels, (t.link for t in part))
         ),
-        gateways=_map_if_known(network.gateways, route_summary.summarize_gateways),
-        pod_ports=_count_pod_bridge_ports(or_empty(network.links), pod_class_if_settled),
+        gateways=_apply_if_known(network.gateways, route_summary.summarize_gateways),
+        pod_ports=_count_pod_bridge_ports(empty_if_unknown(network.links), pod_class_if_settled),
         addresses=route_summary.uplink_addresses(network),
     )
 
@@ -138,7 +142,7 @@ def _pod_class_for_link(link: Link, own: frozenset[str]) -> str | None:
     return None if is_temporary_link(link.name) or link.name == "lxc_health" else f"{link.kind}*"
 
 
-def _map_if_known(part: _T | Unknown, summarise: Callable[[_T], _F]) -> _F | Unknown:
+def _apply_if_known(part: _T | Unknown, summarise: Callable[[_T], _F]) -> _F | Unknown:
     return part if isinstance(part, Unknown) else summarise(part)
 
 
@@ -175,12 +179,14 @@ def _classify_attachments(
         yield pods, role, one
 
 
-def _node_roles(attachments: tuple[Attachment, ...], class_of: PodClass) -> tuple[Role, ...]:
+def _summarize_node_roles(
+    attachments: tuple[Attachment, ...], class_of: PodClass
+) -> tuple[Role, ...]:
     placed = _classify_attachments(attachments, class_of)
     return tuple(sorted({role for pods, role, _ in placed if pods is None}))
 
 
-def _attach_mechanisms(
+def _attachment_types_by_role(
     attachments: tuple[Attachment, ...], class_of: PodClass
 ) -> tuple[tuple[str, str], ...]:
     ways: dict[str, set[str]] = {}
@@ -189,7 +195,9 @@ def _attach_mechanisms(
     return tuple(sorted((role, "+".join(sorted(how))) for role, how in ways.items()))
 
 
-def _pod_roles(attachments: tuple[Attachment, ...], class_of: PodClass) -> tuple[PodRole, ...]:
+def _summarize_pod_roles(
+    attachments: tuple[Attachment, ...], class_of: PodClass
+) -> tuple[PodRole, ...]:
     placed = {
         (one.place, pods, role) for pods, role, one in _classify_attachments(attachments, class_of)
     }
@@ -207,7 +215,7 @@ def _count_pod_links(links: tuple[Link, ...], class_of: PodClass) -> tuple[tuple
     return tuple(sorted(present.items()))
 
 
-def _node_links(links: tuple[Link, ...], class_of: PodClass) -> tuple[NodeLink, ...]:
+def _summarize_node_links(links: tuple[Link, ...], class_of: PodClass) -> tuple[NodeLink, ...]:
     node = [
         link for link in links if class_of(link.name) is None and not is_temporary_link(link.name)
     ]
@@ -256,7 +264,9 @@ def _count_pod_bridge_ports(links: tuple[Link, ...], class_of: PodClass) -> tupl
     return tuple(PodPorts(pods=pods, carried=count) for pods, count in sorted(carried.items()))
 
 
-def _mac_origins(links: tuple[Link, ...], class_of: PodClass) -> tuple[MacOrigins, ...]:
+def _summarize_pod_mac_origins(
+    links: tuple[Link, ...], class_of: PodClass
+) -> tuple[MacOrigins, ...]:
     origins: dict[str, set[str]] = {}
     for link in links:
         pods = class_of(link.name)

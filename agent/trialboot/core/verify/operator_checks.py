@@ -38,7 +38,7 @@ class OperatorCheck:
     seconds: float = 0.0
 
 
-def judge_result(
+def judge_operator_check_exit(
     name: str, level: CheckLevel, *, code: int | None, output: bytes, seconds: float
 ) -> OperatorCheck:
     """Return the result of a check that has run; `code` is None if it timed out.
@@ -59,7 +59,7 @@ def judge_result(
     )
 
 
-def not_run_result(name: str, level: CheckLevel, why: str) -> OperatorCheck:
+def make_not_run_result(name: str, level: CheckLevel, why: str) -> OperatorCheck:
     """Return the result of a check that could not be run: no verdict."""
     return OperatorCheck(
         name=name, level=level, answer=CheckAnswer.NO_VERDICT, why=f"was not run: {why}"

@@ -6,7 +6,15 @@ from typing import Final
 
 from trialboot.core.dataclass import dataclass
 from trialboot.core.verify.cni import classify_pod_link
-from trialboot.core.verify.facts import INET, INET6, MAIN, Address, Network, Route, or_empty
+from trialboot.core.verify.facts import (
+    INET,
+    INET6,
+    MAIN,
+    Address,
+    Network,
+    Route,
+    empty_if_unknown,
+)
 
 _TUNNELS: Final = frozenset({"vxlan", "geneve"})
 _POD_BRIDGES: Final = frozenset({"cni0", "kube-bridge", "antrea-gw0"})
@@ -41,7 +49,7 @@ def is_pingable_address(address: str) -> bool:
 
 def node_addresses(network: Network) -> frozenset[str]:
     """Return all addresses of the node itself."""
-    return frozenset(one.address.partition("/")[0] for one in or_empty(network.addresses))
+    return frozenset(one.address.partition("/")[0] for one in empty_if_unknown(network.addresses))
 
 
 def remote_tunnel_addresses(network: Network) -> tuple[str, ...]:
@@ -65,7 +73,7 @@ def remote_bridge_addresses(network: Network, known: Iterable[str]) -> tuple[str
     earlier = [address for address in known if is_pingable_address(address)]
     ends: dict[str, str] = {}
     for route in sorted(_routes_via_other_hosts(network)):
-        if route.gateway in routers or _route_covers(route, route.gateway):
+        if route.gateway in routers or _route_contains_address(route, route.gateway):
             continue
         block = ip_network(route.destination)
         derived = (
@@ -74,7 +82,10 @@ def remote_bridge_addresses(network: Network, known: Iterable[str]) -> tuple[str
             if bridge.network.prefixlen == block.prefixlen > _CLUSTER_BITS
             and bridge.ip in block.supernet(_CLUSTER_BITS)
         )
-        for address in (*derived, *(one for one in earlier if _route_covers(route, one))):
+        for address in (
+            *derived,
+            *(one for one in earlier if _route_contains_address(route, one)),
+        ):
             ends.setdefault(route.gateway, address)  # a node with two blocks is still one node
     return tuple(sorted(ends.values()))
 
@@ -96,25 +107,27 @@ def default_gateways(network: Network) -> tuple[str, ...]:
     )
 
 
-def mtu_towards(network: Network, address: str) -> int:
+def route_mtu_for_address(network: Network, address: str) -> int:
     """Return the MTU of the main table's route to an address; 0 if there is no such route."""
     family = INET6 if ":" in address else INET
-    routes = [route for route in _main_routes(network) if route.family == family]
-    matching = [r for r in routes if r.destination == "default" or _route_covers(r, address)]
+    routes = [route for route in _main_table_routes(network) if route.family == family]
+    matching = [
+        r for r in routes if r.destination == "default" or _route_contains_address(r, address)
+    ]
     if not matching:
         return 0
     route = max(matching, key=lambda r: int(r.destination.partition("/")[2] or 0))
     own = (int(words.split()[-1]) for words in route.more if words.startswith(_MTU))
-    of_link = (link.mtu for link in or_empty(network.links) if link.name == route.link)
+    of_link = (link.mtu for link in empty_if_unknown(network.links) if link.name == route.link)
     return min((*own, *of_link), default=0)
 
 
-def _main_routes(network: Network) -> list[Route]:
-    return [r for r in or_empty(network.routes) if r.table == MAIN and r.kind == "unicast"]
+def _main_table_routes(network: Network) -> list[Route]:
+    return [r for r in empty_if_unknown(network.routes) if r.table == MAIN and r.kind == "unicast"]
 
 
 def _default_routes(network: Network) -> list[Route]:
-    return [route for route in _main_routes(network) if route.destination == "default"]
+    return [route for route in _main_table_routes(network) if route.destination == "default"]
 
 
 def _routes_via_other_hosts(network: Network) -> list[Route]:
@@ -122,29 +135,33 @@ def _routes_via_other_hosts(network: Network) -> list[Route]:
     own = node_addresses(network)
     return [
         route
-        for route in or_empty(network.routes)
+        for route in empty_if_unknown(network.routes)
         if own and route.gateway not in {"", *own} and route.destination != "default"
     ]
 
 
 def _tunnel_routes(network: Network) -> list[Route]:
-    tunnels = {link.name for link in or_empty(network.links) if link.kind in _TUNNELS}
+    tunnels = {link.name for link in empty_if_unknown(network.links) if link.kind in _TUNNELS}
     routes = _routes_via_other_hosts(network)
     return [
-        route for route in routes if route.link in tunnels and _route_covers(route, route.gateway)
+        route
+        for route in routes
+        if route.link in tunnels and _route_contains_address(route, route.gateway)
     ]
 
 
-def _route_covers(route: Route, address: str) -> bool:
+def _route_contains_address(route: Route, address: str) -> bool:
     return ip_address(address) in ip_network(route.destination)
 
 
 def _global_addresses(network: Network) -> list[Address]:
-    return [one for one in or_empty(network.addresses) if one.scope == 0]
+    return [one for one in empty_if_unknown(network.addresses) if one.scope == 0]
 
 
 def _bridge_addresses(network: Network) -> list[Address]:
-    bridges = {link.master for link in or_empty(network.links) if classify_pod_link(link.name)}
+    bridges = {
+        link.master for link in empty_if_unknown(network.links) if classify_pod_link(link.name)
+    }
     uplinks = {route.link for route in _default_routes(network)}  # pods may be bridged to the LAN
     links = (bridges | _POD_BRIDGES) - uplinks
     return [one for one in _global_addresses(network) if one.link in links]

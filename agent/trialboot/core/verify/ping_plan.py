@@ -10,23 +10,23 @@ from typing import Final
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.cluster_view import ClusterView, Service
-from trialboot.core.verify.contract import line_matches
+from trialboot.core.verify.contract import line_matches_any_pattern
 from trialboot.core.verify.facts import Network
 from trialboot.core.verify.peers import (
     Peer,
     default_gateways,
     is_pingable_address,
-    mtu_towards,
     node_addresses,
     pod_network_addresses,
     remote_bridge_addresses,
     remote_tunnel_addresses,
+    route_mtu_for_address,
 )
 from trialboot.core.verify.pings import (
     FAMILIES,
     Group,
     Ping,
-    group_pings,
+    index_pings_by_group_and_family,
     ping_group_subject,
     previously_answering_names,
 )
@@ -128,7 +128,7 @@ def describe_untried_groups(
     ignore: tuple[str, ...],
 ) -> Iterator[str]:
     """Yield a sentence for each group that answered before, and has no result now."""
-    tried = group_pings(pings)
+    tried = index_pings_by_group_and_family(pings)
     for group, why in {**_NOT_TRIED_WITHOUT, **_unavailable_services(cluster)}.items():
         for family in FAMILIES:
             if (
@@ -138,7 +138,7 @@ def describe_untried_groups(
                 yield f"{NOT_TRIED}{ping_group_subject(group, family)}, because {why}"
 
 
-def awaits_dns_pods(
+def is_waiting_for_dns_pods(
     cluster: ClusterView | Unknown | None, before: tuple[str, ...], ignore: tuple[str, ...]
 ) -> bool:
     """Return whether the DNS is owed and has no ready pod, while pods of this node still start.
@@ -156,7 +156,7 @@ def awaits_dns_pods(
 def _is_expected_to_answer(
     group: Group, family: str, before: tuple[str, ...], ignore: tuple[str, ...]
 ) -> bool:
-    is_ignored = line_matches(ping_group_subject(group, family), ignore)
+    is_ignored = line_matches_any_pattern(ping_group_subject(group, family), ignore)
     return bool(previously_answering_names(before, group, family)) and not is_ignored
 
 
@@ -177,7 +177,7 @@ def _unavailable_services(cluster: ClusterView | Unknown | None) -> dict[Group, 
 def plan_pings(order: PingOrder, around: LocalTopology) -> tuple[PlannedPing, ...]:
     """Return all pings that the node sends."""
     planned = [
-        PlannedPing(group=Group.PODS, names=pod.programs, ways=(_icmp_echo_probe(address),))
+        PlannedPing(group=Group.PODS, names=pod.programs, ways=(_make_icmp_echo_probe(address),))
         for pod in around.pods[:MAX_MEMBERS]
         for address in pod.addresses
     ]
@@ -190,14 +190,16 @@ def plan_pings(order: PingOrder, around: LocalTopology) -> tuple[PlannedPing, ..
             *_plan_egress_pings(order, around, family),
         )
     if order.api:
-        ways = _service_probes(Means.CONNECT, order.api)
+        ways = _make_service_probes(Means.CONNECT, order.api)
         planned.append(PlannedPing(group=Group.API, names=("connects",), ways=ways))
     if order.dns:
         planned.append(_plan_dns_ping(order.dns, dns_pods))
     return tuple(
         ping
         for ping in planned
-        if not line_matches(ping_group_subject(ping.group, _ping_ip_family(ping)), order.ignore)
+        if not line_matches_any_pattern(
+            ping_group_subject(ping.group, _ip_family_for_ping(ping)), order.ignore
+        )
     )
 
 
@@ -224,7 +226,7 @@ def collect_ping_results(plan: Iterable[PlannedPing], errors: Errors) -> tuple[P
         and (not ping.control or any_answered("", ping.control))
     ]
     results = []
-    for ping in _drop_egress_fallbacks(valid):
+    for ping in _keep_first_egress_target_only(valid):
         answered = any_answered(ping.sender, ping.ways)
         proven = (
             name for name, ways in ping.proves if answered and any_answered(ping.sender, ways)
@@ -232,7 +234,7 @@ def collect_ping_results(plan: Iterable[PlannedPing], errors: Errors) -> tuple[P
         results.append(
             Ping(
                 group=ping.group,
-                family=_ping_ip_family(ping),
+                family=_ip_family_for_ping(ping),
                 names=(*ping.names, *proven),
                 answered=answered,
                 why="" if answered else _format_ping_error(ping, errors),
@@ -241,7 +243,7 @@ def collect_ping_results(plan: Iterable[PlannedPing], errors: Errors) -> tuple[P
     return tuple(results)
 
 
-def _drop_egress_fallbacks(plan: Sequence[PlannedPing]) -> Iterator[PlannedPing]:
+def _keep_first_egress_target_only(plan: Sequence[PlannedPing]) -> Iterator[PlannedPing]:
     """Yield the pings, but those for the egress only for its first target in each family.
 
     The API server may know a route to the pod network, and would hide a loss at the gateway.
@@ -249,7 +251,10 @@ def _drop_egress_fallbacks(plan: Sequence[PlannedPing]) -> Iterator[PlannedPing]
     first: dict[str, tuple[Way, ...]] = {}
     for ping in plan:
         is_egress = ping.group is Group.EGRESS
-        if not is_egress or first.setdefault(_ping_ip_family(ping), ping.control) == ping.control:
+        if (
+            not is_egress
+            or first.setdefault(_ip_family_for_ping(ping), ping.control) == ping.control
+        ):
             yield ping
 
 
@@ -277,10 +282,12 @@ def _plan_node_pings(
     ]
     planned = [
         PlannedPing(
-            group=Group.NODES, names=(peer.name,), ways=tuple(map(_icmp_echo_probe, addresses))
+            group=Group.NODES,
+            names=(peer.name,),
+            ways=tuple(map(_make_icmp_echo_probe, addresses)),
         )
         for peer in sorted(peers, key=lambda peer: (peer.name not in known, peer.name))
-        if (addresses := _pingable_in_family(peer.addresses, family))
+        if (addresses := _pingable_addresses_in_family(peer.addresses, family))
     ][:MAX_MEMBERS]
     if order.dns:
         planned += (
@@ -288,12 +295,12 @@ def _plan_node_pings(
                 group=Group.NODES,
                 names=(pod.name, _DNS_PODS),
                 ways=(
-                    _icmp_echo_probe(address),
-                    _dns_query_probe(address, order.dns),
+                    _make_icmp_echo_probe(address),
+                    _make_dns_query_probe(address, order.dns),
                 ),  # a policy may allow only this
             )
             for pod in dns_pods[:_MAX_DNS_PODS]
-            for address in _pingable_in_family(pod.addresses, family)
+            for address in _pingable_addresses_in_family(pod.addresses, family)
         )
     return planned
 
@@ -313,12 +320,12 @@ def _plan_full_mtu_pings(
     sizes = {node: int(size) for node, _, size in earlier if size.isdecimal()}
     for node in sorted(nodes, key=lambda node: node.names[0] not in sizes)[:_MAX_FULL_SIZE]:
         name, small = node.names[0], tuple(way for way in node.ways if way.means is Means.ECHO)
-        mtu = mtu_towards(around.network, small[0].address)
+        mtu = route_mtu_for_address(around.network, small[0].address)
         if size := min(max(mtu, sizes.get(name, 0)), _MAX_PACKET_BYTES):
             yield PlannedPing(
                 group=Group.FULL_SIZE,
                 names=(f"{name}{_AT}{size}",),
-                ways=tuple(_icmp_echo_probe(way.address, size=size) for way in small),
+                ways=tuple(_make_icmp_echo_probe(way.address, size=size) for way in small),
                 control=small,
             )
 
@@ -341,16 +348,16 @@ def _plan_dns_ping(dns: Service, remote: Sequence[Peer]) -> PlannedPing:
 
     An answer from a pod of this node says nothing about the day when all DNS pods are elsewhere.
     """
-    ways = _service_probes(Means.DNS, dns)
+    ways = _make_service_probes(Means.DNS, dns)
     if len(remote) == len(dns.backends):
         proves = ((_ANY_POD, ways),)
         return PlannedPing(group=Group.DNS, names=(_REMOTE_POD,), ways=ways, proves=proves)
-    direct = tuple(_dns_query_probe(pod.addresses[0], dns) for pod in remote[:_MAX_DNS_PODS])
+    direct = tuple(_make_dns_query_probe(pod.addresses[0], dns) for pod in remote[:_MAX_DNS_PODS])
     proves = ((_REMOTE_POD, direct),)
     return PlannedPing(group=Group.DNS, names=(_ANY_POD,), ways=ways, proves=proves)
 
 
-def _service_probes(means: Means, service: Service) -> tuple[Way, ...]:
+def _make_service_probes(means: Means, service: Service) -> tuple[Way, ...]:
     name = service.address if means is Means.DNS else ""
     return tuple(
         Way(means=means, address=service.address, port=service.port, name=name, flow=flow)
@@ -358,7 +365,7 @@ def _service_probes(means: Means, service: Service) -> tuple[Way, ...]:
     )
 
 
-def _dns_query_probe(address: str, dns: Service) -> Way:
+def _make_dns_query_probe(address: str, dns: Service) -> Way:
     return Way(means=Means.DNS, address=address, port=dns.port, name=dns.address)
 
 
@@ -375,10 +382,12 @@ def _plan_egress_pings(
     sources = {
         one.link: one.address
         for one in pod_network_addresses(around.network)
-        if _pingable_in_family([one.address], family)
+        if _pingable_addresses_in_family([one.address], family)
     }
     senders = [
-        p.endpoint for p in around.pods if p.endpoint and _pingable_in_family(p.addresses, family)
+        p.endpoint
+        for p in around.pods
+        if p.endpoint and _pingable_addresses_in_family(p.addresses, family)
     ]
     for target, way in _egress_targets(order, around, family):
         for link in (*sources, *senders):
@@ -395,11 +404,11 @@ def _egress_targets(
     order: PingOrder, around: LocalTopology, family: str
 ) -> Iterator[tuple[str, Way]]:
     """Yield the default gateway, then an API server for a gateway that ignores pings."""
-    for address in _pingable_in_family(default_gateways(around.network), family)[:1]:
-        yield "the gateway", _icmp_echo_probe(address)
+    for address in _pingable_addresses_in_family(default_gateways(around.network), family)[:1]:
+        yield "the gateway", _make_icmp_echo_probe(address)
     if order.api:
         servers = {backend.address for backend in order.api.backends} - _local_addresses(around)
-        for address in _pingable_in_family(sorted(servers), family)[:1]:
+        for address in _pingable_addresses_in_family(sorted(servers), family)[:1]:
             yield "the API server", Way(means=Means.TCP, address=address, port=order.api.port)
 
 
@@ -407,15 +416,15 @@ def _local_addresses(around: LocalTopology) -> frozenset[str]:
     return node_addresses(around.network).union(*(pod.addresses for pod in around.pods))
 
 
-def _icmp_echo_probe(address: str, *, size: int = 0) -> Way:
+def _make_icmp_echo_probe(address: str, *, size: int = 0) -> Way:
     return Way(means=Means.ECHO, address=address, size=size)
 
 
-def _pingable_in_family(addresses: Iterable[str], family: str) -> list[str]:
+def _pingable_addresses_in_family(addresses: Iterable[str], family: str) -> list[str]:
     return [one for one in addresses if is_pingable_address(one) and _ip_family(one) == family]
 
 
-def _ping_ip_family(ping: PlannedPing) -> str:
+def _ip_family_for_ping(ping: PlannedPing) -> str:
     return _ip_family(ping.ways[0].address)
 
 

@@ -113,22 +113,22 @@ def judge_pings(
     last sound boot.
     """
     failed, undecided, notes = [], [], []
-    for (group, family), asked in group_pings(pings).items():
+    for (group, family), asked in index_pings_by_group_and_family(pings).items():
         if any(ping.answered for ping in asked):
             continue
-        words = f"{_RULES[group].silence} over {family} ({_describe_silent_pings(asked)})"
+        words = f"{_RULES[group].silence} over {family} ({_describe_unanswered_pings(asked)})"
         if isinstance(before, Unknown):
             undecided.append(f"{words}; whether that worked before is not known: {before.why}")
             continue
         known = [ping for ping in asked if not set(_baseline_lines(ping)).isdisjoint(before or ())]
-        if _count_distinct(known) < _RULES[group].enough:
+        if _count_distinct_members(known) < _RULES[group].enough:
             notes.append(f"{words}; too little is known from before")
         else:
             failed.append(f"{words}; that worked on the last sound boot")
     return failed, undecided, notes
 
 
-def _count_distinct(pings: list[Ping]) -> int:
+def _count_distinct_members(pings: list[Ping]) -> int:
     """Count the members that certainly differ.
 
     Routes name a node by an address and the cluster by its name, so one node can appear as both.
@@ -143,12 +143,12 @@ def update_ping_baseline(pings: Iterable[Ping], before: tuple[str, ...]) -> tupl
 
     The earlier lines of a group are kept while the group has no members, as on a drained node.
     """
-    groups = group_pings(pings)
+    groups = index_pings_by_group_and_family(pings)
     kept = [
         line
         for line in before
-        if is_ping_line(line)
-        and not any(line.startswith(_line_prefix(*group)) for group in groups)
+        if is_ping_baseline_line(line)
+        and not any(line.startswith(_baseline_line_prefix(*group)) for group in groups)
     ]
     for asked in groups.values():
         silent = {line for ping in asked if not ping.answered for line in _baseline_lines(ping)}
@@ -161,11 +161,11 @@ def previously_answering_names(
     before: tuple[str, ...], group: Group, family: str
 ) -> tuple[str, ...]:
     """Return the names in a group that answered on the last sound boot."""
-    prefix = _line_prefix(group, family)
+    prefix = _baseline_line_prefix(group, family)
     return tuple(line.removeprefix(prefix) for line in before if line.startswith(prefix))
 
 
-def promised_pings(before: tuple[str, ...]) -> Iterator[tuple[str, str]]:
+def ping_subjects_and_lines(before: tuple[str, ...]) -> Iterator[tuple[str, str]]:
     """Yield the subject and the contract's line of each group that answered before."""
     for group in Group:
         for family in FAMILIES:
@@ -174,12 +174,12 @@ def promised_pings(before: tuple[str, ...]) -> Iterator[tuple[str, str]]:
                 yield subject, f"{subject}: {', '.join(names)}"
 
 
-def is_ping_line(line: str) -> bool:
+def is_ping_baseline_line(line: str) -> bool:
     """Return whether a stored line is about a ping, not about a target of the operator's."""
     return line.startswith(_PREFIX)
 
 
-def group_pings(pings: Iterable[Ping]) -> dict[tuple[Group, str], list[Ping]]:
+def index_pings_by_group_and_family(pings: Iterable[Ping]) -> dict[tuple[Group, str], list[Ping]]:
     """Return the pings by group and address family."""
     groups: dict[tuple[Group, str], list[Ping]] = {}
     for ping in pings:
@@ -187,15 +187,15 @@ def group_pings(pings: Iterable[Ping]) -> dict[tuple[Group, str], list[Ping]]:
     return groups
 
 
-def _line_prefix(group: Group, family: str) -> str:
+def _baseline_line_prefix(group: Group, family: str) -> str:
     return f"{_PREFIX}{_RULES[group].stored} {family} "
 
 
 def _baseline_lines(ping: Ping) -> list[str]:
-    return [f"{_line_prefix(ping.group, ping.family)}{name}" for name in ping.names]
+    return [f"{_baseline_line_prefix(ping.group, ping.family)}{name}" for name in ping.names]
 
 
-def _describe_silent_pings(asked: list[Ping]) -> str:
+def _describe_unanswered_pings(asked: list[Ping]) -> str:
     """Return the errors of silent pings, or their number and names if they have no errors."""
     if errors := [ping.why for ping in asked if ping.why]:
         return "; ".join(errors)

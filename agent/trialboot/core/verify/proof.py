@@ -15,8 +15,8 @@ from trialboot.core.regex import regex
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.pings import (
     Ping,
-    group_pings,
-    is_ping_line,
+    index_pings_by_group_and_family,
+    is_ping_baseline_line,
     judge_pings,
     ping_group_subject,
     update_ping_baseline,
@@ -134,7 +134,9 @@ def resolve_service_target(target: Target, service: Way | None) -> Target:
     return replace(target, ways=ways, text=f"{target.text} ({service.address}:{service.port})")
 
 
-def proof_check(proof: Proof | Unknown | None, before: tuple[str, ...] | Unknown | None) -> Check:
+def check_active_proof(
+    proof: Proof | Unknown | None, before: tuple[str, ...] | Unknown | None
+) -> Check:
     """Compare what is reached now with what was reached on the last sound boot (`before`).
 
     Only a target that was reached before can fail. Such a failure is not conclusive: it counts at
@@ -181,7 +183,7 @@ def answers_by_traffic_kind(
     if proof.reaches:
         lost = any(not reach.reached and reach.target in known for reach in proof.reaches)
         found[TARGETS] = CheckAnswer.FAIL if lost else CheckAnswer.PASS
-    for group, pings in group_pings(proof.pings).items():
+    for group, pings in index_pings_by_group_and_family(proof.pings).items():
         failed, _, _ = judge_pings(pings, before)
         answered = (
             CheckAnswer.PASS if any(ping.answered for ping in pings) else CheckAnswer.NO_VERDICT
@@ -196,5 +198,5 @@ def update_reachability_baseline(proof: Proof, before: tuple[str, ...]) -> tuple
     if proof.pods:
         targets = {reach.target for reach in proof.reaches if reach.reached}
     else:
-        targets = {line for line in before if not is_ping_line(line)}
+        targets = {line for line in before if not is_ping_baseline_line(line)}
     return tuple(sorted({*targets, *pinged}))

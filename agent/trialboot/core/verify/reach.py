@@ -13,7 +13,7 @@ from trialboot.core.facts import ApiServer, Unknown
 from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.comparison import ComparisonContext, build_comparison_context
 from trialboot.core.verify.contract import Contract
-from trialboot.core.verify.facts import Observation, or_empty
+from trialboot.core.verify.facts import Observation, empty_if_unknown
 from trialboot.core.verify.pings import OTHER_NODES, may_have_external_cause
 from trialboot.core.verify.verdict import (
     Check,
@@ -120,7 +120,7 @@ def mark_packet_loss_as_certain(
 
 def _subjects_needing_api_server(contract: Contract, seen: Observation) -> set[str]:
     """Return the subjects that may be broken only because the control plane is away."""
-    if any(agent.refusals for agent in or_empty(seen.cni.agents)):
+    if any(agent.refusals for agent in empty_if_unknown(seen.cni.agents)):
         return set()
     renamed = build_comparison_context(
         contract, seen.network

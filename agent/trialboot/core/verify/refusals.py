@@ -60,7 +60,7 @@ def refusal_kind(quote: str) -> str:
     return quote[: match.end()] if match else ""
 
 
-def best_quotes(quotes: Iterable[str]) -> tuple[str, ...]:
+def select_refusal_quotes(quotes: Iterable[str]) -> tuple[str, ...]:
     """Return the first `MAX_QUOTES` quotes, the decisive ones first.
 
     Agents log one refusal in several lines, so a quote that is part of an earlier one is dropped,

@@ -17,7 +17,7 @@ from trialboot.core.verify.facts import (
     Network,
     Route,
     Rule,
-    or_empty,
+    empty_if_unknown,
 )
 from trialboot.core.verify.promises import (
     OWN_PODS,
@@ -52,14 +52,14 @@ UNREAD: Final = "attribute "
 
 def uplink_names(network: Network) -> frozenset[str]:
     """Return the links with a default route in the main table."""
-    defaults = (r for r in or_empty(network.routes) if r.destination == "default")
+    defaults = (r for r in empty_if_unknown(network.routes) if r.destination == "default")
     return frozenset(r.link for r in defaults if r.table == MAIN)
 
 
 def uplink_addresses(network: Network) -> tuple[str, ...]:
     """Return the global addresses of the links with a default route in the main table."""
     uplinks = uplink_names(network)
-    found = (a for a in or_empty(network.addresses) if a.link in uplinks and a.scope == 0)
+    found = (a for a in empty_if_unknown(network.addresses) if a.link in uplinks and a.scope == 0)
     return tuple(sorted({address.address.partition("/")[0] for address in found}))
 
 
@@ -83,7 +83,7 @@ def _is_from_host_config(route: Route) -> bool:
     return route.protocol in {_KERNEL, _BOOT, _RA} and not route.gateway
 
 
-def node_routes(network: Network, class_of: PodClass) -> tuple[NodeRoute, ...] | Unknown:
+def summarize_node_routes(network: Network, class_of: PodClass) -> tuple[NodeRoute, ...] | Unknown:
     """Return the node's own routes. Those to the blocks of its own pods are merged into one."""
     if isinstance(network.routes, Unknown):
         return network.routes
@@ -122,7 +122,7 @@ def virtual_ip_prefixes(network: Network) -> set[tuple[str, str]]:
     kube-vip and keepalived move these between nodes. Such an address is deprecated, or is a single
     IPv6 address beside a wider one. A subnet that another address is in stays.
     """
-    addresses = [one for one in or_empty(network.addresses) if one.scope == 0]
+    addresses = [one for one in empty_if_unknown(network.addresses) if one.scope == 0]
     single = {one for one in addresses if one.address.endswith("/128")}
     with_subnet = {one.link for one in addresses if ":" in one.address and one not in single}
     virtual = {a for a in addresses if a.deprecated or (a in single and a.link in with_subnet)}
@@ -151,7 +151,7 @@ def _drop_common_attributes(usual: Mapping[int, set[str]], one: Route | Rule) ->
     return tuple(words for words in one.more if words not in usual[one.family])
 
 
-def remote_routes(routes: tuple[Route, ...], class_of: PodClass) -> tuple[RemoteRoutes, ...]:
+def count_remote_routes(routes: tuple[Route, ...], class_of: PodClass) -> tuple[RemoteRoutes, ...]:
     """Count the routes to other nodes' pods, by family and protocol."""
     counted = Counter(
         (r.family, r.protocol)
@@ -191,10 +191,10 @@ def _routes_to_local_pod_cidrs(network: Network) -> Iterable[Route]:
     Cilium routes even its own block through the address of its device, so the gateway is an
     address of this node inside the block.
     """
-    own = {a.address.partition("/")[0] for a in or_empty(network.addresses)}
+    own = {a.address.partition("/")[0] for a in empty_if_unknown(network.addresses)}
     return (
         r
-        for r in or_empty(network.routes)
+        for r in empty_if_unknown(network.routes)
         if r.gateway in own
         and not _is_from_host_config(r)
         and r.destination == _network_cidr(r.gateway, r.destination.partition("/")[2])
@@ -228,7 +228,7 @@ def summarize_gateways(gateways: tuple[Gateway, ...]) -> tuple[LinkGateway, ...]
 # --- rules --------------------------------------------------------------------------------------
 
 
-def node_rules(network: Network, class_of: PodClass) -> tuple[NodeRule, ...] | Unknown:
+def summarize_node_rules(network: Network, class_of: PodClass) -> tuple[NodeRule, ...] | Unknown:
     """Return the node's own rules: their addresses are networks, or the node's.
 
     A single other address belongs to a pod, or to a former one whose CNI left the rule behind.
@@ -271,17 +271,21 @@ def _single_host_addresses(prefixes: Iterable[str]) -> set[str]:
 # --- pods ---------------------------------------------------------------------------------------
 
 
-def pod_routes(routes: tuple[Route, ...], class_of: PodClass) -> tuple[PodRoutes, ...]:
+def count_pods_with_own_route(
+    routes: tuple[Route, ...], class_of: PodClass
+) -> tuple[PodRoutes, ...]:
     """Count the pod interfaces that have a route of their own."""
     return tuple(
         PodRoutes(pods=pods, family=family, carried=count)
-        for (pods, family), count in _count_interfaces(
+        for (pods, family), count in _count_routed_pod_interfaces(
             filter(_is_explicit_route, routes), class_of
         )
     )
 
 
-def pod_rules(network: Network, class_of: PodClass) -> tuple[PodRules, ...] | Unknown:
+def count_pods_with_own_rule(
+    network: Network, class_of: PodClass
+) -> tuple[PodRules, ...] | Unknown:
     """Count the pod interfaces whose address, known from their route, is named by a rule.
 
     AWS VPC CNI, and Cilium on ENIs, have a rule for each pod: `to 10.0.0.7/32 lookup main`. After
@@ -306,12 +310,12 @@ def pod_rules(network: Network, class_of: PodClass) -> tuple[PodRules, ...] | Un
     led_to = [route for host, route in hosts if (host, route.table) in led]
     found = {}
     for way, matching in ((_FROM, leaving), (TO, led_to)):  # the second replaces the first
-        for (pods, family), count in _count_interfaces(matching, class_of):
+        for (pods, family), count in _count_routed_pod_interfaces(matching, class_of):
             found[pods, family] = PodRules(pods=pods, family=family, carried=count, way=way)
     return tuple(sorted(found.values()))
 
 
-def _count_interfaces(
+def _count_routed_pod_interfaces(
     routes: Iterable[Route], class_of: PodClass
 ) -> list[tuple[tuple[str, int], int]]:
     """Count the pod interfaces that these routes lead to, by class of pods and address family."""

@@ -11,18 +11,18 @@ from typing import Final, TypeVar
 
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.check_name import CheckName
-from trialboot.core.verify.cni import leads_to_other_nodes
+from trialboot.core.verify.cni import is_inter_node_link
 from trialboot.core.verify.comparison import (
     CHANGED,
     ITS_LINK,
     ComparisonContext,
-    is_link_excused,
+    drop_ignored_items,
+    is_missing_link_excused,
     split_failures_and_notes,
-    without_ignored,
 )
-from trialboot.core.verify.contract import promise_matches
+from trialboot.core.verify.contract import promise_matches_any_pattern
 from trialboot.core.verify.datapath import judge_pod_routing
-from trialboot.core.verify.facts import INET6, Route, or_empty
+from trialboot.core.verify.facts import INET6, Route, empty_if_unknown
 from trialboot.core.verify.promises import (
     NOT_LEARNED,
     OWN_PODS,
@@ -76,7 +76,7 @@ def check_routes(case: ComparisonContext) -> Check:
         return make_check(CheckName.ROUTES, undecided=[f"routes: {now.why}"])
     # 0.3.0 and older learned the routes of virtual addresses.
     moving = virtual_ip_prefixes(case.network)
-    lost, new = _lost_and_new(case.contract.routes, now)
+    lost, new = _find_lost_and_new_entries(case.contract.routes, now)
     lost = [route for route in lost if (route.link, route.destination) not in moving]
     siblings: dict[tuple[str, int, int], list[NodeRoute]] = {}
     for route in now:
@@ -95,7 +95,7 @@ def check_routes(case: ComparisonContext) -> Check:
     failed, notes = split_failures_and_notes(case, missing)
     # 0.2.0 and older did not learn the route to the node's own pods.
     new = [route for route in new if route.destination != OWN_PODS]
-    notes += [f"new route {route}" for route in without_ignored(case, new)]
+    notes += [f"new route {route}" for route in drop_ignored_items(case, new)]
     to_others = [*_lost_remote_routes(case), *_lost_peer_routes(case, now)]
     none_left, at_rest, undecided = _judge_lost_peer_entries(case, to_others)
     uncovered, excused = judge_pod_routing(case, case.contract.pod_routes, case.now.pod_routes)
@@ -111,11 +111,11 @@ def _link_family_table_key(route: NodeRoute) -> tuple[str, int, int]:
     return route.link, route.family, route.table
 
 
-def _lost_and_new(
+def _find_lost_and_new_entries(
     promised: Collection[_Own], now: Collection[_Own]
 ) -> tuple[list[_Own], list[_Own]]:
     """Return the promised routes or rules that are gone, and those that are new."""
-    present, known = _index_attributes(now), _index_attributes(promised)
+    present, known = _index_extra_attributes(now), _index_extra_attributes(promised)
     lost = [
         one
         for one in promised
@@ -138,7 +138,7 @@ def _without_attributes(one: _Own) -> _Own:
     return replace(one, more=()) if one.more else one
 
 
-def _index_attributes(items: Iterable[_Own]) -> dict[_Own, list[tuple[str, ...]]]:
+def _index_extra_attributes(items: Iterable[_Own]) -> dict[_Own, list[tuple[str, ...]]]:
     found: dict[_Own, list[tuple[str, ...]]] = {}
     for item in items:
         found.setdefault(_without_attributes(item), []).append(item.more)
@@ -163,9 +163,9 @@ def _why_missing_route_excused(
 
     `siblings` are the current routes with the same link, family and table.
     """
-    if is_link_excused(case, route.link):
+    if is_missing_link_excused(case, route.link):
         return ITS_LINK
-    if leads_to_other_nodes(route.link):
+    if is_inter_node_link(route.link):
         return _LEFT  # `_lost_peer_routes` judges whether any is left
     if route.kind == "throw":
         return _PASSES_ON
@@ -179,14 +179,14 @@ def _why_route_replaced(
 ) -> str:
     """Return why a lost route counts as replaced by an equivalent one; empty if it does not."""
     if route.destination == OWN_PODS:
-        pods = Counter(dict(or_empty(case.now.pods)))
+        pods = Counter(dict(empty_if_unknown(case.now.pods)))
         of_family = (routes for routes in case.now.pod_routes if routes.family == route.family)
         return _EACH_ITS_OWN if any(r.carried >= pods[r.pods] for r in of_family) else ""
     if any(_without_mtu(other) == _without_mtu(route) for other in siblings):
         return _NEW_MTU
     if _is_router_advertised(case, route):
         return _NEW_PREFIX
-    if not siblings or not _leads_to_own_pods(case, route.link):
+    if not siblings or not _link_has_local_pod_subnet(case, route.link):
         return ""
     address, _, length = route.destination.partition("/")
     is_alone = length in _HOST and is_in_local_pod_cidr(case.network, address)
@@ -201,7 +201,7 @@ def _is_router_advertised(case: ComparisonContext, route: NodeRoute) -> bool:
 
     return is_subnet(route) and any(
         one.expires and one.link == route.link and is_subnet(one)
-        for one in or_empty(case.network.routes)
+        for one in empty_if_unknown(case.network.routes)
     )
 
 
@@ -209,7 +209,7 @@ def _without_mtu(route: NodeRoute) -> NodeRoute:
     return replace(route, more=tuple(w for w in route.more if not w.startswith(_MTU)))
 
 
-def _leads_to_own_pods(case: ComparisonContext, name: str) -> bool:
+def _link_has_local_pod_subnet(case: ComparisonContext, name: str) -> bool:
     """Return whether a link has the subnet of this node's pods, which a cluster may replace."""
     link = case.promised_links.get(name)
     if link is None or name in case.default_links:
@@ -243,7 +243,7 @@ def _lost_peer_routes(
     promised = Counter(
         (route.link, route.family)
         for route in case.contract.routes
-        if leads_to_other_nodes(route.link)
+        if is_inter_node_link(route.link)
     )
     for (link, family), count in promised.items():
         if (link, family) not in served:
@@ -267,7 +267,7 @@ def _judge_lost_peer_entries(
     failed, notes, undecided = [], [], []
     for promised, sentence, replaced in lost:
         words = f"{sentence}, {promised.count} before"
-        if promise_matches(promised, case.pinned):
+        if promise_matches_any_pattern(promised, case.pinned):
             failed.append(Finding(promised.subject, words))
         elif case.changed and replaced:
             notes.append(f"{words} ({CHANGED})")
@@ -285,11 +285,11 @@ def check_rules(case: ComparisonContext) -> Check:
     now = case.now.rules
     if isinstance(now, Unknown):
         return make_check(CheckName.RULES, undecided=[f"rules: {now.why}"])
-    lost, new = _lost_and_new(case.contract.rules, now)
-    excuse = _make_rule_excuse_lookup(case, now)
+    lost, new = _find_lost_and_new_entries(case.contract.rules, now)
+    excuse = _make_missing_rule_explainer(case, now)
     missing = [(rule, f"rule {rule} is gone", excuse(rule)) for rule in lost]
     failed, notes = split_failures_and_notes(case, missing)
-    notes += [f"new rule {rule}" for rule in without_ignored(case, new)]
+    notes += [f"new rule {rule}" for rule in drop_ignored_items(case, new)]
     uncovered, excused = judge_pod_routing(
         case, case.contract.pod_rules, _comparable_pod_rules(case)
     )
@@ -305,7 +305,7 @@ def _comparable_pod_rules(case: ComparisonContext) -> tuple[PodRules, ...] | Unk
     return tuple(r for r in now if r.way == TO or (r.pods, r.family) not in led)
 
 
-def _make_rule_excuse_lookup(
+def _make_missing_rule_explainer(
     case: ComparisonContext, present: Iterable[NodeRule]
 ) -> Callable[[NodeRule], str]:
     """Return a function that explains why a rule may be missing; "" if it must be present.
@@ -313,13 +313,15 @@ def _make_rule_excuse_lookup(
     A rule may disappear with its interface, with all routes of the table that it looks up, or with
     the subnet that it names.
     """
-    there = set(map(_without_attributes, or_empty(case.now.routes)))
+    there = set(map(_without_attributes, empty_if_unknown(case.now.routes)))
     lasting, tables, subnets = set(), set(), set()
     for route in case.contract.routes:
         tables.add(route.table)
-        if not is_link_excused(case, route.link):
+        if not is_missing_link_excused(case, route.link):
             lasting.add(route.table)
-        if _without_attributes(route) not in there and _leads_to_own_pods(case, route.link):
+        if _without_attributes(route) not in there and _link_has_local_pod_subnet(
+            case, route.link
+        ):
             subnets.add(route.destination)
     gone = tables - lasting
     elsewhere = {replace(rule, source="", more=()) for rule in present if rule.source}
@@ -327,7 +329,9 @@ def _make_rule_excuse_lookup(
     def find_excuse(rule: NodeRule) -> str:
         if case.changed:
             return CHANGED
-        if rule.table in gone or any(is_link_excused(case, link) for link in links_in_rule(rule)):
+        if rule.table in gone or any(
+            is_missing_link_excused(case, link) for link in links_in_rule(rule)
+        ):
             return ITS_LINK
         moved = rule.source in subnets and replace(rule, source="", more=()) in elsewhere
         return _NEW_SUBNET if moved else ""
@@ -344,8 +348,8 @@ def check_neighbours(case: ComparisonContext) -> Check:
         if isinstance(part, Unknown):
             undecided = [f"neighbours: {part.why}"] if promises else []
             return make_check(CheckName.NEIGHBOURS, undecided=undecided)
-    links = {link.name for link in or_empty(case.now.links)}
-    known = {one.subject for one in (*or_empty(now), *or_empty(tunnels))}
+    links = {link.name for link in empty_if_unknown(case.now.links)}
+    known = {one.subject for one in (*empty_if_unknown(now), *empty_if_unknown(tunnels))}
     lost = [
         (one, f"no {_ENTRY_NAMES[type(one)]} of {one.link} is left", one.link in links)
         for one in promises

@@ -17,7 +17,7 @@ from trialboot.core.verify.cni import (
     detect_cni_profiles,
     program_owner,
 )
-from trialboot.core.verify.contract import CniPromise, line_matches
+from trialboot.core.verify.contract import CniPromise, line_matches_any_pattern
 from trialboot.core.verify.facts import (
     Agent,
     Cni,
@@ -25,14 +25,14 @@ from trialboot.core.verify.facts import (
     Process,
     Unit,
     UnitState,
-    or_empty,
+    empty_if_unknown,
 )
 from trialboot.core.verify.refusals import (
     LASTING_SECONDS,
     QUIET_SECONDS,
     RefusalStreak,
-    best_quotes,
     refusal_kind,
+    select_refusal_quotes,
 )
 from trialboot.core.verify.verdict import Check, CheckAnswer, Finding, make_check
 
@@ -50,7 +50,7 @@ def is_unit_unhealthy(unit: Unit) -> bool:
     return unit.state is not UnitState.ACTIVE or unit.restarts > 0
 
 
-def unit_check(units: tuple[Unit, ...] | Unknown, refusals: Sequence[str]) -> Check:
+def check_units_running(units: tuple[Unit, ...] | Unknown, refusals: Sequence[str]) -> Check:
     """Check that the services that the network depends on are running.
 
     `refusals` are their log lines from this boot that match `REFUSAL`. A decisive one is
@@ -60,7 +60,10 @@ def unit_check(units: tuple[Unit, ...] | Unknown, refusals: Sequence[str]) -> Ch
     if isinstance(units, Unknown):
         return make_check(CheckName.UNITS, undecided=[f"services: {units.why}"])
     down = [unit for unit in units if unit.state is not UnitState.ACTIVE]
-    reasons = [f"{unit.name} is {unit.state}{_restart_suffix(unit.restarts)}" for unit in down]
+    reasons = [
+        f"{unit.name} is {unit.state}{_format_restart_count_suffix(unit.restarts)}"
+        for unit in down
+    ]
     looping = any(unit.restarts >= RESTARTS_THAT_PROVE for unit in down)
     if looping:
         reasons += [f"the kernel refused it: {line}" for line in refusals]
@@ -73,7 +76,7 @@ def unit_check(units: tuple[Unit, ...] | Unknown, refusals: Sequence[str]) -> Ch
     )
 
 
-def process_check(processes: tuple[Process, ...] | Unknown) -> Check:
+def check_processes_running(processes: tuple[Process, ...] | Unknown) -> Check:
     """Check that the processes named by the operator run, such as a CNI's agent in its pod."""
     if isinstance(processes, Unknown):
         return make_check(CheckName.PROCESSES, undecided=[f"processes: {processes.why}"])
@@ -82,7 +85,7 @@ def process_check(processes: tuple[Process, ...] | Unknown) -> Check:
     return make_check(CheckName.PROCESSES, [Finding(line, line) for line in missing], idle=idle)
 
 
-def agent_check(promise: CniPromise, cni: Cni, pin: tuple[str, ...] = ()) -> Check:
+def check_cni_agents(promise: CniPromise, cni: Cni, pin: tuple[str, ...] = ()) -> Check:
     """Check that the CNI's agents run and stay up, and that the kernel did not refuse them.
 
     A decisive refusal is conclusive if its agent was restarted repeatedly and does not stay up. An
@@ -109,9 +112,9 @@ def agent_check(promise: CniPromise, cni: Cni, pin: tuple[str, ...] = ()) -> Che
             proven = proven or is_proven
             failed += [Finding(subject, reason) for reason in reasons]
             continue
-        recent = best_quotes(one.quote for one in ongoing)
+        recent = select_refusal_quotes(one.quote for one in ongoing)
         unsettled += [f"the kernel has just refused {name}: {line}" for line in recent]
-        if trouble and replaced and not line_matches(subject, pin):
+        if trouble and replaced and not line_matches_any_pattern(subject, pin):
             notes.append(f"{trouble} (another CNI is configured now)")
         elif trouble:
             failed.append(Finding(subject, trouble))
@@ -150,7 +153,7 @@ def _judge_refusals(
         harmless = {"", *_baseline_refusal_kinds(promise, name)}
         reasons = [trouble, *(f"the kernel refused {name}: {line}" for line in quotes)]
         return reasons, any(refusal_kind(line) not in harmless for line in quotes)
-    lasting = best_quotes(one.quote for one in ongoing if one.lasted >= LASTING_SECONDS)
+    lasting = select_refusal_quotes(one.quote for one in ongoing if one.lasted >= LASTING_SECONDS)
     return [f"the kernel keeps refusing {name}: {line}" for line in lasting], True
 
 
@@ -186,7 +189,7 @@ def _why_agent_check_idle(agents: Sequence[object]) -> str:
     return "" if agents else "no agent of a CNI is known here"
 
 
-def refusals_of_missing_programs(checks: Sequence[Check], cni: Cni) -> tuple[str, ...]:
+def refusals_for_missing_programs(checks: Sequence[Check], cni: Cni) -> tuple[str, ...]:
     """Return the kernel's refusals, from the agents' logs, of CNI programs that are missing.
 
     An agent may stay up although its programs are refused. A line that names only programs that
@@ -196,12 +199,12 @@ def refusals_of_missing_programs(checks: Sequence[Check], cni: Cni) -> tuple[str
     missing = {subject.rpartition("|")[2] for check in checks for subject in check.broken}
     return tuple(
         f"the kernel refused {agent.name}: {line}"
-        for agent in or_empty(cni.agents)
+        for agent in empty_if_unknown(cni.agents)
         for line in agent.refusals
         if PROGRAM_REFUSED.search(line)
         and (
             _mentions_any_program(line, missing)
-            or _may_explain_missing(line, _programs_owned_by_agent(agent.name, missing))
+            or _may_explain_missing_programs(line, _programs_owned_by_agent(agent.name, missing))
         )
     )
 
@@ -210,7 +213,7 @@ def unreported_refusals(cni: Cni, reasons: Sequence[str]) -> tuple[str, ...]:
     """Return the agents' refusals that no reason quotes. One that has ended may still explain."""
     logged = (
         f"{agent.name} logged: {line}"
-        for agent in or_empty(cni.agents)
+        for agent in empty_if_unknown(cni.agents)
         for line in agent.refusals
         if not any(line in reason for reason in reasons)
     )
@@ -228,7 +231,7 @@ def _mentions_any_program(line: str, missing: set[str]) -> bool:
     return any(program[:KERNEL_KEEPS] in refused for program in missing)
 
 
-def _may_explain_missing(line: str, missing: set[str]) -> bool:
+def _may_explain_missing_programs(line: str, missing: set[str]) -> bool:
     """Return whether a refusal may be why these programs are missing.
 
     The kernel truncates names, whereas the log has them in full.
@@ -246,7 +249,7 @@ def check_agents_without_contract(cni: Cni) -> Check:
     that CNI is known.
     """
     configured, agents = cni.configuration, cni.agents
-    idle = _why_agent_check_idle(or_empty(agents))
+    idle = _why_agent_check_idle(empty_if_unknown(agents))
     if not isinstance(configured, CniConfiguration) or isinstance(agents, Unknown):
         return make_check(CheckName.AGENTS, idle=idle)
     names = {agent.name for agent in agents}
@@ -258,7 +261,7 @@ def check_agents_without_contract(cni: Cni) -> Check:
     return make_check(CheckName.AGENTS, undecided=missing, waits=True, idle=idle)
 
 
-def _restart_suffix(restarts: int, what: str = "") -> str:
+def _format_restart_count_suffix(restarts: int, what: str = "") -> str:
     """Return how often something was restarted, as the end of a sentence; empty if never."""
     times = "once" if restarts == 1 else f"{restarts} times"
     return f", {what}restarted {times} in this boot" if restarts else ""
@@ -267,7 +270,7 @@ def _restart_suffix(restarts: int, what: str = "") -> str:
 def _why_agent_unhealthy(name: str, processes: Sequence[Agent], restarts: int) -> str:
     """Return what is wrong with an agent that does not run or stay up; empty for a healthy one."""
     ages = [agent.age for agent in processes if agent.age > 0]
-    often = _restart_suffix(restarts, "its container was ")
+    often = _format_restart_count_suffix(restarts, "its container was ")
     if not ages:
         return f"{name} does not run, it did before{often}"
     if restarts >= RESTARTS_THAT_PROVE and max(ages) < LOOPING_SECONDS:

@@ -11,7 +11,7 @@ _STRICT: Final = ("1",)
 """Strict rp_filter: a reply must arrive on the link by which the request left."""
 
 
-def promised_sysctls(
+def learn_sysctl_promises(
     sysctls: tuple[Sysctl, ...], class_of: PodClass, young: frozenset[str]
 ) -> tuple[PromisedSysctl, ...]:
     """Return the settings, with those of pods under their class: `net.ipv4.conf.lxc*.rp_filter`.
@@ -20,7 +20,7 @@ def promised_sysctls(
     """
     values: dict[str, set[str]] = {}
     for sysctl in sysctls:
-        head, middle, tail = _split_at_interface(sysctl.name)
+        head, middle, tail = _split_sysctl_at_interface(sysctl.name)
         link = middle.replace("/", ".")
         if link not in young:
             values.setdefault(f"{head}{class_of(link) or middle}{tail}", set()).add(sysctl.value)
@@ -50,7 +50,7 @@ def links_with_newly_strict_filter(
     )
 
 
-def _split_at_interface(name: str) -> tuple[str, str, str]:
+def _split_sysctl_at_interface(name: str) -> tuple[str, str, str]:
     """Split `net.ipv4.conf.eth0.rp_filter` around its interface; sysctl(8) has `/` for a dot."""
     words = name.split(".")
     if len(words) != 5 or words[2] != "conf":  # noqa: PLR2004  net.FAMILY.conf.LINK.KEY
@@ -60,6 +60,6 @@ def _split_at_interface(name: str) -> tuple[str, str, str]:
 
 def rename_sysctl_interface(name: str, names: Mapping[str, str]) -> str:
     """Return a sysctl's name after its interface was renamed."""
-    head, middle, tail = _split_at_interface(name)
+    head, middle, tail = _split_sysctl_at_interface(name)
     link = middle.replace("/", ".")
     return f"{head}{names.get(link, link).replace('.', '/')}{tail}" if middle else name

@@ -61,7 +61,7 @@ class Check:
     """The broken subjects whose cause is clear, so that waiting for long would not help."""
 
 
-def is_idle(check: Check) -> bool:
+def is_check_idle(check: Check) -> bool:
     """Return whether a check had nothing to look at: it has no verdict and gives no reason."""
     return check.answer is CheckAnswer.NO_VERDICT and not check.reasons
 

@@ -5,16 +5,16 @@ from trialboot.config import (
     read_config,
 )
 from trialboot.core.facts import Unknown
-from trialboot.core.protection import is_below
+from trialboot.core.protection import is_below_minimum_protection
 from trialboot.features.doctor import settings
 from trialboot.features.doctor.examination import read_host_facts
 from trialboot.features.doctor.rules.diagnosis import Diagnosis, arming_obstacles, diagnose
-from trialboot.features.doctor.screen import doctor_screen, json_of
+from trialboot.features.doctor.screen import diagnosis_to_json, render_doctor_screen
 from trialboot.host.door import Host
 from trialboot.writers import dropins
 
 
-def doctor(
+def doctor_command(
     host: Host,
     *,
     as_json: bool,
@@ -30,9 +30,9 @@ def doctor(
         return settings.remove_setting(host, dropins.DoctorSetting(to_unset))
     diagnosis = diagnose(read_host_facts(host))
     if as_json:
-        print_json(json_of(diagnosis))
+        print_json(diagnosis_to_json(diagnosis))
     else:
-        print_screen(doctor_screen(diagnosis, verbose=verbose))
+        print_screen(render_doctor_screen(diagnosis, verbose=verbose))
     return _exit_code(host, diagnosis) if exit_code else 0
 
 
@@ -41,4 +41,7 @@ def _exit_code(host: Host, diagnosis: Diagnosis) -> int:
     if isinstance(diagnosis.level, Unknown):
         return 2
     least = read_config(host).boot.least_protection
-    return int(bool(arming_obstacles(diagnosis)) or is_below(diagnosis.level, least.level))
+    return int(
+        bool(arming_obstacles(diagnosis))
+        or is_below_minimum_protection(diagnosis.level, least.level)
+    )

@@ -10,7 +10,7 @@ from trialboot.config import Config, is_armed, read_config
 from trialboot.core.errors import ClusterError, LoaderError, RefusedError, TrialbootError
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Membership
-from trialboot.core.loaders.menu import GRUB, SYSTEMD_BOOT, Menu, MenuEntry, wanted_entry
+from trialboot.core.loaders.menu import GRUB, SYSTEMD_BOOT, Menu, MenuEntry, resolve_wanted_entry
 from trialboot.core.protection import Protection
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Decision, Trial, pinned_boot_set
@@ -37,9 +37,14 @@ from trialboot.loaders.entries import check_bootable
 from trialboot.loaders.firmware_order import read_boot_order
 from trialboot.loaders.found_disks import find_device_with_same_uuid
 from trialboot.loaders.interface import Loader
-from trialboot.loaders.menu_files import main_initrd, read_menu, read_menu_diversion, to_host_path
-from trialboot.nextboot.contract import read_contract_obstacle
-from trialboot.nextboot.outlook import read_outlook_now
+from trialboot.loaders.menu_files import (
+    find_largest_initrd,
+    find_menu_overriding_host_menu,
+    menu_path_to_host_path,
+    read_menu,
+)
+from trialboot.nextboot.contract import why_trial_must_wait_for_contract
+from trialboot.nextboot.outlook import take_snapshot_and_read_outlook
 from trialboot.readers.crashes import read_crash_capture_support
 from trialboot.writers import apt_protection, dropins, store
 from trialboot.writers.dropins import DoctorSetting
@@ -57,7 +62,7 @@ def read_host_facts(host: Host) -> DoctorFacts:
     config = _read_or_unknown(lambda: read_config(host))
     decision = store.read_decision(host)  # an unreadable record is left in place
     known = decision.trial if isinstance(decision, Decision) else Trial()
-    outlook = _read_or_unknown(lambda: read_outlook_now(host, known))
+    outlook = _read_or_unknown(lambda: take_snapshot_and_read_outlook(host, known))
     wanted = _bootable_wanted_entry(host, menu)
     controlled = "" if isinstance(menu, Unknown) or isinstance(loader, Unknown) else menu.loader
     reads_grub_cfg = controlled not in {"", SYSTEMD_BOOT}
@@ -77,12 +82,14 @@ def read_host_facts(host: Host) -> DoctorFacts:
         ),
         invalid=_why_unknown(config),
         menu=menu,
-        instead=read_menu_diversion(host) if isinstance(menu, Unknown) else None,
+        instead=find_menu_overriding_host_menu(host) if isinstance(menu, Unknown) else None,
         order=read_boot_order(host) if reads_grub_cfg else None,
         twin=find_device_with_same_uuid(host) if reads_grub_cfg else "",
         uncontrolled=_why_unknown(loader),
         protection=_read_protection(menu, loader),
-        kept=decision if isinstance(decision, Unknown) else _known_good_facts(known, outlook),
+        kept=decision
+        if isinstance(decision, Unknown)
+        else _build_known_good_facts(known, outlook),
         unread_running=_why_unknown(outlook if isinstance(outlook, Unknown) else outlook.running),
         provisional="" if isinstance(outlook, Unknown) else outlook.provisional,
         unread_wanted=_why_unknown(outlook if isinstance(outlook, Unknown) else outlook.wanted),
@@ -117,7 +124,7 @@ def read_host_facts(host: Host) -> DoctorFacts:
         untried=_describe_untried_programs(host),
         drill=LastDrill(at=last.at, survived=last.survived, text=last.text) if last else None,
         keepers=read_crash_capture_support(host),
-        no_trial=read_contract_obstacle(host) if os.geteuid() == 0 else None,
+        no_trial=why_trial_must_wait_for_contract(host) if os.geteuid() == 0 else None,
     )
 
 
@@ -155,7 +162,7 @@ def _bootable_wanted_entry(host: Host, menu: Menu | Unknown) -> MenuEntry | Unkn
     """Return the entry that the host itself boots next, if its files are there."""
     if isinstance(menu, Unknown):
         return Unknown("the boot menu is not understood")
-    wanted = wanted_entry(menu)
+    wanted = resolve_wanted_entry(menu)
     if isinstance(wanted, Unknown):
         return wanted
     try:
@@ -165,7 +172,7 @@ def _bootable_wanted_entry(host: Host, menu: Menu | Unknown) -> MenuEntry | Unkn
     return wanted.entry
 
 
-def _known_good_facts(trial: Trial, outlook: Outlook | Unknown) -> KnownGoodFacts | None:
+def _build_known_good_facts(trial: Trial, outlook: Outlook | Unknown) -> KnownGoodFacts | None:
     good = pinned_boot_set(trial)
     if good is None:
         return None
@@ -185,7 +192,9 @@ def _read_watchdogs(host: Host, wanted: MenuEntry | Unknown) -> WatchdogFacts:
         reboot=safety_facts.read_watchdog_timeout(host, "RebootWatchdogUSec"),
         early=_is_watchdog_armed_in_initrd(host, wanted),
         asked_early=_read_or_unknown(lambda: host.exists(safety_facts.WATCHDOG_IN_INITRD)) is True,
-        asked_runtime=_read_or_unknown(lambda: dropins.is_set(host, DoctorSetting.WATCHDOG))
+        asked_runtime=_read_or_unknown(
+            lambda: dropins.drop_in_exists(host, DoctorSetting.WATCHDOG)
+        )
         is True,
     )
 
@@ -193,7 +202,7 @@ def _read_watchdogs(host: Host, wanted: MenuEntry | Unknown) -> WatchdogFacts:
 def _is_watchdog_armed_in_initrd(host: Host, wanted: MenuEntry | Unknown) -> bool | Unknown:
     if isinstance(wanted, Unknown):
         return wanted
-    place = main_initrd(host, wanted)
+    place = find_largest_initrd(host, wanted)
     return (
         place if isinstance(place, Unknown) else safety_facts.initrd_starts_watchdog(host, place)
     )
@@ -205,7 +214,7 @@ def _read_free_space_in_boot(host: Host, wanted: MenuEntry | Unknown) -> DiskSpa
         return wanted
     needed = 0
     for file in (wanted.kernel, *wanted.initrds):
-        place = to_host_path(host, file)
+        place = menu_path_to_host_path(host, file)
         if isinstance(place, Unknown):
             return place
         needed += host.path(place).stat().st_size

@@ -17,7 +17,7 @@ from trialboot.features.doctor.rules.cluster import METRICS_SOCKET
 from trialboot.features.doctor.rules.facts import DiskSpace, GrubConfigFacts, MetricsSocket
 from trialboot.host import efi_variables
 from trialboot.host.door import Host
-from trialboot.host.systemd import is_booted_with_systemd, unit_property
+from trialboot.host.systemd import is_booted_with_systemd, read_unit_property
 from trialboot.loaders.boot_files import GRUB_CFG
 from trialboot.loaders.one_shots.kexec import why_kexec_tools_conflict
 
@@ -53,10 +53,10 @@ def read_grub_files(host: Host) -> GrubConfigFacts | Unknown:
         text = host.read_text(GRUB_CFG)
         return GrubConfigFacts(
             script=os.access(host.path(OUR_SCRIPT), os.X_OK),
-            before_ours=scripts_before_ours(text),
+            before_ours=find_earlier_grub_menu_scripts(text),
             other_default=tuple(_files_overriding_default(host)),
             waits=_WAITS.search(text) is not None,
-            password=asks_for_password(text),
+            password=menu_requires_password(text),
         )
     except HostError as error:
         return Unknown(str(error))
@@ -64,7 +64,7 @@ def read_grub_files(host: Host) -> GrubConfigFacts | Unknown:
         return Unknown(f"{SETTINGS}: {error.strerror}")
 
 
-def scripts_before_ours(text: str) -> tuple[str, ...]:
+def find_earlier_grub_menu_scripts(text: str) -> tuple[str, ...]:
     """Return the scripts of a generated grub.cfg that sort before ours and write menu entries."""
     scripts = []
     for begin, end in pairwise(_SECTION.finditer(text)):
@@ -75,7 +75,7 @@ def scripts_before_ours(text: str) -> tuple[str, ...]:
     return tuple(scripts)
 
 
-def asks_for_password(text: str) -> bool:
+def menu_requires_password(text: str) -> bool:
     """Return whether a menu has a password that some Linux entry of the host itself asks for."""
     if not _PASSWORD.search(text):
         return False
@@ -137,7 +137,7 @@ def read_metrics_socket(host: Host) -> MetricsSocket | Unknown | None:
     """Ask systemd about the metrics socket; None without systemd, or if it is masked or absent."""
     if not is_booted_with_systemd(host):
         return None
-    read = partial(unit_property, host, METRICS_SOCKET)
+    read = partial(read_unit_property, host, METRICS_SOCKET)
     try:
         if read("Unit", "LoadState") in {"masked", "not-found"}:
             return None

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.protection import is_below
+from trialboot.core.protection import is_below_minimum_protection
 from trialboot.core.words import Level
 from trialboot.features.doctor.rules import recovery
 from trialboot.features.doctor.rules.diagnosis import Diagnosis
@@ -17,28 +17,28 @@ from trialboot.report.layout import (
     Headline,
     Table,
     Tone,
-    bad,
-    faint,
-    good,
-    warning,
+    dimmed_text,
+    error_text,
+    success_text,
+    warning_text,
 )
 
 _ANSWERS: Final[Mapping[RecoveryAnswer, Cell]] = {
-    RecoveryAnswer.YES: good("yes"),
-    RecoveryAnswer.PARTLY: warning("partly"),
-    RecoveryAnswer.NO: bad("NO"),
-    RecoveryAnswer.UNKNOWN: warning("unknown"),
+    RecoveryAnswer.YES: success_text("yes"),
+    RecoveryAnswer.PARTLY: warning_text("partly"),
+    RecoveryAnswer.NO: error_text("NO"),
+    RecoveryAnswer.UNKNOWN: warning_text("unknown"),
 }
 _MARKS: Final[Mapping[Severity, Cell]] = {
-    Severity.BLOCKS: bad("problem"),
-    Severity.LOWERS: warning("warning"),
-    Severity.UNKNOWN: warning("unknown"),
+    Severity.BLOCKS: error_text("problem"),
+    Severity.LOWERS: warning_text("warning"),
+    Severity.UNKNOWN: warning_text("unknown"),
     Severity.NOTE: "hint",
-    Severity.FINE: good("ok"),
+    Severity.FINE: success_text("ok"),
 }
 
 
-def json_of(diagnosis: Diagnosis) -> dict[str, Any]:
+def diagnosis_to_json(diagnosis: Diagnosis) -> dict[str, Any]:
     """Return a diagnosis as plain JSON values."""
     return {
         "level": "unknown" if isinstance(diagnosis.level, Unknown) else str(diagnosis.level),
@@ -57,10 +57,10 @@ def json_of(diagnosis: Diagnosis) -> dict[str, Any]:
     }
 
 
-def doctor_screen(diagnosis: Diagnosis, *, verbose: bool = False) -> list[Block]:
+def render_doctor_screen(diagnosis: Diagnosis, *, verbose: bool = False) -> list[Block]:
     """Return the screen of `doctor`: may I arm, what this host survives, and what to type."""
     headline, command = _headline_and_next_command(diagnosis)
-    body = _verbose_finding_blocks(diagnosis) if verbose else finding_blocks(diagnosis)
+    body = _render_verbose_findings(diagnosis) if verbose else render_findings(diagnosis)
     return [headline, "", *body, "", command]
 
 
@@ -90,9 +90,9 @@ def _arming_obstacle_and_command(diagnosis: Diagnosis) -> tuple[str, Block]:
         return "the configuration has a mistake", Command("trialboot config --check")
     if not diagnosis.has_daemon:
         return "trialbootd does not answer", ""
-    if is_below(level, diagnosis.least):
+    if is_below_minimum_protection(level, diagnosis.least):
         text = f"protection {level} is below boot.least_protection «{diagnosis.least}»"
-        return text, accept_protection_command(level)
+        return text, least_protection_command(level)
     return "", ""
 
 
@@ -101,7 +101,7 @@ def armed_headline(diagnosis: Diagnosis) -> Headline:
     return _protection_headline(diagnosis, "ARMED")
 
 
-def accept_protection_command(level: Level) -> Command:
+def least_protection_command(level: Level) -> Command:
     """Return the command that lowers `boot.least_protection` to a level."""
     return Command(f"trialboot arm --accept-protection {level}", "Or accept this level:")
 
@@ -110,15 +110,15 @@ def _protection_headline(diagnosis: Diagnosis, state: str) -> Headline:
     """Return the first line for a host without an obstacle. It counts the warnings below it."""
     text = f"protection {diagnosis.level}"
     if count := sum(
-        r.is_warning or r.severity is Severity.LOWERS for r in _prominent_rows(diagnosis)
+        r.is_warning or r.severity is Severity.LOWERS for r in _rows_for_short_screen(diagnosis)
     ):
         return Headline(Tone.WARNING, state, f"{text}, with {_format_count(count, 'warning')}")
     return Headline(Tone.GOOD, state, text)
 
 
-def finding_blocks(diagnosis: Diagnosis) -> list[Block]:
+def render_findings(diagnosis: Diagnosis) -> list[Block]:
     """Return what the host recovers from, the rows that matter, and a count of the others."""
-    shown, can_recover = _prominent_rows(diagnosis), _can_recover(diagnosis)
+    shown, can_recover = _rows_for_short_screen(diagnosis), _can_host_recover(diagnosis)
     rows = diagnosis.rows
     passed = sum(row.severity is Severity.FINE for row in rows)
     others = len(diagnosis.notes) + sum(
@@ -130,19 +130,19 @@ def finding_blocks(diagnosis: Diagnosis) -> list[Block]:
     if others:
         counts += f", {_format_count(others, 'hint' if can_recover else 'other finding')}"
     return [
-        _recovery_table(diagnosis, with_steps=True),
+        _render_recovery_table(diagnosis, with_steps=True),
         "",
-        _findings_table(shown),
+        _render_findings_table(shown),
         "",
-        faint(f"{counts}: «trialboot doctor --verbose»"),
+        dimmed_text(f"{counts}: «trialboot doctor --verbose»"),
     ]
 
 
-def _verbose_finding_blocks(diagnosis: Diagnosis) -> list[Block]:
+def _render_verbose_findings(diagnosis: Diagnosis) -> list[Block]:
     return [
-        _recovery_table(diagnosis, with_steps=False),
+        _render_recovery_table(diagnosis, with_steps=False),
         "",
-        _findings_table(_all_rows_worst_first(diagnosis)),
+        _render_findings_table(_all_rows_worst_first(diagnosis)),
     ]
 
 
@@ -152,14 +152,14 @@ def _all_rows_worst_first(diagnosis: Diagnosis) -> list[DoctorRow]:
     return sorted((*diagnosis.rows, *notes), key=lambda row: [*Severity].index(row.severity))
 
 
-def _can_recover(diagnosis: Diagnosis) -> bool:
+def _can_host_recover(diagnosis: Diagnosis) -> bool:
     return not diagnosis.blocking_rows and not isinstance(diagnosis.level, Unknown)
 
 
-def _prominent_rows(diagnosis: Diagnosis) -> list[DoctorRow]:
+def _rows_for_short_screen(diagnosis: Diagnosis) -> list[DoctorRow]:
     """Return the rows that the short screen shows below the table of failures."""
     unknown = [r for r in diagnosis.rows if r.severity is Severity.UNKNOWN and diagnosis.as_root]
-    if not _can_recover(diagnosis):
+    if not _can_host_recover(diagnosis):
         return (
             list(diagnosis.blocking_rows) or unknown[:1]
         )  # most other findings follow from these
@@ -175,8 +175,8 @@ def _format_count(number: int, noun: str) -> str:
     return f"{number} {noun}{'s' * (number != 1)}"
 
 
-def _recovery_table(diagnosis: Diagnosis, *, with_steps: bool) -> Block:
-    if not _can_recover(diagnosis):
+def _render_recovery_table(diagnosis: Diagnosis, *, with_steps: bool) -> Block:
+    if not _can_host_recover(diagnosis):
         return ""
     rows = [
         (each.failure, _ANSWERS[each.recovers], each.next_step if with_steps else "")
@@ -185,7 +185,7 @@ def _recovery_table(diagnosis: Diagnosis, *, with_steps: bool) -> Block:
     return Table(rows, header=("FAILURE", "RECOVERS", ""))
 
 
-def _findings_table(rows: Iterable[DoctorRow]) -> Table:
+def _render_findings_table(rows: Iterable[DoctorRow]) -> Table:
     cells: list[tuple[Cell, str]] = []
     for row in rows:
         mark = _MARKS[Severity.LOWERS if row.is_warning else row.severity]

@@ -8,10 +8,10 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Final
 
-from trialboot.cli.terminal import log
+from trialboot.cli.terminal import print_message_to_stderr
 from trialboot.core.errors import HostError, LoaderError, TrialbootError
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.menu import KNOWN_GOOD, wanted_entry
+from trialboot.core.loaders.menu import KNOWN_GOOD, resolve_wanted_entry
 from trialboot.core.safety import (
     hardware_watchdog_obstacles,
     panic_reset_obstacles,
@@ -20,7 +20,7 @@ from trialboot.core.safety import (
 from trialboot.features.doctor import grubby
 from trialboot.features.doctor.rules.cluster import METRICS_SOCKET
 from trialboot.features.doctor.rules.facts import MetricsSocket
-from trialboot.features.doctor.rules.host import rebuild_initrds_command
+from trialboot.features.doctor.rules.host import initrd_rebuild_command
 from trialboot.features.doctor.safeguards import read_metrics_socket
 from trialboot.host.door import Host
 from trialboot.host.systemd import is_booted_with_systemd
@@ -28,7 +28,7 @@ from trialboot.loaders import safety_facts
 from trialboot.loaders.choice import loader_for_menu
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_bls import GrubBls
-from trialboot.loaders.menu_files import read_menu, to_host_path
+from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
 from trialboot.readers.settings import find_systemd_conf_drop_in
 from trialboot.writers import dropins
 from trialboot.writers.dropins import DROP_INS, DoctorSetting
@@ -58,8 +58,10 @@ def apply_setting(host: Host, setting: DoctorSetting) -> int:
     """Write a setting. Raises `HostError` or `LoaderError`; then nothing has changed."""
     match setting:
         case DoctorSetting.PANIC:
-            if not _set_panic(host):
-                log("panic= is on the next command line already: nothing to do")
+            if not _set_panic_argument(host):
+                print_message_to_stderr(
+                    "panic= is on the next command line already: nothing to do"
+                )
                 return 0
         case DoctorSetting.WATCHDOG:
             _set_watchdog(host)
@@ -67,61 +69,67 @@ def apply_setting(host: Host, setting: DoctorSetting) -> int:
             _set_watchdog_in_initrd(host)
         case DoctorSetting.METRICS:
             if not _expose_metrics(host):
-                log("metrics are served on all addresses already: nothing to do")
+                print_message_to_stderr(
+                    "metrics are served on all addresses already: nothing to do"
+                )
                 return 0
-            log("anybody who reaches port 9477 can read the metrics, with the kernel's version")
-    log(f"written: {DROP_INS[setting].path}")
-    log(_describe_when_effective(host, setting))
+            print_message_to_stderr(
+                "anybody who reaches port 9477 can read the metrics, with the kernel's version"
+            )
+    print_message_to_stderr(f"written: {DROP_INS[setting].path}")
+    print_message_to_stderr(_describe_when_effective(host, setting))
     return 0
 
 
 def remove_setting(host: Host, setting: DoctorSetting) -> int:
     """Remove one of our settings. Raises `HostError` or `LoaderError`; then it stays."""
-    if not dropins.is_set(host, setting):
-        log(f"{DROP_INS[setting].path} is not there: nothing to remove")
+    if not dropins.drop_in_exists(host, setting):
+        print_message_to_stderr(f"{DROP_INS[setting].path} is not there: nothing to remove")
         return 0
-    needs_it = dropins.is_set(host, DoctorSetting.WATCHDOG_IN_INITRD)
+    needs_it = dropins.drop_in_exists(host, DoctorSetting.WATCHDOG_IN_INITRD)
     if setting is DoctorSetting.WATCHDOG and needs_it:
         raise HostError("first «trialboot doctor --unset watchdog-in-initrd»: systemd feeds it")
     grub = _require_grub_loader(host) if setting is DoctorSetting.PANIC else None
-    dropins.remove(host, setting)
+    dropins.remove_drop_in(host, setting)
     try:
         if grub:
             _sync_panic_argument(host, grub)
         if setting is DoctorSetting.METRICS:
-            _restart_metrics(host)
+            _restart_metrics_socket(host)
     except TrialbootError:
         dropins.write_drop_in(host, setting)
         raise
-    log(f"removed; {_describe_when_effective(host, setting)}")
+    print_message_to_stderr(f"removed; {_describe_when_effective(host, setting)}")
     return 0
 
 
 def _describe_when_effective(host: Host, setting: DoctorSetting) -> str:
     return _IN_FORCE[setting].format(
-        rebuild=rebuild_initrds_command(has_dracut=host.exists(_DRACUT))
+        rebuild=initrd_rebuild_command(has_dracut=host.exists(_DRACUT))
     )
 
 
-def _set_panic(host: Host) -> bool:
+def _set_panic_argument(host: Host) -> bool:
     """Put panic= on the next command line; return False if it is there already."""
     if host.exists(_DRACUT):
-        log(_LOST_ROOT)
-    if not _panic_problems(host):
+        print_message_to_stderr(_LOST_ROOT)
+    if not _next_boot_panic_obstacles(host):
         return False
     grub = _require_grub_loader(host)
     dropins.write_drop_in(host, DoctorSetting.PANIC)
     try:
         _sync_panic_argument(host, grub)
-        if against := _panic_problems(host):
+        if against := _next_boot_panic_obstacles(host):
             cause = "; another file sets GRUB_CMDLINE_LINUX after ours" * isinstance(grub, Grub)
             raise LoaderError(f"{against[0]}{cause}")
     except TrialbootError:
-        dropins.remove(host, DoctorSetting.PANIC)
+        dropins.remove_drop_in(host, DoctorSetting.PANIC)
         _sync_panic_argument(host, grub)
         raise
     if isinstance(grub, GrubBls):
-        log(f"added {_PANIC} with grubby, and to /etc/default/grub and /etc/kernel/cmdline")
+        print_message_to_stderr(
+            f"added {_PANIC} with grubby, and to /etc/default/grub and /etc/kernel/cmdline"
+        )
     return True
 
 
@@ -131,13 +139,13 @@ def _sync_panic_argument(host: Host, grub: Grub | GrubBls) -> None:
         grub.refresh()
         return
     own = [entry for entry in grub.state().entries if entry.kernel and entry.id != KNOWN_GOOD]
-    if dropins.is_set(host, DoctorSetting.PANIC):
+    if dropins.drop_in_exists(host, DoctorSetting.PANIC):
         edit = grubby.add_argument
         entries = [entry for entry in own if panic_reset_obstacles("next", entry.arguments)]
     else:
         edit = grubby.remove_argument
         entries = [entry for entry in own if _PANIC in entry.arguments.split()]
-    paths = {to_host_path(host, entry.kernel) for entry in entries}
+    paths = {menu_path_to_host_path(host, entry.kernel) for entry in entries}
     edit(host, _PANIC, sorted(path for path in paths if isinstance(path, str)))
 
 
@@ -154,9 +162,9 @@ def _require_grub_loader(host: Host) -> Grub | GrubBls:
     )
 
 
-def _panic_problems(host: Host) -> tuple[str, ...]:
+def _next_boot_panic_obstacles(host: Host) -> tuple[str, ...]:
     menu = read_menu(host)
-    wanted = menu if isinstance(menu, Unknown) else wanted_entry(menu)
+    wanted = menu if isinstance(menu, Unknown) else resolve_wanted_entry(menu)
     line = wanted if isinstance(wanted, Unknown) else wanted.entry.arguments
     return panic_reset_obstacles("next", line)
 
@@ -166,7 +174,7 @@ def _set_watchdog(host: Host) -> None:
     dropins.write_drop_in(host, DoctorSetting.WATCHDOG)
     source = find_systemd_conf_drop_in(host, "RuntimeWatchdogSec")
     if source != DROP_INS[DoctorSetting.WATCHDOG].path:
-        dropins.remove(host, DoctorSetting.WATCHDOG)
+        dropins.remove_drop_in(host, DoctorSetting.WATCHDOG)
         raise HostError(f"{source} sets RuntimeWatchdogSec after ours")
 
 
@@ -189,23 +197,23 @@ def _set_watchdog_in_initrd(host: Host) -> None:
 
 def _expose_metrics(host: Host) -> bool:
     """Serve the metrics on all addresses; return False if our file does that already."""
-    was_set = dropins.is_set(host, DoctorSetting.METRICS)
+    was_set = dropins.drop_in_exists(host, DoctorSetting.METRICS)
     is_changed = dropins.write_drop_in(host, DoctorSetting.METRICS)
     socket = read_metrics_socket(host)
     if not is_changed and (not isinstance(socket, MetricsSocket) or socket.is_active):
         return False
     try:
-        _restart_metrics(host)
+        _restart_metrics_socket(host)
     except HostError:
         if not was_set:
-            dropins.remove(host, DoctorSetting.METRICS)
+            dropins.remove_drop_in(host, DoctorSetting.METRICS)
             with suppress(HostError):
-                _restart_metrics(host)
+                _restart_metrics_socket(host)
         raise
     return True
 
 
-def _restart_metrics(host: Host) -> None:
+def _restart_metrics_socket(host: Host) -> None:
     if is_booted_with_systemd(host):
         host.run(("systemctl", "daemon-reload"))
         # A socket does not start while its service runs.

@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.cluster.api import Api
-from trialboot.cluster.node import node_name
+from trialboot.cluster.node import resolve_node_name
 from trialboot.config import Config, is_armed, read_config
 from trialboot.core.errors import (
     ClusterAwayError,
@@ -20,17 +20,20 @@ from trialboot.core.errors import (
     TrialbootError,
 )
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.armed import armed_since, pinned_armed_candidate
+from trialboot.core.gate.armed import armed_candidate_if_pinned, armed_since
 from trialboot.core.gate.board import Asked, Board, Claim, Entry, Permission, Waiting
 from trialboot.core.trial.node import DesiredState, next_desired_state
 from trialboot.core.trial.reboot_cordon import desired_state_before_trial
-from trialboot.core.trial.values import Choice, Decision, Trial, needs_no_permission
+from trialboot.core.trial.values import Choice, Decision, Trial, is_exempt_from_permission
 from trialboot.core.words import Answer
 from trialboot.features.fleet import fleetlock_client
 from trialboot.features.fleet.board_client import read_board, update_entry_with_retries
-from trialboot.features.fleet.rules.decision import grant_by_operator_override, reports_on_parts
+from trialboot.features.fleet.rules.decision import (
+    grant_by_operator_override,
+    reports_for_change_parts,
+)
 from trialboot.features.fleet.rules.own_entry import ThisNode, build_entry_with_claim
-from trialboot.features.fleet.rules.poll import decide_poll
+from trialboot.features.fleet.rules.poll import decide_entry_and_permission
 from trialboot.features.fleet.rules.reservation import (
     count_unanswered_shutdown,
     release_reservation,
@@ -40,7 +43,7 @@ from trialboot.features.fleet.rules.reservation import (
 from trialboot.features.fleet.stored_state import (
     RESERVATION,
     read_armed_candidate_change,
-    read_is_control_plane,
+    read_control_plane_flag,
     read_last_fleet_answer,
     read_reservation,
 )
@@ -71,7 +74,7 @@ def work(host: Host) -> None:
     """
     store.PERMISSION.remove(host)
     decision = store.read_decision(host)
-    armed = pinned_armed_candidate(decision) if isinstance(decision, Decision) else None
+    armed = armed_candidate_if_pinned(decision) if isinstance(decision, Decision) else None
     if armed is None or not isinstance(decision, Decision) or is_armed(host) is not True:
         return
     if decision.trial.hold:
@@ -148,7 +151,9 @@ def _request_permission(host: Host, trial: Trial, armed: Choice) -> Asked:
 
 def _apply_go_alone_override(trial: Trial, permission: Permission) -> Permission:
     """Return the effective answer: the operator's `go-alone` overrules the fleet."""
-    return grant_by_operator_override(permission) if needs_no_permission(trial) else permission
+    return (
+        grant_by_operator_override(permission) if is_exempt_from_permission(trial) else permission
+    )
 
 
 def _request_fleetlock_slot(host: Host, config: Config, trial: Trial) -> Permission:
@@ -156,7 +161,9 @@ def _request_fleetlock_slot(host: Host, config: Config, trial: Trial) -> Permiss
     reservation = read_reservation(host, trial)
     if why := why_no_more_reboot_requests(reservation):
         return Permission(answer=Answer.WAIT, why=why)
-    permission = fleetlock_client.acquire_slot(host, config.fleet.lock, config.fleet.group)
+    permission = fleetlock_client.request_slot_for_this_host(
+        host, config.fleet.lock, config.fleet.group
+    )
     if permission.answer is Answer.AWAY and reservation_renewed_at(reservation, host.timestamp()):
         return _RESERVED
     if reservation and not permission.is_granted:
@@ -171,13 +178,13 @@ def _request_turn_on_board(
     answers, reservation = [_OFF], read_reservation(host, trial)
     with Api(host, config.node.kubeconfig or None, timeout=_SOCKET_SECONDS) as api:
         this = ThisNode(
-            node=node_name(api, config.node.name or None),
+            node=resolve_node_name(api, config.node.name or None),
             trial=trial,
-            claim=store.load_membership(host).claim,
+            claim=store.load_fleet_membership(host).claim,
             wanted=claim.candidate,
             since=armed_since(trial),
             late=config.fleet.late_seconds,
-            is_control_plane=read_is_control_plane(host),
+            is_control_plane=read_control_plane_flag(host),
             reserved=reservation_renewed_at(reservation, asked.at),
             in_vain=why_no_more_reboot_requests(reservation),
         )
@@ -185,7 +192,9 @@ def _request_turn_on_board(
         def decide(board: Board) -> Entry | None:
             now = api.server_time()
             answers.append(
-                _apply_go_alone_override(trial, decide_poll(board, this, now=now).permission)
+                _apply_go_alone_override(
+                    trial, decide_entry_and_permission(board, this, now=now).permission
+                )
             )
             if not answers[-1].claims:
                 return board.entry_of(this.node)
@@ -199,7 +208,9 @@ def _request_turn_on_board(
     if settled is None:
         return replace(asked, permission=_OFF)
     return replace(
-        asked, permission=answers[-1], entries=reports_on_parts(settled, claim.candidate.parts)
+        asked,
+        permission=answers[-1],
+        entries=reports_for_change_parts(settled, claim.candidate.parts),
     )
 
 
@@ -209,7 +220,7 @@ def _store_claim_and_membership(host: Host, armed: Choice, asked: Asked) -> Aske
     The candidate is stored as waiting before the claim is stored, because a claimed candidate that
     is neither waiting nor running counts as failed.
     """
-    membership = store.load_membership(host)
+    membership = store.load_fleet_membership(host)
     if asked.permission.answer is Answer.OFF:
         membership = replace(membership, seen=False)
     if asked.permission.is_granted and asked.candidate:

@@ -24,8 +24,8 @@ from trialboot.features.fleet.rules.messages import (
     NAME,
     NAMESPACE,
     entry_key,
-    entry_text,
     parse_board,
+    serialize_entry,
 )
 from trialboot.features.fleet.rules.poll_times import jitter_fraction
 
@@ -60,15 +60,15 @@ def write_entry(api: Api, board: Board, node: str, entry: Entry | None) -> Board
         raise RefusedError(
             f"{_BOARD} is full, with {board.size} bytes: remove the entries of nodes that are gone"
         )
-    data = {entry_key(node): None if entry is None else entry_text(entry)}
+    data = {entry_key(node): None if entry is None else serialize_entry(entry)}
     try:
-        return _compare_and_swap(api, board.version, data)
+        return _patch_board_if_unchanged(api, board.version, data)
     except ClusterAwayError:
         now = _require_board(read_board(api))  # find out whether the write arrived
     if now.version == board.version:  # it did not; a version accepts at most one write
-        return _compare_and_swap(api, board.version, data)
+        return _patch_board_if_unchanged(api, board.version, data)
     found = now.entry_of(node)
-    if (found and entry_text(found)) == (entry and entry_text(entry)):
+    if (found and serialize_entry(found)) == (entry and serialize_entry(entry)):
         return now
     raise ConflictError(f"{_BOARD} was changed by others while the API server did not answer")
 
@@ -113,7 +113,7 @@ def _parse_version_number(text: object) -> int:
     return int(digits)
 
 
-def _compare_and_swap(api: Api, version: str, data: Mapping[str, str | None]) -> Board:
+def _patch_board_if_unchanged(api: Api, version: str, data: Mapping[str, str | None]) -> Board:
     patch = {"metadata": {"resourceVersion": version}, "data": dict(data)}
     return _require_board(
         _parse_board_response("write", api.request("PATCH", _PATH, patch, MERGE))

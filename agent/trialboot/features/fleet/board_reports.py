@@ -7,20 +7,32 @@ from typing import Any, Final
 from trialboot.core.regex import regex
 from trialboot.core.timestamp import format_short_time
 from trialboot.core.words import Said
-from trialboot.report.layout import Block, Cell, ColoredText, Table, bad, good, warning
+from trialboot.report.layout import (
+    Block,
+    Cell,
+    ColoredText,
+    Table,
+    error_text,
+    success_text,
+    warning_text,
+)
 
 MAX_REPORTS: Final = 10
 _WORDS: Final[Mapping[str, ColoredText]] = MappingProxyType(
     {
-        Said.WORSE: bad("failed"),
-        Said.REFUSED: bad("refused"),
-        Said.TRYING: warning("trying"),
-        Said.NEXT: warning("next"),
-        Said.SOUND: good("proven"),
+        Said.WORSE: error_text("failed"),
+        Said.REFUSED: error_text("refused"),
+        Said.TRYING: warning_text("trying"),
+        Said.NEXT: warning_text("next"),
+        Said.SOUND: success_text("proven"),
     }
 )
 _SPECIAL: Final[Mapping[str, ColoredText]] = MappingProxyType(
-    {"shared": warning("in vain"), "silent": bad("silent"), "soaking": warning("soaking")}
+    {
+        "shared": warning_text("in vain"),
+        "silent": error_text("silent"),
+        "soaking": warning_text("soaking"),
+    }
 )
 """The words for the flags of a report. Older state files lack these keys."""
 _MANY: Final = regex(r"(\w+) x(\d+) [0-9a-f]+")
@@ -42,7 +54,7 @@ def format_change(parts: Iterable[str]) -> str:
     return ", ".join(map(format_change_part, ordered))
 
 
-def report_blocks(fleet: Mapping[str, Any]) -> list[Block]:
+def render_reports_table(fleet: Mapping[str, Any]) -> list[Block]:
     """Return a table of the reports in the state's `fleet`, and a count of those not listed."""
     listed = fleet["entries"][:MAX_REPORTS]
     if not listed:
@@ -51,16 +63,16 @@ def report_blocks(fleet: Mapping[str, Any]) -> list[Block]:
     for entry in listed:
         rest[entry["says"]] -= 1
     more = ", ".join(f"{count} {_WORDS[said].word}" for said, count in rest.items() if count)
-    rows = [_report_row(entry, fleet) for entry in listed]
+    rows = [_render_report_row(entry, fleet) for entry in listed]
     return [Table(rows, ("NODE", "REPORT", "SINCE", "")), more and f"  … and {more}"]
 
 
-def mistake_rows(mistakes: Iterable[str]) -> list[tuple[Cell, Cell]]:
+def render_board_error_rows(mistakes: Iterable[str]) -> list[tuple[Cell, Cell]]:
     """Return a row of a table for each mistake on the board."""
-    return [(bad("mistake"), f"on the board, {text}") for text in mistakes]
+    return [(error_text("mistake"), f"on the board, {text}") for text in mistakes]
 
 
-def _report_row(entry: Mapping[str, Any], fleet: Mapping[str, Any]) -> tuple[Cell, ...]:
+def _render_report_row(entry: Mapping[str, Any], fleet: Mapping[str, Any]) -> tuple[Cell, ...]:
     word = next((word for key, word in _SPECIAL.items() if entry.get(key)), _WORDS[entry["says"]])
     return entry["node"], word, format_short_time(entry["at"]), _format_remarks(entry, fleet)
 

@@ -6,12 +6,12 @@ from trialboot.cli.refresh import force_board_poll
 from trialboot.cli.terminal import print_json, print_screen
 from trialboot.config import read_config
 from trialboot.core.errors import ConfigError
-from trialboot.features.fleet.screen import fleet_screen
+from trialboot.features.fleet.screen import render_fleet_screen
 from trialboot.host.door import Host
 from trialboot.report import state_file
 
 
-def fleet(host: Host, *, as_json: bool) -> int:
+def fleet_command(host: Host, *, as_json: bool) -> int:
     """Print the fleet's last answer. For root, the daemon reads the board first."""
     server, uses_board = "", True
     with suppress(ConfigError):
@@ -29,6 +29,9 @@ def fleet(host: Host, *, as_json: bool) -> int:
         return 0
     age = state_file.format_age(host, answer["at"]) if answer and answer["at"] else ""
     print_screen(
-        [*state_file.stale_state_warning_lines(host, state), *fleet_screen(state, age, server)]
+        [
+            *state_file.stale_state_warning_lines(host, state),
+            *render_fleet_screen(state, age, server),
+        ]
     )
     return 0

@@ -15,9 +15,9 @@ from trialboot.core.gate.board import Permission
 from trialboot.core.words import Answer
 from trialboot.features.fleet.rules.fleetlock import (
     HEADERS,
+    build_request_body,
     derive_zincati_node_id,
     parse_permission,
-    request_body,
     why_slot_not_released,
 )
 from trialboot.host.door import Host
@@ -36,7 +36,7 @@ def read_node_id(host: Host) -> str | Unknown:
         return Unknown(str(error))
 
 
-def acquire_slot(host: Host, url: str, group: str) -> Permission:
+def request_slot_for_this_host(host: Host, url: str, group: str) -> Permission:
     """Ask for a slot in the name of this host."""
     node = read_node_id(host)
     if isinstance(node, Unknown):
@@ -47,7 +47,7 @@ def acquire_slot(host: Host, url: str, group: str) -> Permission:
 def request_pre_reboot_slot(url: str, group: str, node: str) -> Permission:
     """Ask for a slot. `url` is `fleet.lock` of the configuration, `node` from `read_node_id`."""
     try:
-        return parse_permission(*_post(url, "/v1/pre-reboot", group, node))
+        return parse_permission(*_send_post_request(url, "/v1/pre-reboot", group, node))
     except (OSError, http.client.HTTPException) as error:
         return Permission(answer=Answer.AWAY, why=_describe_error(url, error))
 
@@ -55,19 +55,19 @@ def request_pre_reboot_slot(url: str, group: str, node: str) -> Permission:
 def release_slot(url: str, group: str, node: str) -> None:
     """Release the slot, if this node has one. Raises `ClusterAwayError`: try again later."""
     try:
-        why = why_slot_not_released(*_post(url, "/v1/steady-state", group, node))
+        why = why_slot_not_released(*_send_post_request(url, "/v1/steady-state", group, node))
     except (OSError, http.client.HTTPException) as error:
         raise ClusterAwayError(_describe_error(url, error)) from error
     if why:
         raise ClusterAwayError(f"the FleetLock server did not take the slot back: {why}")
 
 
-def _post(url: str, path: str, group: str, node: str) -> tuple[int, bytes]:
+def _send_post_request(url: str, path: str, group: str, node: str) -> tuple[int, bytes]:
     """Return the status and the beginning of the answer."""
     server = parse_lock_server(url)
     connection = _create_connection(server)
     try:
-        connection.request("POST", server.path + path, request_body(group, node), HEADERS)
+        connection.request("POST", server.path + path, build_request_body(group, node), HEADERS)
         response = connection.getresponse()
         return response.status, response.read(_MAX_BYTES)
     finally:

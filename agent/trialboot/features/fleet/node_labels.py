@@ -22,7 +22,7 @@ def decide_labels_patch(node: Body, summary: NodeSummary | None) -> Body | None:
     if not is_retry_requested(node, summary):
         annotations[RETRY] = ""
     changes = {
-        kind: _merge_patch_entries(dict_or_empty(node["metadata"].get(kind)), wanted)
+        kind: _build_merge_patch_entries(dict_or_empty(node["metadata"].get(kind)), wanted)
         for kind, wanted in (
             ("labels", node_labels_for_summary(summary)),
             ("annotations", annotations),
@@ -38,7 +38,7 @@ def is_retry_requested(node: Body, summary: NodeSummary | None) -> bool:
     return summary is not None and request == summary.token
 
 
-def _merge_patch_entries(
+def _build_merge_patch_entries(
     found: Mapping[str, Any], wanted: Mapping[str, str]
 ) -> dict[str, str | None]:
     return {key: text or None for key, text in wanted.items() if found.get(key) != (text or None)}

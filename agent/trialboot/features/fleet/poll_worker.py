@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.cluster.api import Api
-from trialboot.cluster.node import node_name
+from trialboot.cluster.node import resolve_node_name
 from trialboot.cluster.view import has_control_plane_role, read_node_and_pods
 from trialboot.config import Config, read_config
 from trialboot.core.dataclass import dataclass
@@ -16,7 +16,7 @@ from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.armed import armed_since, candidate_if_armed
 from trialboot.core.gate.board import Asked, Board, Candidate, Entry, Membership, Permission
-from trialboot.core.timestamp import NEVER, Timestamp, seconds_since
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Answer
@@ -26,36 +26,36 @@ from trialboot.features.fleet.board_client import (
     supports_admission_policies,
     update_entry_with_retries,
 )
-from trialboot.features.fleet.rules.decision import reports_on_parts
+from trialboot.features.fleet.rules.decision import reports_for_change_parts
 from trialboot.features.fleet.rules.own_entry import (
     ThisNode,
     build_own_entry,
+    build_rehearsal_refusal_report,
     is_soaking,
-    rehearsal_refusal_report,
 )
 from trialboot.features.fleet.rules.poll import (
     Looked,
     build_poll_record,
-    decide_poll,
-    trial_as_of_boot,
+    decide_entry_and_permission,
+    trial_for_current_boot,
 )
 from trialboot.features.fleet.rules.poll_times import why_keep_slot
 from trialboot.features.fleet.rules.recall import find_recall_of_known_good
 from trialboot.features.fleet.rules.reservation import (
     Reservation,
     has_reboot_missed_candidate,
-    is_reboot_flag_useless,
     release_reservation,
     renew_reservation,
     reservation_renewed_at,
     why_no_more_reboot_requests,
+    would_reboot_go_unanswered,
 )
 from trialboot.features.fleet.soak import judge_soak
 from trialboot.features.fleet.stored_state import (
     LOOKED,
     RESERVATION,
     read_armed_candidate_change,
-    read_is_control_plane,
+    read_control_plane_flag,
     read_reservation,
 )
 from trialboot.host.door import Host
@@ -97,7 +97,7 @@ def work(host: Host) -> None:
 
 def _poll_board(host: Host, config: Config) -> None:
     """Poll the board. Once seen, it counts as present until the API server says otherwise."""
-    trial, before = _read_trial(host), store.load_membership(host)
+    trial, before = _read_trial(host), store.load_fleet_membership(host)
     candidate, seen = candidate_if_armed(trial), before.seen
     without = Asked(
         at=host.timestamp(),
@@ -110,7 +110,7 @@ def _poll_board(host: Host, config: Config) -> None:
             board = read_board(api)
             seen = board is not None
             if board is not None:
-                member = _with_soak_observation(
+                member = _with_soak_health_result(
                     host, api, board, _read_this_node(host, config, api, trial, before)
                 )
                 found = _update_entry_and_reservation(host, api, board, member, result)
@@ -133,12 +133,15 @@ def _read_this_node(
 ) -> ThisNode:
     since, candidate = armed_since(trial), candidate_if_armed(trial)
     outlook = store.OUTLOOK.load(host)
-    node, reservation = node_name(api, config.node.name or None), read_reservation(host, trial)
-    is_control_plane = read_is_control_plane(host)
+    node, reservation = (
+        resolve_node_name(api, config.node.name or None),
+        read_reservation(host, trial),
+    )
+    is_control_plane = read_control_plane_flag(host)
     if is_control_plane is None and candidate:
         is_control_plane = has_control_plane_role(api, node)
     # Package hooks requested the reboot that did not try the candidate, and will not ask again.
-    can_call = not is_reboot_flag_useless(reservation, control_plane=bool(is_control_plane))
+    can_call = not would_reboot_go_unanswered(reservation, control_plane=bool(is_control_plane))
     is_missed = has_reboot_missed_candidate(trial, api.server_time(), host.uptime())
     return ThisNode(
         node=node,
@@ -148,16 +151,18 @@ def _read_this_node(
         if candidate
         else Unknown("nothing is armed"),
         since=since,
-        refused=rehearsal_refusal_report(trial, outlook if isinstance(outlook, Outlook) else None),
+        refused=build_rehearsal_refusal_report(
+            trial, outlook if isinstance(outlook, Outlook) else None
+        ),
         late=config.fleet.late_seconds,
-        must_call=can_call and is_missed and not reboot_flag.is_set_by_others(host),
+        must_call=can_call and is_missed and not reboot_flag.is_reboot_requested_by_others(host),
         is_control_plane=is_control_plane,
         reserved=reservation_renewed_at(reservation, host.timestamp()),
         in_vain=why_no_more_reboot_requests(reservation),
     )
 
 
-def _with_soak_observation(host: Host, api: Api, board: Board, member: ThisNode) -> ThisNode:
+def _with_soak_health_result(host: Host, api: Api, board: Board, member: ThisNode) -> ThisNode:
     """Add what the API server shows of this node's work, if others wait for its soak."""
     now, claim = api.server_time(), member.claim
     after = board.with_entry(member.node, build_own_entry(board, member, now=now))
@@ -182,13 +187,13 @@ def _update_entry_and_reservation(
         or reservation
         or has_reboot_missed_candidate(trial, now, host.uptime())
     )
-    renews = must_reserve and _consume_reboot_intent(host)
+    renews = must_reserve and _consume_reservation_request(host)
 
     def decide(board: Board) -> Entry | None:
         reserved = host.timestamp() if renews else member.reserved
-        is_given = decide_poll(board, member, now=now).permission.is_granted
+        is_given = decide_entry_and_permission(board, member, now=now).permission.is_granted
         this = replace(member, reserved=reserved if is_given else NEVER)
-        findings.append((this, decide_poll(board, this, now=now)))
+        findings.append((this, decide_entry_and_permission(board, this, now=now)))
         return findings[-1][1].entry
 
     settled = update_entry_with_retries(api, board, member.node, decide)
@@ -201,7 +206,7 @@ def _update_entry_and_reservation(
         empty.asked,
         permission=finding.permission,
         candidate=subject,
-        entries=reports_on_parts(settled, parts) if parts else (),
+        entries=reports_for_change_parts(settled, parts) if parts else (),
         soak=settled.rules.soak,
         mistakes=settled.unread,
         recall=find_recall_of_known_good(settled.rules, trial, member.claim),
@@ -210,22 +215,22 @@ def _update_entry_and_reservation(
         reserved_at=this.reserved,
     )
     # This query is not urgent, and a waiting node sends enough requests already.
-    policies = store.load_membership(host).has_policies
+    policies = store.load_fleet_membership(host).has_policies
     should_ask = policies is not True and candidate is None
     return _PollOutcome(
         asked=asked,
         looked=build_poll_record(settled, this, finding, boot=empty.looked.boot, now=now),
-        has_policies=_query_policy_support(api) if should_ask else policies,
+        has_policies=_query_admission_policy_support(api) if should_ask else policies,
     )
 
 
-def _consume_reboot_intent(host: Host) -> bool:
+def _consume_reservation_request(host: Host) -> bool:
     """Return whether `may-reboot` has just asked for a reservation, and delete its request."""
     asked_at = REBOOT_INTENT.load(host)
     if not isinstance(asked_at, str):
         return False
     REBOOT_INTENT.remove(host)
-    return seconds_since(Timestamp(asked_at), host.timestamp()) < _INTENT_LASTS
+    return seconds_between(Timestamp(asked_at), host.timestamp()) < _INTENT_LASTS
 
 
 def _store_reservation(
@@ -241,7 +246,7 @@ def _store_reservation(
         RESERVATION.save(host, after)
 
 
-def _query_policy_support(api: Api) -> bool | None:
+def _query_admission_policy_support(api: Api) -> bool | None:
     """Return `supports_admission_policies`, or None on failure, which delays no candidate."""
     try:
         return supports_admission_policies(api)
@@ -269,7 +274,7 @@ def _update_membership(
     repair_record(host, store.MEMBERSHIP, Membership)
     if isinstance(store.MEMBERSHIP.load(host), Unknown):
         store.MEMBERSHIP.set_aside(host)
-    now = store.load_membership(host)
+    now = store.load_fleet_membership(host)
     after = replace(
         now,
         seen=seen,
@@ -281,7 +286,7 @@ def _update_membership(
 
 
 def _read_trial(host: Host) -> Trial:
-    return trial_as_of_boot(store.read_trial(host), host.boot_id())
+    return trial_for_current_boot(store.read_trial(host), host.boot_id())
 
 
 # --- FleetLock ----------------------------------------------------------------------------------
@@ -301,9 +306,11 @@ def _reserve_slot(host: Host, config: Config) -> bool:
     permission = _HAS_SLOT if reserved else _NOT_ASKED
     if why := why_no_more_reboot_requests(before):
         permission = Permission(answer=Answer.WAIT, why=why)
-    elif _consume_reboot_intent(host):
+    elif _consume_reservation_request(host):
         LOOKED.remove(host)  # the slot is given back later, even if the answer is lost
-        permission = fleetlock_client.acquire_slot(host, config.fleet.lock, config.fleet.group)
+        permission = fleetlock_client.request_slot_for_this_host(
+            host, config.fleet.lock, config.fleet.group
+        )
         reserved = now if permission.is_granted else NEVER
     _store_reservation(host, trial, reserved, before)
     asked = Asked(at=now, permission=permission, fingerprint=candidate.boot_set.fingerprint)
@@ -313,7 +320,7 @@ def _reserve_slot(host: Host, config: Config) -> bool:
 
 def _release_slot_if_allowed(host: Host, config: Config) -> None:
     """Give the slot back, unless this node has to keep it: then the daemon tries again later."""
-    trial, claim = _read_trial(host), store.load_membership(host).claim
+    trial, claim = _read_trial(host), store.load_fleet_membership(host).claim
     if why_keep_slot(trial, claim, now=host.timestamp(), uptime=host.uptime()):
         return
     node = fleetlock_client.read_node_id(host)
@@ -321,4 +328,4 @@ def _release_slot_if_allowed(host: Host, config: Config) -> None:
         raise HostError(f"no slot is given back: {node.why}")
     fleetlock_client.release_slot(config.fleet.lock, config.fleet.group, node)
     LOOKED.save(host, Looked(boot=host.boot_id()))
-    _update_membership(host, seen=store.load_membership(host).seen, at=host.timestamp())
+    _update_membership(host, seen=store.load_fleet_membership(host).seen, at=host.timestamp())

@@ -11,10 +11,14 @@ from trialboot.config import Config
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.facts import BootId
-from trialboot.core.gate.armed import candidate_if_armed, has_answer_for, why_no_permission
+from trialboot.core.gate.armed import (
+    candidate_if_armed,
+    has_fleet_answer_for_candidate,
+    why_no_permission,
+)
 from trialboot.core.gate.board import Asked
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Decision, needs_no_permission
+from trialboot.core.trial.values import Decision, is_exempt_from_permission
 from trialboot.daemon.jobs import DaemonContext
 from trialboot.features.fleet.rules.poll_times import (
     RARELY,
@@ -86,16 +90,22 @@ class FleetPollScheduler:
 
     def on_worker_ended(self, result: str) -> None:
         """Set the timer for the next poll; a failed one is retried with growing pauses."""
-        is_member = self._read_local_state().membership.seen or bool(self._config.fleet.lock)
+        is_member = self._read_local_state().membership.seen or bool(
+            self._current_config.fleet.lock
+        )
         if result == "done":
             self._pause = FIRST_PAUSE
             self._publisher.clear_trouble("fleet")
-            self._handle_mistakes_and_recall()
+            self._handle_board_errors_and_recall()
         elif is_member:  # a node without a fleet misses nothing
             self._publisher.add_worker_trouble("fleet", result, None)
         self._not_before = self._host.monotonic() + self._pause
         if result != "done":
-            longest = SOON if is_member and not self._publisher.was_refused("fleet") else RARELY
+            longest = (
+                SOON
+                if is_member and not self._publisher.was_worker_denied_by_policy("fleet")
+                else RARELY
+            )
             self._pause = min(2 * self._pause, longest)
         self._update_reboot_required_flag()
         self._schedule_next_poll()
@@ -106,10 +116,14 @@ class FleetPollScheduler:
         trial = self._present()[0].trial
         if self.is_member:  # its entry depends on what runs
             return trial.boot == self._boot or candidate_if_armed(trial) is not None
-        return self._needs_fleetlock_slot if self._config.fleet.lock else self._config.node.enabled
+        return (
+            self._needs_fleetlock_slot
+            if self._current_config.fleet.lock
+            else self._current_config.node.enabled
+        )
 
     @property
-    def _config(self) -> Config:
+    def _current_config(self) -> Config:
         return self._present()[2]
 
     def _read_local_state(self) -> LocalFleetState:
@@ -137,17 +151,17 @@ class FleetPollScheduler:
 
     def _compute_poll_delay(self) -> float | None:
         known, now = self._read_local_state(), self._host.timestamp()
-        if self._config.fleet.lock:
+        if self._current_config.fleet.lock:
             candidate = candidate_if_armed(known.trial)
             if (
                 candidate
                 and self._needs_fleetlock_slot
-                and not has_answer_for(candidate, known.asked)
+                and not has_fleet_answer_for_candidate(candidate, known.asked)
             ):
                 return 0.0
             uptime = self._host.uptime()
             return seconds_until_slot_release(known, boot=self._boot, uptime=uptime, now=now)
-        if not self._config.node.enabled:
+        if not self._current_config.node.enabled:
             return 0.0 if known.membership.seen else None
         if known.trial.boot != self._boot or self._present()[1] is None:
             return None  # wait for the first snapshot: what runs, and what would boot next
@@ -164,10 +178,10 @@ class FleetPollScheduler:
             else None
         )
         trial = self._present()[0].trial
-        is_exempt = needs_no_permission(trial) or trial.wants_reboot
+        is_exempt = is_exempt_from_permission(trial) or trial.wants_reboot
         return replace(asked, must_reserve=False) if asked and is_exempt else asked
 
-    def _handle_mistakes_and_recall(self) -> None:
+    def _handle_board_errors_and_recall(self) -> None:
         """Report mistakes on the board, and pass a recall on to the trial."""
         asked, trial = self.last_answer, self._present()[0].trial
         self._publisher.set_trouble("rollout board", "; ".join(asked.mistakes) if asked else "")
@@ -188,16 +202,16 @@ class FleetPollScheduler:
     def _needs_fleetlock_slot(self) -> bool:
         """Whether `may-reboot` needs a FleetLock slot, because a reboot missed the candidate."""
         trial, host = self._present()[0].trial, self._host
-        if not self._config.fleet.lock or trial.boot != self._boot or trial.wants_reboot:
+        if not self._current_config.fleet.lock or trial.boot != self._boot or trial.wants_reboot:
             return False
         return has_reboot_missed_candidate(trial, host.timestamp(), host.uptime())
 
     @property
     def is_member(self) -> bool:
         """Whether this node uses a rollout board."""
-        config = self._config
+        config = self._current_config
         uses_board = config.node.enabled and not config.fleet.lock
-        return uses_board and store.load_membership(self._host).seen
+        return uses_board and store.load_fleet_membership(self._host).seen
 
     def _update_reboot_required_flag(self) -> None:
         """Raise the reboot-required flag while it is this node's turn and nobody else does."""

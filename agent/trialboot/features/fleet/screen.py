@@ -4,16 +4,20 @@ from collections.abc import Mapping
 from typing import Any
 
 from trialboot.core.words import Answer, Phase
-from trialboot.features.fleet.board_reports import format_change, mistake_rows, report_blocks
+from trialboot.features.fleet.board_reports import (
+    format_change,
+    render_board_error_rows,
+    render_reports_table,
+)
 from trialboot.report.layout import Block, Command, Headline, Table, Tone
 from trialboot.report.next_boot import waits_for_fleet
 
 
-def fleet_screen(state: Mapping[str, Any], age: str, lock: str = "") -> list[Block]:
+def render_fleet_screen(state: Mapping[str, Any], age: str, lock: str = "") -> list[Block]:
     """Return the screen. `age` is that of the answer in words, and `lock` a FleetLock server."""
     fleet = state.get("fleet")  # an older version's state file has none
     if not fleet:
-        return [_no_board_headline(state, lock)]
+        return [_render_headline_without_board(state, lock)]
     if not _is_answer_current(state, fleet):
         text = "the board has not been read since this boot or this change"
         return [
@@ -29,19 +33,19 @@ def fleet_screen(state: Mapping[str, Any], age: str, lock: str = "") -> list[Blo
         ("asked", f"{age} ago"),
     )
     return [
-        _headline(state, fleet),
+        _render_fleet_headline(state, fleet),
         "",
         Table([row for row in rows if row[1]]),
         "",
-        *(report_blocks(fleet) if change and fleet["answer"] != Answer.AWAY else ()),
+        *(render_reports_table(fleet) if change and fleet["answer"] != Answer.AWAY else ()),
         "",
-        Table(mistake_rows(fleet.get("mistakes", ()))),
+        Table(render_board_error_rows(fleet.get("mistakes", ()))),
         "",
-        _suggested_command(state, fleet) if is_armed else "",
+        _render_suggested_command(state, fleet) if is_armed else "",
     ]
 
 
-def _no_board_headline(state: Mapping[str, Any], lock: str) -> Headline:
+def _render_headline_without_board(state: Mapping[str, Any], lock: str) -> Headline:
     if lock:
         return Headline(Tone.STRONG, "FLEETLOCK", f"each reboot that tries a change asks {lock}")
     if state["mode"] == "observe":
@@ -57,7 +61,7 @@ def _is_answer_current(state: Mapping[str, Any], fleet: Mapping[str, Any]) -> bo
     return not is_armed or fleet["fingerprint"] == state["candidate"]["fingerprint"]
 
 
-def _headline(state: Mapping[str, Any], fleet: Mapping[str, Any]) -> Headline:
+def _render_fleet_headline(state: Mapping[str, Any], fleet: Mapping[str, Any]) -> Headline:
     answer, why = fleet["answer"], fleet["why"]
     for entry in fleet["entries"]:  # its reason has a row of its own
         why = why.replace(f": {entry['why']}", "") if entry["why"] else why
@@ -80,7 +84,7 @@ def _describe_next_boot(state: Mapping[str, Any]) -> str:
     return f"the trial of {state['candidate']['release']}"
 
 
-def _suggested_command(state: Mapping[str, Any], fleet: Mapping[str, Any]) -> Block:
+def _render_suggested_command(state: Mapping[str, Any], fleet: Mapping[str, Any]) -> Block:
     if waits_for_fleet(state):
         return Command("trialboot go-alone REASON", "To try it here anyway:")
     if fleet.get("must_reserve") and not fleet["reserved_at"]:

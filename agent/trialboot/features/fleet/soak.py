@@ -8,11 +8,11 @@ from trialboot.core.timestamp import Timestamp
 from trialboot.core.verify.cluster_view import ClusterView
 from trialboot.core.verify.contract import Contract
 from trialboot.features.fleet.rules.soak import SoakObservation
-from trialboot.features.fleet.rules.soak_checks import SoakBaseline, check_node_under_load
+from trialboot.features.fleet.rules.soak_checks import SoakBaseline, check_workloads_during_soak
 from trialboot.host.door import Host
 from trialboot.host.records import Record
-from trialboot.verify.amendments import read_amendments
-from trialboot.verify.contract_store import newest_contract
+from trialboot.verify.amendments import read_contract_amendments
+from trialboot.verify.contract_store import load_newest_contract
 from trialboot.writers import store
 
 _BASELINE: Final = Record(f"{store.STATE}/soak.json", SoakBaseline)
@@ -23,10 +23,10 @@ def judge_soak(
 ) -> SoakObservation:
     """Return what a view means for the soak of a boot set. Raises `StoreError`."""
     try:
-        ignored = read_amendments(host).ignore
+        ignored = read_contract_amendments(host).ignore
     except ConfigError:  # the verification reports it
         ignored = ()
-    return check_node_under_load(
+    return check_workloads_during_soak(
         view, _load_or_create_baseline(host, fingerprint), ignored=ignored, soak=soak, now=now
     )
 
@@ -36,7 +36,7 @@ def _load_or_create_baseline(host: Host, fingerprint: Fingerprint) -> SoakBaseli
     stored = _BASELINE.load(host)
     if isinstance(stored, SoakBaseline) and stored.fingerprint == fingerprint:
         return stored
-    contract = newest_contract(host)
+    contract = load_newest_contract(host)
     if not isinstance(contract, Contract):
         return SoakBaseline(fingerprint=fingerprint)
     baseline = SoakBaseline(

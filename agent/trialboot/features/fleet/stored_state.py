@@ -9,7 +9,7 @@ from trialboot.core.gate.armed import to_fleet_candidate, why_no_permission
 from trialboot.core.gate.board import Asked
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice, Trial
-from trialboot.features.fleet.rules.own_entry import rehearsal_refusal_report
+from trialboot.features.fleet.rules.own_entry import build_rehearsal_refusal_report
 from trialboot.features.fleet.rules.poll import Looked
 from trialboot.features.fleet.rules.poll_times import LocalFleetState, jitter_fraction
 from trialboot.features.fleet.rules.reservation import Reservation, reservation_for_this_boot
@@ -29,8 +29,8 @@ def read_local_fleet_state(host: Host, trial: Trial, outlook: Outlook | None) ->
     return LocalFleetState(
         trial=trial,
         wanted=to_fleet_candidate(outlook) if outlook else None,
-        refused=rehearsal_refusal_report(trial, outlook),
-        membership=store.load_membership(host),
+        refused=build_rehearsal_refusal_report(trial, outlook),
+        membership=store.load_fleet_membership(host),
         asked=read_last_fleet_answer(host),
         last=last if isinstance(last, Looked) else None,
         share=jitter_fraction(_read_machine_or_boot_id(host)),
@@ -44,7 +44,7 @@ def read_reservation(host: Host, trial: Trial) -> Reservation | None:
     return reservation_for_this_boot(stored if isinstance(stored, Reservation) else None, trial)
 
 
-def read_is_control_plane(host: Host) -> bool | None:
+def read_control_plane_flag(host: Host) -> bool | None:
     """Return whether a poll in this boot found this node in the control plane; None: not read."""
     last = LOOKED.load(host)
     is_current = isinstance(last, Looked) and last.boot == host.boot_id()
@@ -68,13 +68,13 @@ def read_armed_candidate_change(host: Host, armed: Choice) -> Candidate | Unknow
     return candidate or Unknown("what it changes was not read since it was armed")
 
 
-def read_why_no_permission(host: Host, trial: Trial) -> str:
+def read_no_permission_reason(host: Host, trial: Trial) -> str:
     """Return why a reboot would not try the armed candidate; empty if it would, or none is armed.
 
     A FleetLock server gives its answer only to the reboot itself.
     """
     return why_no_permission(
-        trial, read_last_fleet_answer(host), seen=store.load_membership(host).seen
+        trial, read_last_fleet_answer(host), seen=store.load_fleet_membership(host).seen
     )
 
 

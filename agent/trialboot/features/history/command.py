@@ -7,7 +7,7 @@ from datetime import datetime, timedelta
 from statistics import median
 from typing import Any, Final
 
-from trialboot.cli.terminal import print_answer, terminal_width
+from trialboot.cli.terminal import print_text_or_json, terminal_width
 from trialboot.cli.verdict_report import NO_PERMISSION
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
@@ -32,14 +32,16 @@ _AWAY: Final = "Out of service for a trial, until the uncordon in this boot, in 
 EMPTY: Final = "No boot is recorded yet: that happens with its first verdict."
 
 
-def history(host: Host, *, as_json: bool) -> int:
+def history_command(host: Host, *, as_json: bool) -> int:
     """Print the history of this node. Raises `HostError` if it cannot be read."""
     boots = read_history_or_raise(host)
-    lines = history_lines(boots, host.now(), max(terminal_width(sys.stdout), NARROWEST))
+    lines = format_history_lines(boots, host.now(), max(terminal_width(sys.stdout), NARROWEST))
     record = store.load_boot_ends(host)
     ends = record.ends[::-1] if record else ()
-    values = {**history_json(boots), "ends": [boot_end_to_json(end) for end in ends]}
-    print_answer([*lines, *boot_end_lines(ends, host.now())], values, for_tools=as_json)
+    values = {**history_to_json(boots), "ends": [boot_end_to_json(end) for end in ends]}
+    print_text_or_json(
+        [*lines, *format_abrupt_end_lines(ends, host.now())], values, for_tools=as_json
+    )
     return 0
 
 
@@ -54,10 +56,10 @@ def read_history_or_raise(host: Host) -> History:
     return boots
 
 
-def history_json(boots: History) -> dict[str, Any]:
+def history_to_json(boots: History) -> dict[str, Any]:
     """Return the history as plain JSON values, the newest boot first."""
     return {
-        "boots": [_boot_json(past) for past in reversed(boots)],
+        "boots": [_boot_to_json(past) for past in reversed(boots)],
         "boot_times": [
             {"release": release, "boots": len(seconds), "median_seconds": median(seconds)}
             for release, seconds in _boot_durations_by_kernel(boots).items()
@@ -65,7 +67,7 @@ def history_json(boots: History) -> dict[str, Any]:
     }
 
 
-def _boot_json(past: PastBoot) -> dict[str, Any]:
+def _boot_to_json(past: PastBoot) -> dict[str, Any]:
     return {
         "boot": past.boot,
         "at": past.at,
@@ -90,13 +92,13 @@ def _boot_json(past: PastBoot) -> dict[str, Any]:
     }
 
 
-def history_lines(boots: History, now: datetime, width: int) -> list[str]:
+def format_history_lines(boots: History, now: datetime, width: int) -> list[str]:
     """Return a line for each boot, the newest first, then how long they took by kernel."""
     if not boots:
         return [EMPTY]
-    digits = _unique_id_length(boots)
+    digits = _shortest_unique_id_length(boots)
     head = ("started UTC", "boot", "kernel", "took", "trial", "end", "why")
-    rows = [head, *(_boot_row(past, now, digits, width) for past in reversed(boots))]
+    rows = [head, *(_format_boot_row(past, now, digits, width) for past in reversed(boots))]
     widths = [max(len(row[column]) for row in rows) for column in range(len(head) - 1)]
     lines = [
         " ".join([*(cell.ljust(wide) for cell, wide in zip(row, widths, strict=False)), row[-1]])
@@ -110,12 +112,12 @@ def history_lines(boots: History, now: datetime, width: int) -> list[str]:
     ]
     return [
         *(_truncate_at_word(line.rstrip(), width) for line in lines),
-        *_boot_duration_lines(boots),
+        *_format_boot_duration_lines(boots),
         *(["", _AWAY, *away] if away else []),
     ]
 
 
-def boot_end_lines(ends: Sequence[BootEnd], now: datetime) -> list[str]:
+def format_abrupt_end_lines(ends: Sequence[BootEnd], now: datetime) -> list[str]:
     """Return a line for each boot that ended without a shutdown, and the number of the others."""
     if not ends:
         return []
@@ -130,7 +132,7 @@ def boot_end_lines(ends: Sequence[BootEnd], now: datetime) -> list[str]:
     return ["", f"{orderly}; the others:" if abrupt else f"{orderly}.", *rows]
 
 
-def _boot_row(past: PastBoot, now: datetime, digits: int, width: int) -> tuple[str, ...]:
+def _format_boot_row(past: PastBoot, now: datetime, digits: int, width: int) -> tuple[str, ...]:
     return (
         _format_start_time(past.at, now),
         past.boot[:digits] or "-",
@@ -138,11 +140,11 @@ def _boot_row(past: PastBoot, now: datetime, digits: int, width: int) -> tuple[s
         _format_minutes_seconds(past.seconds).rjust(len("took")),
         "trial" if past.trial else "",
         phase_display_name(past.end),
-        _first_reason(past),
+        _first_boot_end_reason(past),
     )
 
 
-def _unique_id_length(boots: History) -> int:
+def _shortest_unique_id_length(boots: History) -> int:
     ids = {past.boot for past in boots}
     lengths = range(DIGITS, max(map(len, ids)) + 1)
     return next((n for n in lengths if len({each[:n] for each in ids}) == len(ids)), DIGITS)
@@ -170,7 +172,7 @@ def _truncate_at_word(text: str, width: int) -> str:
     return f"{words} …" if words.strip() and rest else f"{text[: width - 1]}…"
 
 
-def _first_reason(past: PastBoot) -> str:
+def _first_boot_end_reason(past: PastBoot) -> str:
     """Return the first reason for the end of a boot, or for what was wrong in it before."""
     if past.why:
         return past.why.removeprefix(f"{past.release} ")
@@ -183,7 +185,7 @@ def _first_reason(past: PastBoot) -> str:
     return f"{bad.outcome} before: {reason}" if bad and last.outcome is Outcome.SOUND else reason
 
 
-def _boot_duration_lines(boots: History) -> Sequence[str]:
+def _format_boot_duration_lines(boots: History) -> Sequence[str]:
     by_kernel = _boot_durations_by_kernel(boots)
     if not by_kernel:
         return []

@@ -8,7 +8,7 @@ from trialboot.core.plain_text import escape_unprintable
 Element: TypeAlias = ET.Element
 
 
-def element(kind: str, /, *inside: Element | str, **attributes: str) -> Element:
+def make_element(kind: str, /, *inside: Element | str, **attributes: str) -> Element:
     """Return an element. In attribute names `_` becomes `-`, and a trailing `_` is dropped."""
     result = ET.Element(kind)
     for key, value in attributes.items():

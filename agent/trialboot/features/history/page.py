@@ -8,12 +8,12 @@ from trialboot.core.timestamp import Timestamp
 from trialboot.core.verify.check_name import describe_check
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome, Risk, phase_display_name
-from trialboot.features.history.markup import Element, element, serialize_page
+from trialboot.features.history.markup import Element, make_element, serialize_page
 from trialboot.features.history.page_style import STYLE
 from trialboot.features.history.rules.boots import PastBoot
 from trialboot.features.history.rules.past_trial import (
     PastTrial,
-    boot_end_reason,
+    format_boot_end_reason,
     format_trial_headline,
     last_unsound_verdict,
 )
@@ -30,105 +30,114 @@ _RISKS: Final[Mapping[Risk, str]] = {
 
 def render_trial_page(trial: PastTrial, node: str, at: Timestamp) -> str:
     """Return the page. `node` is the name of the host, and `at` the current time."""
-    boot, reason = trial.boot, boot_end_reason(trial.boot)
+    boot, reason = trial.boot, format_boot_end_reason(trial.boot)
     policy = "default-src 'none'; style-src 'unsafe-inline'"
-    head = element(
+    head = make_element(
         "head",
-        element("meta", charset="utf-8"),
-        element("meta", http_equiv="Content-Security-Policy", content=policy),
-        element("meta", name="viewport", content="width=device-width, initial-scale=1"),
-        element("title", f"{node}: {boot.release} {phase_display_name(boot.end)}, {boot.at}"),
-        element("style", STYLE),
+        make_element("meta", charset="utf-8"),
+        make_element("meta", http_equiv="Content-Security-Policy", content=policy),
+        make_element("meta", name="viewport", content="width=device-width, initial-scale=1"),
+        make_element("title", f"{node}: {boot.release} {phase_display_name(boot.end)}, {boot.at}"),
+        make_element("style", STYLE),
     )
-    main = element(
+    main = make_element(
         "main",
-        element("h1", format_trial_headline(trial, node)),
-        *([element("p", reason, class_=f"lead {TONES[boot.end]}")] if reason else []),
-        *_section("What happened", [render_timeline_svg(trial), _story_list(trial)]),
+        make_element("h1", format_trial_headline(trial, node)),
+        *([make_element("p", reason, class_=f"lead {TONES[boot.end]}")] if reason else []),
+        *_render_section(
+            "What happened", [render_timeline_svg(trial), _render_timeline_list(trial)]
+        ),
         *(
             part
             for past in (boot, *trial.after)
-            for part in (*_bad_verdict_section(past), *_undecided_checks_section(past))
+            for part in (
+                *_render_bad_verdict_section(past),
+                *_render_undecided_checks_section(past),
+            )
         ),
-        *_section("What the candidate changes", _candidate_change_elements(boot)),
-        *_section("Before and after", [_boot_comparison_table(trial)]),
-        element("footer", f"Written {at} by trialboot {__version__}. Times are in UTC."),
+        *_render_section("What the candidate changes", _render_candidate_changes(boot)),
+        *_render_section("Before and after", [_render_boot_comparison_table(trial)]),
+        make_element("footer", f"Written {at} by trialboot {__version__}. Times are in UTC."),
     )
-    return serialize_page(element("html", head, element("body", main), lang="en"))
+    return serialize_page(make_element("html", head, make_element("body", main), lang="en"))
 
 
-def _section(title: str, inside: Sequence[Element]) -> list[Element]:
-    return [element("section", element("h2", title), *inside)] if inside else []
+def _render_section(title: str, inside: Sequence[Element]) -> list[Element]:
+    return [make_element("section", make_element("h2", title), *inside)] if inside else []
 
 
-def _story_list(trial: PastTrial) -> Element:
+def _render_timeline_list(trial: PastTrial) -> Element:
     """Return the moments as a numbered list; the timeline shows the same numbers."""
     rows = (
-        element("li", element("time", _format_time(moment.at)), " ", moment.text)
+        make_element("li", make_element("time", _format_time(moment.at)), " ", moment.text)
         for moment in trial.story
     )
-    return element("ol", *rows, class_="moments")
+    return make_element("ol", *rows, class_="moments")
 
 
 def _format_time(at: Timestamp) -> str:
     return at.replace("T", " ").removesuffix("Z")
 
 
-def _bad_verdict_section(boot: PastBoot) -> list[Element]:
+def _render_bad_verdict_section(boot: PastBoot) -> list[Element]:
     """Return a section on a boot's bad verdict: the reasons by check, then the evidence."""
     verdict = last_unsound_verdict(boot)
     if verdict is None:
         return []
-    untried = _undecided_checks(verdict)
+    untried = _find_undecided_checks(verdict)
     checks = [check for check in verdict.checks if check.reasons and check not in untried]
     groups: list[tuple[str, Sequence[str]]] = [(describe_check(c.name), c.reasons) for c in checks]
     grouped = {reason for check in verdict.checks for reason in check.reasons}
     if rest := [reason for reason in verdict.reasons if reason not in grouped]:
         groups.append(("Others" if groups else "All reasons", rest))
-    parts = _titled_lists(groups)
+    parts = _render_titled_lists(groups)
     if verdict.evidence:
-        head = element("h3", "In the words of the kernel and of logs")
-        parts += [head, _bullet_list(verdict.evidence, class_="raw")]
+        head = make_element("h3", "In the words of the kernel and of logs")
+        parts += [head, _render_bullet_list(verdict.evidence, class_="raw")]
     what = "was lost" if verdict.outcome is Outcome.WORSE else "was not proven"
-    return _section(f"What {what} on {boot.release}", parts)
+    return _render_section(f"What {what} on {boot.release}", parts)
 
 
-def _undecided_checks_section(boot: PastBoot) -> list[Element]:
+def _render_undecided_checks_section(boot: PastBoot) -> list[Element]:
     """Return a section on the checks that a boot's last verdict could not decide."""
     verdict = boot.verdicts[-1].verdict if boot.verdicts else None
-    groups = [(describe_check(c.name), c.reasons) for c in _undecided_checks(verdict)]
-    return _section(f"What could not be tried on {boot.release}", _titled_lists(groups))
+    groups = [(describe_check(c.name), c.reasons) for c in _find_undecided_checks(verdict)]
+    return _render_section(
+        f"What could not be tried on {boot.release}", _render_titled_lists(groups)
+    )
 
 
-def _undecided_checks(verdict: Verdict | None) -> list[Check]:
+def _find_undecided_checks(verdict: Verdict | None) -> list[Check]:
     """Return the undecided checks; none for an unsure verdict, which lists them as reasons."""
     if verdict is None or verdict.outcome is Outcome.UNSURE:
         return []
     return [c for c in verdict.checks if c.answer is CheckAnswer.NO_VERDICT and c.reasons]
 
 
-def _titled_lists(groups: Iterable[tuple[str, Sequence[str]]]) -> list[Element]:
+def _render_titled_lists(groups: Iterable[tuple[str, Sequence[str]]]) -> list[Element]:
     """Return a list of sentences below each title."""
     return [
-        part for title, lines in groups for part in (element("h3", title), _bullet_list(lines))
+        part
+        for title, lines in groups
+        for part in (make_element("h3", title), _render_bullet_list(lines))
     ]
 
 
-def _bullet_list(lines: Iterable[str], **attributes: str) -> Element:
-    return element("ul", *(element("li", line) for line in lines), **attributes)
+def _render_bullet_list(lines: Iterable[str], **attributes: str) -> Element:
+    return make_element("ul", *(make_element("li", line) for line in lines), **attributes)
 
 
-def _candidate_change_elements(boot: PastBoot) -> list[Element]:
+def _render_candidate_changes(boot: PastBoot) -> list[Element]:
     """Return the summary of a candidate, then its changes by risk."""
     if not boot.summary:
         return []
     what = boot.summary.removeprefix(_NEXT)
-    parts = [element("p", what if what == boot.summary else f"The candidate {what}")]
+    parts = [make_element("p", what if what == boot.summary else f"The candidate {what}")]
     for risk, title in _RISKS.items():
         rows = [
-            element(
+            make_element(
                 "li",
-                element("b", f"{change.area.replace('_', ' ')}: {change.subject}"),
+                make_element("b", f"{change.area.replace('_', ' ')}: {change.subject}"),
                 f" {change.before} → {change.after}",
                 f" ({change.why})" if change.why else "",
             )
@@ -136,13 +145,13 @@ def _candidate_change_elements(boot: PastBoot) -> list[Element]:
             if change.risk is risk
         ]
         if rows:
-            parts += [element("h3", title), element("ul", *rows)]
+            parts += [make_element("h3", title), make_element("ul", *rows)]
     if boot.more_changes:
-        parts.append(element("p", f"… and {boot.more_changes} more, which were not kept."))
+        parts.append(make_element("p", f"… and {boot.more_changes} more, which were not kept."))
     return parts
 
 
-def _boot_comparison_table(trial: PastTrial) -> Element:
+def _render_boot_comparison_table(trial: PastTrial) -> Element:
     """Return a table that compares this boot with the one before and the last one after it."""
     columns = [
         *([("before", trial.before)] if trial.before else []),
@@ -159,12 +168,18 @@ def _boot_comparison_table(trial: PastTrial) -> Element:
         ("trialboot", [past.version for _, past in columns]),
         ("boot id", [past.boot or "never came up" for _, past in columns]),
     )
-    head = element("tr", element("td"), *(element("th", name, scope="col") for name, _ in columns))
+    head = make_element(
+        "tr", make_element("td"), *(make_element("th", name, scope="col") for name, _ in columns)
+    )
     body = (
-        element("tr", element("th", name, scope="row"), *(element("td", cell) for cell in cells))
+        make_element(
+            "tr",
+            make_element("th", name, scope="row"),
+            *(make_element("td", cell) for cell in cells),
+        )
         for name, cells in rows
     )
-    return element("table", element("thead", head), element("tbody", *body))
+    return make_element("table", make_element("thead", head), make_element("tbody", *body))
 
 
 def _format_seconds(seconds: float | None) -> str:

@@ -83,7 +83,7 @@ class HistoryRecorder:
     def _merge_set_aside_files(self, history: History) -> History:
         """Merge the files that an older release could not read into the history, and save it."""
         for file in records.list_set_aside_files(self._host, HISTORY):
-            older = records.load_file(file, tuple[PastBoot, ...], file.name)
+            older = records.load_record_without_backup(file, tuple[PastBoot, ...], file.name)
             if isinstance(older, tuple):
                 history = merge_histories(older, history)
                 HISTORY.save(self._host, history)

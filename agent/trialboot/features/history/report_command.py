@@ -3,12 +3,15 @@
 import sys
 from pathlib import Path
 
-from trialboot.cli.terminal import log
+from trialboot.cli.terminal import print_message_to_stderr
 from trialboot.core.errors import HostError
 from trialboot.features.history.command import EMPTY, read_history_or_raise
 from trialboot.features.history.page import render_trial_page
 from trialboot.features.history.rules.boots import History
-from trialboot.features.history.rules.past_trial import index_of_latest_trial, trial_at_index
+from trialboot.features.history.rules.past_trial import (
+    find_trial_for_boot_index,
+    index_of_latest_trial,
+)
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
 from trialboot.host.output import write
@@ -16,7 +19,7 @@ from trialboot.host.output import write
 _HOST_NAME = "/proc/sys/kernel/hostname"
 
 
-def report(host: Host, *, boot: str = "", output: str = "") -> int:
+def report_command(host: Host, *, boot: str = "", output: str = "") -> int:
     """Write the page of a trial to a file, or else to standard output. Raises `HostError`.
 
     `boot` is a boot id or its first digits; the default is the last failed trial, if there is one.
@@ -26,13 +29,13 @@ def report(host: Host, *, boot: str = "", output: str = "") -> int:
         raise HostError(EMPTY)
     place = _find_boot_index(history, boot) if boot else index_of_latest_trial(history)
     node = host.read_text(_HOST_NAME).strip()
-    page = render_trial_page(trial_at_index(history, place), node, host.timestamp())
+    page = render_trial_page(find_trial_for_boot_index(history, place), node, host.timestamp())
     if not output:
         write(sys.stdout, page)
         return 0
     with reraise_oserror_as(HostError, output):
         host.path(str(Path(output).absolute())).write_text(page, encoding="utf-8")
-    log(f"written to {output}")
+    print_message_to_stderr(f"written to {output}")
     return 0
 
 

@@ -9,7 +9,7 @@ from typing import Final, NamedTuple, TypeAlias
 
 from trialboot.core.trial.values import Moment
 from trialboot.core.words import phase_display_name
-from trialboot.features.history.markup import Element, element
+from trialboot.features.history.markup import Element, make_element
 from trialboot.features.history.rules.boots import End, PastBoot
 from trialboot.features.history.rules.past_trial import PastTrial
 
@@ -52,9 +52,11 @@ def render_timeline_svg(past_trial: PastTrial) -> Element:
     for place, row in enumerate(rows):
         drawn += _draw_row(row, top=place * _ROW, left=left, step=step)
         left += row.columns
-    return element(
+    return make_element(
         "svg",
-        element("title", f"{len(rows)} boots, one after the other, with the moments of the trial"),
+        make_element(
+            "title", f"{len(rows)} boots, one after the other, with the moments of the trial"
+        ),
         *drawn,
         role="img",
         width="100%",
@@ -84,7 +86,7 @@ def _build_boot_row(past: PastBoot, dots: Sequence[Dot]) -> _TimelineRow:
 
 
 def _draw_row(row: _TimelineRow, *, top: int, left: int, step: float) -> list[Element]:
-    bar = element(
+    bar = make_element(
         "rect",
         x=f"{left * step:.2f}%",
         y=str(top + _BAR),
@@ -93,9 +95,9 @@ def _draw_row(row: _TimelineRow, *, top: int, left: int, step: float) -> list[El
         rx="4",
         class_=row.tone,
     )
-    drawn = [element("text", row.words, x="0", y=str(top + _LABEL)), bar]
+    drawn = [make_element("text", row.words, x="0", y=str(top + _LABEL)), bar]
     for place, (number, moment) in enumerate(row.dots):
         x, y = f"{(left + place + 0.5) * step:.2f}%", str(top + _NUMBER)
-        title = element("title", f"{moment.at} {moment.text}")
-        drawn.append(element("text", str(number), title, x=x, y=y, class_="number"))
+        title = make_element("title", f"{moment.at} {moment.text}")
+        drawn.append(make_element("text", str(number), title, x=x, y=y, class_="number"))
     return drawn

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from trialboot import __file__ as package_file
-from trialboot.cli.terminal import log, print_lines
+from trialboot.cli.terminal import print_lines, print_message_to_stderr
 from trialboot.core.errors import HostError
 from trialboot.features.install import local_files
 from trialboot.features.install.local_files import PythonEnvironment
@@ -68,12 +68,14 @@ def _compute_build_id() -> str:
     return hashlib.sha256((record or "").encode()).hexdigest()
 
 
-def install(host: Host, environment: PythonEnvironment | None = None, *, dry_run: bool) -> int:
+def install_command(
+    host: Host, environment: PythonEnvironment | None = None, *, dry_run: bool
+) -> int:
     """Put the files of this environment on the host, and start the daemon. Raises `HostError`."""
     environment = environment or current_python_environment()
     _require_installable_host(host)
     wanted = local_files.collect_files_to_install(host, environment)
-    _require_usable_environment(host, environment)
+    _require_usable_python_environment(host, environment)
     changes = local_files.plan_installation(host, wanted)
     print_lines(_format_install_plan(changes))
     if dry_run or not (changes.write or changes.remove):
@@ -89,7 +91,9 @@ def install(host: Host, environment: PythonEnvironment | None = None, *, dry_run
     if systemd.is_booted_with_systemd(host):
         _reload_and_start_units(host, is_first=is_first)
     local_files.mark_install_complete(host, changes, wanted)
-    log("installed; «trialboot status» shows what it sees, «trialboot uninstall» removes it")
+    print_message_to_stderr(
+        "installed; «trialboot status» shows what it sees, «trialboot uninstall» removes it"
+    )
     return 0
 
 
@@ -110,7 +114,7 @@ def _require_installable_host(host: Host) -> None:
         raise HostError("trialboot's package has left its configuration: apt purge trialboot")
 
 
-def _require_usable_environment(host: Host, environment: PythonEnvironment) -> None:
+def _require_usable_python_environment(host: Host, environment: PythonEnvironment) -> None:
     for place in (environment.python, environment.base):
         if any(Path(place).is_relative_to(folder) for folder in _HIDDEN):
             raise HostError(
@@ -144,28 +148,30 @@ def _reload_and_start_units(host: Host, *, is_first: bool) -> None:
         systemd.start_trialboot_units(host, "try-restart", *_RESTARTED)
 
 
-def uninstall(host: Host, environment: PythonEnvironment | None = None) -> int:
+def uninstall_command(host: Host, environment: PythonEnvironment | None = None) -> int:
     """Give the boot loader back, and delete what `install` wrote. Raises `HostError`."""
     if not os.access(host.path("/etc"), os.W_OK):
         raise HostError("/etc cannot be written: are you root?")
     if not host.exists(local_files.LIST):
-        log("nothing on this host was written by «trialboot install»")
+        print_message_to_stderr("nothing on this host was written by «trialboot install»")
         return 0
     _restore_boot_loader(host, environment or current_python_environment())
     for setting in dropins.DoctorSetting:
-        if dropins.is_set(host, setting):
+        if dropins.drop_in_exists(host, setting):
             try:
-                dropins.remove(host, setting)
+                dropins.remove_drop_in(host, setting)
             except HostError as error:
-                log(str(error))
+                print_message_to_stderr(str(error))
     _update_selinux_labels(host, "remove")
     host.run((local_files.REMOVE,), timeout=_STOP_SECONDS)
     if host.exists(GRUB_CFG) and host.exists(_UPDATE_GRUB):
         host.run((_UPDATE_GRUB,), timeout=_STOP_SECONDS)
-    log("removed")
+    print_message_to_stderr("removed")
     places = (store.STATE, kept_boot_sets_dir(host), KEPT_FIRMWARE, "/etc/trialboot")
     if rest := [place for place in places if host.exists(place)]:
-        log(f"what was kept and learned stays, to be deleted by hand: {' '.join(rest)}")
+        print_message_to_stderr(
+            f"what was kept and learned stays, to be deleted by hand: {' '.join(rest)}"
+        )
     return 0
 
 

@@ -20,7 +20,7 @@ from trialboot.features.install.rules.layout import (
     Placement,
     format_installed_files_list,
     is_actions_plugin_new_enough,
-    merge_digests,
+    merge_file_digests,
     parse_installed_files_list,
     plan_file_changes,
 )
@@ -71,8 +71,8 @@ def collect_files_to_install(host: Host, environment: PythonEnvironment) -> dict
     """Return the files that this host is to have, by their path. Raises `HostError`."""
     found = {
         target: _rewrite_python_path(path.read_bytes(), environment)
-        for place in _applicable_placements(host)
-        for path, target in _source_target_pairs(host, environment.files, place)
+        for place in _iter_file_placements_for_host(host)
+        for path, target in _iter_source_and_target_paths(host, environment.files, place)
     }
     if not found:
         raise HostError(
@@ -96,7 +96,7 @@ def is_installed_by_this_build(host: Host, environment: PythonEnvironment) -> bo
     return host.read_text(ORIGIN) == _format_origin_file(environment)
 
 
-def _applicable_placements(host: Host) -> Iterator[Placement]:
+def _iter_file_placements_for_host(host: Host) -> Iterator[Placement]:
     """Yield the placements for which this host has the program that reads them."""
     for place in PLACES:
         is_dnf5 = "dnf5" in place.needs
@@ -113,7 +113,9 @@ def _is_dnf5_plugin_new_enough(host: Host) -> bool:
         return False
 
 
-def _source_target_pairs(host: Host, files: Path, place: Placement) -> Iterator[tuple[Path, str]]:
+def _iter_source_and_target_paths(
+    host: Host, files: Path, place: Placement
+) -> Iterator[tuple[Path, str]]:
     source = files / place.source
     folders = [place.target]
     if "*" in place.target:
@@ -147,13 +149,13 @@ def plan_installation(host: Host, wanted: Mapping[str, bytes]) -> FileChanges:
     present = {}
     for path in {*wanted, *listed}:
         with suppress(FileNotFoundError):
-            present[path] = _digest(host.path(path).read_bytes())
+            present[path] = _sha256_hex(host.path(path).read_bytes())
     return plan_file_changes(
-        {path: _digest(content) for path, content in wanted.items()}, present, listed
+        {path: _sha256_hex(content) for path, content in wanted.items()}, present, listed
     )
 
 
-def _digest(content: bytes) -> str:
+def _sha256_hex(content: bytes) -> str:
     return hashlib.sha256(content).hexdigest()
 
 
@@ -161,11 +163,11 @@ def apply_file_changes(host: Host, changes: FileChanges, wanted: Mapping[str, by
     """Write and delete what was planned, all but `ORIGIN`. Raises `StoreError`."""
     listed, ours = read_installed_files_list(host)
     needed = (*changes.write, *(f"{folder}/" for folder in CHECK_FOLDERS))
-    folders = ours | {*_missing_folders(host, needed)}
-    with _as_store_error():
+    folders = ours | {*_find_missing_parent_folders(host, needed)}
+    with _reraise_as_store_error():
         _make_folder(host.path(LIST).parent, 0o700)
         _write_installed_files_list(
-            host, format_installed_files_list(merge_digests(listed, changes.listed), folders)
+            host, format_installed_files_list(merge_file_digests(listed, changes.listed), folders)
         )
         for folder in sorted(folders):
             _make_folder(host.path(folder), 0o755)
@@ -180,14 +182,14 @@ def apply_file_changes(host: Host, changes: FileChanges, wanted: Mapping[str, by
 def mark_install_complete(host: Host, changes: FileChanges, wanted: Mapping[str, bytes]) -> None:
     """Record that an installation is complete. Raises `StoreError`."""
     _, folders = read_installed_files_list(host)
-    with _as_store_error():
+    with _reraise_as_store_error():
         if ORIGIN in changes.write:
             _write_installed_file(host, ORIGIN, wanted[ORIGIN])
         _write_installed_files_list(host, format_installed_files_list(changes.listed, folders))
 
 
 @contextmanager
-def _as_store_error() -> Iterator[None]:
+def _reraise_as_store_error() -> Iterator[None]:
     try:
         yield
     except OSError as error:
@@ -207,7 +209,7 @@ def _write_installed_files_list(host: Host, text: str) -> None:
         write_durably(path, text.encode(), mode=0o600)
 
 
-def _missing_folders(host: Host, files: Iterable[str]) -> Iterator[str]:
+def _find_missing_parent_folders(host: Host, files: Iterable[str]) -> Iterator[str]:
     for file in files:
         folder = file.rpartition("/")[0]
         while folder and not host.exists(folder):

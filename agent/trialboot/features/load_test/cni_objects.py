@@ -77,11 +77,11 @@ def _open_object_files(host: Host, left_out: list[str]) -> Iterator[tuple[str, i
             wild = next(number for number, part in enumerate(parts) if _WILD & set(part))
             # /var/run is a link on every host.
             base = Path(os.path.realpath(host.path("/".join(parts[:wild]))))
-            yield from _open_matches_below(base, parts[wild:], pattern, left_out)
+            yield from _open_matching_files_in_folder(base, parts[wild:], pattern, left_out)
         if profile.agent_objects and (root := _find_agent_root_folder(host, profile.agents)):
             for pattern in profile.agent_objects:
                 parts = pattern.strip("/").split("/")
-                yield from _open_matches_below(
+                yield from _open_matching_files_in_folder(
                     root, parts, f"{profile.agents[0]}:{pattern}", left_out
                 )
 
@@ -102,7 +102,7 @@ def _find_agent_root_folder(host: Host, names: tuple[str, ...]) -> Path | None:
     return None
 
 
-def _open_matches_below(
+def _open_matching_files_in_folder(
     base: Path, parts: list[str], shown: str, left_out: list[str]
 ) -> Iterator[tuple[str, int]]:
     """Open the files below a folder that match; `shown` is the whole pattern, for people."""
@@ -125,7 +125,7 @@ def _open_matches_recursively(
     """Open the files that match; those with a debug log come last, as they are seldom in use."""
     part, *rest = parts
     for name in sorted(
-        _matching_entry_names(folder, part), key=lambda name: ("debug" in name, name)
+        _list_matching_file_names(folder, part), key=lambda name: ("debug" in name, name)
     ):
         with suppress(OSError):  # gone meanwhile, or a link
             if not rest:
@@ -135,7 +135,7 @@ def _open_matches_recursively(
                 yield from _open_matches_recursively(below, rest, f"{above}{name}/")
 
 
-def _matching_entry_names(folder: int, part: str) -> list[str]:
+def _list_matching_file_names(folder: int, part: str) -> list[str]:
     if not _WILD & set(part):
         return [part]
     with os.scandir(folder) as entries:

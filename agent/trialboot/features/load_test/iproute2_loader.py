@@ -33,7 +33,7 @@ from trialboot.host.bpf import (
     program_tag,
     read_info_by_fd,
     set_first_map_value,
-    verified_instructions,
+    verified_instruction_count,
 )
 
 Kind: TypeAlias = tuple[int, int]
@@ -79,7 +79,7 @@ def load_object(
                 instructions = _relocate_map_references(found, code, made, opened)
             except _MapError as error:
                 return Unknown(str(error))
-            kind = _program_type(code.section, name, kind_of)
+            kind = _determine_program_type(code.section, name, kind_of)
             result = _load_program_with_retry(code, instructions, kind, found.licence)
             if not isinstance(result, AcceptedProgram):
                 return result
@@ -87,7 +87,9 @@ def load_object(
         return Accepted(programs=tuple(programs))
 
 
-def _program_type(section: str, name: str, kind_of: Callable[[str], Kind | None]) -> Kind:
+def _determine_program_type(
+    section: str, name: str, kind_of: Callable[[str], Kind | None]
+) -> Kind:
     """Return the type of a program; programs that share a tail call map have the same type."""
     of_object = XDP if name.endswith(XDP_OBJECT) else _SCHED_CLS
     known = None if _TAIL_CALL.fullmatch(section) else kind_of(section)
@@ -164,5 +166,5 @@ def _load_program_once(
     return AcceptedProgram(
         name=code.name,
         tag=program_tag(info),
-        verified_instructions=verified_instructions(info),
+        verified_instructions=verified_instruction_count(info),
     )

@@ -14,16 +14,16 @@ from trialboot.features.load_test.load_test import (
     KernelCalls,
     Load,
     Result,
+    limit_load_by_time_and_memory,
     read_running_kernel,
     was_tested_on_kernel,
-    with_time_and_memory_limits,
 )
-from trialboot.features.load_test.rules.bpf_elf import program_names
+from trialboot.features.load_test.rules.bpf_elf import read_program_names
 from trialboot.features.load_test.rules.in_use import (
     LoadedProgram,
-    minimal_covering_objects,
-    programs_in_use,
-    programs_of_known_objects,
+    find_programs_in_known_objects,
+    find_programs_in_use,
+    select_objects_covering_programs,
 )
 from trialboot.features.load_test.rules.result import (
     Accepted,
@@ -57,7 +57,9 @@ def keep_objects_for_load_test(
     there, left_out = read_compiled_objects(host)
     found = list(_find_objects_and_usage(host, there, known, loaded))
     seen = hashlib.sha256(
-        "\n".join(sorted(map(_line_for_change_hash, found))).encode(errors="surrogateescape")
+        "\n".join(sorted(map(_format_object_for_change_hash, found))).encode(
+            errors="surrogateescape"
+        )
     )
     tags = frozenset(one.tag for one in loaded)
     controls: dict[str, KeptObject] = {}
@@ -67,15 +69,15 @@ def keep_objects_for_load_test(
         are_whole = all(
             isinstance(object_store.read_stored_object(host, one.digest), bytes) for one in known
         )
-        if is_same and are_whole and minimal_covering_objects(known) == known:
+        if is_same and are_whole and select_objects_covering_programs(known) == known:
             return before
         controls = {one.digest: one for one in known}
     by_digest: dict[str, _ObjectUsage] = {}
     for one in found:
         by_digest.setdefault(one.digest, one)
-    load = with_time_and_memory_limits(host, host.monotonic() + seconds, ask.load)
+    load = limit_load_by_time_and_memory(host, host.monotonic() + seconds, ask.load)
     used = tuple(_load_and_store_used_objects(host, by_digest.values(), controls, load, tags))
-    kept = minimal_covering_objects(used)
+    kept = select_objects_covering_programs(used)
     reasons = {
         "objects that the CNI does not use": len(by_digest) - len(used),
         "objects whose programs in use others hold too": len(used) - len(kept),
@@ -90,7 +92,7 @@ def keep_objects_for_load_test(
     return manifest
 
 
-def _line_for_change_hash(found: _ObjectUsage) -> str:
+def _format_object_for_change_hash(found: _ObjectUsage) -> str:
     """Return an object's line in the hash `Manifest.seen`, which detects changes."""
     return " ".join((found.object.name, found.digest, *sorted(found.only or ())))
 
@@ -109,12 +111,14 @@ def _find_objects_and_usage(
     While the agent recompiles, some are empty, truncated or missing; the kept copies replace them.
     """
     used = {one.digest: frozenset(program.name for program in one.used) for one in known}
-    wholes = [one if one.shipped else _kept_copy_if_truncated(host, one, known) for one in there]
-    compiled = (_declared_programs(one.content) for one in wholes if not one.shipped)
-    claimed = programs_of_known_objects(compiled)
+    wholes = [
+        one if one.shipped else _use_kept_copy_if_truncated(host, one, known) for one in there
+    ]
+    compiled = (_read_declared_program_names(one.content) for one in wholes if not one.shipped)
+    claimed = find_programs_in_known_objects(compiled)
     for whole in wholes:
         digest = hashlib.sha256(whole.content).hexdigest()
-        only = _loaded_programs_of_object(whole, loaded, claimed)
+        only = _find_loaded_programs_in_object(whole, loaded, claimed)
         if only is None and not whole.shipped:  # perhaps it was known before
             only = used.get(digest) or None
         yield _ObjectUsage(whole, digest, only)
@@ -124,37 +128,37 @@ def _find_objects_and_usage(
         content = object_store.read_stored_object(host, kept.digest)
         if isinstance(content, bytes):
             gone = CompiledObject(kept.name, content, shipped=False)
-            if only := _loaded_programs_of_object(gone, loaded, claimed):
+            if only := _find_loaded_programs_in_object(gone, loaded, claimed):
                 yield _ObjectUsage(gone, kept.digest, only)
 
 
-def _kept_copy_if_truncated(
+def _use_kept_copy_if_truncated(
     host: Host, one: CompiledObject, known: Sequence[KeptObject]
 ) -> CompiledObject:
     """Return an object or, if it is incomplete, the kept copy of its last complete version."""
-    if _declared_programs(one.content):
+    if _read_declared_program_names(one.content):
         return one
     for kept in known:
         content = (
             object_store.read_stored_object(host, kept.digest) if kept.name == one.name else b""
         )
-        if isinstance(content, bytes) and _declared_programs(content):
+        if isinstance(content, bytes) and _read_declared_program_names(content):
             return replace(one, content=content)
     return one
 
 
-def _loaded_programs_of_object(
+def _find_loaded_programs_in_object(
     one: CompiledObject, loaded: Sequence[LoadedProgram], claimed: frozenset[str]
 ) -> frozenset[str] | None:
     """Return which programs of an object are loaded; None if that cannot be determined."""
-    names = frozenset() if one.shipped else _declared_programs(one.content)
-    return programs_in_use(one.name, names, loaded, claimed) if names else None
+    names = frozenset() if one.shipped else _read_declared_program_names(one.content)
+    return find_programs_in_use(one.name, names, loaded, claimed) if names else None
 
 
-def _declared_programs(content: bytes) -> frozenset[str]:
+def _read_declared_program_names(content: bytes) -> frozenset[str]:
     """Return the names of the programs in an object; empty if it is incomplete."""
     try:
-        return program_names(content)
+        return read_program_names(content)
     except ValueError:
         return frozenset()
 
@@ -182,7 +186,7 @@ def _load_and_store_used_objects(
             continue
         content, shipped = one.object.content, one.object.shipped
         only = one.only or frozenset()
-        control = _reusable_load_result(controls.get(one.digest), only)
+        control = _find_reusable_load_result(controls.get(one.digest), only)
         if control is None:
             control = load(content, one.object.name, only)
         programs = control.programs if isinstance(control, Accepted) else ()
@@ -195,7 +199,7 @@ def _load_and_store_used_objects(
             )  # fmt: skip
 
 
-def _reusable_load_result(before: KeptObject | None, only: frozenset[str]) -> Result | None:
+def _find_reusable_load_result(before: KeptObject | None, only: frozenset[str]) -> Result | None:
     """Return this kernel's earlier result for these programs; None if not all were tried."""
     if before is None or isinstance(before.control, Unknown):
         return None

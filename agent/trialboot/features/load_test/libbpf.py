@@ -17,12 +17,18 @@ from typing import Any, Final
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.features.load_test.iproute2_loader import ENTRIES, TABLES, Kind, load_object
-from trialboot.features.load_test.rules.bpf_object import patch_for_libbpf
+from trialboot.features.load_test.rules.bpf_object import patch_object_for_libbpf
 from trialboot.features.load_test.rules.in_use import XDP, XDP_OBJECT
 from trialboot.features.load_test.rules.iproute2_object import is_iproute2_format, parse_object
-from trialboot.features.load_test.rules.load_log import parse_failure
+from trialboot.features.load_test.rules.load_log import parse_load_failure
 from trialboot.features.load_test.rules.result import Accepted, AcceptedProgram, RefusedProgram
-from trialboot.host.bpf import PROGRAMS, bpf, program_tag, read_info_by_fd, verified_instructions
+from trialboot.host.bpf import (
+    PROGRAMS,
+    bpf,
+    program_tag,
+    read_info_by_fd,
+    verified_instruction_count,
+)
 from trialboot.host.c_library import load_c_library
 
 LIBRARIES: Final = ("libbpf.so.1", "libbpf.so.0")
@@ -101,16 +107,16 @@ def try_load_object(
     try:
         if is_iproute2_format(raw):
             return load_object(
-                parse_object(raw), name, only, partial(_program_type_of_section, library)
+                parse_object(raw), name, only, partial(_program_type_for_section, library)
             )
-        content = patch_for_libbpf(raw)
+        content = patch_object_for_libbpf(raw)
     except ValueError as error:
         return Unknown(str(error))
     first = _load_with_libbpf(library, content, name, only, _BRIEF)
     if isinstance(first, Unknown) and first.why.startswith(_NOT_OPENED):
         with suppress(ValueError):  # an old libbpf cannot parse everything in newer objects
             return load_object(
-                parse_object(raw), name, only, partial(_program_type_of_section, library)
+                parse_object(raw), name, only, partial(_program_type_for_section, library)
             )
     if not isinstance(first, RefusedProgram) or first.error == _TOO_LARGE:
         return first
@@ -122,7 +128,7 @@ def try_load_object(
     )
 
 
-def _program_type_of_section(library: ctypes.CDLL, section: str) -> Kind | None:
+def _program_type_for_section(library: ctypes.CDLL, section: str) -> Kind | None:
     """Return the type of the programs of a section; None if libbpf does not know it."""
     kind, attached = _INT(), _INT()
     for name in (section, f"{_CGROUP}{section}"):
@@ -140,15 +146,15 @@ def _load_with_libbpf(
         object_ = library.bpf_object__open_mem(content, len(content), ctypes.byref(options))
         problem = library.libbpf_get_error(object_)
         if problem:
-            return Unknown(f"{_NOT_OPENED}: {_last_message(lines, problem)}")
+            return Unknown(f"{_NOT_OPENED}: {_last_libbpf_error_message(lines, problem)}")
         try:
             _select_programs_to_load(library, object_, only)
             why = _prepare_programs_and_maps(library, object_, name, log_level)
             if why:
                 return Unknown(why)
             if library.bpf_object__load(object_):
-                return parse_failure(lines, _NAMES)
-            return Accepted(programs=tuple(_accepted_programs(library, object_)))
+                return parse_load_failure(lines, _NAMES)
+            return Accepted(programs=tuple(_iter_accepted_programs(library, object_)))
         finally:
             library.bpf_object__close(object_)
 
@@ -183,7 +189,7 @@ def _prepare_programs_and_maps(
     return ""
 
 
-def _accepted_programs(library: ctypes.CDLL, object_: int) -> Iterator[AcceptedProgram]:
+def _iter_accepted_programs(library: ctypes.CDLL, object_: int) -> Iterator[AcceptedProgram]:
     for program in _iterate_programs_or_maps(library, "programs", object_):
         if not library.bpf_program__autoload(program):
             continue
@@ -191,7 +197,7 @@ def _accepted_programs(library: ctypes.CDLL, object_: int) -> Iterator[AcceptedP
         yield AcceptedProgram(
             name=library.bpf_program__name(program).decode(errors="replace"),
             tag=program_tag(info),
-            verified_instructions=verified_instructions(info),
+            verified_instructions=verified_instruction_count(info),
         )
 
 
@@ -235,6 +241,6 @@ def _make_print_callback(collected: list[str]) -> Callable[[int, bytes, Any], in
     return collect
 
 
-def _last_message(lines: list[str], problem: int) -> str:
+def _last_libbpf_error_message(lines: list[str], problem: int) -> str:
     filled = [line.removeprefix("libbpf: ") for line in lines if line.strip()]
     return filled[-1] if filled else os.strerror(abs(problem))

@@ -13,7 +13,7 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
-from trialboot.core.record import parse_record, plain
+from trialboot.core.record import parse_record, to_json_value
 from trialboot.core.regex import regex
 from trialboot.core.verify.verdict import Check
 from trialboot.features.load_test import libbpf, object_store
@@ -28,8 +28,8 @@ from trialboot.features.load_test.rules.result import (
     RefusedProgram,
     Tried,
     judge_load_test,
-    why_no_evidence,
     why_no_objects_kept,
+    why_refusal_would_prove_nothing,
 )
 from trialboot.host import confined
 from trialboot.host.door import Host
@@ -65,7 +65,7 @@ class KernelCalls:
     loaded: Callable[[], Iterable[LoadedProgram]] = _list_loaded_programs
 
 
-def load_in_child_process(
+def load_object_in_child_process(
     content: bytes,
     name: str,
     only: frozenset[str] = frozenset(),
@@ -82,16 +82,16 @@ def load_in_child_process(
         tried = Tried(
             name=name, digest="", result=libbpf.try_load_object(content, name, library, only)
         )
-        return json.dumps(plain(tried)).encode()
+        return json.dumps(to_json_value(tried)).encode()
 
     try:
-        answer = confined.call_in_child(load, seconds=seconds, memory=_MEMORY)
+        answer = confined.call_in_child_process(load, seconds=seconds, memory=_MEMORY)
         return parse_record(Tried, json.loads(answer)).result
     except (HostError, ValueError) as error:
         return Unknown(str(error))
 
 
-THIS_KERNEL: Final = KernelCalls(load_in_child_process)
+THIS_KERNEL: Final = KernelCalls(load_object_in_child_process)
 
 
 def run_load_test(host: Host, *, seconds: float, ask: KernelCalls = THIS_KERNEL) -> LoadTest:
@@ -106,12 +106,14 @@ def run_load_test(host: Host, *, seconds: float, ask: KernelCalls = THIS_KERNEL)
     if was_tested_on_kernel(manifest, running):
         why = "the kernel is the one that they were tried on"
         return LoadTest(boot=boot, release=running.release, not_needed=why)
-    load = with_time_and_memory_limits(host, began + seconds, ask.load)
+    load = limit_load_by_time_and_memory(host, began + seconds, ask.load)
     probes = ask.probe(host)
     tried = []
     for kept in manifest.objects:
         used = frozenset(program.name for program in kept.used)
-        content = why_no_evidence(kept) or object_store.read_stored_object(host, kept.digest)
+        content = why_refusal_would_prove_nothing(kept) or object_store.read_stored_object(
+            host, kept.digest
+        )
         result = content if isinstance(content, Unknown) else load(content, kept.name, used)
         tried.append(Tried(name=kept.name, digest=kept.digest, result=result))
     return LoadTest(
@@ -120,7 +122,7 @@ def run_load_test(host: Host, *, seconds: float, ask: KernelCalls = THIS_KERNEL)
     )  # fmt: skip
 
 
-def judge_stored_result(host: Host) -> Check:
+def judge_stored_load_test(host: Host) -> Check:
     """Return the check of this boot, from what is kept and the result of its load test."""
     manifest, test = MANIFEST.load(host), RESULT.load(host)
     return judge_load_test(manifest, test, host.boot_id())
@@ -128,7 +130,7 @@ def judge_stored_result(host: Host) -> Check:
 
 def read_running_kernel(host: Host) -> Kernel:
     """Return the kernel that runs. Raises `HostError`."""
-    running = kernel.read_kernel(host)
+    running = kernel.read_running_kernel_info(host)
     if isinstance(running, Unknown):
         raise HostError(f"the running kernel is not known: {running.why}")
     return running
@@ -139,7 +141,7 @@ def was_tested_on_kernel(manifest: Manifest, running: Kernel) -> bool:
     return (manifest.release, manifest.version) == (running.release, running.version)
 
 
-def with_time_and_memory_limits(host: Host, until: float, load: Load) -> Load:
+def limit_load_by_time_and_memory(host: Host, until: float, load: Load) -> Load:
     """Return a function that calls `load` only while there is time and enough memory."""
 
     def load_within_limits(content: bytes, name: str, only: frozenset[str]) -> Result:

@@ -19,14 +19,14 @@ def read_loaded_programs(syscall: bpf.Syscall = bpf.bpf) -> tuple[LoadedProgram,
     names = cache(lambda btf: _btf_names_by_type_id(bpf.read_btf(syscall, btf) or b""))
     programs = []
     for id_ in bpf.iter_object_ids(syscall, bpf.PROGRAMS):
-        info = bpf.read_info(syscall, bpf.PROGRAMS, id_)
+        info = bpf.read_object_info_by_id(syscall, bpf.PROGRAMS, id_)
         if info is None:
             continue
         name = whole = bpf.program_name(info)
         if len(name) == KERNEL_KEEPS:
             btf, type_ = bpf.read_btf_and_function_type_ids(syscall, id_) or (None, 0)
             whole = names(btf).get(type_, "") if btf else ""
-        kind, tag = bpf.program_kind(info), bpf.program_tag(info)
+        kind, tag = bpf.program_type_from_info(info), bpf.program_tag(info)
         is_cut = bool(name) and not whole
         programs.append(LoadedProgram(kind=kind, name=whole or name, tag=tag, is_cut=is_cut))
     return tuple(programs)

@@ -69,12 +69,12 @@ def run_feature_probes(host: Host, syscall: Syscall = bpf) -> tuple[Probe, ...]:
     probes: tuple[tuple[str, Callable[[], None]], ...] = (
         (
             "a tc program",
-            lambda: _load_and_unload(syscall, _SCHED_CLS, _encode_move(0, -1) + _EXIT),
+            lambda: _load_and_unload_program(syscall, _SCHED_CLS, _encode_move(0, -1) + _EXIT),
         ),
         # cilium/cilium: pkg/datapath/linux/probes; kernels from 7.2 on want a number there
         (
             "bpf_set_retval as Cilium asks for it",
-            lambda: _load_and_unload(syscall, _CGROUP_SOCK, set_retval),
+            lambda: _load_and_unload_program(syscall, _CGROUP_SOCK, set_retval),
         ),
         # projectcalico/calico#11302: refused from 6.12.57 on
         ("one prog array for two kinds of sock_addr", lambda: _probe_shared_prog_array(syscall)),
@@ -102,12 +102,14 @@ def _run_probe(probe: Callable[[], None]) -> Accepted | RefusedProgram | Unknown
     return Accepted()
 
 
-def _load_and_unload(syscall: Syscall, kind: int, code: bytes) -> None:
+def _load_and_unload_program(syscall: Syscall, kind: int, code: bytes) -> None:
     os.close(load_program(syscall, kind, code))
 
 
 def _probe_shared_prog_array(syscall: Syscall) -> None:
-    with _closing_descriptor(create_map(syscall, _PROG_ARRAY, key=4, value=4, entries=1)) as array:
+    with _close_descriptor_on_exit(
+        create_map(syscall, _PROG_ARRAY, key=4, value=4, entries=1)
+    ) as array:
         code = (
             _encode_map_address_load(2, array)
             + _encode_move(3, 0)
@@ -115,14 +117,14 @@ def _probe_shared_prog_array(syscall: Syscall) -> None:
             + _encode_move(0, 1)
             + _EXIT
         )
-        with _closing_descriptor(
+        with _close_descriptor_on_exit(
             load_program(syscall, _SOCK_ADDR, code, expected_attach=_INET4_CONNECT)
         ):
             os.close(load_program(syscall, _SOCK_ADDR, code, expected_attach=_UDP4_SENDMSG))
 
 
 @contextmanager
-def _closing_descriptor(descriptor: int) -> Iterator[int]:
+def _close_descriptor_on_exit(descriptor: int) -> Iterator[int]:
     try:
         yield descriptor
     finally:
@@ -132,8 +134,8 @@ def _closing_descriptor(descriptor: int) -> Iterator[int]:
 def _probe_ip6tables_mark(host: Host) -> Accepted | RefusedProgram | Unknown:
     """Add rules in a new network namespace, which ends with the process that adds them."""
     try:
-        refusal = confined.call_in_child(
-            lambda: _why_mark_target_refused(host).encode(),
+        refusal = confined.call_in_child_process(
+            lambda: _why_ip6tables_mark_unsupported(host).encode(),
             seconds=_MARK_SECONDS, memory=_MARK_MEMORY, namespaces=confined.NEW_NETWORK,
         )  # fmt: skip
     except HostError as error:
@@ -143,7 +145,7 @@ def _probe_ip6tables_mark(host: Host) -> Accepted | RefusedProgram | Unknown:
     return Accepted()
 
 
-def _why_mark_target_refused(host: Host) -> str:
+def _why_ip6tables_mark_unsupported(host: Host) -> str:
     """Return the error line if the kernel lacks MARK; empty if the kernel has it.
 
     ip6tables prints the same error if the kernel lacks nf_tables, nft_compat or ip6_tables, so it

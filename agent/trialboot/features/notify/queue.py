@@ -69,14 +69,14 @@ def has_pending_deliveries(host: Host) -> bool:
         return True
 
 
-def oldest_delivery(host: Host, without: Iterable[str] = ()) -> QueuedDelivery | None:
+def read_oldest_queued_delivery(host: Host, without: Iterable[str] = ()) -> QueuedDelivery | None:
     """Return the oldest delivery that is not for a program in `without`; None if there is none.
 
     A file that cannot be read is renamed, and never deleted.
     """
     held = frozenset(without)
     for path in _list_queue_files(host):
-        found = records.load_file(path, Delivery, path.name)
+        found = records.load_record_without_backup(path, Delivery, path.name)
         if isinstance(found, Unknown):
             records.set_aside(host, f"/{path.relative_to(host.root)}")
         elif found and found.program not in held:

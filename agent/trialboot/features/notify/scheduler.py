@@ -15,7 +15,7 @@ from trialboot.daemon.jobs import DaemonContext
 from trialboot.features.notify import queue
 from trialboot.features.notify.rules.notification import Delivery, Known, has_pending_keep_or_pin
 from trialboot.host.records import Record
-from trialboot.readers.operator_programs import read_notifiers
+from trialboot.readers.operator_programs import list_notifier_programs
 from trialboot.writers import store
 
 NOTIFY: Final = "trialboot-notify.service"
@@ -63,7 +63,7 @@ class NotificationScheduler:
 
     def _queue_events_between(self, before: Known, after: Known) -> Known:
         """Queue the events between two states; return the later one, with `alarmed` updated."""
-        programs = read_notifiers(self._host)
+        programs = list_notifier_programs(self._host)
         if not programs:
             # A program that is added later gets only the events from then on.
             self._host.path(KNOWN).unlink(missing_ok=True)

@@ -7,20 +7,20 @@ for the same event when the daemon next starts this worker; its later events wai
 from typing import Final
 
 from trialboot.core.errors import HostError
-from trialboot.core.plain_text import as_json
-from trialboot.core.verify.operator_checks import CheckLevel, judge_result
+from trialboot.core.plain_text import to_printable_json
+from trialboot.core.verify.operator_checks import CheckLevel, judge_operator_check_exit
 from trialboot.features.notify import queue
 from trialboot.features.notify.rules.notification import (
     Delivery,
     Notification,
     NotifiedEvent,
-    document_of,
     format_notification_line,
+    notification_to_json,
 )
 from trialboot.host.door import Host
 from trialboot.host.files import write_durably
 from trialboot.host.output import print_line
-from trialboot.readers.operator_programs import OperatorProgram, read_notifiers
+from trialboot.readers.operator_programs import OperatorProgram, list_notifier_programs
 from trialboot.writers import store
 
 SECONDS: Final = 30.0
@@ -36,14 +36,14 @@ TEST: Final = f"{store.RUN}/notify-test"
 _MAX_OUTPUT_BYTES: Final = 4096  # per program
 
 
-def work(host: Host) -> None:
+def deliver_queued_notifications(host: Host) -> None:
     """Run the programs for all queued events. Raises `HostError` with those that failed."""
     name = host.read_text("/proc/sys/kernel/hostname").strip()
-    programs = {program.name: program for program in read_notifiers(host)}
+    programs = {program.name: program for program in list_notifier_programs(host)}
     _queue_test_event_if_requested(host, tuple(programs))
     until = host.monotonic() + MAX_SECONDS
     failed: dict[str, str] = {}
-    while host.monotonic() < until and (queued := queue.oldest_delivery(host, failed)):
+    while host.monotonic() < until and (queued := queue.read_oldest_queued_delivery(host, failed)):
         delivery = queued.delivery
         program = programs.get(delivery.program)
         why = _run_notifier(host, program, delivery.notification, name) if program else "is gone"
@@ -71,7 +71,7 @@ def _run_notifier(
     if program.refusal:
         return f"was not run: {program.refusal}"
     document = host.path(DOCUMENT)
-    content = as_json(document_of(notification, name), indent=1)
+    content = to_printable_json(notification_to_json(notification, name), indent=1)
     try:
         write_durably(document, f"{content}\n".encode())
         ran = host.run_check(
@@ -89,7 +89,7 @@ def _run_notifier(
         return f"was not run: {DOCUMENT}: {error.strerror}"
     except HostError as error:
         return f"was not run: it {error}"
-    result = judge_result(
+    result = judge_operator_check_exit(
         program.name, CheckLevel.WANTED, code=ran.code, output=ran.output, seconds=ran.seconds
     )
     return result.why

@@ -5,10 +5,10 @@ from typing import Final
 
 from trialboot.cli.daemon import call_daemon
 from trialboot.cli.refresh import read_latest_state
-from trialboot.cli.terminal import print_json, print_screen, progress_line
+from trialboot.cli.terminal import open_progress_line, print_json, print_screen
 from trialboot.core.errors import HostError
 from trialboot.core.nextboot.objection import objection_for_change
-from trialboot.core.record import plain
+from trialboot.core.record import to_json_value
 from trialboot.features.rehearsal.last_result import RECORD, has_qemu
 from trialboot.features.rehearsal.rules.result import (
     Rehearsal,
@@ -32,7 +32,7 @@ _RESULTS: Final = {
 }
 
 
-def rehearse(host: Host, *, as_json: bool) -> int:
+def rehearse_command(host: Host, *, as_json: bool) -> int:
     """Run a rehearsal and print its result; return 0 accepted, 1 refused, 2 not known."""
     guest = host.architecture.guest
     if not guest.qemu:
@@ -44,10 +44,12 @@ def rehearse(host: Host, *, as_json: bool) -> int:
     before = RECORD.load(host)
     took = before.seconds if isinstance(before, Rehearsal) else 0
     usual = f"the last one took {format_minutes(took)}" if took else "without KVM it takes minutes"
-    with progress_line() as show:
+    with open_progress_line() as show:
         text = f"rehearsing in a small virtual machine; {usual}"
-        result = systemd.run_unit(host, _UNIT, _LIMIT, lambda at: show(format_minutes(at), text))
-    trouble = store.trouble_record("rehearse").load(host)
+        result = systemd.run_oneshot_service(
+            host, _UNIT, _LIMIT, lambda at: show(format_minutes(at), text)
+        )
+    trouble = store.worker_trouble_record("rehearse").load(host)
     if result != "success":
         why = trouble.why if isinstance(trouble, store.Trouble) else result
         raise HostError(f"nothing was rehearsed: {why}")
@@ -59,9 +61,9 @@ def rehearse(host: Host, *, as_json: bool) -> int:
         screen = [Headline(Tone.GOOD, "NO CHANGE", nothing)]
         print_json({"release": None}) if as_json else print_screen(screen)
         return _ACCEPTED
-    answer = plain(found)
+    answer = to_json_value(found)
     del answer["is"]  # only here: the class names in its rows are a released interface
-    print_json(answer) if as_json else print_screen(rehearsal_screen(found))
+    print_json(answer) if as_json else print_screen(render_rehearsal_screen(found))
     return code_of(found)
 
 
@@ -81,7 +83,7 @@ def code_of(found: Rehearsal) -> int:
     return _UNKNOWN if found.unknown else _ACCEPTED
 
 
-def rehearsal_screen(found: Rehearsal) -> list[Block]:
+def render_rehearsal_screen(found: Rehearsal) -> list[Block]:
     """Return what a rehearsal has shown.
 
     Without an answer from the guest, refusals of the initrd or from an earlier run still count.

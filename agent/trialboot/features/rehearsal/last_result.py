@@ -21,7 +21,7 @@ from trialboot.features.rehearsal.rules.result import (
     summarize_rehearsal,
 )
 from trialboot.host.door import Host
-from trialboot.host.installed import find_program
+from trialboot.host.installed import find_executable
 from trialboot.host.records import Record
 from trialboot.writers import store
 
@@ -40,7 +40,7 @@ class RehearsedChanges:
     """As in `Outlook`."""
 
 
-def read_rehearsed_changes(
+def read_changes_with_rehearsal_result(
     host: Host,
     wanted: Fingerprint,
     rows: tuple[Change, ...],
@@ -55,7 +55,7 @@ def read_rehearsed_changes(
     """
     if wanted == runs:
         return RehearsedChanges(rows)
-    known = read_rehearsal(host, wanted)
+    known = read_rehearsal_result(host, wanted)
     manifest = object_store.MANIFEST.load(host)
     programs = manifest.seen if isinstance(manifest, Manifest) else ""
     due = can_rehearse(host) and is_rehearsal_due(known, programs, host.timestamp())
@@ -63,7 +63,10 @@ def read_rehearsed_changes(
         return RehearsedChanges(rows, is_due=due)
     return RehearsedChanges(
         rows=sort_by_risk(
-            (*rows, *rehearsal_to_changes(known, proven=_find_node_that_proved(host, candidate)))
+            (
+                *rows,
+                *rehearsal_to_changes(known, proven=_find_node_that_passed_trial(host, candidate)),
+            )
         ),
         sentence=summarize_rehearsal(known),
         is_due=due,
@@ -71,7 +74,7 @@ def read_rehearsed_changes(
     )
 
 
-def read_rehearsal(host: Host, wanted: Fingerprint) -> Rehearsal | None:
+def read_rehearsal_result(host: Host, wanted: Fingerprint) -> Rehearsal | None:
     """Return what a rehearsal of this boot set has shown; None without one."""
     found = RECORD.load(host)
     return found if isinstance(found, Rehearsal) and found.fingerprint == wanted else None
@@ -89,10 +92,10 @@ def can_rehearse(host: Host) -> bool:
 def has_qemu(host: Host) -> bool:
     """Return whether the QEMU for this host's own architecture is installed."""
     program = host.architecture.guest.qemu
-    return bool(program and find_program(host, program))
+    return bool(program and find_executable(host, program))
 
 
-def _find_node_that_proved(host: Host, candidate: Candidate | None) -> str:
+def _find_node_that_passed_trial(host: Host, candidate: Candidate | None) -> str:
     """Return a node like this one that has proven the same change; empty if none is known."""
     asked = read_last_fleet_answer(host)
     entries = asked.entries if asked and candidate else ()

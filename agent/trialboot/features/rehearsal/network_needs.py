@@ -6,13 +6,13 @@ from typing import Final
 from trialboot.core.errors import HostError
 from trialboot.features.rehearsal.rules.guest import NetworkNeeds, Step
 from trialboot.features.rehearsal.rules.network_needs import (
-    build_network_steps,
-    out_of_tree_modules,
+    build_network_test_steps,
+    find_out_of_tree_modules,
     select_modules_to_load,
 )
 from trialboot.features.rehearsal.saved_network import dump_network_state
 from trialboot.host.door import Host
-from trialboot.host.installed import find_program
+from trialboot.host.installed import find_executable
 
 _FOLDERS: Final = (
     "/usr/lib64/xtables", "/usr/lib/xtables",
@@ -31,13 +31,13 @@ def read_network_needs(host: Host, release: str) -> NetworkNeeds:
     Empty if its modules cannot be found, because a refusal would show only that they are missing.
     """
     tree = f"/lib/modules/{release}"
-    steps = _read_steps(host)
+    steps = _read_network_test_steps(host)
     programs = _files_needed_by_steps(host, steps)
     if not (host.exists(_LOADED) or host.exists(tree)):  # neither kernel has modules
         return NetworkNeeds(steps=steps, programs=programs)
     try:
         loaded = host.read_text(_LOADED) if host.exists(_LOADED) else ""
-        files = out_of_tree_modules(host.read_text(f"{tree}/modules.dep"))
+        files = find_out_of_tree_modules(host.read_text(f"{tree}/modules.dep"))
     except HostError:
         return NetworkNeeds()
     small = [
@@ -51,9 +51,9 @@ def read_network_needs(host: Host, release: str) -> NetworkNeeds:
 
 
 @lru_cache(maxsize=1)
-def _read_steps(host: Host) -> tuple[Step, ...]:
+def _read_network_test_steps(host: Host) -> tuple[Step, ...]:
     """Read the host once for all kernels: with 10,000 Services its tools take half a minute."""
-    return build_network_steps(dump_network_state(host))
+    return build_network_test_steps(dump_network_state(host))
 
 
 def _file_size_or_zero(host: Host, path: str) -> int:
@@ -66,7 +66,7 @@ def _file_size_or_zero(host: Host, path: str) -> int:
 def _files_needed_by_steps(host: Host, steps: tuple[Step, ...]) -> tuple[str, ...]:
     """Return the files that the steps use."""
     words = " ".join(word for step in steps for word in step.command).split()
-    found = {find_program(host, word) for word in {"sh", *words} if "/" not in word}
+    found = {find_executable(host, word) for word in {"sh", *words} if "/" not in word}
     folders = (f"/usr/lib/{host.architecture.libraries}/xtables", *_FOLDERS)
     read = [path for folder in folders for path in sorted(host.path(folder).rglob("*"))]
     return (

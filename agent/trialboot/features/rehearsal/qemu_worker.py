@@ -3,7 +3,7 @@
 from typing import Final
 
 from trialboot.core.errors import HostError
-from trialboot.features.rehearsal.rules.guest import FOLDER, Guest, qemu_command
+from trialboot.features.rehearsal.rules.guest import FOLDER, Guest, build_qemu_command
 from trialboot.host import systemd
 from trialboot.host.door import Host
 from trialboot.host.records import Record
@@ -15,13 +15,13 @@ _GRACE: Final = 30.0
 _MAX_OUTPUT_BYTES: Final = 4096
 
 
-def work(host: Host) -> None:
+def run_stored_guest(host: Host) -> None:
     """Run the guest that is stored. Raises `HostError` if QEMU does not start."""
     guest = _GUEST.load(host)
     if not isinstance(guest, Guest):
         raise HostError(guest.why if guest else "there is no machine to run")
     ran = host.run_check(
-        qemu_command(guest, FOLDER, host.architecture),
+        build_qemu_command(guest, FOLDER, host.architecture),
         seconds=guest.seconds, most_bytes=_MAX_OUTPUT_BYTES, environment={},
     )  # fmt: skip
     if ran.code:
@@ -36,6 +36,6 @@ def run_guest(host: Host, guest: Guest) -> None:
     """
     _GUEST.save(host, guest)
     if systemd.is_booted_with_systemd(host):
-        systemd.run_unit(host, _UNIT, guest.seconds + _GRACE)
+        systemd.run_oneshot_service(host, _UNIT, guest.seconds + _GRACE)
     else:
-        work(host)
+        run_stored_guest(host)

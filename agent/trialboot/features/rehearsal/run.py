@@ -16,17 +16,17 @@ from trialboot.features.rehearsal.rules.guest import FOLDER, NetworkNeeds
 from trialboot.features.rehearsal.rules.initrd_check import InitrdTestResult
 from trialboot.features.rehearsal.rules.result import (
     Rehearsal,
-    has_passed_everything,
+    add_guest_results_to_rehearsal,
+    has_guest_passed_all_tests,
     why_rehearsal_must_wait,
-    with_guest_results,
 )
 from trialboot.features.rehearsal.rules.root_disk import RootDisk, choose_root_disk
 from trialboot.features.rehearsal.virtual_machines import GuestRunner, Run, read_entry_files
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
-from trialboot.host.installed import find_program
-from trialboot.host.mounts import mount_containing, read_udev_properties
-from trialboot.host.raid import raid_members_below
+from trialboot.host.installed import find_executable
+from trialboot.host.mounts import find_mount_for_path, read_udev_properties
+from trialboot.host.raid import list_underlying_raid_members
 from trialboot.loaders.menu_files import read_menu
 from trialboot.writers.vault.layout import remove_folder
 from trialboot.writers.vault.room import free_bytes
@@ -90,7 +90,7 @@ def _run_guests_and_compare(  # noqa: PLR0917  each has a type of its own
     """Boot the next kernel; if it refuses something, boot the running one, then the next again."""
     menu = read_menu(host)
     following = read_entry_files(host, menu, wanted)
-    root = read_root_disk(host, wanted.boot_set.command_line)
+    root = read_root_disk_spec(host, wanted.boot_set.command_line)
     test = machines.try_initrd(following, root)
     if test.why_unusable:
         # The initrd is at fault only if it fails twice and the running one works: some healthy
@@ -101,11 +101,13 @@ def _run_guests_and_compare(  # noqa: PLR0917  each has a type of its own
     first = machines.boot_kernel(following)
     if isinstance(first, Unknown):
         return replace(found, unknown=first.why)
-    if has_passed_everything(manifest, first):
-        return with_guest_results(found, manifest, first)
+    if has_guest_passed_all_tests(manifest, first):
+        return add_guest_results_to_rehearsal(found, manifest, first)
     # Only what the running kernel accepts in the same virtual machine can be lost.
     baseline = machines.boot_kernel(read_entry_files(host, menu, running))
-    return with_guest_results(found, manifest, first, machines.boot_kernel(following), baseline)
+    return add_guest_results_to_rehearsal(
+        found, manifest, first, machines.boot_kernel(following), baseline
+    )
 
 
 # --- the root disk ------------------------------------------------------------------------------
@@ -116,17 +118,17 @@ _ABOVE: Final = frozenset({"sd"})
 """Generic disk drivers that sit above every SCSI and SATA controller."""
 
 
-def read_root_disk(host: Host, command_line: str) -> RootDisk | Unknown:
+def read_root_disk_spec(host: Host, command_line: str) -> RootDisk | Unknown:
     """Return the disk on which a boot with this command line can be rehearsed."""
-    if not find_program(host, MAKER):
+    if not find_executable(host, MAKER):
         return Unknown(f"{MAKER} is not installed")
-    mount = mount_containing(host, "/")
+    mount = find_mount_for_path(host, "/")
     if isinstance(mount, Unknown):
         return mount
     udev = read_udev_properties(host, mount.device)
     if isinstance(udev, Unknown):
         return udev
-    members = [member.number for member in raid_members_below(host, mount.device)]
+    members = [member.number for member in list_underlying_raid_members(host, mount.device)]
     drivers = (_disk_controller_driver(host, number) for number in members or [mount.device])
     return choose_root_disk(command_line, udev, frozenset(drivers))
 

@@ -15,10 +15,10 @@ from trialboot.features.rehearsal.rules.network_needs import (
     LINKS,
     NFT,
     Saved,
-    native_nft_tables,
+    find_native_nft_tables,
 )
 from trialboot.host.door import Host
-from trialboot.host.installed import find_program
+from trialboot.host.installed import find_executable
 
 _SECONDS: Final = 600.0
 """nft takes 17 s of CPU time for 10,000 Services, and a rehearsal gets only spare CPU time."""
@@ -29,16 +29,16 @@ _RELEASE: Final = "/proc/sys/kernel/osrelease"
 def dump_network_state(host: Host) -> Saved:
     """Return the output of each tool that is installed and whose kernel support is present."""
     found = {
-        subject: _run_or_unknown(host, command)
+        subject: _read_command_output(host, command)
         for subject, (command, is_there) in _TOOLS.items()
-        if find_program(host, command[0]) and is_there(host)
+        if find_executable(host, command[0]) and is_there(host)
     }
-    if find_program(host, "nft") and _has_module("nf_tables", host):
+    if find_executable(host, "nft") and _has_kernel_module("nf_tables", host):
         found[NFT] = _dump_native_nft_tables(host, found)
     return found
 
 
-def _run_or_unknown(host: Host, command: tuple[str, ...]) -> str | Unknown:
+def _read_command_output(host: Host, command: tuple[str, ...]) -> str | Unknown:
     try:
         return host.run(command, timeout=_SECONDS)
     except HostError as error:
@@ -47,19 +47,19 @@ def _run_or_unknown(host: Host, command: tuple[str, ...]) -> str | Unknown:
 
 def _dump_native_nft_tables(host: Host, saved: Saved) -> str | Unknown:
     """Return the tables that iptables did not save; the saved ones have most of the rules."""
-    listed = _run_or_unknown(host, ("nft", "list", "tables"))
+    listed = _read_command_output(host, ("nft", "list", "tables"))
     if isinstance(listed, Unknown):
         return listed
     texts = []
-    for table in native_nft_tables(listed, saved):
-        text = _run_or_unknown(host, (*_NFT_TABLE, *table))
+    for table in find_native_nft_tables(listed, saved):
+        text = _read_command_output(host, (*_NFT_TABLE, *table))
         if isinstance(text, Unknown):
             return text
         texts.append(text)
     return "".join(texts)
 
 
-def _has_module(name: str, host: Host) -> bool:
+def _has_kernel_module(name: str, host: Host) -> bool:
     """Return whether the kernel has a module, loaded or built in."""
     if not host.exists(_MODULES):  # a kernel without modules: nothing can be loaded
         return True
@@ -82,7 +82,7 @@ def _has_legacy_iptables(path: str, host: Host) -> bool:
 
 _NFT_TABLE: Final = ("nft", "--stateless", "--terse", "list", "table")
 """Without counters, and without the contents of sets."""
-_nf_tables = partial(_has_module, "nf_tables")
+_nf_tables = partial(_has_kernel_module, "nf_tables")
 _TOOLS: Final[Mapping[str, tuple[tuple[str, ...], Callable[[Host], bool]]]] = {
     LINKS: (("ip", "-json", "-details", "link"), lambda _: True),
     "rules": (("ip", "-json", "-4", "rule"), lambda _: True),
@@ -95,6 +95,6 @@ _TOOLS: Final[Mapping[str, tuple[tuple[str, ...], Callable[[Host], bool]]]] = {
     "ip6tables-legacy": (
         ("ip6tables-legacy-save",), partial(_has_legacy_iptables, "/proc/net/ip6_tables_names")
     ),
-    IPSET: (("ipset", "save"), partial(_has_module, "ip_set")),
+    IPSET: (("ipset", "save"), partial(_has_kernel_module, "ip_set")),
     IPVS: (("ipvsadm", "--save", "--numeric"), lambda host: host.exists("/proc/net/ip_vs")),
 }  # fmt: skip

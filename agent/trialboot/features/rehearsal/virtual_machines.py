@@ -21,8 +21,8 @@ from trialboot.features.rehearsal.rules.guest import (
     NetworkNeeds,
     Plan,
     Report,
-    console_failure_line,
-    parse_report,
+    find_failure_line_in_console,
+    parse_guest_report,
 )
 from trialboot.features.rehearsal.rules.initrd_check import (
     NO_PROGRAM,
@@ -99,7 +99,7 @@ class GuestRunner:
     ) -> None:
         self._host = host
         self._run = run
-        self._kept = _kept_object_files_for_guest(host, manifest) if manifest else {}
+        self._kept = _collect_bpf_objects_for_guest(host, manifest) if manifest else {}
         self._read_needs = read_needs
 
     def boot_kernel(self, files: EntryFiles | Unknown) -> Report | Unknown:
@@ -124,12 +124,12 @@ class GuestRunner:
         for _ in range(_TRIES):
             began = self._host.monotonic()
             self._run_with_kvm_or_emulation(guest)
-            report = parse_report(self._read_guest_output("result"), plan.nonce)
+            report = parse_guest_report(self._read_guest_output("result"), plan.nonce)
             if isinstance(report, Report):
                 return report
             if self._host.monotonic() - began >= guest.seconds:
                 return Unknown(f"this host had no time for {files.release} in a virtual machine")
-            line = console_failure_line(self._read_guest_output("console"))
+            line = find_failure_line_in_console(self._read_guest_output("console"))
             why = f"{report.why}: {line or 'no console output'}"
         return Unknown(f"{files.release} in the virtual machine: {why}")
 
@@ -167,14 +167,16 @@ class GuestRunner:
     def _run_with_kvm_or_emulation(self, guest: Guest) -> None:
         """Run a guest with KVM if that works here, otherwise on an emulated processor."""
         if self._host.exists(_KVM) and not self._host.exists(_NO_KVM):
-            self._clear_output_and_run(replace(guest, native=True, seconds=guest.seconds / 4))
+            self._clear_output_and_run_guest(
+                replace(guest, native=True, seconds=guest.seconds / 4)
+            )
             if self._read_guest_output("console").strip():
                 return
             # /dev/kvm can exist on a host that cannot run a guest.
             self._host.path(_NO_KVM).touch()
-        self._clear_output_and_run(guest)
+        self._clear_output_and_run_guest(guest)
 
-    def _clear_output_and_run(self, guest: Guest) -> None:
+    def _clear_output_and_run_guest(self, guest: Guest) -> None:
         for name in ("console", "result"):
             self._host.path(f"{FOLDER}/{name}").unlink(missing_ok=True)
         self._run(guest)
@@ -187,7 +189,7 @@ class GuestRunner:
             return ""
 
 
-def _kept_object_files_for_guest(host: Host, manifest: Manifest) -> dict[str, bytes]:
+def _collect_bpf_objects_for_guest(host: Host, manifest: Manifest) -> dict[str, bytes]:
     """Return the kept objects, and their manifest as if another kernel had loaded them."""
     files: dict[str, bytes] = {
         object_store.MANIFEST: store.as_record(replace(manifest, release="", version=""))

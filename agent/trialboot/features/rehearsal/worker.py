@@ -4,7 +4,7 @@ from functools import partial
 
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice
-from trialboot.features.rehearsal.last_result import RECORD, read_rehearsal
+from trialboot.features.rehearsal.last_result import RECORD, read_rehearsal_result
 from trialboot.features.rehearsal.network_needs import read_network_needs
 from trialboot.features.rehearsal.qemu_worker import run_guest
 from trialboot.features.rehearsal.rules.result import (
@@ -14,27 +14,27 @@ from trialboot.features.rehearsal.rules.result import (
 from trialboot.features.rehearsal.run import rehearse
 from trialboot.host.door import Host
 from trialboot.host.output import print_line
-from trialboot.nextboot.outlook import read_outlook_now
+from trialboot.nextboot.outlook import take_snapshot_and_read_outlook
 from trialboot.writers import store
 
 
-def work(host: Host) -> None:
+def rehearse_and_store_result(host: Host) -> None:
     """Rehearse the boot set of the last snapshot, and store the result for the next snapshot."""
-    outlook = _load_or_read_outlook(host)
+    outlook = _load_or_compute_outlook(host)
     found = rehearse(host, outlook, partial(run_guest, host), partial(read_network_needs, host))
     if found is None or not isinstance(outlook.wanted, Choice):
         print_line("the next boot changes nothing: there is nothing to rehearse")
         return
     stored = merge_with_previous_result(
-        read_rehearsal(host, outlook.wanted.boot_set.fingerprint), found
+        read_rehearsal_result(host, outlook.wanted.boot_set.fingerprint), found
     )
     RECORD.save(host, stored)
     print_line(summarize_rehearsal(stored))
 
 
-def _load_or_read_outlook(host: Host) -> Outlook:
+def _load_or_compute_outlook(host: Host) -> Outlook:
     """Return this boot's stored outlook; without one, read it now. Raises `HostError`."""
     outlook = store.OUTLOOK.load(host)
     if isinstance(outlook, Outlook) and outlook.boot == host.boot_id():
         return outlook
-    return read_outlook_now(host, store.read_trial(host))
+    return take_snapshot_and_read_outlook(host, store.read_trial(host))

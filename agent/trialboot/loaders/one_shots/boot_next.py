@@ -24,28 +24,28 @@ from trialboot.core.loaders.efi import (
     TRIAL_FOLDER,
     LoadOption,
     Partition,
-    format_boot_number,
-    format_boot_order,
-    format_load_option,
+    encode_boot_number,
+    encode_boot_order,
+    encode_load_option,
     is_own_load_option,
     lowest_free_boot_number,
     parse_boot_variable_name,
 )
-from trialboot.core.loaders.esp_images import LoaderImage, find_firmware_partition
+from trialboot.core.loaders.esp_images import LoaderImage, find_firmware_boot_partition
 from trialboot.core.loaders.menu import BOOT_NEXT, NOT_STARTED
 from trialboot.host import efi_variables
 from trialboot.host.files import make_folder, sync_folder, write_durably
-from trialboot.host.mounts import Mount, mount_containing
-from trialboot.loaders.errors import naming, require_known
+from trialboot.host.mounts import Mount, find_mount_for_path
+from trialboot.loaders.errors import naming, raise_if_unknown
 from trialboot.loaders.esps import (
-    esp_partitions,
-    esp_raid_members,
+    find_esp_partitions,
+    find_esp_raid_members,
     find_loader_image,
-    is_esp_backed_by,
+    is_esp_backed_by_partition,
     is_on_md_raid,
 )
 from trialboot.loaders.firmware_entries import (
-    read_boot_number,
+    read_boot_entry_number,
     read_boot_order_numbers,
     read_load_options,
 )
@@ -71,7 +71,7 @@ class BootNext(TrialEnvCarrier):
     def description(self) -> str:
         """A description for the operator."""
         copy = f"UEFI's BootNext and a second copy of GRUB on {self.folder}"
-        members = esp_raid_members(self.host, self.folder)
+        members = find_esp_raid_members(self.host, self.folder)
         if isinstance(members, Unknown):
             return copy
         disks = " or ".join(member.device for member in members)
@@ -90,7 +90,7 @@ class BootNext(TrialEnvCarrier):
     def why_unusable(self) -> tuple[str, ...]:
         """Return why it cannot be used on this host."""
         try:
-            return self._free_space_obstacles(self._find_grub()[0])
+            return self._free_space_obstacles(self._find_grub_image_and_partition()[0])
         except LoaderError as error:
             return (str(error),)
         except OSError as error:
@@ -100,23 +100,23 @@ class BootNext(TrialEnvCarrier):
         """Boot this entry the next time only. BootNext is written last, after its files."""
         self.check_usable()
         with naming("BootNext"):
-            image, partition = self._find_grub()
+            image, partition = self._find_grub_image_and_partition()
             if taken := self.why_boot_next_in_use():
                 raise LoaderError(taken)
             self._copy_grub(image)
             self.write({ONCE: entry, _SOURCE: image.folder})
-            number = self._write_entry(f"/{TRIAL_FOLDER}/{image.files[0]}", partition)
-            self._remove_from_order()
-            efi_variables.write(self.host, "BootNext", format_boot_number(number))
+            number = self._write_firmware_entry(f"/{TRIAL_FOLDER}/{image.files[0]}", partition)
+            self._remove_entry_from_boot_order()
+            efi_variables.write(self.host, "BootNext", encode_boot_number(number))
         if self.pending_entry() != entry:
             raise LoaderError("BootNext does not hold what was written")
 
     def clear_one_shot(self) -> None:
         """Delete a one-shot: BootNext if it is ours, and the file that names the entry."""
         with naming("BootNext"):
-            if self._own_boot_next_option():
+            if self._read_own_boot_next_load_option():
                 efi_variables.remove(self.host, "BootNext")
-            self._remove_from_order()
+            self._remove_entry_from_boot_order()
             block = self.host.path(self.place)
             if block.exists():
                 block.unlink()
@@ -126,7 +126,7 @@ class BootNext(TrialEnvCarrier):
         """Remove our entry and the copy of GRUB."""
         self.clear_one_shot()
         with naming("BootNext"):
-            for name in self._own_entries():
+            for name in self._read_own_firmware_entries():
                 efi_variables.remove(self.host, name)
             copies = [f"{self.own_folder}/{name}" for name in self._own_file_names()]
         self.remove_files(copies)
@@ -140,7 +140,7 @@ class BootNext(TrialEnvCarrier):
         started. The partition of our entry may have left the ESP's RAID, or be the twin of the
         mounted ESP; the entry must then name another one.
         """
-        ours = self._own_boot_next_option()
+        ours = self._read_own_boot_next_load_option()
         # With twin ESPs a doubt counts as set: an overlooked one-shot boots without permission.
         if ours is None or self._is_on_other_partition(ours, in_doubt=self.is_on_array):
             return {}
@@ -151,12 +151,16 @@ class BootNext(TrialEnvCarrier):
 
     def why_one_shot_uncertain(self) -> str:
         """Return why the one-shot is uncertain, or that it will no longer be booted."""
-        return NOT_STARTED if self._was_dropped_unstarted() else super().why_one_shot_uncertain()
+        return (
+            NOT_STARTED
+            if self._was_boot_next_dropped_unused()
+            else super().why_one_shot_uncertain()
+        )
 
     def may_be_set(self) -> bool:
         """Return whether BootNext is ours, or cannot be read."""
         try:
-            return self._own_boot_next_option() is not None
+            return self._read_own_boot_next_load_option() is not None
         except OSError:
             return True
 
@@ -166,7 +170,7 @@ class BootNext(TrialEnvCarrier):
         On a RAID GRUB leaves the block as it is, so our entry is the only evidence. Raises
         `OSError`.
         """
-        entries = self._own_entries()
+        entries = self._read_own_firmware_entries()
         if not entries and (
             self.is_on_array or find_device_with_same_uuid(self.host, self.folder)
         ):
@@ -175,22 +179,26 @@ class BootNext(TrialEnvCarrier):
             return ""
         if any(map(self._is_on_other_partition, entries.values())):
             return f"its one-shot was on another ESP than the one on {self.folder} now"
-        return NOT_STARTED if self._was_dropped_unstarted() else super().why_one_shot_may_be_lost()
+        return (
+            NOT_STARTED
+            if self._was_boot_next_dropped_unused()
+            else super().why_one_shot_may_be_lost()
+        )
 
     def has_lost_one_shot(self) -> bool:
         """Return whether the firmware has dropped a one-shot unstarted. Raises `OSError`."""
         if self.is_on_array:
-            return self.has_entry() and not self._own_entries()
-        return self._was_dropped_unstarted()
+            return self.has_entry() and not self._read_own_firmware_entries()
+        return self._was_boot_next_dropped_unused()
 
     def _is_on_other_partition(self, entry: LoadOption, *, in_doubt: bool = True) -> bool:
         """Return whether an entry starts from a partition that lacks what is written here."""
         has_several = self.is_on_array or bool(find_device_with_same_uuid(self.host, self.folder))
-        return has_several and not is_esp_backed_by(
+        return has_several and not is_esp_backed_by_partition(
             self.host, self.folder, entry.partition, in_doubt=not in_doubt
         )
 
-    def _was_dropped_unstarted(self) -> bool:
+    def _was_boot_next_dropped_unused(self) -> bool:
         """Return whether BootNext is gone, and GRUB's copy has not cleared the one-shot.
 
         Always False on a RAID, where GRUB never clears it.
@@ -198,14 +206,14 @@ class BootNext(TrialEnvCarrier):
         if self.is_on_array:
             return False
         try:
-            return self.has_entry() and not self._own_boot_next_option()
+            return self.has_entry() and not self._read_own_boot_next_load_option()
         except OSError:
             return False  # `read_once` reports the error
 
-    def _own_boot_next_option(self) -> LoadOption | None:
+    def _read_own_boot_next_load_option(self) -> LoadOption | None:
         """Return our entry if BootNext names it."""
-        number = read_boot_number(self.host, "BootNext")
-        entries = self._own_entries().items()
+        number = read_boot_entry_number(self.host, "BootNext")
+        entries = self._read_own_firmware_entries().items()
         return next(
             (option for name, option in entries if parse_boot_variable_name(name) == number), None
         )
@@ -221,26 +229,26 @@ class BootNext(TrialEnvCarrier):
 
     # --- what this host has -----------------------------------------------------------------
 
-    def _find_grub(self) -> tuple[LoaderImage, Partition]:
+    def _find_grub_image_and_partition(self) -> tuple[LoaderImage, Partition]:
         """Return the GRUB to copy, and the partition from which it is started."""
         options = read_load_options(self.host)
         if not options:
             raise LoaderError(
                 "this host was not started by UEFI, or its firmware shows no variables"
             )
-        mount = mount_containing(self.host, self.folder)
+        mount = find_mount_for_path(self.host, self.folder)
         if isinstance(mount, Unknown) or mount.place != self.folder:
             raise LoaderError(f"no ESP is mounted on {self.folder}")
         partitions = self._require_esp_partitions(mount)
-        numbers = require_known(read_boot_order_numbers(self.host))
-        current = read_boot_number(self.host, "BootCurrent")
+        numbers = raise_if_unknown(read_boot_order_numbers(self.host))
+        current = read_boot_entry_number(self.host, "BootCurrent")
         none = Unknown("no such entry")
         started = options.get(current, none) if isinstance(current, int) else none
         order = [options[number] for number in numbers if number in options]
-        image = require_known(
+        image = raise_if_unknown(
             find_loader_image(self.host, self.folder, started, order, partitions)
         )
-        return image, find_firmware_partition(started, order, partitions)
+        return image, find_firmware_boot_partition(started, order, partitions)
 
     def _require_esp_partitions(self, mount: Mount) -> list[Partition]:
         """Return the ESP's partition, or those of the RAID's members that are in sync."""
@@ -250,14 +258,14 @@ class BootNext(TrialEnvCarrier):
             raise LoaderError(f"{self.folder} is mounted read-only")
         if not self.is_on_array and (reason := why_partition_not_writable(self.host, mount)):
             raise LoaderError(reason)
-        return require_known(esp_partitions(self.host, mount))
+        return raise_if_unknown(find_esp_partitions(self.host, mount))
 
     def _own_file_names(self) -> list[str]:
         """Return the names of all files in our folder; only we write there."""
         folder = self.host.path(self.own_folder)
         return sorted(path.name for path in folder.iterdir()) if folder.is_dir() else []
 
-    def _own_entries(self) -> dict[str, LoadOption]:
+    def _read_own_firmware_entries(self) -> dict[str, LoadOption]:
         """Return our entries, by the names of their variables."""
         options = efi_variables.read_boot_options(self.host).items()
         return {
@@ -275,8 +283,8 @@ class BootNext(TrialEnvCarrier):
 
     def _describe_foreign_boot_next(self) -> str:
         """Return what BootNext starts if somebody else has set it; otherwise empty."""
-        number = read_boot_number(self.host, "BootNext")
-        if number is None or self._own_boot_next_option():
+        number = read_boot_entry_number(self.host, "BootNext")
+        if number is None or self._read_own_boot_next_load_option():
             return ""
         if isinstance(number, Unknown):
             return f"something that is not understood ({number.why})"
@@ -309,27 +317,30 @@ class BootNext(TrialEnvCarrier):
             if name.lower().endswith(".efi") and name not in image.files:
                 (folder / name).unlink()
 
-    def _write_entry(self, file: str, partition: Partition) -> int:
+    def _write_firmware_entry(self, file: str, partition: Partition) -> int:
         """Write our only entry, and return its number."""
-        free = require_known(
+        free = raise_if_unknown(
             lowest_free_boot_number(
-                [*read_load_options(self.host), *require_known(read_boot_order_numbers(self.host))]
+                [
+                    *read_load_options(self.host),
+                    *raise_if_unknown(read_boot_order_numbers(self.host)),
+                ]
             )
         )
-        name = next(iter(self._own_entries()), f"Boot{free:04X}")
+        name = next(iter(self._read_own_firmware_entries()), f"Boot{free:04X}")
         option = LoadOption(description=TRIAL_ENTRY, partition=partition, file=file)
-        efi_variables.write(self.host, name, format_load_option(option))
+        efi_variables.write(self.host, name, encode_load_option(option))
         return int(name.removeprefix("Boot"), 16)
 
-    def _remove_from_order(self) -> None:
+    def _remove_entry_from_boot_order(self) -> None:
         """Remove our entry from BootOrder: some firmware adds each entry that it finds."""
         order = read_boot_order_numbers(self.host)
         if isinstance(order, Unknown):
             return
-        ours = {parse_boot_variable_name(name) for name in self._own_entries()}
+        ours = {parse_boot_variable_name(name) for name in self._read_own_firmware_entries()}
         kept = [number for number in order if number not in ours]
         if len(kept) != len(order):
-            efi_variables.write(self.host, "BootOrder", format_boot_order(kept))
+            efi_variables.write(self.host, "BootOrder", encode_boot_order(kept))
 
 
 def _have_same_content(first: Path, second: Path) -> bool:

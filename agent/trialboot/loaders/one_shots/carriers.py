@@ -15,14 +15,14 @@ from trialboot.core.loaders.menu import (
     Menu,
 )
 from trialboot.host.door import Host
-from trialboot.loaders.boot_files import mounts_or_empty
+from trialboot.loaders.boot_files import read_mounts_or_empty
 from trialboot.loaders.one_shots import efi_variable
 from trialboot.loaders.one_shots.boot_next import BootNext
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
 from trialboot.loaders.one_shots.kexec import KexecCarrier
 from trialboot.loaders.one_shots.lost import read_failed_carriers, record_failed_carrier
 from trialboot.loaders.one_shots.own_block import PartitionCarrier
-from trialboot.loaders.one_shots.raid_member import raid_member_carriers
+from trialboot.loaders.one_shots.raid_member import list_raid_member_carriers
 from trialboot.loaders.one_shots.trial_block import SET_IN_THIS_BOOT, TrialEnvCarrier
 
 OneShot: TypeAlias = EnvironmentBlock | TrialEnvCarrier
@@ -46,7 +46,7 @@ def choose_carrier(host: Host) -> OneShot | Unknown:
     reasons: dict[str, None] = {}
     losses = {carrier: place for place, carrier in enumerate(read_failed_carriers(host))}
     for carrier in sorted(
-        _alternative_carriers(host), key=lambda each: losses.get(each.carrier, -1)
+        _list_alternative_carriers(host), key=lambda each: losses.get(each.carrier, -1)
     ):
         against = carrier.why_unusable()
         if not against:
@@ -63,7 +63,7 @@ def carrier_used_by_menu(host: Host, menu: Menu) -> OneShot:
     """Return the carrier from which the menu on disk reads a one-shot."""
     if menu.carrier is None:
         return EnvironmentBlock(host)
-    for carrier in _alternative_carriers(host):
+    for carrier in _list_alternative_carriers(host):
         if carrier.carrier == menu.carrier:
             return carrier
     if menu.carrier.kind == RAID_MEMBER:
@@ -72,14 +72,16 @@ def carrier_used_by_menu(host: Host, menu: Menu) -> OneShot:
     raise LoaderError(f"the menu takes one-shots from {where}: mount it, or run update-grub")
 
 
-def installed_extra_carriers(host: Host, menu: Menu | Unknown) -> list[TrialEnvCarrier]:
+def find_installed_extra_carriers(host: Host, menu: Menu | Unknown) -> list[TrialEnvCarrier]:
     """Return the carriers that have files on this host, without GRUB's own block.
 
     The menu's carrier is always among them, mounted or not: BootNext is in the firmware.
     """
     used = menu.carrier if isinstance(menu, Menu) else None
     return [
-        each for each in _alternative_carriers(host) if each.carrier == used or each.has_files()
+        each
+        for each in _list_alternative_carriers(host)
+        if each.carrier == used or each.has_files()
     ]
 
 
@@ -108,7 +110,7 @@ def why_one_shot_may_be_lost(host: Host, menu: Menu, entry: EntryId) -> str:
         return f"whether it was booted cannot be read: {error.strerror}"
 
 
-def record_if_one_shot_lost(host: Host, menu: Menu | Unknown) -> None:
+def record_carrier_if_one_shot_lost(host: Host, menu: Menu | Unknown) -> None:
     """Record that the menu's carrier has lost a one-shot, if so, before the evidence is deleted.
 
     A failure is ignored, because it must not prevent a rollback: the carrier is then used again.
@@ -133,21 +135,23 @@ def remove_unused_carrier(host: Host, carrier: Carrier) -> None:
 def _find_carrier(host: Host, carrier: Carrier) -> TrialEnvCarrier | None:
     """Return the carrier that a menu names; None for a disk that has left its RAID."""
     if carrier.kind == RAID_MEMBER:
-        return next((each for each in raid_member_carriers(host) if each.carrier == carrier), None)
+        return next(
+            (each for each in list_raid_member_carriers(host) if each.carrier == carrier), None
+        )
     return _IN_FOLDER[carrier.kind](host, carrier.folder)
 
 
-def _alternative_carriers(host: Host) -> tuple[TrialEnvCarrier, ...]:
+def _list_alternative_carriers(host: Host) -> tuple[TrialEnvCarrier, ...]:
     """Return the carriers besides GRUB's own block; the one that depends on least comes first.
 
     A block on a disk needs GRUB alone. The ESP is the last place for one, because the firmware and
     other programs write there too. BootNext also needs the firmware and a second copy of GRUB.
     """
-    places = dict.fromkeys(mount.place for mount in mounts_or_empty(host))
+    places = dict.fromkeys(mount.place for mount in read_mounts_or_empty(host))
     folders = [place for place in places if place == "/efi" or place.startswith("/boot/")]
     return (
         *(PartitionCarrier(host, folder) for folder in folders if folder not in _ESP),
-        *raid_member_carriers(host),
+        *list_raid_member_carriers(host),
         *(PartitionCarrier(host, folder) for folder in folders if folder in _ESP),
         *(BootNext(host, folder) for folder in _ESP),
         KexecCarrier(host),

@@ -26,14 +26,14 @@ def set_one_shot(host: Host, pattern: str, entry: EntryId) -> None:
 
     The trace is written last: while it exists, the firmware has kept the one-shot, too.
     """
-    set_variable(host, ONE_SHOT, pattern)
+    set_systemd_boot_variable(host, ONE_SHOT, pattern)
     with naming(_REFUSED.format(_TRACE)):
         efi_variables.write(host, _TRACE, entry.encode(), _VENDOR)
 
 
 def clear_one_shot(host: Host) -> None:
     """Delete the one-shot, then its trace. Raises `LoaderError`."""
-    set_variable(host, ONE_SHOT, "")
+    set_systemd_boot_variable(host, ONE_SHOT, "")
     with naming(_REFUSED.format(_TRACE)):
         efi_variables.remove(host, _TRACE, _VENDOR)
 
@@ -45,7 +45,7 @@ def why_variable_may_be_lost(host: Host, entry: EntryId) -> str:
     return "" if trace == entry.encode() else lost
 
 
-def set_variable(host: Host, name: str, value: str) -> None:
+def set_systemd_boot_variable(host: Host, name: str, value: str) -> None:
     """Write one of systemd-boot's variables; an empty one is deleted. Raises `LoaderError`."""
     try:
         with naming(_REFUSED.format(name)):

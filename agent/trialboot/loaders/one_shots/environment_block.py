@@ -11,7 +11,7 @@ from trialboot.core.loaders.grub_environment import (
     EnvironmentBackup,
     edit_environment,
     format_environment_backup,
-    has_our_default,
+    is_default_set_by_trialboot,
     parse_environment_backup,
     parse_variables_or_empty,
     restore_host_environment,
@@ -19,23 +19,28 @@ from trialboot.core.loaders.grub_environment import (
 from trialboot.core.loaders.saved_entry import with_one_shot, without_any_one_shot
 from trialboot.core.safety import ENVIRONMENT_BLOCK, grubenv_write_obstacles
 from trialboot.host.door import Host
-from trialboot.host.files import remove_draft, remove_durably, sync_folder, write_durably
-from trialboot.host.journals import checkpoint_journal, write_environment_block
-from trialboot.host.mounts import block_device_kind, mount_containing
+from trialboot.host.files import (
+    remove_durably,
+    remove_leftover_temp_file,
+    sync_folder,
+    write_durably,
+)
+from trialboot.host.journals import checkpoint_file_system_journal, write_environment_block
+from trialboot.host.mounts import block_device_kind, find_mount_for_path
 from trialboot.loaders.boot_files import (
     BLOCK_LIMIT,
     BOOT_SETS,
     GRUB_CFG,
     GRUB_ENVIRONMENT,
     GRUB_FOLDER,
-    read_environment,
+    read_grub_environment_block,
     read_own_env_block,
     read_text,
 )
-from trialboot.loaders.errors import naming, require_known
+from trialboot.loaders.errors import naming, raise_if_unknown
 from trialboot.loaders.one_shots.second_block import (
     clear_second_block_one_shot,
-    second_block_obstacles,
+    find_second_env_block_obstacles,
 )
 
 BEFORE: Final = f"{BOOT_SETS}/grubenv-before.json"
@@ -55,11 +60,11 @@ class EnvironmentBlock:
 
     def why_unusable(self) -> tuple[str, ...]:
         """Return why GRUB cannot clear a one-shot in it."""
-        return env_block_obstacles(self.host, GRUB_ENVIRONMENT)
+        return find_env_block_obstacles(self.host, GRUB_ENVIRONMENT)
 
     def why_default_unwritable(self) -> str:
         """Return why not even the default can be set in it; empty if it can."""
-        where = mount_containing(self.host, GRUB_FOLDER)
+        where = find_mount_for_path(self.host, GRUB_FOLDER)
         if isinstance(where, Unknown) or not where.is_read_only:
             return ""
         return f"{where.place} is mounted read-only: GRUB's environment cannot be written"
@@ -83,30 +88,30 @@ class EnvironmentBlock:
     def values(self) -> dict[str, str]:
         """Return the values in the block. Raises `LoaderError` if we do not know its layout."""
         with naming(GRUB_ENVIRONMENT):
-            return require_known(read_own_env_block(self.host, GRUB_ENVIRONMENT))
+            return raise_if_unknown(read_own_env_block(self.host, GRUB_ENVIRONMENT))
 
     def write(self, values: Mapping[str, str]) -> None:
         """Set the block to exactly these variables."""
-        write_block(self.host, GRUB_ENVIRONMENT, values)
+        write_env_block_variables(self.host, GRUB_ENVIRONMENT, values)
 
     def restore_host_block(self) -> None:
         """Restore the host's own block. Raises `LoaderError` if we do not know its layout."""
         self.values()
-        give_back(self.host, GRUB_ENVIRONMENT)
+        restore_env_block_from_backup(self.host, GRUB_ENVIRONMENT)
 
 
-def env_block_obstacles(host: Host, path: str | Unknown) -> tuple[str, ...]:
+def find_env_block_obstacles(host: Host, path: str | Unknown) -> tuple[str, ...]:
     """Return why GRUB cannot clear a one-shot in the environment block at a path."""
     if isinstance(path, Unknown):
         return grubenv_write_obstacles(path, path)
-    where = mount_containing(host, path)
+    where = find_mount_for_path(host, path)
     if isinstance(where, Unknown):
         return grubenv_write_obstacles(where, where)
     against = grubenv_write_obstacles(where.file_system, block_device_kind(host, where.device))
-    return (*against, *second_block_obstacles(read_environment(host, path)))
+    return (*against, *find_second_env_block_obstacles(read_grub_environment_block(host, path)))
 
 
-def write_block(host: Host, shown: str, values: Mapping[str, str]) -> None:
+def write_env_block_variables(host: Host, shown: str, values: Mapping[str, str]) -> None:
     """Set a block to exactly these variables. Raises `LoaderError`.
 
     Before our default replaces the host's, a copy of the host's block is saved.
@@ -117,7 +122,7 @@ def write_block(host: Host, shown: str, values: Mapping[str, str]) -> None:
         if present is None and not values:
             return
         block = edit_environment(present or b"", values)
-        if has_our_default(values) and not has_our_default(
+        if is_default_set_by_trialboot(values) and not is_default_set_by_trialboot(
             parse_variables_or_empty(present or b"")
         ):
             before, kept = (
@@ -132,7 +137,7 @@ def write_block(host: Host, shown: str, values: Mapping[str, str]) -> None:
         raise LoaderError(f"{shown} does not hold what was written")
 
 
-def give_back(host: Host, shown: str) -> None:
+def restore_env_block_from_backup(host: Host, shown: str) -> None:
     """Restore the host's own block, keeping its later changes. Raises `LoaderError`."""
     path = host.path(shown)
     with naming(shown):
@@ -142,10 +147,10 @@ def give_back(host: Host, shown: str) -> None:
             if block is None:
                 path.unlink()
                 sync_folder(path.parent)
-                checkpoint_journal(host, path.parent)
+                checkpoint_file_system_journal(host, path.parent)
             else:
                 _replace_block_file(host, path, present, block)
-        remove_draft(path)
+        remove_leftover_temp_file(path)
         remove_durably(host.path(BEFORE))
 
 
@@ -160,7 +165,7 @@ def _replace_block_file(host: Host, path: Path, present: bytes | None, block: by
     if block != present:
         mode = 0o644 if present is None else path.stat().st_mode & 0o777
         write_environment_block(host, path, block, mode)
-    checkpoint_journal(host, path.parent)
+    checkpoint_file_system_journal(host, path.parent)
 
 
 def _read_backup(host: Host) -> EnvironmentBackup | None:

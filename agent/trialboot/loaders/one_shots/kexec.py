@@ -12,7 +12,7 @@ from contextlib import suppress
 from typing import ClassVar, Final
 
 from trialboot.config import read_config
-from trialboot.core.command_line import argument_value
+from trialboot.core.command_line import get_argument_value
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ConfigError, HostError, LoaderError
 from trialboot.core.facts import Unknown
@@ -20,7 +20,7 @@ from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.menu import KEXEC, KEXEC_WORD
 from trialboot.core.regex import regex
 from trialboot.host.door import Host
-from trialboot.host.mounts import mount_containing
+from trialboot.host.mounts import find_mount_for_path
 from trialboot.loaders.boot_files import GRUB_FOLDER
 from trialboot.loaders.one_shots.trial_block import ONCE, TrialEnvCarrier
 
@@ -105,7 +105,7 @@ class KexecCarrier(TrialEnvCarrier):
         A token is valid for one start: the next one-shot replaces it. If an operator copies a
         command line with the token, the same kernel starts with the same arguments.
         """
-        token = argument_value(kernel.command_line, KEXEC_WORD)
+        token = get_argument_value(kernel.command_line, KEXEC_WORD)
         if not kernel.by_kexec or isinstance(token, Unknown):
             return False
         try:
@@ -127,7 +127,7 @@ class KexecCarrier(TrialEnvCarrier):
         return "kernel.kexec_load_disabled is set" if disabled else ""
 
     def _why_folder_not_writable(self) -> str:
-        mount = mount_containing(self.host, self.folder)
+        mount = find_mount_for_path(self.host, self.folder)
         if isinstance(mount, Unknown):
             return mount.why
         return f"{mount.place} is mounted read-only" if mount.is_read_only else ""

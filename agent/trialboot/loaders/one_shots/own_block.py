@@ -9,8 +9,13 @@ from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import OWN_BLOCK
 from trialboot.core.regex import regex
 from trialboot.host.door import Host
-from trialboot.host.mounts import Mount, block_device_kind, mount_containing, read_udev_properties
-from trialboot.loaders.errors import require_known
+from trialboot.host.mounts import (
+    Mount,
+    block_device_kind,
+    find_mount_for_path,
+    read_udev_properties,
+)
+from trialboot.loaders.errors import raise_if_unknown
 from trialboot.loaders.found_disks import find_device_with_same_uuid
 from trialboot.loaders.one_shots.trial_block import TrialEnvCarrier
 
@@ -31,7 +36,7 @@ class PartitionCarrier(TrialEnvCarrier):
 
     def why_unusable(self) -> tuple[str, ...]:
         """Return why GRUB cannot clear a one-shot there."""
-        mount = mount_containing(self.host, self.folder)
+        mount = find_mount_for_path(self.host, self.folder)
         if isinstance(mount, Unknown) or mount.place != self.folder:
             return (f"no partition is mounted on {self.folder}",)
         if reason := why_partition_not_writable(self.host, mount):
@@ -51,8 +56,10 @@ class PartitionCarrier(TrialEnvCarrier):
         return {**super().menu_script_variables(), "CARRIER_UUID": self._file_system_uuid()}
 
     def _file_system_uuid(self) -> str:
-        mount = require_known(mount_containing(self.host, self.folder))
-        uuid = require_known(read_udev_properties(self.host, mount.device)).get("ID_FS_UUID", "")
+        mount = raise_if_unknown(find_mount_for_path(self.host, self.folder))
+        uuid = raise_if_unknown(read_udev_properties(self.host, mount.device)).get(
+            "ID_FS_UUID", ""
+        )
         if not _UUID.fullmatch(uuid):
             raise LoaderError(f"udev reports no UUID of the file system on {self.folder}")
         return uuid

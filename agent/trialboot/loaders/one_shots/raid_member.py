@@ -10,17 +10,17 @@ from typing import ClassVar, Final
 
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
-from trialboot.core.formats.small_fat import SmallFat, format_small_fat, parse_small_fat
+from trialboot.core.formats.small_fat import SmallFat, build_small_fat_image, parse_small_fat_image
 from trialboot.core.loaders.grub import format_environment
 from trialboot.core.loaders.grub_environment import parse_variables_or_empty
 from trialboot.core.loaders.menu import RAID_MEMBER
 from trialboot.core.regex import regex
 from trialboot.host.door import Host
-from trialboot.host.mounts import block_size, mount_containing, read_udev_properties
+from trialboot.host.mounts import find_mount_for_path, read_disk_block_size, read_udev_properties
 from trialboot.host.raid import (
     BOOT_SECTORS,
     ArrayMember,
-    raid_members_below,
+    list_underlying_raid_members,
     read_boot_sectors,
     write_boot_sectors,
 )
@@ -70,21 +70,21 @@ class RaidMemberCarrier(TrialEnvCarrier):
 
     def read(self) -> dict[str, str] | Unknown:
         """Return the variables that GRUB sees in the block. Raises `OSError`."""
-        ours = self._read_own_fat()
+        ours = self._read_own_fat_file_system()
         return {} if ours is None else parse_variables_or_empty(ours.content)
 
     def write(self, values: Mapping[str, str]) -> None:
         """Replace the whole file system. Raises `LoaderError`."""
         with naming(self.member.device):
-            present = self._read_own_fat()
+            present = self._read_own_fat_file_system()
             # If udev no longer knows the disk, use the serial number that is stored on it.
             serial = self.folder or (present.serial if present else "")
             ours = SmallFat(serial, format_environment(values))
-            write_boot_sectors(self.host, self.member, format_small_fat(ours))
+            write_boot_sectors(self.host, self.member, build_small_fat_image(ours))
 
     def has_block(self) -> bool:
         """Return whether the boot sectors are ours. Raises `OSError`."""
-        return self._read_own_fat() is not None
+        return self._read_own_fat_file_system() is not None
 
     def has_files(self) -> bool:
         """Return whether the boot sectors are ours, or cannot be read."""
@@ -96,12 +96,12 @@ class RaidMemberCarrier(TrialEnvCarrier):
     def remove(self) -> None:
         """Fill the boot sectors with zeros again, if they are ours."""
         with naming(self.member.device):
-            if self._read_own_fat():
+            if self._read_own_fat_file_system():
                 write_boot_sectors(self.host, self.member, bytes(BOOT_SECTORS))
 
-    def _read_own_fat(self) -> SmallFat | None:
+    def _read_own_fat_file_system(self) -> SmallFat | None:
         """Return our file system; None without one. Raises `OSError`."""
-        return parse_small_fat(read_boot_sectors(self.host, self.member))
+        return parse_small_fat_image(read_boot_sectors(self.host, self.member))
 
     def _why_member_unusable(self) -> str:
         member = self.member
@@ -111,44 +111,52 @@ class RaidMemberCarrier(TrialEnvCarrier):
             return f"{member.device} is a whole disk: it starts with the boot loader"
         if not member.is_in_sync:
             return f"{member.device} is not in sync with {member.array}"
-        if (size := block_size(self.host, member.number)) != _BLOCK:
+        if (size := read_disk_block_size(self.host, member.number)) != _BLOCK:
             return f"{member.device} has blocks of {size} bytes"
-        serial = _read_serial(self.host, member)
+        serial = _read_fat_serial_number(self.host, member)
         return serial.why if isinstance(serial, Unknown) else ""
 
     def _why_sectors_unavailable(self) -> str:
         try:
-            if self._read_own_fat() or not any(read_boot_sectors(self.host, self.member)):
+            if self._read_own_fat_file_system() or not any(
+                read_boot_sectors(self.host, self.member)
+            ):
                 return ""
         except OSError as error:
             return f"{self.member.device}: {error.strerror}"
         return f"something else is in {self.place}: {_REMEDY}"
 
 
-def raid_member_carriers(host: Host) -> list[RaidMemberCarrier]:
+def list_raid_member_carriers(host: Host) -> list[RaidMemberCarrier]:
     """Return the members of the arrays that GRUB reads its menu from: it sees their disks.
 
     A disk that has failed stays a member until somebody removes it. If it can no longer be read,
     it counts as having left the array.
     """
-    mount = mount_containing(host, GRUB_FOLDER)
-    members = () if isinstance(mount, Unknown) else raid_members_below(host, mount.device)
-    present = (member for member in members if member.is_in_sync or _is_readable(host, member))
-    serials = ((member, _read_serial(host, member)) for member in present)
+    mount = find_mount_for_path(host, GRUB_FOLDER)
+    members = (
+        () if isinstance(mount, Unknown) else list_underlying_raid_members(host, mount.device)
+    )
+    present = (
+        member
+        for member in members
+        if member.is_in_sync or _are_boot_sectors_readable(host, member)
+    )
+    serials = ((member, _read_fat_serial_number(host, member)) for member in present)
     return [
         RaidMemberCarrier(host, "" if isinstance(serial, Unknown) else serial, member)
         for member, serial in serials
     ]
 
 
-def _is_readable(host: Host, member: ArrayMember) -> bool:
+def _are_boot_sectors_readable(host: Host, member: ArrayMember) -> bool:
     try:
         return bool(read_boot_sectors(host, member))
     except OSError:
         return False
 
 
-def _read_serial(host: Host, member: ArrayMember) -> str | Unknown:
+def _read_fat_serial_number(host: Host, member: ArrayMember) -> str | Unknown:
     """Return the serial number of our file system on a member.
 
     It comes from the member's own UUID, which a disk that replaces it does not have.

@@ -22,7 +22,7 @@ from trialboot.core.loaders.grub_environment import (
 )
 from trialboot.core.loaders.saved_entry import ONCE
 from trialboot.host.door import Host
-from trialboot.host.mounts import mount_containing
+from trialboot.host.mounts import find_mount_for_path
 from trialboot.host.sectors import read_sectors, write_sectors
 from trialboot.loaders.errors import naming
 
@@ -42,7 +42,7 @@ class _SecondBlock:
     content: bytes
 
 
-def merge_second_block(
+def merge_second_env_block(
     host: Host, scripts: Sequence[Script], environment: Mapping[str, str]
 ) -> Mapping[str, str] | Unknown:
     """Return the variables of both blocks, as the menu sees them after its first lines."""
@@ -59,7 +59,7 @@ def merge_second_block(
     )
 
 
-def second_block_obstacles(environment: Mapping[str, str] | Unknown) -> tuple[str, ...]:
+def find_second_env_block_obstacles(environment: Mapping[str, str] | Unknown) -> tuple[str, ...]:
     """Return why no one-shot of ours can be in grubenv or in the second block, if there is one."""
     if isinstance(environment, Unknown) or not environment.get(SECOND_BLOCK):
         return ()
@@ -91,13 +91,13 @@ def clear_second_block_one_shot(host: Host, cfg: str, environment: Mapping[str, 
 
 
 def _read_second_block(host: Host, cfg: str, place: str) -> _SecondBlock | Unknown:
-    sectors, mount = parse_block_list(place), mount_containing(host, cfg)
+    sectors, mount = parse_block_list(place), find_mount_for_path(host, cfg)
     if isinstance(sectors, Unknown):
         return sectors
     if isinstance(mount, Unknown):
         return Unknown(f"{_NAME}: {mount.why}")
     device, (offset, size) = mount.source, sectors
-    if _has_several_disks(host, device):
+    if _is_multi_device_btrfs(host, device):
         return Unknown(f"{_NAME} is on one disk of several: which of them GRUB reads is not known")
     try:
         return _SecondBlock(device, offset, read_sectors(host, device, offset, size))
@@ -105,7 +105,7 @@ def _read_second_block(host: Host, cfg: str, place: str) -> _SecondBlock | Unkno
         return Unknown(f"{_NAME} on {device}: {error.strerror}")
 
 
-def _has_several_disks(host: Host, device: str) -> bool:
+def _is_multi_device_btrfs(host: Host, device: str) -> bool:
     """Return whether the btrfs on a device spans several devices (see /sys/fs/btrfs)."""
     name = Path(device).name
     folders = host.path("/sys/fs/btrfs").glob("*/devices")

@@ -14,10 +14,10 @@ from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.grub import format_environment
 from trialboot.core.loaders.menu import Carrier
 from trialboot.host.door import Host
-from trialboot.host.files import make_folder, remove_if_empty, sync_folder, write_durably
-from trialboot.host.journals import checkpoint_journal
-from trialboot.loaders.boot_files import mounts_or_empty, read_own_env_block
-from trialboot.loaders.errors import naming, require_known
+from trialboot.host.files import make_folder, remove_folder_if_empty, sync_folder, write_durably
+from trialboot.host.journals import checkpoint_file_system_journal
+from trialboot.loaders.boot_files import read_mounts_or_empty, read_own_env_block
+from trialboot.loaders.errors import naming, raise_if_unknown
 
 ONCE: Final = "trialboot_once"
 """The key that names the entry; GRUB empties it."""
@@ -97,7 +97,7 @@ class TrialEnvCarrier(ABC):
 
     def pending_entry(self) -> str:
         """Return the entry that is booted once; empty for none."""
-        return require_known(self.read_once())
+        return raise_if_unknown(self.read_once())
 
     def read_once(self) -> str | Unknown:
         """Return the entry that is booted once, or Unknown if the block cannot be read."""
@@ -116,7 +116,7 @@ class TrialEnvCarrier(ABC):
 
         GRUB finds the file system without a mount.
         """
-        is_mounted = any(mount.place == self.folder for mount in mounts_or_empty(self.host))
+        is_mounted = any(mount.place == self.folder for mount in read_mounts_or_empty(self.host))
         if is_mounted or not self.may_be_set():
             return ""
         return f"the one-shot is stored on {self.folder}, which is not mounted: mount it"
@@ -147,11 +147,11 @@ class TrialEnvCarrier(ABC):
         """Replace the block durably. Raises `LoaderError`, also if the file is not a block."""
         path = self.host.path(self.place)
         with naming(self.place):
-            require_known(self.read())
+            raise_if_unknown(self.read())
             make_folder(path.parent)
             # No mode: vfat has none, and refuses to set one.
             write_durably(path, format_environment(values), mode=None)
-            checkpoint_journal(self.host, path.parent)
+            checkpoint_file_system_journal(self.host, path.parent)
 
     def has_block(self) -> bool:
         """Return whether the block exists. Raises `OSError`."""
@@ -178,4 +178,4 @@ class TrialEnvCarrier(ABC):
                 self.host.path(file).unlink(missing_ok=True)
             if folder.is_dir():
                 sync_folder(folder)
-                remove_if_empty(folder)
+                remove_folder_if_empty(folder)

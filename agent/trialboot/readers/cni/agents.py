@@ -13,13 +13,13 @@ from trialboot.host.processes import (
     find_live_processes,
     find_processes_by_pid_filter,
 )
-from trialboot.host.systemd import unit_property
+from trialboot.host.systemd import read_unit_property
 from trialboot.readers.cni import pods
 from trialboot.readers.cni.containers import (
     CgroupMembership,
     Container,
     read_cgroup_membership,
-    read_container,
+    read_container_name_and_image,
 )
 from trialboot.readers.cni.logs import read_log_refusals
 
@@ -57,20 +57,20 @@ class _AgentReader:
             elif NAMESPACES.fullmatch(pod.namespace):
                 container = self._identify_container(name, place, pod)
                 self._running.add((pod.uid, container.name))
-                yield self._read_agent(name, age, pod, container)
+                yield self._read_container_agent(name, age, pod, container)
         yield from self._read_agents_known_from_logs()
 
     def _read_service_agent(self, name: str, place: CgroupMembership, age: float) -> Agent:
         """Read an agent that is a service, or whose pod has no logs."""
-        image = read_container(self._host, place.container).image
-        restarts = _unit_restarts(self._host, place.unit)
+        image = read_container_name_and_image(self._host, place.container).image
+        restarts = _read_unit_restart_count(self._host, place.unit)
         return Agent(name=name, age=age, restarts=restarts, image=image, pod=place.pod)
 
     def _identify_container(
         self, agent: str, place: CgroupMembership, pod: pods.LoggedPod
     ) -> Container:
         """Return the container of an agent, with its usual name if the runtime gives none."""
-        container = read_container(self._host, place.container)
+        container = read_container_name_and_image(self._host, place.container)
         if container.name:
             return container
         usual = (name for name in pods.list_container_names(pod) if AGENT_OF.get(name) == agent)
@@ -88,10 +88,10 @@ class _AgentReader:
             for name in AGENT_OF.keys() & set(pods.list_container_names(pod)):
                 ran = any(log.this_boot for log in pods.list_container_logs(pod, name, self._boot))
                 if ran and (pod.uid, name) not in self._running:
-                    age, container = self._find_oldest_container_process(pod, name)
-                    yield self._read_agent(AGENT_OF[name], age, pod, container)
+                    age, container = self._read_container_process_age(pod, name)
+                    yield self._read_container_agent(AGENT_OF[name], age, pod, container)
 
-    def _find_oldest_container_process(
+    def _read_container_process_age(
         self, pod: pods.LoggedPod, name: str
     ) -> tuple[float, Container]:
         """Return the age of a container's oldest process, whatever its name; 0 if it has none."""
@@ -101,7 +101,7 @@ class _AgentReader:
             place = read_cgroup_membership(self._host, pid)
             if place is None or place.pod != pod.uid:
                 return False
-            containers[pid] = read_container(self._host, place.container)
+            containers[pid] = read_container_name_and_image(self._host, place.container)
             return containers[pid].name == name
 
         with suppress(HostError):
@@ -111,7 +111,7 @@ class _AgentReader:
                 return oldest.age, containers[oldest.pid]
         return 0.0, Container(name=name)
 
-    def _read_agent(
+    def _read_container_agent(
         self, name: str, age: float, pod: pods.LoggedPod, container: Container
     ) -> Agent:
         logs = pods.list_container_logs(pod, container.name, self._boot)
@@ -141,8 +141,8 @@ def _oldest_process_ages(
     return ages
 
 
-def _unit_restarts(host: Host, unit: str) -> int | None:
+def _read_unit_restart_count(host: Host, unit: str) -> int | None:
     try:
-        return int(unit_property(host, unit, "Service", "NRestarts")) if unit else None
+        return int(read_unit_property(host, unit, "Service", "NRestarts")) if unit else None
     except (HostError, ValueError, TypeError):
         return None

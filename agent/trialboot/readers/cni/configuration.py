@@ -49,7 +49,7 @@ def read_configuration(host: Host) -> CniConfiguration | Unknown | None:
 
     An invalid file is Unknown, unless the runtime skips it and a later file is valid.
     """
-    folders = (folder for folder in _FOLDERS if folder != _K3S or _may_k3s_use_its_folder(host))
+    folders = (folder for folder in _FOLDERS if folder != _K3S or _may_use_k3s_cni_folder(host))
     configurations = (_read_first_config_in_folder(host, folder) for folder in folders)
     return next(filter(None, configurations), None)
 
@@ -92,7 +92,7 @@ def _multus_delegate_types(plugin: Mapping[str, Any]) -> Iterator[str]:
             yield from [_plugin_type(one) for one in chain]
 
 
-def _may_k3s_use_its_folder(host: Host) -> bool:
+def _may_use_k3s_cni_folder(host: Host) -> bool:
     """Return False if k3s has left its folder for another CNI; flannel's file stays behind."""
     try:
         return b"/agent/etc/cni/net.d" in read_with_size_limit(host.path(_K3S_RUNTIME), _MAX_BYTES)
@@ -125,7 +125,7 @@ def _read_config_with_delegate(host: Host, folder: str, name: str) -> CniConfigu
     multus = next(
         plugin for plugin in _parse_plugin_list(path, raw) if _plugin_type(plugin) in _MULTUS
     )
-    delegate = _read_delegate(host, folder, multus)
+    delegate = _read_multus_delegate_config(host, folder, multus)
     if delegate is None:
         return found
     both = hashlib.sha256(f"{found.digest} {delegate.digest}".encode()).hexdigest()
@@ -134,7 +134,9 @@ def _read_config_with_delegate(host: Host, folder: str, name: str) -> CniConfigu
     )
 
 
-def _read_delegate(host: Host, folder: str, multus: Mapping[str, Any]) -> CniConfiguration | None:
+def _read_multus_delegate_config(
+    host: Host, folder: str, multus: Mapping[str, Any]
+) -> CniConfiguration | None:
     """Read the configuration that `clusterNetwork` names; None if this host does not have it.
 
     It may also be the name of a network attachment, which only the API server knows.

@@ -78,16 +78,16 @@ def parse_cgroup_membership(text: str) -> CgroupMembership:
     )
 
 
-def read_container(host: Host, identity: str) -> Container:
+def read_container_name_and_image(host: Host, identity: str) -> Container:
     """Read name and image of a container from the first runtime that has a file for its id."""
     for specification in _SPECIFICATIONS if identity else ():
         with suppress(OSError):
             path = str(host.path(specification.format(identity)))
-            return parse_container(read_with_size_limit(path, _MAX_BYTES))
+            return parse_container_name_and_image(read_with_size_limit(path, _MAX_BYTES))
     return Container()
 
 
-def parse_container(raw: bytes) -> Container:
+def parse_container_name_and_image(raw: bytes) -> Container:
     """Parse name and image from an OCI runtime specification, or from docker's own file."""
     try:
         specification = json.loads(raw)

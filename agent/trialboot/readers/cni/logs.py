@@ -15,9 +15,9 @@ from trialboot.core.verify.cni import REFUSAL, SPLAT
 from trialboot.core.verify.refusals import (
     MAX_QUOTES,
     RefusalStreak,
-    best_quotes,
     extract_refusal_quote,
     find_refusal_streaks,
+    select_refusal_quotes,
 )
 from trialboot.host.door import Host
 from trialboot.host.reading import read_tail, sanitize_line
@@ -42,7 +42,7 @@ def read_log_refusals(
             found += parse_refusals(_read_log_tail(host, log.path).decode(errors="replace"), boot)
     dated = ((at, quote) for at, quote in found if at is not None and boot.includes(at))
     streaks = find_refusal_streaks((boot.now - at, quote) for at, quote in dated)
-    return best_quotes(quote for _, quote in found), streaks
+    return select_refusal_quotes(quote for _, quote in found), streaks
 
 
 def parse_refusals(text: str, boot: BootTimeSpan) -> list[tuple[float | None, str]]:

@@ -60,13 +60,13 @@ class _TolerantFileReader:
             return ()
 
 
-def read_devices(host: Host) -> tuple[tuple[Device, ...], tuple[str, ...]]:
+def read_device_firmware_versions(host: Host) -> tuple[tuple[Device, ...], tuple[str, ...]]:
     """Return the devices of all sources, and a sentence for each file that cannot be read."""
     files = _TolerantFileReader(host)
     sources = (
         _read_bios_version,
         _read_microcode_version,
-        _read_disk_and_ib_firmware,
+        _read_disk_and_infiniband_firmware,
         _read_amdgpu_firmware,
         _read_nvidia_firmware,
     )
@@ -74,12 +74,12 @@ def read_devices(host: Host) -> tuple[tuple[Device, ...], tuple[str, ...]]:
     return devices, tuple(files.unread)
 
 
-def parse_microcode(text: str) -> tuple[str, ...]:
+def parse_microcode_revisions(text: str) -> tuple[str, ...]:
     """Return the revisions in `/proc/cpuinfo`, sorted. Virtual machines often show a false one."""
     return tuple(sorted(set(_MICROCODE.findall(text))))
 
 
-def parse_nvidia(text: str) -> dict[str, str]:
+def parse_nvidia_gpu_information(text: str) -> dict[str, str]:
     """Parse model and versions in `/proc/driver/nvidia/gpus/BUS/information`.
 
     Values that the driver does not know (`N/A`, `??`) are left out.
@@ -96,12 +96,12 @@ def _read_bios_version(files: _TolerantFileReader) -> Iterator[Device]:
 
 
 def _read_microcode_version(files: _TolerantFileReader) -> Iterator[Device]:
-    revisions = parse_microcode(files.text("/proc/cpuinfo"))
+    revisions = parse_microcode_revisions(files.text("/proc/cpuinfo"))
     if revisions:
         yield Device(kind="microcode", name="CPU", running=", ".join(revisions))
 
 
-def _read_disk_and_ib_firmware(files: _TolerantFileReader) -> Iterator[Device]:
+def _read_disk_and_infiniband_firmware(files: _TolerantFileReader) -> Iterator[Device]:
     for kind, folder, device, file in _LISTED:
         for name in files.names(folder):
             running = files.line(f"{folder}/{name}{device}/{file}")
@@ -126,7 +126,7 @@ def _read_amdgpu_firmware(files: _TolerantFileReader) -> Iterator[Device]:
 
 def _read_nvidia_firmware(files: _TolerantFileReader) -> Iterator[Device]:
     for bus in files.names(_NVIDIA):
-        information = parse_nvidia(files.text(f"{_NVIDIA}/{bus}/information"))
+        information = parse_nvidia_gpu_information(files.text(f"{_NVIDIA}/{bus}/information"))
         for part in ("Video BIOS", "GPU Firmware"):
             if part in information:
                 words = (bus, information.get("Model", ""), part)

@@ -20,7 +20,7 @@ _VERSION_NAME, _VERSION_VALUE = 103, 104
 _DUMP: Final = 0x300
 
 
-def read_devlink(
+def read_devlink_firmware_versions(
     exchange: netlink.Netlink = ask_generic_netlink,
 ) -> tuple[tuple[Device, ...], tuple[str, ...]]:
     """Return the devices that devlink knows, and a sentence if they cannot be read.
@@ -71,7 +71,7 @@ def _iter_attributes(body: bytes) -> Iterator[tuple[int, bytes]]:
     while at < len(body):
         length, kind = netlink.unpack("=HH", body[at:])
         if not 4 <= length <= len(body) - at:  # noqa: PLR2004  the header's own length
-            raise netlink.truncated_reply_error()
+            raise netlink.make_truncated_reply_error()
         yield kind & 0x3FFF, body[at + 4 : at + length]
         at += (length + 3) & ~3
 

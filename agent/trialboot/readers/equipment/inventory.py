@@ -3,8 +3,8 @@
 from trialboot.core.nextboot.facts import Equipment
 from trialboot.host.door import Host
 from trialboot.host.netlink import Netlink
-from trialboot.readers.equipment.devices import read_devices
-from trialboot.readers.equipment.devlink import ask_generic_netlink, read_devlink
+from trialboot.readers.equipment.devices import read_device_firmware_versions
+from trialboot.readers.equipment.devlink import ask_generic_netlink, read_devlink_firmware_versions
 from trialboot.readers.equipment.fwupd import read_pending_firmware_updates
 from trialboot.readers.equipment.interfaces import (
     AskDriver,
@@ -13,7 +13,7 @@ from trialboot.readers.equipment.interfaces import (
 )
 
 
-def read_equipment(
+def read_hardware_inventory(
     host: Host,
     *,
     ask: AskDriver = query_ethtool_driver_info,
@@ -23,7 +23,11 @@ def read_equipment(
 
     `ask` (ioctl) and `exchange` (netlink) call the kernel; tests replace them.
     """
-    results = (read_devices(host), read_devlink(exchange), read_pending_firmware_updates(host))
+    results = (
+        read_device_firmware_versions(host),
+        read_devlink_firmware_versions(exchange),
+        read_pending_firmware_updates(host),
+    )
     return Equipment(
         interfaces=read_interfaces(host, ask=ask),
         devices=tuple(sorted(device for devices, _ in results for device in devices)),

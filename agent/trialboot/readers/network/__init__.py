@@ -24,7 +24,7 @@ from trialboot.core.verify.facts import (
 )
 from trialboot.host import netlink, rtnetlink
 from trialboot.host.door import Host
-from trialboot.host.reading import read_attribute
+from trialboot.host.reading import read_proc_or_sysfs_value
 from trialboot.host.rtnetlink import AddressEntry, LinkEntry, NeighbourEntry
 from trialboot.readers.network.routes import (
     Hop,
@@ -66,13 +66,13 @@ def read_network(
     addresses = read("addresses", rtnetlink.read_addresses)
     routes, rules = read("routes", dump_routes), read("rules", dump_rules)
     neighbours = read("neighbours", rtnetlink.read_neighbours)
-    tunnel_ends = read("forwarding tables", rtnetlink.read_tunnel_ends)
+    tunnel_ends = read("forwarding tables", rtnetlink.read_tunnel_endpoints)
     links = read("links", rtnetlink.read_links)
     names = links if isinstance(links, Unknown) else {link.number: link.name for link in links}
-    found = _parse_dump(
+    found = _parse_netlink_dump(
         "routes", routes, names, partial(parse_route, objects=_make_nexthop_lookup(host, exchange))
     )
-    gateways = _parse_dump("neighbours", neighbours, names, _resolved_gateway)
+    gateways = _parse_netlink_dump("neighbours", neighbours, names, _convert_neighbour_to_gateway)
     if isinstance(found, Unknown):
         gateways = found
     elif not isinstance(gateways, Unknown):  # other neighbours were asked, too
@@ -80,12 +80,18 @@ def read_network(
         gateways = tuple(one for one in gateways if (one.link, one.address) in known)
     mac_origin = partial(_read_mac_origin, os.fsencode(host.path("/sys/class/net")))
     return Network(
-        links=_parse_dump("links", links, names, partial(_convert_link, mac_origin=mac_origin)),
-        addresses=_parse_dump("addresses", addresses, names, _convert_address),
+        links=_parse_netlink_dump(
+            "links", links, names, partial(_convert_link, mac_origin=mac_origin)
+        ),
+        addresses=_parse_netlink_dump("addresses", addresses, names, _convert_address),
         routes=found,
-        rules=_parse_dump("rules", rules, {}, parse_rule),
-        neighbours=_parse_dump("neighbours", neighbours, names, _permanent_neighbour),
-        tunnels=_parse_dump("forwarding tables", tunnel_ends, names, _permanent_tunnel_end),
+        rules=_parse_netlink_dump("rules", rules, {}, parse_rule),
+        neighbours=_parse_netlink_dump(
+            "neighbours", neighbours, names, _convert_permanent_neighbour
+        ),
+        tunnels=_parse_netlink_dump(
+            "forwarding tables", tunnel_ends, names, _convert_permanent_tunnel_peer
+        ),
         gateways=gateways,
         attachments=attachments,
     )
@@ -116,19 +122,19 @@ def _convert_address(entry: AddressEntry, names: Names) -> Iterable[Address]:
         yield Address(link=link, address=entry.address, scope=entry.scope, deprecated=deprecated)
 
 
-def _permanent_neighbour(entry: NeighbourEntry, names: Names) -> Iterable[Neighbour]:
+def _convert_permanent_neighbour(entry: NeighbourEntry, names: Names) -> Iterable[Neighbour]:
     """Yield the neighbour if it is permanent."""
     if entry.state & _PERMANENT and entry.link in names:
         yield Neighbour(link=names[entry.link], address=entry.address, mac=entry.mac)
 
 
-def _permanent_tunnel_end(entry: NeighbourEntry, names: Names) -> Iterable[Tunnel]:
+def _convert_permanent_tunnel_peer(entry: NeighbourEntry, names: Names) -> Iterable[Tunnel]:
     """Yield the other end of a tunnel if it is permanent."""
     if entry.state & _PERMANENT and entry.link in names:
         yield Tunnel(link=names[entry.link], address=entry.address)
 
 
-def _resolved_gateway(entry: NeighbourEntry, names: Names) -> Iterable[Gateway]:
+def _convert_neighbour_to_gateway(entry: NeighbourEntry, names: Names) -> Iterable[Gateway]:
     """Yield the neighbour if it was asked for its MAC."""
     if entry.state & (_ANSWERED | _SILENT) and entry.link in names:
         answers = bool(entry.state & _ANSWERED)
@@ -157,7 +163,7 @@ def _default_gateways(routes: Iterable[Route]) -> set[tuple[str, str]]:
     return {(route.link, route.gateway) for route in defaults if route.gateway}
 
 
-def _parse_dump(
+def _parse_netlink_dump(
     subject: str,
     entries: tuple[_T, ...] | Unknown,
     names: Names | Unknown,
@@ -195,7 +201,7 @@ def _read_mac_origin(links: bytes, name: bytes) -> str:
     Empty if the link went away, or if /sys shows another network namespace.
     """
     try:
-        origin = read_attribute(b"%s/%s/addr_assign_type" % (links, name))
+        origin = read_proc_or_sysfs_value(b"%s/%s/addr_assign_type" % (links, name))
     except OSError:
         return ""
     return _MAC_ORIGINS.get(origin.strip(), "")

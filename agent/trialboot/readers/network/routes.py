@@ -100,7 +100,9 @@ def parse_route(
     if family not in netlink.FAMILIES or flags & _CLONED:
         return ()
     attributes = netlink.parse_attributes(body, 12)
-    table = netlink.u32_attribute(attributes, RTA_TABLE, table)  # the header holds 255 tables only
+    table = netlink.decode_u32_attribute(
+        attributes, RTA_TABLE, table
+    )  # the header holds 255 tables only
     if table == _TABLE_LOCAL and protocol == _PROTOCOL_KERNEL:
         return ()
     destination = _format_cidr(family, attributes.get(RTA_DST, b""), length) or "default"
@@ -130,7 +132,7 @@ def _format_other_route_attributes(attributes: netlink.Attributes) -> tuple[str,
     for kind in sorted(attributes.keys() - _ROUTE_ATTRIBUTES - _VOLATILE):
         value = attributes[kind]
         if kind == RTA_METRICS:  # all but the MTU only tune performance
-            mtu = netlink.u32_attribute(netlink.parse_attributes(value), RTAX_MTU)
+            mtu = netlink.decode_u32_attribute(netlink.parse_attributes(value), RTAX_MTU)
             words += [f"mtu {mtu}"] if mtu else []
         elif kind == RTA_ENCAP_TYPE:
             (number,) = netlink.unpack("=H", value)
@@ -147,19 +149,23 @@ def parse_rule(body: bytes, _names: Names) -> tuple[Rule, ...]:
     if family not in netlink.FAMILIES:
         return ()
     attributes = netlink.parse_attributes(body, 12)
-    mark, mask = (netlink.u32_attribute(attributes, kind) for kind in (FRA_FWMARK, FRA_FWMASK))
+    mark, mask = (
+        netlink.decode_u32_attribute(attributes, kind) for kind in (FRA_FWMARK, FRA_FWMASK)
+    )
     name = _RULE_ACTIONS.get(action, f"action {action}")
     inverted = ("not",) if flags & _INVERTED else ()
     served = (f"tos {tos:#x}",) if tos else ()
     rule = Rule(
         family=family,
-        priority=netlink.u32_attribute(attributes, FRA_PRIORITY),  # missing if it is 0
+        priority=netlink.decode_u32_attribute(attributes, FRA_PRIORITY),  # missing if it is 0
         source=_format_cidr(family, attributes.get(FRA_SRC, b""), from_length),
         destination=_format_cidr(family, attributes.get(FRA_DST, b""), to_length),
         mark=f"{mark:#x}/{mask:#x}" if mark or mask else "",
         input_link=netlink.decode_c_string(attributes.get(FRA_IIFNAME, b"")),
-        table=netlink.u32_attribute(attributes, FRA_TABLE, table),
-        action=f"{name} {netlink.u32_attribute(attributes, FRA_GOTO)}" if name == "goto" else name,
+        table=netlink.decode_u32_attribute(attributes, FRA_TABLE, table),
+        action=f"{name} {netlink.decode_u32_attribute(attributes, FRA_GOTO)}"
+        if name == "goto"
+        else name,
         more=inverted + served + _format_other_rule_attributes(attributes),
     )
     return (rule,)
@@ -187,8 +193,8 @@ def _route_hops(
     if RTA_MULTIPATH in attributes:
         return _parse_multipath_hops(attributes[RTA_MULTIPATH])
     if RTA_NH_ID in attributes and RTA_OIF not in attributes:
-        return objects(netlink.u32_attribute(attributes, RTA_NH_ID))
-    return [(netlink.u32_attribute(attributes, RTA_OIF), attributes)]
+        return objects(netlink.decode_u32_attribute(attributes, RTA_NH_ID))
+    return [(netlink.decode_u32_attribute(attributes, RTA_OIF), attributes)]
 
 
 def _parse_multipath_hops(chain: bytes) -> list[Hop]:
@@ -197,7 +203,7 @@ def _parse_multipath_hops(chain: bytes) -> list[Hop]:
     while chain:
         length, index = netlink.unpack("=HxxI", chain)
         if not _HOP <= length <= len(chain):
-            raise netlink.truncated_reply_error()
+            raise netlink.make_truncated_reply_error()
         hops.append((index, netlink.parse_attributes(chain[:length], _HOP)))
         chain = chain[(length + 3) & ~3 :]
     return hops
@@ -210,7 +216,7 @@ def parse_next_hops(bodies: Iterable[bytes]) -> Mapping[int, list[Hop]]:
     for body in bodies:
         (family,) = netlink.unpack("=B", body)
         attributes = netlink.parse_attributes(body, 8)
-        number = netlink.u32_attribute(attributes, NHA_ID)
+        number = netlink.decode_u32_attribute(attributes, NHA_ID)
         if NHA_GROUP in attributes:
             groups[number] = attributes[NHA_GROUP]
             continue
@@ -218,7 +224,7 @@ def parse_next_hops(bodies: Iterable[bytes]) -> Mapping[int, list[Hop]]:
         hop = {new: attributes[old] for old, new in in_routes.items() if old in attributes}
         if NHA_GATEWAY in attributes:  # it may be of the other family
             hop[RTA_VIA] = struct.pack("=H", family) + attributes[NHA_GATEWAY]
-        hops[number] = [(netlink.u32_attribute(attributes, NHA_OIF), hop)]
+        hops[number] = [(netlink.decode_u32_attribute(attributes, NHA_OIF), hop)]
     for number, members in groups.items():  # struct nexthop_grp: id, weight
         ids = [netlink.unpack("=I", members[at : at + 8])[0] for at in range(0, len(members), 8)]
         hops[number] = [hop for one in ids for hop in hops.get(one, [])]

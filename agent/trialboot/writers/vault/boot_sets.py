@@ -13,13 +13,13 @@ from trialboot.core.loaders.menu import Menu
 from trialboot.core.words import short_fingerprint
 from trialboot.host.door import Host
 from trialboot.host.files import (
-    read_with_one_retry,
-    remove_if_empty,
+    remove_folder_if_empty,
     reraise_oserror_as,
+    retry_read_once_on_oserror,
     sync_folder,
 )
 from trialboot.host.hashes import Cache, file_sha256
-from trialboot.host.trees import link_file, list_tree_files, remove_tree
+from trialboot.host.trees import hard_link_file, list_tree_files, remove_tree
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
 from trialboot.loaders.menu_files import KEPT_FIRMWARE, kept_boot_sets_dir, read_menu
 from trialboot.writers.vault import fips, manifest
@@ -28,21 +28,26 @@ from trialboot.writers.vault.layout import (
     KERNEL,
     copy_files,
     draft_path,
+    host_overwrites_initrds_in_place,
     initrd_names,
     link_or_copy_tree,
     modules_folder,
-    overwrites_initrds,
     sync_file_system,
 )
 from trialboot.writers.vault.linked_modules import resolve_links_in_draft
 from trialboot.writers.vault.manifest import KeptBootSet
 from trialboot.writers.vault.module_trees import (
-    copy_restored_marker,
+    copy_restored_modules_marker,
     delete_module_drafts,
     delete_restored_modules,
 )
-from trialboot.writers.vault.own_files import unshare_initrds
-from trialboot.writers.vault.parts import boot_folder, read_manifest, tree_folder, verify_hashes
+from trialboot.writers.vault.own_files import copy_hard_linked_initrds
+from trialboot.writers.vault.parts import (
+    kept_boot_files_folder,
+    kept_trees_folder,
+    read_manifest,
+    verify_hashes,
+)
 from trialboot.writers.vault.second_initrd import write_second_initrd
 
 _DAMAGED: Final = ".damaged.draft"
@@ -71,10 +76,10 @@ def keep_boot_set(
     `VaultError`; then nothing incomplete stays under the name of the boot set.
     """
     fingerprint = boot_set.fingerprint
-    if fingerprint in list_kept(host):
+    if fingerprint in list_kept_fingerprints(host):
         with suppress(VaultError):
-            verify(host, fingerprint)
-            unshare_initrds(host, fingerprint)
+            verify_kept_boot_set(host, fingerprint)
+            copy_hard_linked_initrds(host, fingerprint)
             return
     try:
         _assemble_boot_set(host, boot_set, sources, {} if cache is None else cache)
@@ -87,7 +92,7 @@ def keep_boot_set(
         _delete_drafts(host)
 
 
-def verify(host: Host, fingerprint: Fingerprint) -> None:
+def verify_kept_boot_set(host: Host, fingerprint: Fingerprint) -> None:
     """Read all files of a kept boot set, and check their hashes. Raises `VaultError`.
 
     A failed read is retried once: without an intact known-good, no reboot ends a failed trial.
@@ -99,33 +104,33 @@ def verify(host: Host, fingerprint: Fingerprint) -> None:
         raise VaultError(
             f"the manifest of {short_fingerprint(fingerprint)} is of another boot set"
         )
-    folders = boot_folder(host, fingerprint), tree_folder(host, fingerprint)
+    folders = kept_boot_files_folder(host, fingerprint), kept_trees_folder(host, fingerprint)
     with reraise_oserror_as(VaultError):
-        read_with_one_retry(lambda: verify_hashes(*folders, kept_set, {}))
+        retry_read_once_on_oserror(lambda: verify_hashes(*folders, kept_set, {}))
         if why := fips.why_fips_boot_would_halt(host, kept_set):
             raise VaultError(why)
 
 
-def load(host: Host, fingerprint: Fingerprint) -> BootSet | Unknown:
+def load_kept_boot_set(host: Host, fingerprint: Fingerprint) -> BootSet | Unknown:
     """Return the boot set that is kept under a fingerprint."""
     kept_set = read_manifest(host, fingerprint)
     return kept_set if isinstance(kept_set, Unknown) else kept_set.boot_set
 
 
-def list_kept(host: Host) -> tuple[Fingerprint, ...]:
+def list_kept_fingerprints(host: Host) -> tuple[Fingerprint, ...]:
     """Return the fingerprints of all kept boot sets."""
     manifests = host.path(kept_boot_sets_dir(host)).glob(f"*/{manifest.NAME}")
     names = (path.parent.name for path in manifests)
     return tuple(sorted(Fingerprint(name) for name in names if not name.startswith(".")))
 
 
-def list_including_partial(host: Host) -> tuple[Fingerprint, ...]:
+def list_all_fingerprints(host: Host) -> tuple[Fingerprint, ...]:
     """Return the fingerprints of all boot sets that have any files in the vault.
 
     A power cut while a boot set is stored or deleted can leave its trees behind.
     """
     trees = (path.name for path in host.path(KEPT_FIRMWARE).glob("[!.]*") if path.is_dir())
-    return tuple(sorted({*list_kept(host), *(Fingerprint(name) for name in trees)}))
+    return tuple(sorted({*list_kept_fingerprints(host), *(Fingerprint(name) for name in trees)}))
 
 
 def delete_boot_set(host: Host, fingerprint: Fingerprint, cache: Cache | None = None) -> None:
@@ -136,7 +141,10 @@ def delete_boot_set(host: Host, fingerprint: Fingerprint, cache: Cache | None = 
                 raise VaultError(
                     f"{short_fingerprint(fingerprint)} is what the known-good entry boots"
                 )
-            folder, tree = boot_folder(host, fingerprint), tree_folder(host, fingerprint)
+            folder, tree = (
+                kept_boot_files_folder(host, fingerprint),
+                kept_trees_folder(host, fingerprint),
+            )
             delete_module_drafts(host)
             delete_restored_modules(host, tree)
             # The folder below /boot first: a boot set that has one is complete.
@@ -164,12 +172,12 @@ def _assemble_boot_set(
 ) -> None:
     """Keep a boot set: create drafts of its folders, check them, and rename them into place."""
     _delete_drafts(host)
-    final_boot = boot_folder(host, boot_set.fingerprint)
-    final_tree = tree_folder(host, boot_set.fingerprint)
+    final_boot = kept_boot_files_folder(host, boot_set.fingerprint)
+    final_tree = kept_trees_folder(host, boot_set.fingerprint)
     boot, tree = draft_path(final_boot), draft_path(final_tree)
     boot.mkdir(parents=True, mode=0o700)
     (tree / "firmware").mkdir(parents=True)
-    copy_restored_marker(final_tree, tree)
+    copy_restored_modules_marker(final_tree, tree)
     _link_or_copy_boot_files(host, sources, boot, cache)
     # A host without firmware may not have the folder: then an empty one is kept.
     if sources.firmware and host.exists(sources.firmware):
@@ -189,13 +197,13 @@ def _assemble_boot_set(
         firmware=bool(sources.firmware),
         modules=boot_set.release if sources.modules else "",
         module_files=module_files,
-        hmac=fips.keep_hmac(host, boot_set, (sources.kernel, sources.modules), boot, hmac),
+        hmac=fips.write_hmac_file(host, boot_set, (sources.kernel, sources.modules), boot, hmac),
     )
     verify_hashes(boot, tree, kept_set, cache)
     manifest.write(boot, kept_set, host.now())
     sync_file_system(tree)
     sync_file_system(boot)
-    _replace_trees(tree, final_tree)
+    _rename_draft_trees_into_place(tree, final_tree)
     _replace_boot_files(boot, final_boot)
 
 
@@ -207,12 +215,12 @@ def _link_or_copy_boot_files(
     files += [(sources.devicetree, DEVICETREE)] if sources.devicetree else []
     # /boot/vmlinuz may be a symbolic link: the file itself is kept.
     pairs = [(host.path(source).resolve(strict=True), boot / name) for source, name in files]
-    linked = 1 if overwrites_initrds(host) else len(pairs)
-    refused = [pair for pair in pairs[:linked] if not link_file(*pair, cache)]
+    linked = 1 if host_overwrites_initrds_in_place(host) else len(pairs)
+    refused = [pair for pair in pairs[:linked] if not hard_link_file(*pair, cache)]
     copy_files(host, kept_boot_sets_dir(host), [*refused, *pairs[linked:]])
 
 
-def _replace_trees(draft: Path, final: Path) -> None:
+def _rename_draft_trees_into_place(draft: Path, final: Path) -> None:
     """Rename finished trees into place. `_delete_drafts` deletes the damaged ones."""
     damaged = final.with_name(f".{final.name}{_DAMAGED}")
     if final.exists():
@@ -271,4 +279,4 @@ def _delete_drafts(host: Host) -> None:
     for root in (kept_boot_sets_dir(host), KEPT_FIRMWARE):
         for draft in host.path(root).glob(".*.draft"):
             shutil.rmtree(draft, ignore_errors=True)
-        remove_if_empty(host.path(root))
+        remove_folder_if_empty(host.path(root))

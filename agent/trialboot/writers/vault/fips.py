@@ -4,18 +4,18 @@ from contextlib import suppress
 from pathlib import Path
 
 from trialboot.core.boot_set import BootSet
-from trialboot.core.command_line import is_fips
+from trialboot.core.command_line import is_fips_enabled
 from trialboot.core.errors import VaultError
 from trialboot.core.sha256 import sha256
 from trialboot.core.words import short_fingerprint
 from trialboot.host.door import Host
 from trialboot.host.hashes import file_sha256
-from trialboot.loaders.fips import hmac_files, missing_hmac_message, needs_hmac, read_hmac
+from trialboot.loaders.fips import find_hmac_files, missing_hmac_message, needs_hmac, read_hmac
 from trialboot.writers.vault.layout import HMAC, KERNEL, kept_modules_path
 from trialboot.writers.vault.manifest import KeptBootSet
 
 
-def keep_hmac(
+def write_hmac_file(
     host: Host, boot_set: BootSet, sources: tuple[str, str], boot: Path, earlier: str
 ) -> str:
     """Write the HMAC file to a boot set's folder, and return its SHA-256; empty if none is needed.
@@ -23,7 +23,7 @@ def keep_hmac(
     `sources` are the kernel and its module tree. `earlier` is the SHA-256 that the file had if the
     boot set was kept before. Raises `VaultError`, `OSError`.
     """
-    if not is_fips(boot_set.command_line):
+    if not is_fips_enabled(boot_set.command_line):
         return ""
     files = _find_hmac_files(host, boot_set, *sources)
     if not earlier and not needs_hmac(host, boot_set.command_line, files):
@@ -41,7 +41,7 @@ def keep_hmac(
 def why_fips_boot_would_halt(host: Host, kept: KeptBootSet) -> str:
     """Return why a boot set that an earlier release kept would halt; empty if it would not."""
     boot_set = kept.boot_set
-    if kept.hmac or not is_fips(boot_set.command_line):
+    if kept.hmac or not is_fips_enabled(boot_set.command_line):
         return ""
     files = _find_hmac_files(host, boot_set, "", kept_modules_path(boot_set))
     lacks = needs_hmac(host, boot_set.command_line, files)
@@ -55,4 +55,4 @@ def _find_hmac_files(host: Host, boot_set: BootSet, kernel: str, modules: str) -
     with suppress(OSError):  # its package may be gone
         if file_sha256(host.path(installed)) == boot_set.kernel:
             kernels.insert(0, installed)
-    return hmac_files(host, kernels, modules)
+    return find_hmac_files(host, kernels, modules)

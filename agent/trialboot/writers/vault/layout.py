@@ -14,7 +14,7 @@ from trialboot.host.c_library import LIBC, raise_on_errno
 from trialboot.host.door import Host
 from trialboot.host.files import open_fd
 from trialboot.host.hashes import Cache
-from trialboot.host.trees import link_tree
+from trialboot.host.trees import hard_link_tree
 from trialboot.loaders.boot_files import has_dracut
 from trialboot.loaders.menu_files import KEPT_FIRMWARE
 from trialboot.writers.vault.room import check_free_space
@@ -63,7 +63,7 @@ def remove_folder(folder: Path) -> None:
         shutil.rmtree(folder)
 
 
-def overwrites_initrds(host: Host) -> bool:
+def host_overwrites_initrds_in_place(host: Host) -> bool:
     """Return whether this host writes a new initrd into the old file, and so into its hard links.
 
     dracut.sh does, because it ends with cp(1) onto the old file. update-initramfs does not: it
@@ -77,7 +77,7 @@ def link_or_copy_tree(host: Host, source: Path, target: Path, cache: Cache) -> N
 
     Raises `VaultRoomError` if there is no room for all copies, and `OSError`.
     """
-    copy_files(host, KEPT_FIRMWARE, link_tree(source, target, cache))
+    copy_files(host, KEPT_FIRMWARE, hard_link_tree(source, target, cache))
 
 
 def copy_files(host: Host, place: str, pairs: list[tuple[Path, Path]]) -> None:

@@ -12,17 +12,17 @@ from typing import Final
 from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.errors import VaultError
 from trialboot.core.facts import Unknown
-from trialboot.core.file_tree import Tree, tree_identity
+from trialboot.core.file_tree import Tree, hash_file_tree
 from trialboot.host.bind_mounts import MODULES
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
 from trialboot.host.hashes import MODULE_ENDINGS, Cache, hash_tree
 from trialboot.host.module_links import find_external_module_links, resolve_external_module_links
-from trialboot.host.trees import link_file
+from trialboot.host.trees import hard_link_file
 from trialboot.loaders.menu_files import KEPT_FIRMWARE
 from trialboot.writers.vault import manifest
 from trialboot.writers.vault.layout import copy_files, modules_folder, sync_file_system
-from trialboot.writers.vault.parts import boot_folder, read_manifest
+from trialboot.writers.vault.parts import kept_boot_files_folder, read_manifest
 
 _STAGED: Final = ".linked-module"
 """The temporary name of a module. It is next to the kept tree, so that it is never part of it."""
@@ -35,7 +35,7 @@ def module_tree_identity(
 
     `whole` is `tree` with its links replaced by the modules that they point to.
     """
-    by_text, identity = tree_identity(tree), tree_identity(whole)
+    by_text, identity = hash_file_tree(tree), hash_file_tree(whole)
     manifests = (read_manifest(host, fingerprint) for fingerprint in kept)
     same_text = [
         each.module_files
@@ -51,13 +51,13 @@ def module_tree_identity(
 def matches_boot_set_modules(host: Host, boot_set: BootSet, folder: str, cache: Cache) -> bool:
     """Return whether a folder has the modules of a boot set. Raises `OSError`."""
     tree = hash_tree(host.path(folder), cache=cache, endings=MODULE_ENDINGS)
-    added = _recorded_identity(host, boot_set)
-    if tree_identity(resolve_external_module_links(host, folder, tree, cache)) in {
+    added = _read_manifest_modules_identity(host, boot_set)
+    if hash_file_tree(resolve_external_module_links(host, folder, tree, cache)) in {
         boot_set.modules,
         added,
     }:
         return True
-    return not added and tree_identity(tree) == boot_set.modules
+    return not added and hash_file_tree(tree) == boot_set.modules
 
 
 def why_kept_modules_damaged(host: Host, boot_set: BootSet, kept: Tree) -> str:
@@ -66,8 +66,10 @@ def why_kept_modules_damaged(host: Host, boot_set: BootSet, kept: Tree) -> str:
     bare = next((name for name, place in linked.items() if place), "")
     if bare:
         return f"the kept {bare} is only a link to a module of another kernel"
-    identity = tree_identity(kept)
-    is_whole = identity == boot_set.modules or identity == _recorded_identity(host, boot_set)
+    identity = hash_file_tree(kept)
+    is_whole = identity == boot_set.modules or identity == _read_manifest_modules_identity(
+        host, boot_set
+    )
     return "" if is_whole else "the kept modules have changed since they were kept"
 
 
@@ -79,18 +81,20 @@ def resolve_links_in_draft(
     Returns what the manifest must have as `module_files`. Raises `VaultRoomError`, `OSError`.
     """
     tree = hash_tree(draft, cache=cache, endings=MODULE_ENDINGS)
-    if tree_identity(tree) == boot_set.modules:
+    if hash_file_tree(tree) == boot_set.modules:
         return ""
-    _replace_links(host, draft, find_external_module_links(host, source, tree), cache)
-    added = _recorded_identity(host, boot_set)
+    _replace_symlinks_with_modules(
+        host, draft, find_external_module_links(host, source, tree), cache
+    )
+    added = _read_manifest_modules_identity(host, boot_set)
     return (
         added
-        if tree_identity(resolve_external_module_links(host, source, tree, cache)) == added
+        if hash_file_tree(resolve_external_module_links(host, source, tree, cache)) == added
         else ""
     )
 
 
-def keep_linked_modules(host: Host, boot_set: BootSet, cache: Cache) -> None:
+def keep_symlinked_modules(host: Host, boot_set: BootSet, cache: Cache) -> None:
     """Add to a kept boot set the modules to which it has only links. Raises `VaultError`."""
     folder, used = modules_folder(host, boot_set), f"{MODULES}/{boot_set.release}"
     kept = read_manifest(host, boot_set.fingerprint)
@@ -102,19 +106,19 @@ def keep_linked_modules(host: Host, boot_set: BootSet, cache: Cache) -> None:
         if not any(linked.values()):
             return
         # The manifest first: until the modules are added, the tree still matches its old identity.
-        whole = tree_identity(resolve_external_module_links(host, used, tree, cache))
-        boot = boot_folder(host, boot_set.fingerprint)
+        whole = hash_file_tree(resolve_external_module_links(host, used, tree, cache))
+        boot = kept_boot_files_folder(host, boot_set.fingerprint)
         manifest.write(boot, replace(kept, module_files=whole), host.now())
-        _replace_links(host, folder, linked, cache)
+        _replace_symlinks_with_modules(host, folder, linked, cache)
         sync_file_system(folder)
 
 
-def _recorded_identity(host: Host, boot_set: BootSet) -> str:
+def _read_manifest_modules_identity(host: Host, boot_set: BootSet) -> str:
     kept = read_manifest(host, boot_set.fingerprint)
     return "" if isinstance(kept, Unknown) else kept.module_files
 
 
-def _replace_links(
+def _replace_symlinks_with_modules(
     host: Host, folder: Path, linked: Mapping[str, Path | None], cache: Cache
 ) -> None:
     staged = folder.parents[1] / _STAGED
@@ -124,6 +128,6 @@ def _replace_links(
             continue
         staged.unlink(missing_ok=True)
         module = place.resolve(strict=True)
-        if not link_file(module, staged, cache):
+        if not hard_link_file(module, staged, cache):
             copy_files(host, KEPT_FIRMWARE, [(module, staged)])
         staged.replace(folder / name)

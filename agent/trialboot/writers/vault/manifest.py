@@ -28,7 +28,7 @@ class KeptBootSet:
     modules: str
     """The release whose module tree is kept. Older versions kept none: then it is empty."""
     module_files: str = ""
-    """The `tree_identity` of the kept modules, if it differs from the boot set's: older versions
+    """The `hash_file_tree` of the kept modules, if it differs from the boot set's: older versions
     kept links, and their modules were added since."""
     hmac: str = ""
     """SHA-256 of the kernel's HMAC file, which is kept in FIPS mode."""

@@ -16,9 +16,9 @@ from trialboot.host.bind_mounts import MODULES
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as, sync_folder
 from trialboot.host.hashes import Cache, is_kernel_module_path
-from trialboot.host.trees import link_file, list_tree_files
+from trialboot.host.trees import hard_link_file, list_tree_files
 from trialboot.loaders.boot_files import path_exists
-from trialboot.loaders.menu_files import KEPT_FIRMWARE, read_menu, to_host_path
+from trialboot.loaders.menu_files import KEPT_FIRMWARE, menu_path_to_host_path, read_menu
 from trialboot.writers.vault.layout import (
     copy_files,
     draft_path,
@@ -28,7 +28,7 @@ from trialboot.writers.vault.layout import (
     sync_file_system,
 )
 from trialboot.writers.vault.linked_modules import matches_boot_set_modules
-from trialboot.writers.vault.parts import tree_folder
+from trialboot.writers.vault.parts import kept_trees_folder
 
 _INDEX: Final = "modules.dep"
 _OWN: Final = "kernel"
@@ -44,7 +44,7 @@ _HOOK_DRAFT: Final = ".package-hook"
 _DEPMOD_SECONDS: Final = 120.0
 
 
-def missing_modules(
+def list_missing_module_files(
     host: Host, boot_set: BootSet, names: tuple[str, ...] | None = None
 ) -> tuple[str, ...]:
     """Return the files that are missing in the module tree in use, relative to it.
@@ -58,7 +58,7 @@ def missing_modules(
     with reraise_oserror_as(VaultError):
         if names is None:
             names = list_tree_files(kept) if kept.is_dir() else (_INDEX,)
-        missing = _missing_files(used, names)
+        missing = _list_missing_files(used, names)
     is_installed = (
         bool(missing) and (used / _OWN).is_dir() and _is_kernel_installed(host, boot_set.release)
     )
@@ -81,12 +81,12 @@ def _is_kernel_installed(host: Host, release: str) -> bool:
     return isinstance(menu, Unknown) or any(
         entry.id != KNOWN_GOOD
         and release in entry.kernel
-        and isinstance(to_host_path(host, entry.kernel), str)
+        and isinstance(menu_path_to_host_path(host, entry.kernel), str)
         for entry in menu.entries
     )
 
 
-def _missing_files(used: Path, names: Iterable[str]) -> list[str]:
+def _list_missing_files(used: Path, names: Iterable[str]) -> list[str]:
     """Return the names that are missing from a tree. Raises `OSError`."""
     wanted: dict[str, list[str]] = {}
     for name in names:
@@ -110,7 +110,7 @@ def restore_modules(host: Host, boot_set: BootSet, cache: Cache | None = None) -
     """
     hashes: Cache = {} if cache is None else cache
     delete_module_drafts(host)
-    missing = missing_modules(host, boot_set)
+    missing = list_missing_module_files(host, boot_set)
     if not missing:
         return ""
     if not modules_folder(host, boot_set).is_dir():
@@ -121,15 +121,15 @@ def restore_modules(host: Host, boot_set: BootSet, cache: Cache | None = None) -
         )
     try:
         with reraise_oserror_as(VaultError):
-            (tree_folder(host, boot_set.fingerprint) / _RESTORED).touch()
+            (kept_trees_folder(host, boot_set.fingerprint) / _RESTORED).touch()
             if host.path(f"{MODULES}/{boot_set.release}").exists():
-                return _restore_files(host, boot_set, missing, hashes)
-            return _restore_tree(host, boot_set, hashes)
+                return _restore_missing_module_files(host, boot_set, missing, hashes)
+            return _restore_whole_module_tree(host, boot_set, hashes)
     except HostError as error:
         raise VaultError(str(error)) from error
 
 
-def _restore_tree(host: Host, boot_set: BootSet, cache: Cache) -> str:
+def _restore_whole_module_tree(host: Host, boot_set: BootSet, cache: Cache) -> str:
     kept, used = modules_folder(host, boot_set), host.path(f"{MODULES}/{boot_set.release}")
     draft = draft_path(used)
     remove_folder(draft)
@@ -147,9 +147,11 @@ def _restore_tree(host: Host, boot_set: BootSet, cache: Cache) -> str:
     return f"{MODULES}/{boot_set.release} was gone and is put back: {count} modules"
 
 
-def _restore_files(host: Host, boot_set: BootSet, missing: tuple[str, ...], cache: Cache) -> str:
+def _restore_missing_module_files(
+    host: Host, boot_set: BootSet, missing: tuple[str, ...], cache: Cache
+) -> str:
     kept, used = modules_folder(host, boot_set), host.path(f"{MODULES}/{boot_set.release}")
-    refused = [name for name in missing if not _link_file(kept, used, name, cache)]
+    refused = [name for name in missing if not _try_hard_link_file(kept, used, name, cache)]
     # Copy to drafts: existing files are never replaced, so a truncated copy would stay for good.
     copy_files(host, MODULES, [(kept / name, draft_path(used / name)) for name in refused])
     sync_file_system(used)
@@ -166,7 +168,7 @@ def _restore_files(host: Host, boot_set: BootSet, missing: tuple[str, ...], cach
     return f"{summary}; others there are not those of {label} and were left alone"
 
 
-def _link_file(kept: Path, used: Path, name: str, cache: Cache) -> bool:
+def _try_hard_link_file(kept: Path, used: Path, name: str, cache: Cache) -> bool:
     """Link one file into the tree in use; return False if the file system refuses that."""
     source, target = kept / name, used / name
     for folder in reversed([above for above in target.parents if above.is_relative_to(used)]):
@@ -177,11 +179,11 @@ def _link_file(kept: Path, used: Path, name: str, cache: Cache) -> bool:
         if source.is_symlink():
             target.symlink_to(source.readlink())
         else:
-            return link_file(source, target, cache)
+            return hard_link_file(source, target, cache)
     return True
 
 
-def copy_restored_marker(old_tree: Path, new_tree: Path) -> None:
+def copy_restored_modules_marker(old_tree: Path, new_tree: Path) -> None:
     """Copy the mark of restored modules to the new folder of a boot set that is kept again."""
     if (old_tree / _RESTORED).exists():
         (new_tree / _RESTORED).touch()

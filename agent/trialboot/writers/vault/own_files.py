@@ -15,8 +15,12 @@ from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as, sync_folder
 from trialboot.host.hashes import file_sha256
 from trialboot.loaders.menu_files import kept_boot_sets_dir
-from trialboot.writers.vault.layout import draft_path, initrd_names, overwrites_initrds
-from trialboot.writers.vault.parts import boot_folder, read_manifest
+from trialboot.writers.vault.layout import (
+    draft_path,
+    host_overwrites_initrds_in_place,
+    initrd_names,
+)
+from trialboot.writers.vault.parts import kept_boot_files_folder, read_manifest
 from trialboot.writers.vault.room import check_free_space
 
 
@@ -25,7 +29,7 @@ def hard_linked_initrds(host: Host, fingerprint: Fingerprint) -> tuple[Path, ...
     return tuple(path for path, _ in _linked_initrds_with_hashes(host, fingerprint))
 
 
-def unshare_initrds(host: Host, fingerprint: Fingerprint) -> None:
+def copy_hard_linked_initrds(host: Host, fingerprint: Fingerprint) -> None:
     """Replace the initrds of `hard_linked_initrds` by copies.
 
     One that has changed since it was kept stays as it is. Raises `VaultError`, `VaultRoomError`.
@@ -45,9 +49,9 @@ def unshare_initrds(host: Host, fingerprint: Fingerprint) -> None:
 def _linked_initrds_with_hashes(host: Host, fingerprint: Fingerprint) -> list[tuple[Path, str]]:
     """Return the paths of `hard_linked_initrds`, each with its SHA-256."""
     manifest = read_manifest(host, fingerprint)
-    if isinstance(manifest, Unknown) or not overwrites_initrds(host):
+    if isinstance(manifest, Unknown) or not host_overwrites_initrds_in_place(host):
         return []
-    folder = boot_folder(host, fingerprint)
+    folder = kept_boot_files_folder(host, fingerprint)
     paths = [folder / name for name in initrd_names(len(manifest.initrds))]
     pairs = zip(paths, manifest.initrds, strict=True)
     return [(path, sha256) for path, sha256 in pairs if path.exists() and path.stat().st_nlink > 1]

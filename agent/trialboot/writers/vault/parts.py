@@ -3,15 +3,15 @@
 from pathlib import Path
 from typing import Final
 
-from trialboot.core.boot_set import BootSet, Fingerprint, initrd_identity
+from trialboot.core.boot_set import BootSet, Fingerprint, combine_initrd_hashes
 from trialboot.core.errors import VaultError
 from trialboot.core.facts import Unknown
-from trialboot.core.file_tree import tree_identity
+from trialboot.core.file_tree import hash_file_tree
 from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.core.loaders.menu import BOOT_WORD, FIRMWARE_WORD, MODULES_WORD
 from trialboot.core.words import short_fingerprint
 from trialboot.host.door import Host
-from trialboot.host.files import read_with_one_retry
+from trialboot.host.files import retry_read_once_on_oserror
 from trialboot.host.hashes import MODULE_ENDINGS, Cache, file_sha256, hash_tree
 from trialboot.loaders.menu_files import KEPT_FIRMWARE, kept_boot_sets_dir
 from trialboot.writers.vault import manifest
@@ -29,12 +29,12 @@ SECOND: Final = "firmware.cpio"
 """The second initrd. It mounts the module tree, too, but names on disk do not change."""
 
 
-def boot_folder(host: Host, fingerprint: Fingerprint) -> Path:
+def kept_boot_files_folder(host: Host, fingerprint: Fingerprint) -> Path:
     """Return the folder of a kept boot set that the boot loader reads."""
     return host.path(f"{kept_boot_sets_dir(host)}/{fingerprint}")
 
 
-def tree_folder(host: Host, fingerprint: Fingerprint) -> Path:
+def kept_trees_folder(host: Host, fingerprint: Fingerprint) -> Path:
     """Return the folder of the firmware and module trees of a kept boot set."""
     return host.path(f"{KEPT_FIRMWARE}/{fingerprint}")
 
@@ -42,7 +42,9 @@ def tree_folder(host: Host, fingerprint: Fingerprint) -> Path:
 def read_manifest(host: Host, fingerprint: Fingerprint) -> KeptBootSet | Unknown:
     """Return the manifest of a kept boot set."""
     try:
-        return read_with_one_retry(lambda: manifest.read(boot_folder(host, fingerprint)))
+        return retry_read_once_on_oserror(
+            lambda: manifest.read(kept_boot_files_folder(host, fingerprint))
+        )
     except OSError as error:
         return Unknown(
             f"the boot set {short_fingerprint(fingerprint)} is not kept: {error.strerror}"
@@ -100,16 +102,16 @@ def verify_hashes(boot: Path, tree: Path, kept: KeptBootSet, cache: Cache) -> No
     for name, sha256 in _expected_file_hashes(kept):
         if file_sha256(boot / name) != sha256:
             raise VaultError(f"{name} is not what the boot set {label} holds: it changed")
-    if initrd_identity(kept.initrds) != kept.boot_set.initrd:
+    if combine_initrd_hashes(kept.initrds) != kept.boot_set.initrd:
         names = " + ".join(initrd_names(len(kept.initrds))) or "no initrd"
         raise VaultError(f"{names} is not what the boot set {label} holds: it changed")
     if kept.firmware:
         firmware = hash_tree(tree / "firmware", cache=cache)
-        if tree_identity(firmware) != kept.boot_set.firmware:
+        if hash_file_tree(firmware) != kept.boot_set.firmware:
             raise VaultError(f"the firmware tree is not what {label} holds: it changed")
     if kept.modules:
         modules = hash_tree(tree / "modules" / kept.modules, cache=cache, endings=MODULE_ENDINGS)
-        if tree_identity(modules) not in {kept.boot_set.modules, kept.module_files}:
+        if hash_file_tree(modules) not in {kept.boot_set.modules, kept.module_files}:
             raise VaultError(f"the module tree is not what {label} holds: it changed")
 
 

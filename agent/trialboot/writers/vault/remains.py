@@ -4,9 +4,9 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final
 
-from trialboot.core.boot_set import BootSet, initrd_identity
+from trialboot.core.boot_set import BootSet, combine_initrd_hashes
 from trialboot.core.facts import Unknown
-from trialboot.core.file_tree import Tree, tree_identity
+from trialboot.core.file_tree import Tree, hash_file_tree
 from trialboot.host.door import Host
 from trialboot.host.hashes import Cache, cached_sha256, hash_tree
 from trialboot.loaders.menu_files import kept_boot_sets_dir
@@ -19,18 +19,18 @@ from trialboot.writers.vault.layout import (
     kept_modules_path,
 )
 from trialboot.writers.vault.linked_modules import matches_boot_set_modules
-from trialboot.writers.vault.parts import boot_folder, read_manifest
+from trialboot.writers.vault.parts import kept_boot_files_folder, read_manifest
 
 _FIRMWARE, _MODULES = "firmware files", "module tree"
-_NO_FIRMWARE: Final = tree_identity(Tree(files=(), newest_change=0))
+_NO_FIRMWARE: Final = hash_file_tree(Tree(files=(), newest_change=0))
 
 
-def kept_sources(host: Host, boot_set: BootSet) -> BootSetSources:
+def boot_set_sources_in_vault(host: Host, boot_set: BootSet) -> BootSetSources:
     """Return where the vault has the parts of a boot set, intact or not, without its manifest."""
     folder = f"{kept_boot_sets_dir(host)}/{boot_set.fingerprint}"
     count = 0
     with suppress(OSError):  # a folder that cannot be listed has lost all that was in it
-        count = len(list(boot_folder(host, boot_set.fingerprint).glob("initrd*.img")))
+        count = len(list(kept_boot_files_folder(host, boot_set.fingerprint).glob("initrd*.img")))
     return BootSetSources(
         kernel=f"{folder}/{KERNEL}",
         initrds=tuple(f"{folder}/{name}" for name in initrd_names(count)),
@@ -112,7 +112,7 @@ def _are_initrds_intact(
         identities = [cached_sha256(host.path(path), read) for path in paths]
     except OSError:
         return False
-    return initrd_identity(identities) == boot_set.initrd
+    return combine_initrd_hashes(identities) == boot_set.initrd
 
 
 def _is_firmware_intact(host: Host, folder: str, boot_set: BootSet, read: Cache) -> bool:
@@ -122,7 +122,7 @@ def _is_firmware_intact(host: Host, folder: str, boot_set: BootSet, read: Cache)
         files = hash_tree(host.path(folder), cache=read) if folder else None
     except OSError:
         return False
-    return files is not None and tree_identity(files) == boot_set.firmware
+    return files is not None and hash_file_tree(files) == boot_set.firmware
 
 
 def _are_modules_intact(host: Host, folder: str, boot_set: BootSet, read: Cache) -> bool:

@@ -64,7 +64,7 @@ def why_no_space_for_updates(good: Path, before: Path) -> str:
     deleting `before` would free some. Both are the folders that the boot loader reads.
     Raises `OSError`.
     """
-    freed = _exclusive_bytes(_stat_all_files(before))
+    freed = _count_unshared_bytes(_stat_all_files(before))
     if freed <= _SMALL_FILES:
         return ""
     status = os.statvfs(before)
@@ -81,12 +81,12 @@ def why_no_space_for_updates(good: Path, before: Path) -> str:
 def vault_exclusive_bytes(host: Host) -> int:
     """Return the bytes that only the vault uses, without files that packages have, too."""
     roots = (kept_boot_sets_dir(host), KEPT_FIRMWARE)
-    return _exclusive_bytes(
+    return _count_unshared_bytes(
         status for root in roots for status in _stat_all_files(host.path(root))
     )
 
 
-def _exclusive_bytes(statuses: Iterable[os.stat_result]) -> int:
+def _count_unshared_bytes(statuses: Iterable[os.stat_result]) -> int:
     """Return the bytes on disk of files that have no hard link outside of `statuses`."""
     links: dict[tuple[int, int], int] = {}
     total = 0

@@ -20,7 +20,7 @@ from trialboot.host.hashes import file_sha256
 from trialboot.host.trees import list_tree_files
 from trialboot.writers.vault import manifest
 from trialboot.writers.vault.layout import initrd_names
-from trialboot.writers.vault.parts import SECOND, boot_folder, read_manifest
+from trialboot.writers.vault.parts import SECOND, kept_boot_files_folder, read_manifest
 
 INITRAMFS: Final = "/usr/lib/trialboot/initramfs"
 """The files of the second initrd (packaging/initramfs)."""
@@ -41,7 +41,7 @@ def write_second_initrd(host: Host, boot: Path) -> str:
     first, second = _DRACUT_HOOKS
     hooks = {name: file for name, file in files.items() if name.startswith(first)}
     files |= {f"{second}{name.removeprefix(first)}": file for name, file in hooks.items()}
-    return _write_compressed(boot, build_archive(files))
+    return _write_compressed_second_initrd(boot, build_archive(files))
 
 
 def is_second_initrd_misaligned(host: Host, fingerprint: Fingerprint) -> bool:
@@ -49,7 +49,7 @@ def is_second_initrd_misaligned(host: Host, fingerprint: Fingerprint) -> bool:
     kept = read_manifest(host, fingerprint)
     if isinstance(kept, Unknown) or not kept.second:
         return False
-    folder = boot_folder(host, fingerprint)
+    folder = kept_boot_files_folder(host, fingerprint)
     before = sum((folder / name).stat().st_size for name in initrd_names(len(kept.initrds)))
     with (folder / SECOND).open("rb") as file:
         return before % _ALIGNMENT != 0 and file.read(len(_PLAIN)) == _PLAIN
@@ -64,11 +64,11 @@ def compress_if_misaligned(host: Host, fingerprint: Fingerprint) -> None:
         kept = read_manifest(host, fingerprint)
         if isinstance(kept, Unknown) or not is_second_initrd_misaligned(host, fingerprint):
             return
-        folder = boot_folder(host, fingerprint)
-        sha256 = _write_compressed(folder, (folder / SECOND).read_bytes())
+        folder = kept_boot_files_folder(host, fingerprint)
+        sha256 = _write_compressed_second_initrd(folder, (folder / SECOND).read_bytes())
         manifest.write(folder, replace(kept, second=sha256), host.now())
 
 
-def _write_compressed(folder: Path, plain: bytes) -> str:
+def _write_compressed_second_initrd(folder: Path, plain: bytes) -> str:
     write_durably(folder / SECOND, gzip.compress(plain, mtime=0))
     return file_sha256(folder / SECOND)

@@ -6,7 +6,7 @@ from tests.unit.core.formats.compressed_files import PACKED, cut
 
 
 @pytest.mark.parametrize("content", PACKED.values(), ids=PACKED)
-def test_complete_file_is_not_reported_as_truncated(content: bytes) -> None:
+def test_complete_compressed_file_is_not_reported_as_truncated(content: bytes) -> None:
     assert not cut(content)
     assert not cut(content + b"\0" * 512)
     assert not cut(content + b"\0" * 4 + b"070701" + b"another archive" * 200_000)

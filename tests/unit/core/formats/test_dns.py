@@ -2,7 +2,7 @@
 
 import pytest
 
-from trialboot.core.formats.dns import build_ptr_query, response_error
+from trialboot.core.formats.dns import build_ptr_query, find_response_error
 
 
 def test_ipv4_reverse_query_is_encoded_as_ptr_question() -> None:
@@ -32,4 +32,4 @@ def test_ipv6_reverse_query_uses_nibble_format() -> None:
 def test_only_matching_response_with_answer_record_is_success(
     packet: str, error: str | None
 ) -> None:
-    assert response_error(bytes.fromhex(packet), 0x1234) == error
+    assert find_response_error(bytes.fromhex(packet), 0x1234) == error

@@ -96,7 +96,7 @@ def test_malformed_file_gives_unknown_with_reason(raw: bytes, why: str) -> None:
     assert sections(raw, ".modinfo") == Unknown(why)
 
 
-def test_a_file_that_shrinks_while_it_is_read_is_unknown() -> None:
+def test_file_truncated_during_read_gives_unknown() -> None:
     def piece(length: int, offset: int) -> bytes:
         return FILE[:100][offset : offset + length]
 
@@ -115,7 +115,7 @@ def test_oversized_section_is_rejected_without_being_read() -> None:
     assert max(asked) <= 1 << 22
 
 
-def test_modinfo_keeps_the_values_of_each_key_in_their_order() -> None:
+def test_modinfo_preserves_order_of_repeated_values() -> None:
     assert elf.parse_modinfo(b"\0firmware=b\0firmware=a=1\0\0noise\0name=\xff\0version=") == {
         "firmware": ("b", "a=1"),
         "name": ("\ufffd",),
@@ -141,7 +141,7 @@ def test_module_parameters_are_listed_once_with_or_without_description() -> None
         (note(b""), ""),
     ],
 )
-def test_a_build_id_is_found_among_the_notes(notes: bytes, answer: str) -> None:
+def test_build_id_is_parsed_from_elf_notes(notes: bytes, answer: str) -> None:
     assert elf.parse_build_id(notes) == answer
 
 

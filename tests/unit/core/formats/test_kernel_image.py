@@ -8,9 +8,9 @@ from trialboot.core.facts import Unknown
 from trialboot.core.formats.kernel_image import (
     CompressedKernel,
     find_compressed_kernel,
+    find_kernel_offset,
     find_version_banner,
-    is_plain_image,
-    kernel_offset,
+    is_uncompressed_kernel,
     parse_x86_banner,
 )
 
@@ -47,7 +47,7 @@ def test_image_without_valid_banner_gives_unknown(image: bytes, why: str) -> Non
 
 def test_banner_with_build_number_is_found_in_uncompressed_image() -> None:
     image = plain_image(RELEASE, "#1 SMP Debian 6.12.117-1")
-    assert is_plain_image(image)
+    assert is_uncompressed_kernel(image)
     assert find_compressed_kernel(image) is None
     found = find_version_banner(image)
     assert found.startswith(f"{RELEASE} (debian-kernel@")
@@ -55,18 +55,18 @@ def test_banner_with_build_number_is_found_in_uncompressed_image() -> None:
 
 
 @pytest.mark.parametrize("release", ["../6.1", "6" * 65, ""])
-def test_release_that_is_invalid_as_directory_name_is_rejected(release: str) -> None:
+def test_kernel_release_unsafe_as_directory_name_is_rejected(release: str) -> None:
     assert find_version_banner(plain_image(release)) == Unknown(
         "the kernel image has no version banner"
     )
 
 
-def test_kernel_is_located_only_in_efi_stub_without_initrd_or_cmdline() -> None:
-    assert kernel_offset(image_parts(osrel=b"ID=ubuntu", linux=b"kernel")) == 1536
-    assert kernel_offset(image_parts(linux=b"kernel", initrd=b"own")) == 0
-    assert kernel_offset(image_parts(linux=b"kernel", cmdline=b"own")) == 0
-    assert kernel_offset(image_parts(text=b"code")) == 0
-    assert kernel_offset(gzip_image(RELEASE)) == 0
+def test_kernel_offset_is_found_only_in_stub_without_initrd_or_cmdline() -> None:
+    assert find_kernel_offset(image_parts(osrel=b"ID=ubuntu", linux=b"kernel")) == 1536
+    assert find_kernel_offset(image_parts(linux=b"kernel", initrd=b"own")) == 0
+    assert find_kernel_offset(image_parts(linux=b"kernel", cmdline=b"own")) == 0
+    assert find_kernel_offset(image_parts(text=b"code")) == 0
+    assert find_kernel_offset(gzip_image(RELEASE)) == 0
 
 
 def test_compressed_kernel_is_located_in_gzip_and_zboot_images() -> None:
@@ -75,4 +75,4 @@ def test_compressed_kernel_is_located_in_gzip_and_zboot_images() -> None:
         "zstd22", 0x200, 6
     )
     assert find_compressed_kernel(kernel_image(RELEASE)) is None
-    assert not is_plain_image(kernel_image(RELEASE))
+    assert not is_uncompressed_kernel(kernel_image(RELEASE))

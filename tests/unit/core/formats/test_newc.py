@@ -20,7 +20,7 @@ def members(raw: bytes) -> list[tuple[str, bytes]]:
     return found
 
 
-def test_archive_omits_directories_that_are_symlinks_in_base_initrd() -> None:
+def test_archive_omits_directory_entries_for_dracut_hook_paths() -> None:
     hooks = ("usr/lib/dracut/hooks/a.sh", "var/lib/dracut/hooks/a.sh")
     files = {**dict.fromkeys(hooks, (0o755, b"x")), "scripts/b": (0o755, b"y")}
     assert members(build_archive(files)) == [
@@ -38,7 +38,7 @@ def header(
     return magic + zero * 6 + size + zero * 4 + name + zero
 
 
-def test_offsets_count_from_the_start_of_the_initrd() -> None:
+def test_member_offsets_are_relative_to_initrd_start() -> None:
     assert parse_member_header(header(magic=b"070702"), 512) == CpioMember(
         name_at=622, name_size=2, content_at=624, size=1
     )

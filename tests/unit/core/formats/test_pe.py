@@ -5,7 +5,7 @@ import struct
 import pytest
 
 from tests.fakes.boot_programs import uefi_program
-from trialboot.core.formats.pe import FileRange, parse_headers, resolve_long_names
+from trialboot.core.formats.pe import FileRange, parse_headers, resolve_long_section_names
 
 PLAIN = uefi_program(__text=b"code", __sbatlevel=b"level")
 
@@ -14,7 +14,7 @@ def test_sections_are_found_by_short_and_long_names() -> None:
     headers = parse_headers(PLAIN)
     assert headers.sections == {".text": FileRange(1024, 4), "/4": FileRange(1536, 5)}
     assert headers.texts == 2048
-    named = resolve_long_names(headers.sections, PLAIN[headers.texts :])
+    named = resolve_long_section_names(headers.sections, PLAIN[headers.texts :])
     assert named == {".text": FileRange(1024, 4), ".sbatlevel": FileRange(1536, 5)}
 
 
@@ -26,7 +26,7 @@ def test_signature_is_located_through_certificate_table() -> None:
     ] == [(False, FileRange(0, 0), 1536), (True, FileRange(1540, 0x5C0), 1536)]
 
 
-def test_signature_is_located_in_32_bit_program() -> None:
+def test_signature_is_found_in_32_bit_pe_file() -> None:
     raw = bytearray(uefi_program(__text=b"code"))
     raw[0x58:0x5A], raw[0x58 + 92 : 0x58 + 96] = b"\x0b\x01", struct.pack("<I", 16)
     raw[0x58 + 128 : 0x58 + 136] = struct.pack("<II", 4096, 8)

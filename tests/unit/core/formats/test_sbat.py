@@ -4,10 +4,10 @@ import pytest
 
 from tests.fakes.boot_programs import sbat, sbat_level
 from trialboot.core.formats.sbat import (
-    newer_level,
-    parse_automatic_level,
     parse_generations,
+    parse_shim_automatic_level,
     parse_version,
+    select_newer_sbat_level,
     why_revoked,
 )
 
@@ -18,7 +18,7 @@ OLD, NEW = (
 )
 
 
-def test_generations_and_version_are_parsed() -> None:
+def test_sbat_generations_and_package_version_are_parsed() -> None:
     assert parse_generations(GRUB) == (("grub", 4), ("grub.debian", 4), ("grub.peimage", 2))
     assert parse_version(GRUB) == "2.06-3~deb11u6"
 
@@ -46,14 +46,19 @@ def test_sbat_level_revokes_only_older_generations() -> None:
 
 
 def test_automatic_level_is_parsed_from_shim_section() -> None:
-    assert parse_automatic_level(sbat_level(NEW)) == NEW
+    assert parse_shim_automatic_level(sbat_level(NEW)) == NEW
 
 
 @pytest.mark.parametrize("section", [b"", b"\1" + sbat_level(NEW)[1:], sbat_level("no level")])
 def test_malformed_level_section_gives_empty_level(section: bytes) -> None:
-    assert parse_automatic_level(section) == ""
+    assert parse_shim_automatic_level(section) == ""
 
 
 def test_newer_of_two_sbat_levels_is_chosen() -> None:
-    assert newer_level(OLD, NEW) == newer_level(NEW, OLD) == newer_level("", NEW) == NEW
-    assert newer_level(OLD, "") == OLD
+    assert (
+        select_newer_sbat_level(OLD, NEW)
+        == select_newer_sbat_level(NEW, OLD)
+        == select_newer_sbat_level("", NEW)
+        == NEW
+    )
+    assert select_newer_sbat_level(OLD, "") == OLD

@@ -4,7 +4,11 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from trialboot.core.formats.settings import build_settings, flatten_settings, read_settings
+from trialboot.core.formats.settings import (
+    build_settings_dataclass,
+    flatten_settings,
+    read_settings,
+)
 from trialboot.core.formats.toml_file import parse_document
 from trialboot.core.language import Word
 
@@ -45,9 +49,9 @@ def told(text):
 def test_given_keys_are_read_and_missing_keys_get_defaults():
     values, mistakes = read_settings(House, parse_document(WHOLE.encode()))
     house = House(2.0, "here", Door(Colour.LIGHT_BLUE, open=True, names=("a", "b")))
-    assert (build_settings(House, values), mistakes) == (house, [])
+    assert (build_settings_dataclass(House, values), mistakes) == (house, [])
     assert dict(flatten_settings(house)) == values
-    assert build_settings(House, {"door.open": True}) == House(door=Door(open=True))
+    assert build_settings_dataclass(House, {"door.open": True}) == House(door=Door(open=True))
 
 
 @pytest.mark.parametrize(

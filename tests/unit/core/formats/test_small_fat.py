@@ -6,21 +6,21 @@ from trialboot.core.formats.small_fat import (
     FILE_SIZE,
     SIZE,
     SmallFat,
-    format_small_fat,
-    parse_small_fat,
+    build_small_fat_image,
+    parse_small_fat_image,
 )
 
 FAT = SmallFat("0A2B-3C4D", b"x" * FILE_SIZE)
 
 
 def test_format_and_parse_round_trip() -> None:
-    sectors = format_small_fat(FAT)
+    sectors = build_small_fat_image(FAT)
     assert len(sectors) == SIZE
-    assert parse_small_fat(sectors) == FAT
+    assert parse_small_fat_image(sectors) == FAT
 
 
 def test_fields_are_at_standard_fat_offsets() -> None:
-    sectors = format_small_fat(FAT)
+    sectors = build_small_fat_image(FAT)
     assert sectors[39:43] == bytes.fromhex("4d3c2b0a")
     assert sectors[54:62] == b"FAT12   "
     assert sectors[510:515] == bytes.fromhex("55aaf8ffff")
@@ -30,15 +30,15 @@ def test_fields_are_at_standard_fat_offsets() -> None:
 @pytest.mark.parametrize(
     "sectors", [b"", bytes(SIZE), b"\xeb\x3c\x90MSDOS5.0".ljust(SIZE, b"\0"), b"x" * SIZE]
 )
-def test_foreign_sectors_parse_as_none(sectors: bytes) -> None:
-    assert parse_small_fat(sectors) is None
+def test_sectors_not_written_by_trialboot_parse_as_none(sectors: bytes) -> None:
+    assert parse_small_fat_image(sectors) is None
 
 
 def test_partly_written_fat_is_recognized_with_empty_file() -> None:
-    cut = format_small_fat(FAT)[:512].ljust(SIZE, b"\0")
-    assert parse_small_fat(cut) == SmallFat(FAT.serial, b"")
+    cut = build_small_fat_image(FAT)[:512].ljust(SIZE, b"\0")
+    assert parse_small_fat_image(cut) == SmallFat(FAT.serial, b"")
 
 
 def test_file_of_wrong_size_is_rejected() -> None:
     with pytest.raises(ValueError, match="has 3 bytes, not 1024"):
-        format_small_fat(SmallFat("0A2B-3C4D", b"abc"))
+        build_small_fat_image(SmallFat("0A2B-3C4D", b"abc"))

@@ -29,7 +29,7 @@ from trialboot.core.formats.toml_file import parse_document
 def test_valid_toml_is_suggested_for_mistyped_line(row, right):
     meant = (
         form
-        for form in suggestions.suggest_lines(row)
+        for form in suggestions.suggest_corrected_lines(row)
         if not parse_document(form.encode()).mistakes
     )
     assert next(meant, None) == right
@@ -46,15 +46,15 @@ def test_valid_toml_is_suggested_for_mistyped_line(row, right):
     ],
 )
 def test_nearest_known_key_is_suggested_for_typo(word, found):
-    assert suggestions.closest_word(word, ["mode", "settle_seconds", "verify"]) == found
+    assert suggestions.find_closest_word(word, ["mode", "settle_seconds", "verify"]) == found
 
 
 @pytest.mark.parametrize(
     ("word", "found"),
     [("ARMED", "armed"), ("armed.", "armed"), ("unarmed", None), ("disarmed", None), (1, None)],
 )
-def test_value_with_opposite_meaning_is_never_suggested(word, found):
-    assert suggestions.closest_value(word, ["observe", "armed"]) == found
+def test_closest_value_never_suggests_opposite_mode(word, found):
+    assert suggestions.find_closest_with_same_initial(word, ["observe", "armed"]) == found
 
 
 @pytest.mark.parametrize(
@@ -80,9 +80,9 @@ def test_mistyped_values_are_converted_to_bool_string_or_list():
 
 
 def test_value_is_formatted_as_toml():
-    assert suggestions.as_toml(("a\n", True, 1.5, [2])) == r'["a\n", true, 1.5, [2]]'
-    assert suggestions.as_toml(1 << 20000).startswith("0x1000")
+    assert suggestions.format_toml_value(("a\n", True, 1.5, [2])) == r'["a\n", true, 1.5, [2]]'
+    assert suggestions.format_toml_value(1 << 20000).startswith("0x1000")
 
 
 def test_very_long_line_gets_no_suggestion() -> None:
-    assert [*suggestions.suggest_lines(f"mode: {'a' * 200}")] == []
+    assert [*suggestions.suggest_corrected_lines(f"mode: {'a' * 200}")] == []

@@ -67,7 +67,7 @@ def test_bom_line_endings_and_tabs_do_not_affect_parsing(raw):
     "raw", [b"# caf\xe9\r\nb = 1\r\n", MARK + b"a = 1\n", b"a = 1\n", b"", b"a\n\xff\n"]
 )
 def test_decode_and_encode_preserve_original_bytes(raw):
-    assert toml_file.encode(toml_file.decode(raw), raw) == raw
+    assert toml_file.encode_in_original_format(toml_file.decode_toml_bytes(raw), raw) == raw
 
 
 def test_line_number_is_found_for_each_key_and_list_item():
@@ -147,14 +147,14 @@ def test_parsing_stops_after_20_errors():
     assert (len(document.mistakes), document.table) == (20, {})
 
 
-def test_config_error_shows_first_mistake_and_counts_the_rest():
-    toml_file.raise_first_mistake("/file", [])
+def test_config_error_shows_first_error_and_count_of_others():
+    toml_file.raise_first_config_error("/file", [])
     with pytest.raises(ConfigError, match=r"^/file:3: why$"):
-        toml_file.raise_first_mistake("/file", [toml_file.Mistake(3, "why")])
+        toml_file.raise_first_config_error("/file", [toml_file.Mistake(3, "why")])
     with pytest.raises(
         ConfigError, match=r"^/file:3: why \(1 more: «trialboot config --check»\)$"
     ):
-        toml_file.raise_first_mistake(
+        toml_file.raise_first_config_error(
             "/file", [toml_file.Mistake(3, "why"), toml_file.Mistake(4, "too")]
         )
 
@@ -163,6 +163,6 @@ def test_config_error_shows_first_mistake_and_counts_the_rest():
 def test_arbitrary_input_matches_tomllib_or_reports_error(raw):
     document = toml_file.parse_document(raw)
     if not document.mistakes:
-        assert document.table == tomllib.loads(toml_file.decode(raw))
+        assert document.table == tomllib.loads(toml_file.decode_toml_bytes(raw))
         for key in document.table:
             assert 1 <= document.line_of((key,)) <= document.text.count("\n") + 1

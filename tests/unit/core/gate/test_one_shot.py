@@ -36,7 +36,7 @@ NONE_SEEN = replace(OUTLOOK, once=None)
         (False, Unknown("a syntax error"), False),
     ],
 )
-def test_reboot_needs_permission_with_a_lock_or_a_known_board(seen, settings, asks):
+def test_reboot_needs_permission_if_lock_is_configured_or_board_seen(seen, settings, asks):
     assert one_shot.reboot_needs_permission(Membership(seen=seen), settings) is asks
 
 
@@ -57,8 +57,8 @@ def test_reboot_needs_permission_with_a_lock_or_a_known_board(seen, settings, as
         (ONCE_OLD, None, TRIAL, None),
     ],
 )
-def test_foreign_one_shot_is_new_if_the_snapshot_did_not_see_it(menu, outlook, trial, foreign):
-    assert one_shot.new_foreign_one_shot(menu, outlook, trial) == foreign
+def test_foreign_one_shot_counts_as_new_if_absent_from_snapshot(menu, outlook, trial, foreign):
+    assert one_shot.find_new_foreign_one_shot(menu, outlook, trial) == foreign
 
 
 @pytest.mark.parametrize(
@@ -70,15 +70,19 @@ def test_foreign_one_shot_is_new_if_the_snapshot_did_not_see_it(menu, outlook, t
         (GUARDED, True, None),
     ],
 )
-def test_only_a_candidate_waits_for_permission(trial, asks, waiting):
-    assert one_shot.deferred_one_shot(trial, asks=asks) == waiting
+def test_one_shot_is_deferred_only_for_candidate_needing_permission(trial, asks, waiting):
+    assert one_shot.waiting_record_if_deferred(trial, asks=asks) == waiting
 
 
 def test_waiting_record_stays_only_while_a_candidate_is_armed():
-    kept = [phase for phase in Phase if one_shot.keeps_waiting_record(replace(TRIAL, phase=phase))]
+    kept = [
+        phase
+        for phase in Phase
+        if one_shot.should_keep_waiting_record(replace(TRIAL, phase=phase))
+    ]
     assert kept == [Phase.ARMED]
 
 
 @pytest.mark.parametrize(("menu", "may"), [(MENU, True), (ONCE_OLD, False)])
-def test_cleanup_leaves_a_pending_one_shot(menu, may):
+def test_cleanup_is_skipped_while_one_shot_is_pending(menu, may):
     assert one_shot.may_clean_up_one_shot(menu) is may

@@ -36,15 +36,17 @@ WITHOUT_NEW = replace(ONCE_NEW, entries=(OWN, OLD))
         (STEADY, True, True, False),
     ],
 )
-def test_unreadable_loader_matters_if_a_candidate_needs_permission(trial, asks, waits, needs):
-    assert shutdown.needs_loader(Decision(trial=trial), asks=asks, waits=waits) is needs
+def test_loader_is_required_only_if_candidate_needs_permission(trial, asks, waits, needs):
+    assert (
+        shutdown.requires_readable_loader(Decision(trial=trial), asks=asks, waits=waits) is needs
+    )
 
 
 @pytest.mark.parametrize(
     ("menu", "why"),
     [(ONCE_NEW, ""), (OTHER_DEFAULT, "the boot loader's default, «new», is not the known-good")],
 )
-def test_default_is_judged_without_the_one_shot(menu, why):
+def test_default_entry_check_ignores_one_shot(menu, why):
     assert shutdown.why_wrong_default(menu, GOOD) == why
 
 
@@ -75,8 +77,8 @@ def test_changed_default_is_restored_only_on_a_pinned_armed_host(trial, menu, ar
         (TRIAL, ONCE_NEW, None),
     ],
 )
-def test_guard_is_checked_only_while_its_one_shot_is_set(trial, menu, entry):
-    assert shutdown.guard_entry(trial, menu) == entry
+def test_guard_entry_is_returned_only_while_guard_one_shot_is_set(trial, menu, entry):
+    assert shutdown.find_guard_one_shot_entry(trial, menu) == entry
 
 
 @pytest.mark.parametrize(
@@ -88,7 +90,7 @@ def test_guard_is_checked_only_while_its_one_shot_is_set(trial, menu, entry):
         (STEADY, GOOD, False),
     ],
 )
-def test_guard_is_intact_if_its_entry_loads_the_known_good(trial, loads, intact):
+def test_guard_is_intact_if_guarded_entry_loads_known_good(trial, loads, intact):
     assert shutdown.is_guard_intact(trial, loads) is intact
 
 
@@ -101,8 +103,8 @@ def test_guard_is_intact_if_its_entry_loads_the_known_good(trial, loads, intact)
         (WITHOUT_NEW, GO, Unknown("the boot menu has no entry «new» any more")),
     ],
 )
-def test_candidate_is_hashed_only_with_permission(menu, answer, entry):
-    assert shutdown.permitted_entry(menu, CANDIDATE, answer) == entry
+def test_candidate_entry_is_returned_only_with_fleet_permission(menu, answer, entry):
+    assert shutdown.candidate_entry_if_permitted(menu, CANDIDATE, answer) == entry
 
 
 @pytest.mark.parametrize(
@@ -115,8 +117,8 @@ def test_candidate_is_hashed_only_with_permission(menu, answer, entry):
         (STEADY, BEFORE, False),
     ],
 )
-def test_last_prediction_is_kept_until_the_running_boot_set_is_known(trial, before, keeps):
-    assert shutdown.keeps_prediction(trial, NOW, before) is keeps
+def test_next_boot_prediction_is_kept_until_running_boot_set_is_known(trial, before, keeps):
+    assert shutdown.should_keep_boot_prediction(trial, NOW, before) is keeps
 
 
 @pytest.mark.parametrize(
@@ -132,5 +134,5 @@ def test_last_prediction_is_kept_until_the_running_boot_set_is_known(trial, befo
         (ONCE_UNKNOWN, TRIAL, None),
     ],
 )
-def test_prediction_names_the_next_entry_and_counts_missed_defaults(menu, trial, predicted):
+def test_prediction_records_next_entry_and_counts_missed_default_boots(menu, trial, predicted):
     assert shutdown.predict_next_entry(menu, trial, NOW, BEFORE) == predicted

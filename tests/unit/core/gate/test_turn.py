@@ -15,7 +15,7 @@ from trialboot.core.gate.turn import (
     OneShotAction,
     ShutdownDecision,
     ShutdownFacts,
-    decide_at_shutdown,
+    decide_candidate_at_shutdown,
 )
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.actions import BootOnce, Tell
@@ -40,16 +40,21 @@ TOLD = Tell(
 )
 
 
-def test_with_permission_the_candidate_gets_its_one_shot():
+def test_candidate_one_shot_is_set_if_fleet_permits():
     taken = ShutdownDecision(
         OneShotAction.TAKE, "this reboot tries 6.1-new: this node tries it first"
     )
-    assert decide_at_shutdown(NOW) == taken
-    assert decide_at_shutdown(replace(NOW, once=OTHER.id)) == taken, (
+    assert decide_candidate_at_shutdown(NOW) == taken
+    assert decide_candidate_at_shutdown(replace(NOW, once=OTHER.id)) == taken, (
         "armed before there was a fleet"
     )
-    assert decide_at_shutdown(replace(NOW, asks=False)) == taken, "and now there is none any more"
-    assert decide_at_shutdown(replace(NOW, decision=Decision(trial=TRIAL, todo=(TOLD,)))) == taken
+    assert decide_candidate_at_shutdown(replace(NOW, asks=False)) == taken, (
+        "and now there is none any more"
+    )
+    assert (
+        decide_candidate_at_shutdown(replace(NOW, decision=Decision(trial=TRIAL, todo=(TOLD,))))
+        == taken
+    )
 
 
 def test_trial_is_postponed_when_offline_update_needs_next_boot() -> None:
@@ -57,14 +62,14 @@ def test_trial_is_postponed_when_offline_update_needs_next_boot() -> None:
     words = f"{IDLE}an offline update needs this boot"
     waits = ShutdownDecision(OneShotAction.TAKE_BACK, words)
     needed = replace(NOW, needed_by="an offline update")
-    assert decide_at_shutdown(needed) == waits
+    assert decide_candidate_at_shutdown(needed) == waits
     alone = replace(needed, asks=False, waits=False, answer=None, once=OTHER.id)
     told = words.replace("this reboot boots", "the next boot is")
-    assert decide_at_shutdown(alone) == ShutdownDecision(OneShotAction.TAKE_BACK, told)
-    assert decide_at_shutdown(replace(alone, once=None)) == ShutdownDecision(
+    assert decide_candidate_at_shutdown(alone) == ShutdownDecision(OneShotAction.TAKE_BACK, told)
+    assert decide_candidate_at_shutdown(replace(alone, once=None)) == ShutdownDecision(
         OneShotAction.TAKE_BACK, told
     ), "taken from us"
-    somebodys = decide_at_shutdown(replace(alone, once=EntryId("theirs")))
+    somebodys = decide_candidate_at_shutdown(replace(alone, once=EntryId("theirs")))
     assert somebodys.move is OneShotAction.STAY
 
 
@@ -72,18 +77,20 @@ def test_hold_just_before_reboot_withdraws_one_shot() -> None:
     held = Decision(trial=replace(TRIAL, hold=Hold(at=NEVER, why="freeze")))
     now = replace(NOW, decision=held, asks=False, waits=False, answer=None, once=OTHER.id)
     words = f"{IDLE}the operator holds it".replace("this reboot boots", "the next boot is")
-    assert decide_at_shutdown(now) == ShutdownDecision(OneShotAction.TAKE_BACK, words)
-    assert decide_at_shutdown(replace(now, once=None)) == ShutdownDecision(OneShotAction.STAY), (
-        "it was booted already"
-    )
+    assert decide_candidate_at_shutdown(now) == ShutdownDecision(OneShotAction.TAKE_BACK, words)
+    assert decide_candidate_at_shutdown(replace(now, once=None)) == ShutdownDecision(
+        OneShotAction.STAY
+    ), "it was booted already"
 
 
-def test_one_shot_is_untouched_if_boot_is_unrecorded_or_host_disarmed() -> None:
+def test_one_shot_is_unchanged_if_boot_is_unrecorded_or_host_disarmed() -> None:
     alone = replace(NOW, asks=False, waits=False, once=None, needed_by="an offline update")
-    assert decide_at_shutdown(replace(alone, learned=False)) == ShutdownDecision(
+    assert decide_candidate_at_shutdown(replace(alone, learned=False)) == ShutdownDecision(
         OneShotAction.STAY
     )
-    assert decide_at_shutdown(replace(alone, armed=False)) == ShutdownDecision(OneShotAction.STAY)
+    assert decide_candidate_at_shutdown(replace(alone, armed=False)) == ShutdownDecision(
+        OneShotAction.STAY
+    )
 
 
 @pytest.mark.parametrize(
@@ -107,10 +114,10 @@ def test_one_shot_is_untouched_if_boot_is_unrecorded_or_host_disarmed() -> None:
         ),
     ],
 )
-def test_any_unmet_precondition_boots_known_good_with_reason(change, why):
+def test_known_good_boots_with_reason_if_any_precondition_is_unmet(change, why):
     now = replace(NOW, **change)
-    assert decide_at_shutdown(now) == ShutdownDecision(OneShotAction.STAY, IDLE + why)
-    assert decide_at_shutdown(replace(now, once=OTHER.id)) == ShutdownDecision(
+    assert decide_candidate_at_shutdown(now) == ShutdownDecision(OneShotAction.STAY, IDLE + why)
+    assert decide_candidate_at_shutdown(replace(now, once=OTHER.id)) == ShutdownDecision(
         OneShotAction.TAKE_BACK, IDLE + why
     )
 
@@ -119,21 +126,21 @@ def test_candidate_waits_when_fleet_gave_no_answer():
     words = (
         "the next boot is the known-good 6.1-old, and 6.1-new waits: nobody has given permission"
     )
-    turn = decide_at_shutdown(replace(NOW, answer=None))
+    turn = decide_candidate_at_shutdown(replace(NOW, answer=None))
     assert turn == ShutdownDecision(OneShotAction.STAY, f"{words} for it")
 
 
 def test_candidate_waits_when_loader_default_is_not_known_good():
     why = "the boot loader's default, «x», is not the known-good"
-    turn = decide_at_shutdown(replace(NOW, against_default=why))
+    turn = decide_candidate_at_shutdown(replace(NOW, against_default=why))
     assert turn == ShutdownDecision(OneShotAction.STAY, f"6.1-new waits: {why}")
 
 
 def test_foreign_or_unreadable_one_shot_is_left_unchanged():
-    turn = decide_at_shutdown(replace(NOW, once=EntryId("old")))
+    turn = decide_candidate_at_shutdown(replace(NOW, once=EntryId("old")))
     words = "the next boot is «old», as somebody has set it, and 6.1-new waits"
     assert turn == ShutdownDecision(OneShotAction.STAY, words)
-    unread = decide_at_shutdown(replace(NOW, once=Unknown("grubenv: EIO")))
+    unread = decide_candidate_at_shutdown(replace(NOW, once=Unknown("grubenv: EIO")))
     assert unread == ShutdownDecision(
         OneShotAction.STAY, "what the next boot is cannot be read: grubenv: EIO"
     )
@@ -149,8 +156,10 @@ def test_foreign_or_unreadable_one_shot_is_left_unchanged():
         {"decision": Decision(trial=replace(TRIAL, candidate=None))},
     ],
 )
-def test_no_action_or_message_without_waiting_candidate(change):
-    assert decide_at_shutdown(replace(NOW, **change)) == ShutdownDecision(OneShotAction.STAY)
+def test_shutdown_does_nothing_without_waiting_candidate(change):
+    assert decide_candidate_at_shutdown(replace(NOW, **change)) == ShutdownDecision(
+        OneShotAction.STAY
+    )
 
 
 # --- does it still wait? ------------------------------------------------------------------------
@@ -178,7 +187,7 @@ def claimed(fingerprint):
         (replace(WAITING, fingerprint=Fingerprint("x")), claimed(NEW.fingerprint), False),
     ],
 )
-def test_candidate_waits_until_claimed_by_permitted_reboot(waiting, membership, waits):
+def test_candidate_awaits_permission_until_node_has_claimed_its_turn(waiting, membership, waits):
     assert is_awaiting_permission(TRIAL, waiting, membership, asks=membership.seen) is waits
     on_trial = replace(TRIAL, phase=Phase.TRIAL)
     assert not is_awaiting_permission(on_trial, waiting, membership, asks=membership.seen)
@@ -192,7 +201,7 @@ def seen(trial, at, name):
     return step(trial, event, trials.ARMED).trial
 
 
-def test_armed_since_is_time_when_current_candidate_was_first_armed():
+def test_armed_since_returns_first_arming_time_of_current_candidate():
     assert armed_since(trials.STEADY) == ""
     first = seen(trials.STEADY, "1", "first")
     assert armed_since(first) == "1"

@@ -95,7 +95,7 @@ def test_boot_counter_is_parsed_from_file_name_suffix(name, bad, plain):
     assert strip_boot_counters(name) == plain
 
 
-def test_entries_sort_as_the_specification_says():
+def test_entries_are_sorted_in_bls_specification_order():
     wanted = [
         entry("x.conf", sort_key="a", machine_id="1", version="2"),
         entry("w.conf", sort_key="a", machine_id="1", version="1"),

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.bls import EntryFile
 from trialboot.core.loaders.blscfg import (
-    blscfg_entries,
+    build_blscfg_entries,
     pad_options_for_grub_bug,
     version_sort_key,
 )
@@ -20,7 +20,7 @@ MACHINE = "6a9857a393724b7a981ebb5b8495b9ea"
 
 def made(*lines, **variables):
     text = "\n".join(("linux /vmlinuz", *lines))
-    (entry,) = blscfg_entries([EntryFile(name="a-1-2.conf", text=text)], variables)
+    (entry,) = build_blscfg_entries([EntryFile(name="a-1-2.conf", text=text)], variables)
     return entry
 
 
@@ -45,7 +45,7 @@ KERNELS = [
 def test_newer_kernels_are_listed_first(left, right):
     assert version_sort_key(left) < version_sort_key(right)
     files = [EntryFile(name=f"{name}.conf", text="linux /l\n") for name in (left, right)]
-    found = blscfg_entries(files, {})
+    found = build_blscfg_entries(files, {})
     assert [(e.id, e.place) for e in found] == [(right, (0,)), (left, (1,))]
 
 
@@ -67,7 +67,7 @@ def test_newer_kernels_are_listed_first(left, right):
         ("9" * 5000, "1" + "0" * 5000, -1),
     ],
 )
-def test_names_compare_as_rpm_compares_them(left, right, order):
+def test_version_sort_key_matches_rpm_version_order(left, right, order):
     one, two = version_sort_key(left), version_sort_key(right)
     assert (one > two) - (one < two) == order
 
@@ -99,7 +99,7 @@ def test_first_duplicate_key_wins_and_empty_line_ends_parsing():
     assert (entry.arguments, entry.title, entry.initrds) == ("a", "t", ())
 
 
-def test_comments_indents_and_tabs_are_read_as_grub_reads_them():
+def test_comments_indents_and_tabs_are_parsed_as_in_grub():
     entry = made("# options x", " \ttitle  t u", "options\ta\r", "\rinitrd /i")
     assert (entry.title, entry.arguments, entry.initrds) == ("t u", "a", ("/i",))
     assert made("options\ta b").arguments == ""  # the key is «options<tab>a» to GRUB
@@ -153,9 +153,9 @@ def test_entry_with_unpredictable_expansion_is_marked_uncertain(line, variables,
     assert doubt in made(line, **variables).doubt
 
 
-def test_files_whose_names_compare_equal_give_one_uncertain_entry():
+def test_files_with_equal_sort_keys_give_one_uncertain_entry():
     files = [EntryFile(name=name, text="linux /l\n") for name in ("a-1.conf", "a-01.conf")]
-    (entry,) = blscfg_entries(files, {})
+    (entry,) = build_blscfg_entries(files, {})
     assert "«a-01»" in entry.doubt
 
 
@@ -168,7 +168,7 @@ def test_hidden_misnamed_and_kernelless_files_are_skipped():
         EntryFile(name="b-01.conf", text=""),
         EntryFile(name="b-1.conf", text=""),
     ]
-    assert blscfg_entries(nothing, {}) == ()
+    assert build_blscfg_entries(nothing, {}) == ()
 
 
 def test_unreadable_file_keeps_its_menu_position_with_reason():
@@ -176,12 +176,12 @@ def test_unreadable_file_keeps_its_menu_position_with_reason():
         EntryFile(name="a-2.conf", text=Unknown("too large")),
         EntryFile(name="a-1.conf", text="linux /l\n"),
     ]
-    first, second = blscfg_entries(files, {})
+    first, second = build_blscfg_entries(files, {})
     assert (first.id, first.doubt, second.id) == ("a-2", "too large", "a-1")
 
 
 def test_greater_than_sign_in_entry_id_is_escaped_by_doubling():
-    (entry,) = blscfg_entries([EntryFile(name="a>b.conf", text="linux /l\n")], {})
+    (entry,) = build_blscfg_entries([EntryFile(name="a>b.conf", text="linux /l\n")], {})
     assert entry.id == "a>>b"
 
 
@@ -191,10 +191,10 @@ TEXTS = st.text(max_size=200) | st.text("linuxoptsrd $\\{}'\"\t\n;#/", max_size=
 @given(st.dictionaries(st.text(max_size=8), TEXTS, max_size=4), TEXTS)
 def test_arbitrary_files_give_consecutively_numbered_entries(files, value):
     given_files = [EntryFile(name=f"{n}.conf", text=f"linux {t}") for n, t in files.items()]
-    found = blscfg_entries(given_files, {"kernelopts": value, "early_initrd": value})
+    found = build_blscfg_entries(given_files, {"kernelopts": value, "early_initrd": value})
     assert [entry.place for entry in found] == [(n,) for n in range(len(found))]
 
 
-def test_options_are_padded_only_at_lengths_that_grub_misreads() -> None:
+def test_options_are_padded_only_at_lengths_affected_by_grub_bug() -> None:
     assert pad_options_for_grub_bug("/k", "ro a=1") == "ro  a=1"
     assert pad_options_for_grub_bug("/k", "ro a=12") == "ro a=12"

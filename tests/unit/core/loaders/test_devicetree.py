@@ -5,7 +5,7 @@ import pytest
 from tests.unit.core.loaders.menus import menu_of as grub_menu
 from trialboot.core.architecture import ARCHITECTURES
 from trialboot.core.loaders.bls import EntryFile
-from trialboot.core.loaders.blscfg import blscfg_entries
+from trialboot.core.loaders.blscfg import build_blscfg_entries
 from trialboot.core.loaders.systemd_boot import EntrySelectionSettings, build_menu
 
 FILE = "title a\nlinux /l\ninitrd /i\ndevicetree /dtb-6.1\noptions ro\n"
@@ -39,7 +39,7 @@ def test_devicetree_command_without_argument_clears_device_tree():
 
 
 def test_devicetree_key_of_bls_entry_is_parsed():
-    (entry,) = blscfg_entries([EntryFile(name="a.conf", text=FILE)], {})
+    (entry,) = build_blscfg_entries([EntryFile(name="a.conf", text=FILE)], {})
     assert (entry.devicetree, entry.doubt) == ("/dtb-6.1", "")
     (entry,) = build_menu(
         [EntryFile(name="a.conf", text=FILE)], [], EntrySelectionSettings()
@@ -47,7 +47,7 @@ def test_devicetree_key_of_bls_entry_is_parsed():
     assert (entry.devicetree, entry.doubt) == ("/boot/dtb-6.1", "")
 
 
-def test_systemd_boot_shows_the_entries_of_its_own_architecture():
+def test_systemd_boot_menu_omits_entries_of_other_architectures():
     texts = {name: f"linux /l\narchitecture {name}\n" for name in ("x64", "AA64")}
     files = [EntryFile(name=f"{name}.conf", text=text) for name, text in texts.items()]
     shown = build_menu(

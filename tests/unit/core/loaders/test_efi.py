@@ -14,24 +14,24 @@ from trialboot.core.loaders.efi import (
     TRIAL_ENTRY,
     LoadOption,
     Partition,
-    format_boot_number,
-    format_boot_order,
-    format_load_option,
+    encode_boot_number,
+    encode_boot_order,
+    encode_load_option,
+    find_fallback_load_option,
     format_partuuid,
     is_own_load_option,
     lowest_free_boot_number,
-    next_active_option,
     parse_boot_number,
     parse_boot_order,
     parse_boot_variable_name,
-    parse_description,
     parse_load_option,
+    parse_load_option_description,
 )
 from trialboot.core.loaders.esp_images import (
     LoaderImage,
     find_booted_grub_image,
-    find_firmware_partition,
-    find_grub_image_in,
+    find_firmware_boot_partition,
+    find_grub_image_in_folder,
     partition_from_udev,
 )
 
@@ -70,22 +70,22 @@ def option(*nodes, description=NAME, more=b""):
     return struct.pack("<IH", 1, len(path)) + description + path + more
 
 
-DISK = format_load_option(LoadOption(description="x", partition=GPT))[10:-4]
+DISK = encode_load_option(LoadOption(description="x", partition=GPT))[10:-4]
 
 
 @pytest.mark.parametrize("known", [DEBIAN, OURS, LoadOption(description="ä", partition=MBR), BARE])
 def test_load_option_round_trips(known):
-    assert parse_load_option(format_load_option(known)) == known
-    assert parse_description(format_load_option(known)) == known.description
+    assert parse_load_option(encode_load_option(known)) == known
+    assert parse_load_option_description(encode_load_option(known)) == known.description
 
 
-def test_an_option_is_written_as_efibootmgr_writes_it():
+def test_load_option_encoding_matches_efibootmgr():
     """Boot0004 of a Debian 12 guest, `efibootmgr --create --label debian --loader ...`."""
     known = LoadOption(description="d", partition=MBR, file="/EFI/g.efi")
     path = "04012a000100000000080000000000000080010000000000"
     path += "007b007b0000000000000000000000000101"
     path += "04041a00" + text("\\EFI\\g.efi").hex() + "7fff0400"
-    assert format_load_option(known).hex() == "010000004800" + text("d").hex() + path
+    assert encode_load_option(known).hex() == "010000004800" + text("d").hex() + path
 
 
 def test_pxe_and_http_options_are_recognized_as_network_boot():
@@ -96,7 +96,7 @@ def test_pxe_and_http_options_are_recognized_as_network_boot():
         assert found == LoadOption(description="x", by_network=True)
 
 
-def test_partition_name_matches_linux_partuuid():
+def test_formatted_partuuid_matches_linux_format():
     assert format_partuuid(GPT) == "03020100-0504-0706-0809-0a0b0c0d0e0f"
     assert format_partuuid(MBR) == "7b007b00-01"
 
@@ -157,24 +157,24 @@ def test_arbitrary_bytes_parse_to_load_option_or_unknown(raw):
 
 @given(st.integers(0), st.binary(max_size=8))
 def test_corrupted_load_option_parses_without_exception(at, other):
-    raw = bytearray(format_load_option(DEBIAN))
+    raw = bytearray(encode_load_option(DEBIAN))
     raw[at % len(raw) : at % len(raw) + len(other)] = other
     assert isinstance(parse_load_option(bytes(raw)), LoadOption | Unknown)
 
 
 @given(st.lists(st.integers(0, 0xFFFF), max_size=50))
-def test_boot_order_round_trips_and_free_number_is_unused(order):
-    assert parse_boot_order(format_boot_order(order)) == tuple(order)
+def test_boot_order_round_trips_and_free_boot_number_is_not_in_order(order):
+    assert parse_boot_order(encode_boot_order(order)) == tuple(order)
     free = known(lowest_free_boot_number(order))
     assert free not in order
-    assert parse_boot_number(format_boot_number(free)) == free
+    assert parse_boot_number(encode_boot_number(free)) == free
 
 
 def test_description_of_truncated_option_is_unknown():
-    assert isinstance(parse_description(b"\1"), Unknown)
+    assert isinstance(parse_load_option_description(b"\1"), Unknown)
 
 
-def test_free_number_is_unknown_when_all_boot_numbers_are_used():
+def test_free_boot_number_is_unknown_if_all_are_used():
     assert isinstance(lowest_free_boot_number(range(0x10000)), Unknown)
 
 
@@ -204,7 +204,7 @@ def test_boot_number_is_parsed_from_variable_name(name, number):
         (Unknown("x"), False),
     ],
 )
-def test_trialboot_entry_must_match_both_description_and_path(known, ours):
+def test_own_load_option_is_recognized_by_description_and_path(known, ours):
     assert is_own_load_option(known) is ours
 
 
@@ -236,13 +236,17 @@ def test_booted_grub_image_is_found_from_boot_entries(started, order, image):
         assert find_booted_grub_image(started, order, partitions, SIGNED, X86_64) == image
 
 
-def test_loader_directory_needs_grub_and_may_have_shim():
+def test_loader_image_requires_grub_but_shim_is_optional():
     shim, grub = "EFI/os/shimx64.efi", "EFI/os/grubx64.efi"
-    assert find_grub_image_in("EFI/os", [shim, grub], X86_64) == LoaderImage(
+    assert find_grub_image_in_folder("EFI/os", [shim, grub], X86_64) == LoaderImage(
         "EFI/os", ("shimx64.efi", "grubx64.efi")
     )
-    assert find_grub_image_in("EFI/os", [grub], X86_64) == LoaderImage("EFI/os", ("grubx64.efi",))
-    assert "has no grubx64.efi beside it" in why_not(find_grub_image_in("EFI/os", [shim], X86_64))
+    assert find_grub_image_in_folder("EFI/os", [grub], X86_64) == LoaderImage(
+        "EFI/os", ("grubx64.efi",)
+    )
+    assert "has no grubx64.efi beside it" in why_not(
+        find_grub_image_in_folder("EFI/os", [shim], X86_64)
+    )
 
 
 def test_removable_path_image_includes_grub_next_to_shim():
@@ -283,7 +287,7 @@ ELSEWHERE = LoadOption(
     ],
 )
 def test_esp_used_by_firmware_is_preferred_among_mirrors(started, order, found):
-    assert find_firmware_partition(started, order, [MBR, GPT]) == found
+    assert find_firmware_boot_partition(started, order, [MBR, GPT]) == found
 
 
 UDEV = {
@@ -319,8 +323,8 @@ def test_missing_or_invalid_udev_properties_give_unknown_partition(words):
 
 
 def test_boot_number_and_order_round_trip_and_reject_odd_length():
-    assert parse_boot_number(format_boot_number(0x12)) == 0x12
-    assert parse_boot_order(format_boot_order((3, 0, 0xABC))) == (3, 0, 0xABC)
+    assert parse_boot_number(encode_boot_number(0x12)) == 0x12
+    assert parse_boot_order(encode_boot_order((3, 0, 0xABC))) == (3, 0, 0xABC)
     assert isinstance(parse_boot_number(b"\0"), Unknown)
     assert isinstance(parse_boot_order(b"\0\0\0"), Unknown)
 
@@ -338,6 +342,6 @@ def test_boot_number_and_order_round_trip_and_reject_odd_length():
         ((), 1, None),
     ],
 )
-def test_option_after_loader_is_next_active_entry_in_boot_order(order, loader, after):
+def test_next_active_option_follows_loader_in_boot_order(order, loader, after):
     options = {1: DEBIAN, 2: AUTO, 3: replace(BARE, attributes=0), 4: NONE}
-    assert next_active_option(order, options, loader) == after
+    assert find_fallback_load_option(order, options, loader) == after

@@ -8,7 +8,7 @@ from tests.unit.answers import known
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.booted_entry import possible_booted_entries
 from trialboot.core.loaders.extlinux import parse_extlinux
-from trialboot.core.loaders.menu import Menu, next_entry, wanted_entry
+from trialboot.core.loaders.menu import Menu, resolve_next_boot_entry, resolve_wanted_entry
 
 # As Debian's u-boot-update writes it.
 DEBIAN = """\
@@ -48,11 +48,11 @@ def menu_of(text, place="/extlinux"):
 
 
 def boots(text):
-    found = known(next_entry(menu_of(text)))
+    found = known(resolve_next_boot_entry(menu_of(text)))
     return found.entry
 
 
-def test_debians_menu_boots_its_first_kernel():
+def test_debian_menu_defaults_to_first_kernel():
     menu = menu_of(DEBIAN)
     assert [entry.id for entry in menu.entries] == ["l0", "l0r", "l1"]
     entry = boots(DEBIAN)
@@ -61,7 +61,7 @@ def test_debians_menu_boots_its_first_kernel():
     assert entry.kernel == "/boot/vmlinuz-6.12.117+deb13-arm64"
     assert entry.initrds == ("/boot/initrd.img-6.12.117+deb13-arm64",)
     assert entry.arguments == "root=UUID=a ro quiet"
-    wanted = known(wanted_entry(menu))
+    wanted = known(resolve_wanted_entry(menu))
     assert wanted.entry == entry
 
 
@@ -95,7 +95,7 @@ def test_relative_paths_resolve_against_config_directory():
     assert entry.devicetree == "/extlinux/board.dtb"
 
 
-def test_include_gives_unknown_and_fit_image_is_marked_uncertain():
+def test_include_directive_gives_unknown_and_fit_image_is_uncertain():
     found = parse_extlinux("include /other\nlabel a\nlinux /a\n", "/")
     assert isinstance(found, Unknown)
     (entry,) = menu_of("label a\nlinux /image.fit#conf-1\n").entries

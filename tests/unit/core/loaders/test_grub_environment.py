@@ -18,7 +18,7 @@ from trialboot.core.loaders.grub_environment import (
 from trialboot.core.loaders.menu import ADMIN_SAVED, KNOWN_GOOD
 from trialboot.core.loaders.saved_entry import (
     with_default,
-    with_fallback,
+    with_known_good_fallback,
     with_one_shot,
     without_any_one_shot,
 )
@@ -35,7 +35,7 @@ def block(text, size=1024):
 def taken(own):
     """Return the block once the known-good is the default, and a candidate boots once."""
     values = with_one_shot(with_default(parse_variables_or_empty(own), KNOWN_GOOD), CANDIDATE)
-    return edit_environment(own, with_fallback(values))
+    return edit_environment(own, with_known_good_fallback(values))
 
 
 def returned(present, own, boot="a"):
@@ -73,7 +73,7 @@ def test_edit_changes_variables_and_preserves_rest_of_block(before, values, afte
     assert edit_environment(before, values) == after
 
 
-def test_full_block_raises_loader_error():
+def test_environment_block_overflow_raises_loader_error():
     with pytest.raises(LoaderError, match="is full"):
         edit_environment(block(DEBIAN), {"a": 1024 * "b"})
 
@@ -101,7 +101,7 @@ def test_restore_returns_original_block_byte_for_byte(own):
         )
 
 
-def test_grubenv_created_by_trialboot_is_removed_unless_host_wrote_to_it():
+def test_restore_deletes_own_grubenv_unless_host_modified_it():
     armed = taken(b"")
     booted = edit_environment(armed, {**parse_variables_or_empty(armed), "next_entry": ""})
     assert returned(edit_environment(armed, {"saved_entry": KNOWN_GOOD}), None) is None

@@ -21,9 +21,9 @@ from trialboot.core.loaders.grub_image import (
     bios_image_build_hash,
     core_image_start_sector,
     efi_image_build_hash,
+    parse_core_image_block_list,
     read_bios_embedded_config,
     read_efi_embedded_config,
-    remaining_sector_ranges,
 )
 from trialboot.core.loaders.uki import ImageSection
 
@@ -51,21 +51,21 @@ def test_foreign_or_invalid_boot_sector_gives_no_core_image(other):
 
 
 def test_blocklist_with_several_extents_is_parsed():
-    assert remaining_sector_ranges(first_sector((2, 30), (40, 22)), 1) == [(2, 30), (40, 22)]
+    assert parse_core_image_block_list(first_sector((2, 30), (40, 22)), 1) == [(2, 30), (40, 22)]
     many = [(2 * number, 1) for number in range(1, 43)]
-    assert remaining_sector_ranges(first_sector(*many), 1) == many  # the list fills the sector
+    assert parse_core_image_block_list(first_sector(*many), 1) == many  # the list fills the sector
 
 
-def test_image_is_assumed_contiguous_without_valid_blocklist():
-    assert remaining_sector_ranges(bytes(SECTOR), 7) == [(8, 32)]
-    assert remaining_sector_ranges(first_sector((1 << 60, 3)), 7) == [(8, 32)]
+def test_core_image_is_assumed_contiguous_without_valid_blocklist():
+    assert parse_core_image_block_list(bytes(SECTOR), 7) == [(8, 32)]
+    assert parse_core_image_block_list(first_sector((1 << 60, 3)), 7) == [(8, 32)]
 
 
-def test_build_id_is_equal_for_installed_image_and_file():
+def test_build_hash_is_equal_for_installed_image_and_image_file():
     assert bios_image_build_hash(installed(IMAGE)[SECTOR:]) == bios_image_build_hash(IMAGE)
 
 
-def test_build_id_depends_on_version_but_not_on_embedded_modules():
+def test_build_hash_depends_on_version_but_not_on_embedded_modules():
     assert bios_image_build_hash(
         core_image("2.06-13", "biosdisk mdraid1x search_fs_uuid")
     ) == bios_image_build_hash(IMAGE)
@@ -83,7 +83,7 @@ NO_STREAM = IMAGE[:SECTOR] + struct.pack("<5I", 0, 0, 4 * SECTOR, 9, 0).ljust(40
 @pytest.mark.parametrize(
     "image", [packed(0), packed(1 << 30), NO_STREAM, NO_STREAM[: 20 * SECTOR]]
 )
-def test_build_id_uses_raw_bytes_when_decompression_fails(image):
+def test_build_hash_uses_raw_bytes_if_decompression_fails(image):
     patched = image[:500] + b"another list" + image[SECTOR:]
     assert bios_image_build_hash(image) == bios_image_build_hash(patched)
     assert bios_image_build_hash(image) != bios_image_build_hash(
@@ -91,16 +91,16 @@ def test_build_id_uses_raw_bytes_when_decompression_fails(image):
     )
 
 
-def test_empty_and_zeroed_images_have_same_build_id():
+def test_empty_and_zeroed_images_have_same_build_hash():
     assert bios_image_build_hash(b"") == bios_image_build_hash(bytes(SECTOR))
 
 
 @given(st.binary(max_size=2 * SECTOR))
-def test_arbitrary_bytes_yield_build_id(noise):
+def test_arbitrary_bytes_yield_build_hash(noise):
     assert bios_image_build_hash(noise)
 
 
-def test_build_id_of_uefi_program_depends_only_on_text_section():
+def test_build_hash_of_efi_image_depends_only_on_text_section():
     one, same = (uefi_program(__text=b"2.06", mods=disk) for disk in (b"hd0", b"hd1"))
     assert efi_image_build_hash(one) == efi_image_build_hash(same) != ""
     assert efi_image_build_hash(uefi_program(__text=b"2.12")) != efi_image_build_hash(one)

@@ -14,8 +14,8 @@ from trialboot.core.loaders.grub_start import (
     MenuLocation,
     MenuStep,
     ScriptTrace,
-    initial_menu_steps,
-    trace_script,
+    list_menu_search_steps,
+    trace_esp_script,
 )
 
 ID = "5f0c6b3e-1111-2222-3333-444455556666"
@@ -64,7 +64,9 @@ def nothing(_):
 
 
 def followed(text, **files):
-    return trace_script(text, FOLDER, {f"{FOLDER}/{n}.cfg": text for n, text in files.items()}.get)
+    return trace_esp_script(
+        text, FOLDER, {f"{FOLDER}/{n}.cfg": text for n, text in files.items()}.get
+    )
 
 
 def steps(text, **files):
@@ -83,13 +85,13 @@ def on_esp(path):
 # --- scripts on the ESP -------------------------------------------------------------------------
 
 
-def test_esp_stub_of_each_distribution_resolves_to_its_grub_cfg():
+def test_esp_stub_of_each_distribution_resolves_to_main_grub_cfg():
     for text, folder in ((DEBIAN, "/boot/grub"), (FEDORA, "/grub2"), (OPENSUSE, "/boot/grub2")):
         there = MenuStep(uuid(f"{folder}/grub.cfg"))
         assert followed(text) == ScriptTrace((there,), has_menu=False)
 
 
-def test_bootupd_stub_searches_by_uuid_from_bootuuid_cfg_else_by_label():
+def test_bootupd_stub_searches_by_uuid_and_falls_back_to_label():
     both = (
         MenuStep(uuid("/grub2/grub.cfg"), perhaps=True),
         MenuStep(uuid("/boot/grub2/grub.cfg"), perhaps=True),
@@ -162,7 +164,7 @@ def test_syntax_error_gives_unknown():
     assert followed("fi\n") == Unknown("line 1: «fi» is a syntax error to GRUB there")
 
 
-def test_normal_or_configfile_without_argument_is_ignored():
+def test_normal_and_configfile_commands_without_argument_are_ignored():
     assert steps("normal\nconfigfile\n") == ()
 
 
@@ -210,4 +212,4 @@ LOOKS_AROUND = "normal (memdisk)/grub.cfg\n"
     ],
 )
 def test_embedded_prefix_and_script_determine_first_config_paths(image, expected):
-    assert initial_menu_steps(image, FOLDER, nothing) == expected
+    assert list_menu_search_steps(image, FOLDER, nothing) == expected

@@ -19,9 +19,9 @@ from trialboot.core.loaders.booted_entry import find_booted_entry
 from trialboot.core.loaders.grub import (
     Script,
     format_environment,
+    list_sourced_files,
     parse_environment,
     parse_menu,
-    sourced_files,
     uses_blscfg,
 )
 from trialboot.core.loaders.grub_lexer import (
@@ -37,9 +37,9 @@ from trialboot.core.loaders.menu import (
     Menu,
     ResolvedEntry,
     may_have_one_shot,
-    next_entry,
-    one_shot_entry,
-    wanted_entry,
+    resolve_next_boot_entry,
+    resolve_one_shot_entry_id,
+    resolve_wanted_entry,
     why_default_not_pinned,
 )
 from trialboot.core.loaders.saved_entry import with_default as with_saved_default
@@ -95,8 +95,8 @@ def test_debian_menu_is_parsed_including_submenu():
 def test_armed_menu_boots_known_good_and_records_host_default():
     menu = menu_of(OURS, saved_entry=KNOWN_GOOD)
     assert (menu.default_spec, menu.host_default, menu.known_good) == ("saved", "0", "aaaa")
-    assert resolved(next_entry(menu)) == (KNOWN_GOOD, False)
-    assert resolved(wanted_entry(menu)) == (SIMPLE, False)
+    assert resolved(resolve_next_boot_entry(menu)) == (KNOWN_GOOD, False)
+    assert resolved(resolve_wanted_entry(menu)) == (SIMPLE, False)
 
 
 @pytest.mark.parametrize(
@@ -116,7 +116,10 @@ def test_armed_menu_boots_known_good_and_records_host_default():
     ],
 )
 def test_default_is_resolved_by_index_id_or_title_as_in_grub(spec, entry, fell_back):
-    assert resolved(next_entry(menu_of(with_default(spec)))) == (entry, bool(fell_back))
+    assert resolved(resolve_next_boot_entry(menu_of(with_default(spec)))) == (
+        entry,
+        bool(fell_back),
+    )
 
 
 @pytest.mark.parametrize(
@@ -130,22 +133,22 @@ def test_default_is_resolved_by_index_id_or_title_as_in_grub(spec, entry, fell_b
         ('if [ -z "$next_entry" ]; then\n set default=1\nfi\n', {}, "custom.cfg, line 2"),
     ],
 )
-def test_default_that_overrides_one_shot_is_reported_with_location(more, environment, place):
+def test_default_overriding_one_shot_is_reported_with_location(more, environment, place):
     files = [Script("grub.cfg", f"{PLAIN}source $prefix/custom.cfg\n"), Script("custom.cfg", more)]
     menu = known(parse_menu(files, environment))
     assert menu.sets_default == place
 
 
-def test_menu_that_ignores_next_entry_is_reported():
+def test_menu_without_next_entry_support_is_reported():
     assert menu_of(_entries("a")).sets_default == "grub.cfg"
 
 
 def test_empty_default_falls_back_to_first_entry():
-    assert resolved(next_entry(menu_of(SAVED_DEFAULT))) == (SIMPLE, True)
+    assert resolved(resolve_next_boot_entry(menu_of(SAVED_DEFAULT))) == (SIMPLE, True)
 
 
 def test_one_shot_takes_precedence_over_default():
-    answer = next_entry(menu_of(SAVED_DEFAULT, saved_entry=SIMPLE, next_entry=OLD))
+    answer = resolve_next_boot_entry(menu_of(SAVED_DEFAULT, saved_entry=SIMPLE, next_entry=OLD))
     assert resolved(answer) == (OLD, False)
     assert isinstance(answer, ResolvedEntry)
     assert answer.why.startswith("one-shot")
@@ -167,8 +170,8 @@ ONCE_MORE = {"saved_entry": OLD, "prev_saved_entry": SIMPLE}
 )
 def test_prev_saved_entry_becomes_default_after_next_boot(text, environment, then, afterwards):
     menu = menu_of(text, **environment)
-    assert resolved(next_entry(menu))[0] == then
-    assert resolved(next_entry(replace(menu, once="")))[0] == afterwards
+    assert resolved(resolve_next_boot_entry(menu))[0] == then
+    assert resolved(resolve_next_boot_entry(replace(menu, once="")))[0] == afterwards
 
 
 def test_default_check_fails_while_prev_saved_entry_is_set():
@@ -216,7 +219,7 @@ SPELLINGS = [
         ("", "a"),
     ],
 )
-def test_default_that_depends_on_conditional_entry_is_unknown(perhaps, spec, entry):
+def test_default_depending_on_conditional_entry_is_unknown(perhaps, spec, entry):
     text = f'load_env\n{_entries("a")}{perhaps}{_entries("b")}set default="$saved_entry"\n'
     menu = menu_of(text, saved_entry=spec)
     assert [(known.id, known.perhaps) for known in menu.entries] == [
@@ -224,7 +227,7 @@ def test_default_that_depends_on_conditional_entry_is_unknown(perhaps, spec, ent
         ("e", True),
         ("b", False),
     ]
-    answer = next_entry(menu)
+    answer = resolve_next_boot_entry(menu)
     if entry is not None:
         assert resolved(answer)[0] == entry
     else:
@@ -235,27 +238,27 @@ def test_default_that_depends_on_conditional_entry_is_unknown(perhaps, spec, ent
 @pytest.mark.parametrize("spec", ["", "0", "nothing", "9"])
 def test_fallback_to_conditional_first_entry_is_unknown(spec):
     menu = menu_of(_on_efi(_entries("e")) + _entries("b"), next_entry=spec)
-    assert isinstance(next_entry(menu), Unknown)
-    assert resolved(next_entry(replace(menu, once="b"))) == ("b", False)
+    assert isinstance(resolve_next_boot_entry(menu), Unknown)
+    assert resolved(resolve_next_boot_entry(replace(menu, once="b"))) == ("b", False)
 
 
 def test_conditional_entries_are_evaluated_per_submenu():
     sub = f"submenu 'Sub' --id sub {{\n{_entries('a')}{_on_efi(_entries('e'))}{_entries('b')}}}\n"
     menu = menu_of(_entries("top") + sub + _on_efi(_entries("last")))
-    assert resolved(next_entry(replace(menu, once="sub>0")))[0] == "sub>a"
-    assert resolved(next_entry(replace(menu, once="1>b")))[0] == "sub>b"
-    assert isinstance(next_entry(replace(menu, once="sub>2")), Unknown)
+    assert resolved(resolve_next_boot_entry(replace(menu, once="sub>0")))[0] == "sub>a"
+    assert resolved(resolve_next_boot_entry(replace(menu, once="1>b")))[0] == "sub>b"
+    assert isinstance(resolve_next_boot_entry(replace(menu, once="sub>2")), Unknown)
     whole = menu_of(_entries("top") + _on_efi(sub))
-    assert isinstance(next_entry(replace(whole, once="sub>a")), Unknown)
+    assert isinstance(resolve_next_boot_entry(replace(whole, once="sub>a")), Unknown)
 
 
 def test_entries_under_decidable_condition_are_resolved():
     condition = 'load_env\nif [ "${recordfail}" = 1 ]; then\n'
     text = f"{condition}{_entries('a')}else\n{_entries('b')}fi\n"
-    assert resolved(next_entry(menu_of(text))) == ("b", False)
-    assert resolved(next_entry(menu_of(text, recordfail="1"))) == ("a", False)
+    assert resolved(resolve_next_boot_entry(menu_of(text))) == ("b", False)
+    assert resolved(resolve_next_boot_entry(menu_of(text, recordfail="1"))) == ("a", False)
     three = text.replace("else", f"elif [ $grub_cpu = i386 ]; then\n{_entries('c')}else")
-    assert resolved(next_entry(menu_of(three, recordfail="1"))) == ("a", False)
+    assert resolved(resolve_next_boot_entry(menu_of(three, recordfail="1"))) == ("a", False)
     assert [e.id for e in menu_of(three, recordfail="1").entries] == ["a"]
     assert [(e.id, e.perhaps) for e in menu_of(three).entries] == [("c", True), ("b", True)]
 
@@ -288,7 +291,7 @@ def test_fixed_default_is_found_with_or_without_next_entry_branch(text):
         "while [ -f /x ]; do set default=1; done\n",
     ],
 )
-def test_default_that_depends_on_boot_time_state_makes_menu_unknown(text):
+def test_default_depending_on_boot_time_state_makes_menu_unknown(text):
     menu = parse_menu(text + _entries("a", "b"), {})
     assert isinstance(menu, Unknown)
     assert "depends on the boot" in menu.why
@@ -357,7 +360,7 @@ def test_default_that_depends_on_boot_time_state_makes_menu_unknown(text):
     ],
 )
 def test_script_evaluation_follows_grub_semantics(text, default):
-    assert resolved(next_entry(menu_of(text + _entries("a", "b"))))[0] == default
+    assert resolved(resolve_next_boot_entry(menu_of(text + _entries("a", "b"))))[0] == default
 
 
 @pytest.mark.parametrize(
@@ -390,7 +393,7 @@ def test_unsupported_construct_is_reported_with_line_number(text, why):
     assert menu.why.startswith(f"unevaluable grub.cfg, {why}")
 
 
-def test_a_syntax_error_names_the_file_that_has_it():
+def test_syntax_error_in_sourced_file_reports_file_name():
     files = [Script("grub.cfg", "source /x\n"), Script("/x", "true\na & b\n")]
     menu = parse_menu(files, {})
     assert isinstance(menu, Unknown)
@@ -413,22 +416,22 @@ def test_index_after_uefi_settings_entry_is_unknown_on_efi_only():
     """Debian 13 asks with `$?` whether the firmware has settings: only the boot knows."""
     text = f"set default=2\n{_entries('a')}{FIRMWARE}{_entries('mine', 'other')}"
     menu = known(parse_menu(text, {}, platform="efi"))
-    assert isinstance(next_entry(menu), Unknown)
+    assert isinstance(resolve_next_boot_entry(menu), Unknown)
     menu = known(parse_menu(text, {}, platform="pc"))
-    assert resolved(next_entry(menu))[0] == "other"
+    assert resolved(resolve_next_boot_entry(menu))[0] == "other"
 
 
 def test_grub_platform_condition_is_resolved_for_known_platform():
     text = _on_efi(_entries("e")) + _entries("a")
     for platform, first in (("efi", "e"), ("pc", "a")):
         menu = known(parse_menu(text, {}, platform=platform))
-        assert resolved(next_entry(menu))[0] == first
+        assert resolved(resolve_next_boot_entry(menu))[0] == first
 
 
-def test_file_that_sources_itself_does_not_loop():
+def test_recursive_source_command_does_not_loop():
     custom = Script("custom.cfg", "set default=b\nsource $prefix/custom.cfg\n")
     menu = known(parse_menu([Script("grub.cfg", _entries("a", "b") + custom.text), custom], {}))
-    assert resolved(next_entry(menu))[0] == "b"
+    assert resolved(resolve_next_boot_entry(menu))[0] == "b"
 
 
 def test_sourced_file_without_directory_is_treated_as_missing():
@@ -437,7 +440,7 @@ def test_sourced_file_without_directory_is_treated_as_missing():
         menu = known(
             parse_menu([Script("grub.cfg", text), Script("custom.cfg", "set default=b\n")], {})
         )
-        assert resolved(next_entry(menu))[0] == default
+        assert resolved(resolve_next_boot_entry(menu))[0] == default
 
 
 @pytest.mark.parametrize(
@@ -470,10 +473,10 @@ def test_submenu_inherits_root_from_preceding_search():
 
 def test_files_sourced_by_script_are_listed():
     text = 'source "/a b"\nif [ x ]; then source ${prefix}/b.cfg; fi\n. $x/c\nconfigfile /d;'
-    assert sourced_files(f"{text} source $config_directory/b.cfg") == ("/a", "b.cfg", "/d")
+    assert list_sourced_files(f"{text} source $config_directory/b.cfg") == ("/a", "b.cfg", "/d")
 
 
-def test_entry_that_changes_with_initrdfail_is_marked_uncertain():
+def test_entry_depending_on_initrdfail_is_marked_uncertain():
     """Ubuntu's cloud images try it without an initrd first."""
     body = 'if [ "$initrdfail" = 1 ]; then initrd /i; fi\n initrdfail'
     entry = f"menuentry 'a' {{\n linux /a\n {body}\n}}\n"
@@ -485,16 +488,18 @@ def test_entry_that_changes_with_initrdfail_is_marked_uncertain():
 
 @pytest.mark.parametrize("spec", ["0", "1>2", SIMPLE, OLD, "nothing"])
 def test_trailing_uefi_settings_entry_does_not_affect_default(spec):
-    plain = known(next_entry(menu_of(with_default(spec))))
-    assert next_entry(menu_of(with_default(spec) + FIRMWARE)) == plain
+    plain = known(resolve_next_boot_entry(menu_of(with_default(spec))))
+    assert resolve_next_boot_entry(menu_of(with_default(spec) + FIRMWARE)) == plain
     armed = menu_of(OURS + FIRMWARE, saved_entry=KNOWN_GOOD)
-    assert resolved(next_entry(armed)) == (KNOWN_GOOD, False)
-    assert resolved(wanted_entry(armed)) == (SIMPLE, False)
+    assert resolved(resolve_next_boot_entry(armed)) == (KNOWN_GOOD, False)
+    assert resolved(resolve_wanted_entry(armed)) == (SIMPLE, False)
 
 
 def test_next_entry_of_empty_menu_is_unknown():
-    assert isinstance(next_entry(menu_of("")), Unknown)
-    assert isinstance(next_entry(menu_of("submenu 'a' --id a {\n true\n}\n")), Unknown)
+    assert isinstance(resolve_next_boot_entry(menu_of("")), Unknown)
+    assert isinstance(
+        resolve_next_boot_entry(menu_of("submenu 'a' --id a {\n true\n}\n")), Unknown
+    )
 
 
 @pytest.mark.parametrize(
@@ -512,18 +517,18 @@ def test_next_entry_of_empty_menu_is_unknown():
 def test_wanted_entry_ignores_known_good_entry_and_one_shot(host, admin, saved, entry):
     text = OURS.replace("host_default='0'", f"host_default='{host}'")
     menu = menu_of(text, saved_entry=saved, trialboot_admin_saved=admin, next_entry=NEW)
-    assert resolved(wanted_entry(menu))[0] == entry
+    assert resolved(resolve_wanted_entry(menu))[0] == entry
 
 
 def test_wanted_entry_of_unarmed_host_is_menu_default():
-    assert resolved(wanted_entry(menu_of(SAVED_DEFAULT, saved_entry=OLD))) == (OLD, False)
-    assert resolved(wanted_entry(menu_of(with_default("1>2")))) == (OLD, False)
+    assert resolved(resolve_wanted_entry(menu_of(SAVED_DEFAULT, saved_entry=OLD))) == (OLD, False)
+    assert resolved(resolve_wanted_entry(menu_of(with_default("1>2")))) == (OLD, False)
 
 
 def test_wanted_entry_is_found_when_known_good_is_not_first():
     moved = "menuentry 'a' --id a {\n linux /a\n}\n" + OURS
     menu = menu_of(moved, saved_entry=KNOWN_GOOD)
-    assert resolved(wanted_entry(menu))[0] == "a"
+    assert resolved(resolve_wanted_entry(menu))[0] == "a"
 
 
 ARGUMENTS = "root=/dev/sda2 ro dyndbg=x quiet"
@@ -596,7 +601,7 @@ def test_entry_with_unpredictable_kernel_initrd_or_args_is_uncertain(body, doubt
     function = "function function_of_the_menu {\n linux /a $1\n}\n"
     menu = menu_of(f"{function}menuentry 'a' {{\n{body}\n}}\n")
     assert doubt in menu.entries[0].doubt
-    assert doubt in why_not(next_entry(menu))
+    assert doubt in why_not(resolve_next_boot_entry(menu))
 
 
 @pytest.mark.parametrize(
@@ -615,7 +620,7 @@ def test_entry_with_unpredictable_kernel_initrd_or_args_is_uncertain(body, doubt
 )
 def test_default_set_inside_submenu_is_honored(setting, spec, entry):
     sub = f"submenu 'S' --id s b {{\n{setting}\n{_entries('a', 'b')}}}\n"
-    answer = next_entry(menu_of(f"set default='{spec}'\n{_entries('top')}{sub}"))
+    answer = resolve_next_boot_entry(menu_of(f"set default='{spec}'\n{_entries('top')}{sub}"))
     if entry is not None:
         assert resolved(answer)[0] == entry
     else:
@@ -625,33 +630,46 @@ def test_default_set_inside_submenu_is_honored(setting, spec, entry):
 
 @pytest.mark.parametrize("spec", [" 1", "010", "0x1", "1x", "6.1-custom"])
 def test_ambiguous_numeric_default_gives_unknown(spec):
-    assert why_not(next_entry(menu_of(f"{_entries('a', 'b')}set default='{spec}'\n"))).endswith(
-        "versions differ over names that start with a digit"
-    )
+    assert why_not(
+        resolve_next_boot_entry(menu_of(f"{_entries('a', 'b')}set default='{spec}'\n"))
+    ).endswith("versions differ over names that start with a digit")
 
 
 def test_default_starting_with_submenu_separator_boots_first_entry():
-    assert resolved(next_entry(menu_of(f"{_entries('a', 'b')}set default='>b'\n"))) == ("a", False)
+    assert resolved(
+        resolve_next_boot_entry(menu_of(f"{_entries('a', 'b')}set default='>b'\n"))
+    ) == ("a", False)
 
 
-def test_default_in_submenu_that_waits_for_key_gives_unknown():
+def test_default_in_submenu_with_infinite_timeout_gives_unknown():
     sub = f"submenu 'S' --id s {{\nset timeout=-1\n{_entries('a')}}}\n"
-    assert why_not(next_entry(menu_of(f"{sub}{_entries('b')}"))).endswith("«S» waits for a key")
-    assert resolved(next_entry(menu_of(f"{sub}{_entries('b')}set default=b\n")))[0] == "b"
+    assert why_not(resolve_next_boot_entry(menu_of(f"{sub}{_entries('b')}"))).endswith(
+        "«S» waits for a key"
+    )
+    assert (
+        resolved(resolve_next_boot_entry(menu_of(f"{sub}{_entries('b')}set default=b\n")))[0]
+        == "b"
+    )
 
 
 def test_grubenv_variables_are_unset_without_load_env():
     text = f'set default="${{saved_entry}}"\n{_entries("a", "b")}'
-    assert resolved(next_entry(menu_of(text, saved_entry="b"))) == ("a", True)
-    assert resolved(next_entry(menu_of(f"load_env\n{text}", saved_entry="b"))) == ("b", False)
+    assert resolved(resolve_next_boot_entry(menu_of(text, saved_entry="b"))) == ("a", True)
+    assert resolved(resolve_next_boot_entry(menu_of(f"load_env\n{text}", saved_entry="b"))) == (
+        "b",
+        False,
+    )
 
 
-def test_condition_on_default_variable_sees_actual_value():
+def test_if_statement_evaluates_current_value_of_default_variable():
     """10_linux of Debian writes such conditions for titles of earlier releases."""
     moved = 'if [ "x$default" = xold ]; then default=b; fi\n'
     text = f"{SAVED_DEFAULT}{_entries('a', 'b')}{moved}"
-    assert resolved(next_entry(menu_of(text, saved_entry="old"))) == ("b", False)
-    assert resolved(next_entry(menu_of(text, next_entry="old", saved_entry="a"))) == ("b", False)
+    assert resolved(resolve_next_boot_entry(menu_of(text, saved_entry="old"))) == ("b", False)
+    assert resolved(resolve_next_boot_entry(menu_of(text, next_entry="old", saved_entry="a"))) == (
+        "b",
+        False,
+    )
     assert menu_of(text, saved_entry="a").default_spec == "saved"
 
 
@@ -659,7 +677,7 @@ def test_one_shot_equal_to_default_is_still_detected():
     assert menu_of(SAVED_DEFAULT, saved_entry=OLD, next_entry=OLD).once == OLD
 
 
-def test_entry_that_changes_with_boot_once_is_marked_uncertain():
+def test_entry_depending_on_boot_once_is_marked_uncertain():
     entry = 'menuentry a {\n if [ "$boot_once" ]; then linux /x; else linux /a; fi\n}\n'
     menu = menu_of(SAVED_DEFAULT + entry)
     assert [e.id for e in menu.entries if "when it is booted once" in e.doubt] == ["a"]
@@ -669,11 +687,11 @@ def test_second_entry_with_duplicate_id_resolves_to_unknown():
     """A stock entry that was copied with its id, and is the host's default by its title."""
     copied = f"menuentry 'Tuned' $menuentry_id_option '{SIMPLE}' {{\n linux /a ro isolcpus=2\n}}\n"
     menu = menu_of(with_default("Tuned") + copied)
-    assert "has the same id" in why_not(next_entry(menu))
+    assert "has the same id" in why_not(resolve_next_boot_entry(menu))
     assert "«Tuned»: an entry before it has the same id" in why_not(
         find_booted_entry(menu, "BOOT_IMAGE=/a ro isolcpus=2")
     )
-    assert resolved(next_entry(menu_of(PLAIN + copied))) == (SIMPLE, False)
+    assert resolved(resolve_next_boot_entry(menu_of(PLAIN + copied))) == (SIMPLE, False)
 
 
 @pytest.mark.parametrize(
@@ -735,7 +753,10 @@ def test_quoted_and_escaped_titles_and_ids_are_parsed():
     ]
     assert menu.entries[0].arguments == "b"
     assert menu.entries[1].initrds == ("/b",)
-    assert resolved(next_entry(menu_of(text + "set default='Sub>a>>b'\n")))[0] == "Sub>a>>b"
+    assert (
+        resolved(resolve_next_boot_entry(menu_of(text + "set default='Sub>a>>b'\n")))[0]
+        == "Sub>a>>b"
+    )
 
 
 def test_known_good_entry_without_trialboot_argument_has_no_fingerprint():
@@ -806,10 +827,10 @@ def test_bls_entries_are_inserted_at_blscfg_and_default_is_resolved(
     menu = bls_menu(**environment)
     assert menu.loader == GRUB_BLS
     assert [e.place for e in menu.entries] == [(0,), (1,), (2,), (3,)]
-    assert resolved(next_entry(menu)) == (entry, fell_back)
+    assert resolved(resolve_next_boot_entry(menu)) == (entry, fell_back)
 
 
-def test_kernelopts_come_from_the_environment_else_from_the_menu():
+def test_kernelopts_from_grubenv_override_menu_fallback():
     for environment, line in (({}, "root=UUID=a ro"), ({"kernelopts": "root=b"}, "root=b")):
         menu = known(bls_menu(**environment))
         assert (menu.entries[0].arguments, menu.entries[0].doubt) == (line, "")
@@ -827,7 +848,7 @@ def test_blscfg_works_in_submenu_and_adds_entries_only_once():
     text = f"load_env\nexport kernelopts\n{submenu}set default='all>1'\n"
     menu = bls_menu(text, kernelopts="a")
     assert [e.place for e in menu.entries] == [(0, 0), (0, 1), (0, 2)]
-    assert resolved(next_entry(menu)) == (f"all>{BLS_OLD}", False)
+    assert resolved(resolve_next_boot_entry(menu)) == (f"all>{BLS_OLD}", False)
 
 
 @pytest.mark.parametrize(
@@ -841,7 +862,7 @@ def test_blscfg_works_in_submenu_and_adds_entries_only_once():
         (BLS + "source /other.cfg\n", {}, "another file"),
     ],
 )
-def test_bls_menu_that_depends_on_boot_time_state_is_unknown(text, environment, why):
+def test_bls_menu_depending_on_boot_time_state_is_unknown(text, environment, why):
     menu = bls_menu(text, **environment)
     assert isinstance(menu, Unknown)
     assert why in menu.why
@@ -855,7 +876,9 @@ def test_use_of_blscfg_is_detected():
 
 
 def test_entry_with_empty_title_is_accepted():
-    assert resolved(next_entry(menu_of("menuentry '' {\n true\n}\nset default=a\n"))) == ("", True)
+    assert resolved(
+        resolve_next_boot_entry(menu_of("menuentry '' {\n true\n}\nset default=a\n"))
+    ) == ("", True)
 
 
 NAMES = st.text(string.ascii_letters + "_", min_size=1, max_size=12)
@@ -905,7 +928,7 @@ def test_kernel_cmdline_round_trips_through_grub_quoting(words):
 
 
 @pytest.mark.parametrize("line", ['odd="quote', 'mid"d l"e', "back\\slash", "two  blanks", "a\n"])
-def test_cmdline_that_grub_cannot_reproduce_is_rejected(line):
+def test_cmdline_not_expressible_in_grub_script_gives_unknown(line):
     assert isinstance(quote_command_line(line), Unknown)
     assert quote_command_line("quiet root=/dev/sda1") == "quiet root=/dev/sda1"
 
@@ -944,24 +967,27 @@ def test_every_entry_can_be_selected_by_id(data):
         return
     chosen = data.draw(st.integers(0, len(names) - 1))
     menu = menu_of(f'load_env\n{body}set default="${{saved_entry}}"\n', saved_entry=f"id-{chosen}")
-    assert resolved(next_entry(menu)) == (f"id-{chosen}", False)
+    assert resolved(resolve_next_boot_entry(menu)) == (f"id-{chosen}", False)
 
 
 @given(
     st.lists(st.booleans(), min_size=1, max_size=5),
     st.one_of(st.integers(0, 6), st.integers(0, 5).map(lambda n: f"id-{n}"), st.just("")),
 )
-def test_resolved_entry_holds_for_every_outcome_of_conditions(perhaps, spec):
+def test_resolved_entry_is_same_for_all_condition_outcomes(perhaps, spec):
     nodes = [(_entries(f"id-{n}"), unsure) for n, unsure in enumerate(perhaps)]
     text = "".join(_on_efi(node) if unsure else node for node, unsure in nodes)
-    answer = next_entry(menu_of(text, next_entry=str(spec)))
+    answer = resolve_next_boot_entry(menu_of(text, next_entry=str(spec)))
     if not any(perhaps):
         assert isinstance(answer, ResolvedEntry)
     if isinstance(answer, Unknown):
         return
     for there in product(*((True, False) if unsure else (True,) for unsure in perhaps)):
         real = "".join(node for (node, _), kept in zip(nodes, there, strict=True) if kept)
-        assert resolved(next_entry(menu_of(real, next_entry=str(spec))))[0] == answer.entry.id
+        assert (
+            resolved(resolve_next_boot_entry(menu_of(real, next_entry=str(spec))))[0]
+            == answer.entry.id
+        )
 
 
 def test_environment_round_trips_and_overflow_raises_error():
@@ -978,11 +1004,15 @@ def test_unreadable_one_shot_counts_as_possibly_set():
     assert may_have_one_shot(replace(menu, once=SIMPLE))
     unread = replace(menu, once_doubt="the firmware's variables cannot be read")
     assert may_have_one_shot(unread)
-    assert next_entry(unread) == one_shot_entry(unread) == Unknown(unread.once_doubt)
+    assert (
+        resolve_next_boot_entry(unread)
+        == resolve_one_shot_entry_id(unread)
+        == Unknown(unread.once_doubt)
+    )
 
 
-def test_one_shot_is_reported_as_entry_id_or_as_raw_name_if_unresolved():
+def test_one_shot_resolves_to_entry_id_or_falls_back_to_raw_name():
     menu = menu_of(PLAIN)
-    assert one_shot_entry(menu) is None
+    assert resolve_one_shot_entry_id(menu) is None
     for name, entry in ((SIMPLE, SIMPLE), ("0", SIMPLE), ("gone", "gone"), ("1st", "1st")):
-        assert one_shot_entry(replace(menu, once=name)) == entry
+        assert resolve_one_shot_entry_id(replace(menu, once=name)) == entry

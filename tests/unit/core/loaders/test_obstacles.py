@@ -21,7 +21,7 @@ from trialboot.core.loaders.menu import (
     Carrier,
     Menu,
     ResolvedEntry,
-    next_entry,
+    resolve_next_boot_entry,
     unattended_boot_obstacles,
 )
 from trialboot.core.loaders.saved_entry import with_one_shot, without_any_one_shot
@@ -123,7 +123,7 @@ def test_password_protected_entry_is_obstacle(entry, asks):
         ("timeout=0\n", ""),
     ],
 )
-def test_menu_that_waits_for_key_is_obstacle(timeout, why):
+def test_infinite_menu_timeout_is_obstacle(timeout, why):
     found = against(timeout + ENTRIES, "open")
     assert why in "".join(found)
     assert bool(found) is bool(why)
@@ -209,14 +209,14 @@ def test_arbitrary_menu_is_parsed_or_rejected_with_line_number(lines, environmen
     if isinstance(menu, Unknown):
         assert re.match(r"unevaluable /boot/grub/grub\.cfg, line [1-9]\d*: .", menu.why)
         return
-    assert isinstance(next_entry(menu), ResolvedEntry | Unknown)
+    assert isinstance(resolve_next_boot_entry(menu), ResolvedEntry | Unknown)
     for entry in menu.entries:
         assert all(unattended_boot_obstacles(menu, entry))
 
 
 @settings(max_examples=100, deadline=None)
 @given(st.data())
-def test_password_obstacle_is_still_found_when_menu_lines_are_missing(data):
+def test_password_obstacle_is_found_in_menu_with_random_lines_removed(data):
     lines = (LOCKED + OURS).splitlines()
     lost = data.draw(st.sets(st.integers(3, len(lines) - 1), max_size=6))
     menu = parse_menu("\n".join(line for n, line in enumerate(lines) if n not in lost), {})
@@ -239,7 +239,7 @@ def menu_of(**environment):
 
 
 def boots(menu):
-    answer = known(next_entry(menu))
+    answer = known(resolve_next_boot_entry(menu))
     return answer.entry.id, answer.entry.arguments, answer.entry.initrds
 
 

@@ -9,9 +9,9 @@ from trialboot.core.loaders.menu import GRUB_BLS, SYSTEMD_BOOT
 from trialboot.core.loaders.own_entry import (
     describe_argument_changes,
     describe_changed_keys,
-    find_copied_argument,
     find_foreign_commands,
-    strip_copied_arguments,
+    find_known_good_argument,
+    strip_known_good_arguments,
 )
 
 ROOT = Path(__file__).parents[4]
@@ -98,7 +98,7 @@ def test_entry_generated_by_09_trialboot_has_no_foreign_commands():
         ),
     ],
 )
-def test_bls_entry_changes_that_affect_loader_are_reported(loader, text, told):
+def test_loader_relevant_bls_key_changes_are_reported(loader, text, told):
     assert describe_changed_keys(text, loader) == told
 
 
@@ -117,8 +117,8 @@ WORDS = "trialboot.boot=c386 initrd=\\trialboot\\c386\\firmware.cpio trialboot.f
         ("ro x.trialboot.boot=c386 initrd=\\host\\initrd.img", ""),
     ],
 )
-def test_first_trialboot_argument_copied_into_host_config_is_found(text, word):
-    assert find_copied_argument(text) == word
+def test_trialboot_argument_copied_into_host_config_is_detected(text, word):
+    assert find_known_good_argument(text) == word
 
 
 @pytest.mark.parametrize(
@@ -135,4 +135,4 @@ def test_first_trialboot_argument_copied_into_host_config_is_found(text, word):
     ],
 )
 def test_only_copied_trialboot_arguments_are_removed_from_entry(entry, clean):
-    assert strip_copied_arguments(entry) == clean
+    assert strip_known_good_arguments(entry) == clean

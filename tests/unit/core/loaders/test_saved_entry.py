@@ -8,9 +8,9 @@ from trialboot.core.loaders.menu import ADMIN_SAVED, KNOWN_GOOD
 from trialboot.core.loaders.saved_entry import (
     PREVIOUS,
     with_default,
-    with_fallback,
-    without_fallback,
-    without_own_settings,
+    with_known_good_fallback,
+    without_known_good_fallback,
+    without_trialboot_settings,
 )
 
 THEIRS = {"theirs": "a"}
@@ -69,13 +69,13 @@ C = {"saved_entry": "c"}
     ],
 )
 def test_removing_trialboot_variables_restores_host_default(before, after):
-    assert without_own_settings({**THEIRS, **before}) == {**THEIRS, **after}
+    assert without_trialboot_settings({**THEIRS, **before}) == {**THEIRS, **after}
 
 
 @given(VALUES)
 def test_restore_leaves_no_reference_to_known_good_entry(values):
     values = {name: value for name, value in values.items() if (name, value) != ADMIN_OURS}
-    left = without_own_settings(with_default(values, KNOWN_GOOD))
+    left = without_trialboot_settings(with_default(values, KNOWN_GOOD))
     followed = ("saved_entry", PREVIOUS, "next_entry")
     assert KNOWN_GOOD not in {left.get(name) for name in followed}
     assert ADMIN_SAVED not in left
@@ -84,7 +84,7 @@ def test_restore_leaves_no_reference_to_known_good_entry(values):
 @given(VALUES)
 def test_foreign_one_shot_survives_pin_and_restore(values):
     once = {name: value for name, value in values.items() if name == "next_entry"}
-    left = without_own_settings(with_default(values, KNOWN_GOOD))
+    left = without_trialboot_settings(with_default(values, KNOWN_GOOD))
     kept = {} if KNOWN_GOOD in once.values() else once
     assert {name: value for name, value in left.items() if name == "next_entry"} == kept
 
@@ -97,7 +97,7 @@ def test_foreign_one_shot_survives_pin_and_restore(values):
         ({"fallback": "2 trialboot-known-good"}, f"{KNOWN_GOOD} 2 {KNOWN_GOOD}"),
     ],
 )
-def test_known_good_is_prepended_to_fallback_list_reversibly(own, falls_to):
-    taken = with_fallback({**THEIRS, **own})
-    assert taken == {**THEIRS, "fallback": falls_to} == with_fallback(taken)
-    assert without_fallback(taken) == {**THEIRS, **own}
+def test_known_good_is_added_to_and_removed_from_fallback_list(own, falls_to):
+    taken = with_known_good_fallback({**THEIRS, **own})
+    assert taken == {**THEIRS, "fallback": falls_to} == with_known_good_fallback(taken)
+    assert without_known_good_fallback(taken) == {**THEIRS, **own}

@@ -16,8 +16,8 @@ from trialboot.core.loaders.menu import (
     SYSTEMD_BOOT,
     MenuEntry,
     ResolvedEntry,
-    next_entry,
-    wanted_entry,
+    resolve_next_boot_entry,
+    resolve_wanted_entry,
 )
 from trialboot.core.loaders.systemd_boot import (
     ENTRY_DEFAULT,
@@ -26,19 +26,19 @@ from trialboot.core.loaders.systemd_boot import (
     EntrySelectionSettings,
     OriginalLoaderSettings,
     build_menu,
-    can_reboot_on_error,
     encode_string_variable,
     entry_image_path,
     format_known_good_entry,
     format_original_settings,
+    glob_for_entry_id,
     ids_have_boot_counters,
+    is_reboot_on_error_enabled,
     parse_default_setting,
     parse_entry_ids,
-    parse_features,
+    parse_loader_features,
     parse_original_settings,
     parse_string_variable,
-    pattern_for_entry,
-    reboots_on_error,
+    supports_reboot_on_error,
     why_menu_waits,
 )
 from trialboot.core.loaders.uki import ImageFile, ImageSection, UnifiedImage
@@ -58,7 +58,7 @@ def made(files=FILES, images=(), **choices):
 
 
 def answer(files=FILES, images=(), **choices):
-    found = next_entry(made(files, images, **choices))
+    found = resolve_next_boot_entry(made(files, images, **choices))
     return found.entry.id if isinstance(found, ResolvedEntry) else found.why
 
 
@@ -66,7 +66,7 @@ def variable(text):
     return b"\x07\0\0\0" + text.encode("utf-16-le") + b"\0\0"
 
 
-def test_entries_have_file_names_as_ids_and_host_paths():
+def test_entries_use_file_name_as_id_and_absolute_kernel_paths():
     menu = made()
     first = MenuEntry(id=NEW, name=NEW, title="New", place=(0,), kernel="/boot/l")
     initrds = ("/boot/i", "/boot/j")
@@ -99,7 +99,7 @@ def test_entries_have_file_names_as_ids_and_host_paths():
         ({"preferred": OLD, "once": NEW}, NEW),
     ],
 )
-def test_default_settings_apply_in_systemd_boot_precedence(choices, entry):
+def test_default_entry_follows_systemd_boot_precedence_rules(choices, entry):
     assert answer(**choices) == entry
 
 
@@ -131,12 +131,12 @@ def test_backslashes_in_paths_are_converted_to_slashes():
 
 def test_wanted_entry_ignores_one_shot():
     menu = made(file=OLD, once=NEW)
-    found = wanted_entry(menu)
+    found = resolve_wanted_entry(menu)
     assert (found.entry.id, found.fell_back, menu.once) == (OLD, False, NEW)
 
 
 def test_default_matching_no_entry_is_flagged_as_fallback():
-    found = next_entry(made(file="gone"))
+    found = resolve_next_boot_entry(made(file="gone"))
     assert found.fell_back
 
 
@@ -167,7 +167,7 @@ def unified(name, **told):
     return ImageFile(name=name, folder="/efi", image=image)
 
 
-def test_a_unified_image_is_sorted_by_its_os_release():
+def test_uki_is_sorted_by_os_release_fields():
     newer = unified("z+3.efi", sort_key="debian", version="7", title="Debian 7")
     keyed = file_of("a.conf", "sort-key debian", "version 6")
     menu = build_menu([keyed, *FILES], [newer], EntrySelectionSettings())
@@ -178,7 +178,7 @@ def test_a_unified_image_is_sorted_by_its_os_release():
     assert answer([keyed], [unified("b.efi", sort_key="debian", version="5")]) == "a.conf"
 
 
-def test_different_entries_named_alike_except_for_counter_are_uncertain():
+def test_different_entries_with_same_id_are_marked_uncertain():
     twins = [file_of("a.conf"), file_of("a+3.conf")]
     assert "but for the counter of tries" in answer(twins)
     assert answer([*twins, *FILES], file=NEW) == NEW
@@ -240,7 +240,7 @@ def test_known_good_entry_sorts_first_and_has_loader_independent_id():
 def test_host_default_is_found_while_known_good_is_pinned(choices, host_default):
     menu = build_menu([*FILES, OUR_FILE], [], choices)
     assert menu.host_default == host_default
-    found = wanted_entry(menu)
+    found = resolve_wanted_entry(menu)
     assert (found.entry.id, found.fell_back) == (host_default, False)
 
 
@@ -253,12 +253,12 @@ def test_host_default_is_empty_when_unpinned_or_without_host_entries():
 def test_wanted_entry_is_unknown_if_previous_default_was_auto_entry():
     before = OriginalLoaderSettings(default="auto-windows")
     assert "whether it finds this entry" in why_not(
-        wanted_entry(made([*FILES, OUR_FILE], default=OURS, before=before))
+        resolve_wanted_entry(made([*FILES, OUR_FILE], default=OURS, before=before))
     )
 
 
 @pytest.mark.parametrize("options", ["a\nlinux /evil", "", " a", '"a"', "a\rb"])
-def test_options_that_entry_file_cannot_represent_are_rejected(options):
+def test_options_not_expressible_in_entry_file_are_rejected(options):
     with pytest.raises(ValueError, match="no boot entry can say"):
         format_known_good_entry("6.1", OUR_FILES, options)
 
@@ -321,12 +321,12 @@ def test_preferred_entry_of_host_is_found_while_known_good_is_pinned():
         ("", (), None),
     ],
 )
-def test_counters_in_ids_are_detected_from_version_or_entry_names(info, names, counted):
+def test_boot_counters_in_ids_are_detected_from_version_or_names(info, names, counted):
     assert ids_have_boot_counters(info, names) is counted
 
 
 @pytest.mark.parametrize("setting", ["debian-9+3.conf", "debian-9.conf"])
-def test_default_matches_id_with_or_without_counter_as_loader_does(setting):
+def test_default_matches_boot_counter_only_if_loader_ids_include_it(setting):
     files = [*FILES, file_of("debian-9+3.conf")]
     is_counted = "+" in setting
     asked = {"default": setting, "file": OLD}
@@ -348,9 +348,9 @@ def test_generated_pattern_selects_one_entry_regardless_of_counter(names, patter
     files = [file_of(name) for name in names]
     entries = made(files).entries
     entry = next(entry for entry in entries if entry.name == names[0])
-    assert pattern_for_entry(entries, entry) == pattern
-    assert pattern_for_entry(entries, entry, "systemd-boot 250.4") == pattern
-    assert pattern_for_entry(entries, entry, "systemd-boot 249.11-0ubuntu3") == entry.name
+    assert glob_for_entry_id(entries, entry) == pattern
+    assert glob_for_entry_id(entries, entry, "systemd-boot 250.4") == pattern
+    assert glob_for_entry_id(entries, entry, "systemd-boot 249.11-0ubuntu3") == entry.name
     for is_counted in (True, False, None):
         counted = None if "+" in pattern else is_counted
         assert made(files, once=pattern, is_counted=counted).once == entry.id
@@ -362,7 +362,7 @@ def test_entry_names_are_parsed_from_efi_variable():
     assert parse_entry_ids(b"") == ()
 
 
-def test_variable_backup_accepts_older_format_but_not_other_json():
+def test_loader_variable_backup_accepts_old_format_but_not_other_json():
     older = parse_original_settings('{"default": "a", "last": "b"}')
     assert older == OriginalLoaderSettings(default="a", last="b")
     assert isinstance(parse_original_settings("{}"), Unknown)
@@ -376,9 +376,9 @@ def test_arbitrary_text_round_trips_through_efi_variable(text):
 
 @given(st.binary(max_size=20))
 def test_loader_features_must_be_exactly_eight_bytes(raw):
-    found = parse_features(raw)
+    found = parse_loader_features(raw)
     assert isinstance(found, int) is (len(raw) == 12)
-    assert parse_features(b"\7\0\0\0\x0c" + bytes(7)) == ENTRY_DEFAULT | ENTRY_ONE_SHOT
+    assert parse_loader_features(b"\7\0\0\0\x0c" + bytes(7)) == ENTRY_DEFAULT | ENTRY_ONE_SHOT
 
 
 def test_next_entry_is_unknown_if_unreadable_entry_could_sort_first():
@@ -422,7 +422,7 @@ def test_efi_and_uki_entry_types_are_reported_as_unsupported(kind):
     )
 
 
-def test_image_of_returns_local_image_path_or_empty():
+def test_entry_image_path_returns_local_path_or_empty_string():
     assert (
         entry_image_path(EntryFile(name="a.conf", text="linux a/l", folder="/efi")) == "/efi/a/l"
     )
@@ -515,7 +515,7 @@ def test_booted_entry_is_identified_from_cmdline():
     assert "no entry of the menu" in booted(menu, "root=other")
 
 
-def test_selected_entry_variable_decides_between_equal_cmdlines():
+def test_selected_entry_variable_disambiguates_equal_cmdlines():
     files = [
         EntryFile(name="a+2-1.conf", text="linux /a\noptions initrd=/x ro"),
         EntryFile(name="b.conf", text="linux /b\noptions ro"),
@@ -535,8 +535,8 @@ def test_arbitrary_files_and_settings_resolve_to_entry_or_unknown(files, images,
     odd = unread(*(f"{name}.efi" for name in images))
     file = parse_default_setting(f"default {first}")
     menu = made(given_files, odd, file=file, default=second, once=first, last=second)
-    assert isinstance(next_entry(menu), Unknown | ResolvedEntry)
-    assert isinstance(wanted_entry(menu), Unknown | ResolvedEntry)
+    assert isinstance(resolve_next_boot_entry(menu), Unknown | ResolvedEntry)
+    assert isinstance(resolve_wanted_entry(menu), Unknown | ResolvedEntry)
 
 
 @given(st.binary(max_size=100))
@@ -554,8 +554,8 @@ def test_non_ascii_variable_and_variable_backup_round_trip():
 
 
 def test_loader_features_are_parsed_after_attribute_bytes():
-    assert parse_features(b"\7\0\0\0" + b"\5".ljust(8, b"\0")) == 5
-    assert isinstance(parse_features(b"\7\0\0\0\5"), Unknown)
+    assert parse_loader_features(b"\7\0\0\0" + b"\5".ljust(8, b"\0")) == 5
+    assert isinstance(parse_loader_features(b"\7\0\0\0\5"), Unknown)
 
 
 @pytest.mark.parametrize(
@@ -563,7 +563,7 @@ def test_loader_features_are_parsed_after_attribute_bytes():
     [("systemd-boot 257.9-1~deb13u1", False), ("systemd-boot 258-1", True), ("GRUB 2.12", False)],
 )
 def test_reboot_on_error_is_supported_from_systemd_boot_258(info, *, can):
-    assert can_reboot_on_error(info) is can
+    assert supports_reboot_on_error(info) is can
 
 
 @pytest.mark.parametrize(
@@ -577,4 +577,4 @@ def test_reboot_on_error_is_supported_from_systemd_boot_258(info, *, can):
     ],
 )
 def test_reboot_on_error_is_enabled_only_if_last_valid_value_is_yes(settings, *, reboots):
-    assert reboots_on_error(settings) is reboots
+    assert is_reboot_on_error_enabled(settings) is reboots

@@ -35,7 +35,7 @@ def why(**texts):
     return found.why
 
 
-def test_sections_are_found_by_their_names():
+def test_uki_sections_are_found_by_name():
     raw = image_parts(text=b"code", linux=b"kernel", initrd=b"i" * 600, cmdline=b"ro")
     found = sections(raw)
     assert set(found) == {".linux", ".initrd", ".cmdline"}
@@ -90,7 +90,7 @@ def test_malformed_text_sections_are_rejected(texts, because):
     ("name", "because"),
     [("profile", "profiles"), ("ucode", "microcode"), ("dtb", "device tree"), ("pcrsig", "TPM")],
 )
-def test_unsupported_sections_that_affect_boot_are_rejected(name, because):
+def test_unsupported_boot_relevant_sections_are_rejected(name, because):
     raw = image_parts(linux=b"kernel", **{name: b"x"})
     assert because in why_not(parse_image(sections(raw), b"", OS_RELEASE, b""))
 
@@ -136,7 +136,7 @@ def test_invalid_or_foreign_architecture_pe_file_has_no_sections(raw):
         (RAW.replace(b".linux\0\0\x06\0\0\0", b".linux\0\0\x01\x02\0\0"), "is outside the file"),
     ],
 )
-def test_a_damaged_file_is_refused(raw, because):
+def test_corrupt_pe_file_is_rejected_with_reason(raw, because):
     assert because in refused(raw)
 
 

@@ -18,19 +18,19 @@ def files(count: int, kind: Kind, risk: Risk) -> tuple[Change, ...]:
     )
 
 
-def test_list_within_the_limit_is_unchanged() -> None:
+def test_change_list_within_limit_is_not_truncated() -> None:
     rows = (*files(MAX_OF_A_KIND, Kind.FIRMWARE_UNUSED, Risk.NOTICE), KERNEL)
     assert truncate_changes(rows) == rows
 
 
-def test_rows_beyond_the_limit_become_one_row_with_their_number() -> None:
+def test_changes_beyond_limit_collapse_into_one_count_row() -> None:
     unused = files(MAX_OF_A_KIND + 7, Kind.FIRMWARE_UNUSED, Risk.NOTICE)
     *listed, rest = truncate_changes((KERNEL, *unused))
     assert listed == [KERNEL, *unused[:MAX_OF_A_KIND]]
     assert (rest.subject, rest.kind, rest.risk) == ("7 more", Kind.FIRMWARE_UNUSED, Risk.NOTICE)
 
 
-def test_dangerous_row_is_not_pushed_out_by_others_of_its_kind() -> None:
+def test_truncation_keeps_dangerous_change() -> None:
     (lost,) = files(1, Kind.FIRMWARE_USED, Risk.DANGER)
     rows = (*files(MAX_OF_A_KIND + 1, Kind.FIRMWARE_USED, Risk.CAUTION), lost)
     assert truncate_changes(rows)[0] == lost

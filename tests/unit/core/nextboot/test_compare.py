@@ -139,7 +139,7 @@ def test_missing_empty_or_truncated_initrd_is_rated_danger(
     ] * objected
 
 
-def test_initrd_omitted_by_grub_is_objection_naming_force_partuuid() -> None:
+def test_initrd_skipped_by_grub_force_partuuid_is_objection() -> None:
     then = replace(NEXT, boot_set=replace(NEXT.boot_set, initrd=""), has_second_start=True)
     (why,) = [
         why for why in list_objections(list_boot_changes(BEFORE, then, USE)) if "initrd" in why
@@ -165,7 +165,7 @@ def test_microcode_changes_in_initrd_are_reported() -> None:
     assert list(list_boot_changes(replace(BEFORE, microcode=BLIND), then, USE)) == []
 
 
-def test_kernel_options_that_a_cni_needs_are_compared_between_kernels() -> None:
+def test_changes_in_cni_relevant_kernel_options_are_reported() -> None:
     then = replace(NEXT, options=(("BPF_SYSCALL", "n"), ("NETKIT", "y"), ("NET_SCH_FQ", "y")))
     assert of(Area.OPTIONS, rows(then)) == [
         ("BPF_SYSCALL", "y", "n", "caution"),
@@ -279,7 +279,7 @@ def test_library_module_no_longer_needed_is_not_reported_as_missing() -> None:
         (("nfnetlink",), "missing", "danger"),  # depmod still lists a file that is gone
     ],
 )
-def test_module_counts_as_replaced_only_if_all_its_protocols_are_provided(
+def test_module_counts_as_replaced_only_if_all_protocols_are_provided(
     answers: tuple[str, ...], after: str, risk: str
 ) -> None:
     protocols = ("net-pf-16-proto-12", "net-pf-16-proto-13")
@@ -343,7 +343,7 @@ FILES = {
 
 
 @pytest.mark.parametrize(("then", "old", "new", "found"), FILES.values(), ids=FILES)
-def test_files_of_loaded_modules_are_compared(
+def test_changed_files_of_loaded_modules_are_reported(
     then: BootDetail, old: ModuleFile | None, new: ModuleFile, found: list[tuple[str, ...]]
 ) -> None:
     before = with_files(BEFORE, *([old] if old else []))
@@ -473,7 +473,7 @@ FIRMWARE = {
 
 
 @pytest.mark.parametrize(("then", "found"), FIRMWARE.values(), ids=FIRMWARE)
-def test_firmware_risk_depends_on_file_that_kernel_would_load(
+def test_firmware_risk_is_rated_by_file_resolved_as_in_kernel(
     then: BootDetail, found: list[tuple[str, ...]]
 ) -> None:
     assert sorted(
@@ -526,7 +526,7 @@ def test_firmware_use_is_unknown_if_module_info_is_unreadable(
         ((), []),
     ],
 )
-def test_firmware_is_missing_if_next_driver_finds_none_of_its_files(
+def test_firmware_is_reported_missing_if_no_requested_file_exists(
     asked: tuple[str, ...], missing: list[str]
 ) -> None:
     then = with_files(NEXT, ModuleFile(name="mlx5_core", path="mlx5_core.ko", firmware=asked))
@@ -555,14 +555,14 @@ def test_compressed_firmware_is_missing_if_next_kernel_cannot_decompress() -> No
     ]
 
 
-def test_firmware_class_path_makes_removed_firmware_unknown() -> None:
+def test_removed_firmware_is_unknown_with_custom_firmware_path() -> None:
     line = "ro firmware_class.path=/opt/firmware"
     then = replace(firmware(OTHER), boot_set=replace(BEFORE.boot_set, command_line=line))
     (row,) = [row for row in rows(then) if row.area is Area.FIRMWARE]
     assert row.kind is Kind.FIRMWARE_NOT_KNOWN
 
 
-def test_firmware_class_path_makes_newly_required_firmware_unknown() -> None:
+def test_newly_required_firmware_is_unknown_with_custom_firmware_path() -> None:
     line = "ro firmware_class.path=/opt/firmware"
     asking = ModuleFile(name="mlx5_core", path="mlx5_core.ko", firmware=("mellanox/new.bin",))
     then = replace(NEXT, boot_set=replace(NEXT.boot_set, command_line=line))
@@ -669,7 +669,7 @@ def setting(kind: str, subject: str, value: str) -> Setting:
     return Setting(kind=kind, subject=subject, value=value, source="/etc/x.conf")
 
 
-def test_settings_are_compared_with_those_of_this_boot() -> None:
+def test_settings_changed_since_boot_are_reported() -> None:
     then = (
         setting("sysctl", "net.ipv4.ip_forward", "1"),
         setting("file", "/etc/fstab", "a" * 64),

@@ -38,7 +38,7 @@ LINKS = {
         ("nowhere", ()),
     ],
 )
-def test_links_are_followed_as_the_kernel_follows_them(name: str, found: tuple[str, ...]) -> None:
+def test_firmware_symlinks_are_resolved_as_in_kernel(name: str, found: tuple[str, ...]) -> None:
     files = tuple((path, "1") for path in sorted((*FILES, *LINKS)))
     tree = Tree(files=files, links=tuple(LINKS.items()))
     assert FirmwareFiles(tree, "6.1", ("", ".zst", ".xz")).resolve_request(name) == found

@@ -4,7 +4,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from trialboot.core.nextboot.kernel_config import CNI_OPTIONS, firmware_suffixes, parse_options
+from trialboot.core.nextboot.kernel_config import (
+    CNI_OPTIONS,
+    firmware_suffixes,
+    parse_relevant_kernel_options,
+)
 
 TEXT = """\
 #
@@ -20,7 +24,7 @@ CONFIG_MODULE_SIG="text with = in it"
 
 
 def test_only_cni_relevant_options_are_returned() -> None:
-    assert parse_options(TEXT) == {
+    assert parse_relevant_kernel_options(TEXT) == {
         "BPF": "y",
         "VXLAN": "m",
         "NETKIT": "n",
@@ -41,11 +45,13 @@ def test_only_cni_relevant_options_are_returned() -> None:
     ],
 )
 def test_malformed_lines_yield_no_options(text: str) -> None:
-    assert parse_options(text) == {}
+    assert parse_relevant_kernel_options(text) == {}
 
 
 def test_last_line_for_option_wins_and_crlf_is_accepted() -> None:
-    assert parse_options("CONFIG_BPF=y\r\n# CONFIG_BPF is not set\r\n") == {"BPF": "n"}
+    assert parse_relevant_kernel_options("CONFIG_BPF=y\r\n# CONFIG_BPF is not set\r\n") == {
+        "BPF": "n"
+    }
 
 
 def test_cni_option_list_has_no_duplicates_or_config_prefix() -> None:
@@ -59,12 +65,12 @@ def test_generated_config_parses_to_same_options(options: dict[str, str]) -> Non
         f"# CONFIG_{name} is not set" if value == "n" else f"CONFIG_{name}={value}"
         for name, value in options.items()
     ]
-    assert parse_options("\n".join(lines)) == options
+    assert parse_relevant_kernel_options("\n".join(lines)) == options
 
 
 @given(st.text(max_size=400))
 def test_arbitrary_text_yields_only_cni_options(text: str) -> None:
-    assert set(parse_options(text + "\nCONFIG_" + text)) <= set(CNI_OPTIONS)
+    assert set(parse_relevant_kernel_options(text + "\nCONFIG_" + text)) <= set(CNI_OPTIONS)
 
 
 @pytest.mark.parametrize(

@@ -39,14 +39,14 @@ def test_built_in_driver_is_not_listed() -> None:
 @pytest.mark.parametrize(
     "name", ["xt_MARK", "nf_tables", "ip_vs_rr", "cls_bpf", "sch_fq", "wireguard", "ip6t_REJECT"]
 )
-def test_network_module_counts_only_with_nonzero_refcount(name: str) -> None:
+def test_network_module_counts_as_used_only_with_nonzero_refcount(name: str) -> None:
     assert find_network_modules(loaded(name, references=2), []) == {
         name: ("in use by the network", True)
     }
     assert find_network_modules(loaded(name), []) == {}
 
 
-def test_br_netfilter_counts_even_with_zero_refcount() -> None:
+def test_br_netfilter_counts_as_used_even_with_zero_refcount() -> None:
     assert "br_netfilter" in find_network_modules(loaded("br_netfilter"), [])
 
 

@@ -13,7 +13,7 @@ from trialboot.core.nextboot.boot_programs import (
 )
 from trialboot.core.nextboot.change import Kind
 from trialboot.core.nextboot.compare import list_objections
-from trialboot.core.nextboot.program_changes import program_changes, unsigned_kernel_changes
+from trialboot.core.nextboot.program_changes import boot_program_changes, unsigned_kernel_changes
 
 BLIND = Unknown("no permission")
 MODULES = GrubModules(folder="/boot/grub/i386-pc", content="normal 1", build="build 1")
@@ -93,21 +93,21 @@ CHANGES = {
 
 
 @pytest.mark.parametrize(("then", "now", "told"), CHANGES.values(), ids=CHANGES)
-def test_boot_loader_programs_are_compared_with_state_at_boot(
+def test_boot_loader_binaries_changed_since_boot_are_reported(
     then: BootPrograms | Unknown,
     now: BootPrograms | Unknown,
     told: list[tuple[str, str, str, str]],
 ) -> None:
-    found = program_changes(then, now)
+    found = boot_program_changes(then, now)
     assert [(r.subject, r.before, r.after, str(r.risk)) for r in found] == told
 
 
 # --- GRUB and its modules -----------------------------------------------------------------------
 
 
-def test_grub_older_than_its_modules_is_objection_advising_grub_install() -> None:
+def test_grub_image_and_module_mismatch_is_objection_with_remedy() -> None:
     now = replace(BIOS, modules=NEW_MODULES)
-    (row,) = program_changes(BIOS, now)
+    (row,) = boot_program_changes(BIOS, now)
     assert (row.subject, row.before, row.after) == ("GRUB on /dev/sda", *MISFIT)
     (why,) = list_objections([row])
     assert why.startswith("GRUB on /dev/sda is of another build than its modules: ")
@@ -118,7 +118,7 @@ def test_outdated_grub_on_one_raid_disk_is_only_caution() -> None:
     """grub-install reached one disk of a RAID1."""
     then = replace(BIOS, programs=(SDA, SDB))
     now = BootPrograms(programs=(NEW_SDA, SDB), modules=NEW_MODULES)
-    found = list(program_changes(then, now))
+    found = list(boot_program_changes(then, now))
     assert [(row.subject, str(row.risk)) for row in found] == [
         ("GRUB on /dev/sdb", "caution"),
         ("GRUB on /dev/sda", "caution"),
@@ -136,16 +136,16 @@ WITHOUT_IMAGE = {
 @pytest.mark.parametrize(
     ("program", "content", "is_misfit"), WITHOUT_IMAGE.values(), ids=WITHOUT_IMAGE
 )
-def test_without_core_img_mismatch_is_reported_if_only_modules_changed(
+def test_module_only_change_counts_as_mismatch_if_core_img_is_missing(
     program: BootProgram,
     content: str,
     is_misfit: bool,
 ) -> None:
     then = replace(BIOS, modules=replace(MODULES, build=""))
     now = BootPrograms(programs=(program,), modules=GrubModules(folder="/x", content=content))
-    found = [row.kind for row in program_changes(then, now)]
+    found = [row.kind for row in boot_program_changes(then, now)]
     assert (Kind.GRUB_MISFIT in found) is is_misfit
-    assert list(program_changes(BLIND, now)) == []
+    assert list(boot_program_changes(BLIND, now)) == []
 
 
 @pytest.mark.parametrize(
@@ -161,14 +161,14 @@ def test_advised_grub_install_command_matches_distribution_and_platform(
     now = BootPrograms(
         programs=(replace(SDA, place=place),), modules=replace(NEW_MODULES, folder=folder)
     )
-    (row,) = program_changes(BLIND, now)
+    (row,) = boot_program_changes(BLIND, now)
     assert f"run «{command}»" in row.why
     damaged = replace(now, programs=(replace(SDA, place=place, damage="cut short"),))
-    assert all(f"run «{command}»" in row.why for row in program_changes(BLIND, damaged))
+    assert all(f"run «{command}»" in row.why for row in boot_program_changes(BLIND, damaged))
 
 
 def test_overwritten_boot_sector_is_rated_danger() -> None:
-    (row,) = program_changes(BIOS, replace(BIOS, programs=()))
+    (row,) = boot_program_changes(BIOS, replace(BIOS, programs=()))
     assert (row.subject, row.after, str(row.risk)) == ("GRUB on /dev/sda", "gone", "danger")
     assert "«grub-install /dev/sda»" in row.why
 
@@ -178,7 +178,7 @@ def test_overwritten_boot_sector_is_rated_danger() -> None:
 
 def test_replaced_shim_is_reported_with_both_versions() -> None:
     newer = replace(NEW_SHIM, revokes=LEVEL)
-    (row,) = program_changes(SIGNED, replace(SIGNED, programs=(newer, GRUB)))
+    (row,) = boot_program_changes(SIGNED, replace(SIGNED, programs=(newer, GRUB)))
     assert (row.kind, row.subject, row.before, row.after, str(row.risk)) == (
         *(Kind.LOADER_REPLACED, f"{ESP}/shimx64.efi", "15.8", "16.1"),
         "caution",
@@ -189,13 +189,13 @@ def test_replaced_shim_is_reported_with_both_versions() -> None:
 @pytest.mark.parametrize("version", ["", "15.8"])
 def test_shim_with_same_or_missing_version_is_reported_as_replaced(version: str) -> None:
     newer = replace(SHIM, content="shim 2", version=version)
-    (row,) = program_changes(SIGNED, replace(SIGNED, programs=(newer, GRUB)))
+    (row,) = boot_program_changes(SIGNED, replace(SIGNED, programs=(newer, GRUB)))
     assert (row.before, row.after) == ("as before", "replaced")
 
 
-def test_new_shim_that_revokes_installed_grub_is_rated_danger() -> None:
+def test_new_shim_revoking_installed_grub_is_rated_danger() -> None:
     now = replace(SIGNED, programs=(NEW_SHIM, GRUB))
-    found = list(program_changes(SIGNED, now))
+    found = list(boot_program_changes(SIGNED, now))
     assert [(r.subject, r.before, r.after, str(r.risk)) for r in found] == [
         (f"{ESP}/grubx64.efi", "accepted", "revoked (grub 4, not 5)", "danger"),
         (f"{ESP}/shimx64.efi", "15.8", "16.1", "caution"),
@@ -205,7 +205,7 @@ def test_new_shim_that_revokes_installed_grub_is_rated_danger() -> None:
 
 def test_truncated_loader_on_esp_is_objection() -> None:
     cut = replace(GRUB, content="grub", damage="cut short", version="", generations=())
-    found = list(program_changes(SIGNED, replace(SIGNED, programs=(SHIM, cut))))
+    found = list(boot_program_changes(SIGNED, replace(SIGNED, programs=(SHIM, cut))))
     assert [(r.subject, r.before, r.after, str(r.risk)) for r in found] == [
         (f"{ESP}/grubx64.efi", "whole", "cut short", "danger")
     ]

@@ -9,7 +9,7 @@ from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import Unknown
 from trialboot.core.file_tree import Tree
 from trialboot.core.nextboot.facts import Equipment, Interface, Module, ModuleTree
-from trialboot.core.nextboot.provisional import can_be_provisional
+from trialboot.core.nextboot.provisional import can_be_provisional_known_good
 from trialboot.core.nextboot.snapshot import BootDetail, Snapshot
 from trialboot.core.packages.transaction import WHOLE
 from trialboot.core.timestamp import NEVER
@@ -47,7 +47,9 @@ OLD, NEW = detail("old"), detail("new")
 
 @pytest.mark.parametrize("banner", [BUILD, f"{BUILD} (Ubuntu 5.15.0-160.170-generic)"])
 def test_running_kernel_can_be_provisional_when_other_release_is_wanted(banner: str) -> None:
-    assert can_be_provisional(replace(OLD, build=banner), NEW, TAKEN, release="old", build=BUILD)
+    assert can_be_provisional_known_good(
+        replace(OLD, build=banner), NEW, TAKEN, release="old", build=BUILD
+    )
 
 
 @pytest.mark.parametrize(
@@ -66,4 +68,4 @@ def test_running_kernel_can_be_provisional_when_other_release_is_wanted(banner: 
 def test_mismatched_or_damaged_entry_cannot_be_provisional(
     present: BootDetail, wanted: BootDetail, build: str
 ) -> None:
-    assert not can_be_provisional(present, wanted, TAKEN, release="old", build=build)
+    assert not can_be_provisional_known_good(present, wanted, TAKEN, release="old", build=build)

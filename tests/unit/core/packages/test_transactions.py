@@ -22,7 +22,7 @@ from trialboot.core.packages.transaction import (
     Journal,
     State,
     Transaction,
-    changed_count,
+    count_changed_packages,
     describe_transaction,
     find_open_transaction,
 )
@@ -32,11 +32,11 @@ from trialboot.core.packages.transactions import (
     QUIET,
     ROWS,
     SILENT,
-    add_notes,
-    leaders_to_check,
-    reconcile,
+    apply_notes_to_journal,
+    list_possibly_dead_leaders,
+    reconcile_journal_with_database,
 )
-from trialboot.core.record import parse_record, plain
+from trialboot.core.record import parse_record, to_json_value
 
 BOOT = BootId("11111111-aaaa")
 OLDER = BootId("00000000-bbbb")
@@ -78,7 +78,9 @@ def taken(
     alive: frozenset[int] = ALIVE,
     locked: bool = False,
 ) -> Journal:
-    return add_notes(journal, notes, boot=BOOT, uptime=uptime, alive=alive, locked=locked)
+    return apply_notes_to_journal(
+        journal, notes, boot=BOOT, uptime=uptime, alive=alive, locked=locked
+    )
 
 
 def settled(
@@ -89,7 +91,9 @@ def settled(
     *,
     locked: bool = False,
 ) -> Journal:
-    return reconcile(journal, condition, changes, now=NOW, alive=alive, locked=locked)
+    return reconcile_journal_with_database(
+        journal, condition, changes, now=NOW, alive=alive, locked=locked
+    )
 
 
 def change(name: str, before: str = "1", after: str = "2") -> PackageChange:
@@ -283,10 +287,10 @@ def test_planned_packages_of_all_cycles_are_merged() -> None:
 def test_liveness_check_covers_leaders_of_open_runs_and_new_notes() -> None:
     journal = taken(note("begin", 5))
     fresh = (note("begin", 7, 200), note("end", 9, 200), note("begin", 9, whole=False, pid=300))
-    assert leaders_to_check(journal) == ((100, 5),)
-    assert leaders_to_check(journal, fresh) == ((100, 5), (200, 9))
-    assert leaders_to_check(taken(note("begin", 1, chain=()))) == ()
-    assert leaders_to_check(taken(*RUN)) == ()
+    assert list_possibly_dead_leaders(journal) == ((100, 5),)
+    assert list_possibly_dead_leaders(journal, fresh) == ((100, 5), (200, 9))
+    assert list_possibly_dead_leaders(taken(note("begin", 1, chain=()))) == ()
+    assert list_possibly_dead_leaders(taken(*RUN)) == ()
 
 
 # --- what the package database tells ------------------------------------------------------------
@@ -561,14 +565,14 @@ def test_older_transactions_keep_only_change_counts() -> None:
     journal = runs_of([300, 1, 0, 600, 300])
     assert [len(each.planned) for each in journal] == [0, 1, 0, 500, 300]
     assert [each.changed for each in journal] == [300, None, None, None, None]
-    assert [changed_count(each) for each in journal] == [300, 1, 0, 600, 300]
+    assert [count_changed_packages(each) for each in journal] == [300, 1, 0, 600, 300]
     assert describe_transaction(journal[0]) == "apt: 300 packages changed, closed"
 
 
 def test_row_limit_drops_rows_of_all_older_transactions() -> None:
     journal = runs_of([1, 400, 400, 400])
     assert [len(each.planned) for each in journal] == [0, 0, 400, 400]
-    assert [changed_count(each) for each in journal] == [1, 400, 400, 400]
+    assert [count_changed_packages(each) for each in journal] == [1, 400, 400, 400]
 
 
 @given(st.lists(st.integers(0, 3000), min_size=1, max_size=8))
@@ -576,7 +580,7 @@ def test_row_limit_drops_rows_of_all_older_transactions() -> None:
 def test_the_rows_of_a_journal_are_bounded_and_the_counts_exact(sizes: list[int]) -> None:
     journal = runs_of(sizes)
     assert rows(journal) <= ROWS
-    assert [changed_count(each) for each in journal] == sizes
+    assert [count_changed_packages(each) for each in journal] == sizes
     assert taken(journal=journal) == journal, "to bound it again changes nothing"
 
 
@@ -588,7 +592,7 @@ def test_a_full_journal_is_small_on_disk() -> None:
         journal = taken(*run, note("end", 99.0 * n + 1, n + 1), journal=journal)
         journal = settled(journal, many(500, f"{n}-a-name-of-some-length-"))
     assert [each.leader.pid for each in journal] == [*range(6, KEPT + 6)], "the newest"
-    assert len(json.dumps(plain(journal), indent=1)) < 2**20
+    assert len(json.dumps(to_json_value(journal), indent=1)) < 2**20
 
 
 def test_oversized_transaction_is_truncated_keeping_boot_packages() -> None:
@@ -598,7 +602,7 @@ def test_oversized_transaction_is_truncated_keeping_boot_packages() -> None:
     assert len(one.changes) == ROWS - len(one.planned)
     assert one.changes == tuple(sorted(one.changes))
     assert last in one.changes
-    assert changed_count(one) == 3000
+    assert count_changed_packages(one) == 3000
 
 
 def test_truncated_change_list_is_not_recorded_twice() -> None:
@@ -613,16 +617,20 @@ def test_changes_after_truncation_are_added_to_count() -> None:
     journal = settled(taken(*RUN), many(3000))
     journal = taken(note("begin", 30), note("end", 40), journal=journal)
     (one,) = settled(journal, many(5, "a"))
-    assert changed_count(one) == 3005
+    assert count_changed_packages(one) == 3005
     (lost,) = settled(taken(note("begin", 50), note("end", 60), journal=(one,)), Unknown("x"))
-    assert (lost.changed, changed_count(lost)) == (None, None)
+    assert (lost.changed, count_changed_packages(lost)) == (None, None)
 
 
 def test_trimming_drops_plan_but_keeps_unknown_changes_marker() -> None:
     journal = settled(taken(*RUN), Unknown("no list"))
     run = (note("begin", 500, 200), note("end", 501, 200))
     old, _ = settled(taken(*run, journal=journal), many(ROWS))
-    assert (old.planned, old.changes, changed_count(old)) == ((), Unknown("no list"), None)
+    assert (old.planned, old.changes, count_changed_packages(old)) == (
+        (),
+        Unknown("no list"),
+        None,
+    )
     huge = tuple(f"p{n}" for n in range(ROWS + 1))
     (kept,) = taken(journal=(replace(old, planned=huge),))
     assert kept.planned == ()
@@ -651,7 +659,7 @@ class Hosts(RuleBasedStateMachine):
 
     def take(self, journal: Journal, notes: list[HookNote]) -> Journal:
         alive = frozenset(self.runs)
-        return add_notes(
+        return apply_notes_to_journal(
             journal,
             notes,
             boot=self.boot,
@@ -726,9 +734,9 @@ class Hosts(RuleBasedStateMachine):
         now = ClockReading(boot=self.boot, uptime=self.clock, time=NOW.time)
         alive = frozenset(self.runs)
         known: dict[str, Any] = {"now": now, "alive": alive, "locked": self.locked}
-        once = reconcile(self.journal, condition, changes, **known)
+        once = reconcile_journal_with_database(self.journal, condition, changes, **known)
         if find_open_transaction(once) is None:
-            assert reconcile(once, condition, changes, **known) == once
+            assert reconcile_journal_with_database(once, condition, changes, **known) == once
         assert len(self.journal) <= len(once) <= len(self.journal) + 1
         self.journal = once
 
@@ -747,7 +755,7 @@ class Hosts(RuleBasedStateMachine):
 
     @invariant()
     def the_record_on_disk_is_the_same(self) -> None:
-        assert parse_record(Journal, plain(self.journal)) == self.journal
+        assert parse_record(Journal, to_json_value(self.journal)) == self.journal
 
 
 TestHosts = Hosts.TestCase

@@ -9,14 +9,18 @@ from tests.unit.core.trial.model import Model, Step
 from tests.unit.core.trial.model_menu import NAMES, menu_of
 from tests.unit.core.trial.world import AT, ORDINARY, SETS, Ability, Family, Nature, World
 from trialboot.core.facts import EntryId
-from trialboot.core.gate.armed import is_awaiting_permission, pinned_armed_candidate
+from trialboot.core.gate.armed import armed_candidate_if_pinned, is_awaiting_permission
 from trialboot.core.gate.board import Asked, Candidate, Claim, Membership, Permission, Waiting
-from trialboot.core.gate.one_shot import deferred_one_shot, keeps_waiting_record, waiting_record
+from trialboot.core.gate.one_shot import (
+    make_waiting_record,
+    should_keep_waiting_record,
+    waiting_record_if_deferred,
+)
 from trialboot.core.gate.shutdown import must_restore_default, why_wrong_default
 from trialboot.core.gate.turn import (
     OneShotAction,
     ShutdownFacts,
-    decide_at_shutdown,
+    decide_candidate_at_shutdown,
     is_candidate_one_shot,
 )
 from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce
@@ -104,7 +108,7 @@ class FleetModel(Model):
 
     def _ask_and_take(self, world: World, told: str, *, permission: bool) -> list[Step]:
         decision = self.shelf.decisions[world.stored]
-        candidate = pinned_armed_candidate(decision)
+        candidate = armed_candidate_if_pinned(decision)
         found: list[Step] = []
         answer = None
         if candidate and world.armed and self.waits(world):
@@ -120,7 +124,7 @@ class FleetModel(Model):
                 found.append((f"{told}; what waits is on disk, then power cut", self.start(world)))
                 world = world._replace(claim=candidate.boot_set.kernel)
                 found.append((f"{told}; claimed, then power cut", self.start(world)))
-        turn = decide_at_shutdown(self._going_down(world, decision, candidate, answer))
+        turn = decide_candidate_at_shutdown(self._going_down(world, decision, candidate, answer))
         ours = world.once is None or is_candidate_one_shot(decision.trial, world.once)
         self.demand(ours or turn.move is OneShotAction.STAY, "somebody's one-shot is overwritten")
         if candidate and turn.move is OneShotAction.TAKE:
@@ -163,7 +167,7 @@ class FleetModel(Model):
         ]
 
     def _take_back(self, world: World, told: str, candidate: Choice) -> list[Step]:
-        name = NAMES[waiting_record(candidate).fingerprint]
+        name = NAMES[make_waiting_record(candidate).fingerprint]
         waiting = world if world.full else world._replace(waiting=name)
         found = [(f"{told}; it waits on disk, then power cut", self.start(waiting))]
         if world.loader is Ability.NOTHING:
@@ -206,10 +210,10 @@ class FleetModel(Model):
 
     def _pinned(self, world: World, action: Action) -> World:
         trial = self.trial(world)
-        if not keeps_waiting_record(trial):
+        if not should_keep_waiting_record(trial):
             world = world._replace(waiting=None)
         match action:
-            case BootOnce() if waiting := deferred_one_shot(trial, asks=world.seen):
+            case BootOnce() if waiting := waiting_record_if_deferred(trial, asks=world.seen):
                 world = world._replace(once=None, stray=False, tried=False, spent=False)
                 return world._replace(waiting=NAMES[waiting.fingerprint])
             case BootOnce():

@@ -64,7 +64,7 @@ from trialboot.core.trial.values import (
     Decision,
     Trial,
     guard_one_shot,
-    needs_no_permission,
+    is_exempt_from_permission,
     pinned_boot_set,
 )
 from trialboot.core.words import Outcome, Phase
@@ -241,7 +241,8 @@ class Laws:
         """Have the word go-alone hold for one candidate, until that is tried."""
         after = decision.trial
         self.demand(
-            after.alone is None or needs_no_permission(after), "the word outlives its candidate"
+            after.alone is None or is_exempt_from_permission(after),
+            "the word outlives its candidate",
         )
         failed = {each.fingerprint for each in after.condemned}
         self.demand(after.alone not in failed, "what failed here goes alone once more")

@@ -87,20 +87,29 @@ from trialboot.core.trial.events import (
     Seen,
 )
 from trialboot.core.trial.execution import (
+    event_if_preempting,
     is_keep_failure,
-    may_proceed_unsaved,
-    must_be_stored_again,
-    next_batch,
-    preempting_event,
+    may_execute_unsaved_decision,
+    must_store_decision_again,
+    next_action_batch,
     skip_failed_action,
 )
 from trialboot.core.trial.machine import IllegalMoveError
 from trialboot.core.trial.marks import Foretold, why_rollback_unconfirmed
-from trialboot.core.trial.mode import RebootGate, may_pin, reboot_gate, with_only_one_shot_deletion
+from trialboot.core.trial.mode import (
+    RebootGate,
+    decide_reboot_gate,
+    may_run_pin_worker,
+    reduce_to_one_shot_deletion,
+)
 from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.pinning import needed_boot_sets, pin_actions, unmounted_partition_error
+from trialboot.core.trial.pinning import (
+    boot_sets_to_keep,
+    leading_pin_worker_actions,
+    unmounted_partition_error,
+)
 from trialboot.core.trial.probation import ABRUPT_ENDS
-from trialboot.core.trial.rollback_check import why_no_rollback
+from trialboot.core.trial.rollback_check import why_restart_may_miss_boot_set
 from trialboot.core.trial.values import Decision, Failure, Trial
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
@@ -120,7 +129,9 @@ class Model(Laws):
         self._needed = cache(self._needed_in_vault)
         self._skipped = cache(self._skipped_by_daemon)
         self._why_no_rollback = cache(
-            lambda default, once, good: why_no_rollback(menu_of(default, once), SETS[good], ())
+            lambda default, once, good: why_restart_may_miss_boot_set(
+                menu_of(default, once), SETS[good], ()
+            )
         )
 
     def roots(self) -> Iterator[Step]:
@@ -433,7 +444,7 @@ class Model(Laws):
         if left.stage is not Stage.FINISH or left.running is None:
             return found
         policy = POLICIES[self.acts(left), left.cordons, left.probation]
-        event = preempting_event(self.shelf.decisions[left.stored], self.booted(left), policy)
+        event = event_if_preempting(self.shelf.decisions[left.stored], self.booted(left), policy)
         told = self.tell(left, f"booted: {left.running}", event) if event else found[-1:]
         return [*found[:-1], *told]
 
@@ -597,7 +608,7 @@ class Model(Laws):
         self._check(world, event, decision)
         if stored == world.stored or (decision.trial == self.trial(world) and not decision.todo):
             return self.perform(world, words, Stage.OPEN)  # nothing to remember
-        if world.full and not may_proceed_unsaved(self.shelf.decisions[stored]):
+        if world.full and not may_execute_unsaved_decision(self.shelf.decisions[stored]):
             told = f"{words}; the disk is full, and nothing is done"
             # A boot that could not be told of is told again: nothing else is heard before.
             return [
@@ -618,9 +629,12 @@ class Model(Laws):
         """Perform what is stored; every durable effect may be the last before the power goes."""
         decision = self.shelf.decisions[world.stored]
         found = self._interrupted(world, f"{words}; stored, then") if decision.todo else []
-        if world.stage is Stage.FINISH and world.full and must_be_stored_again(decision):
+        if world.stage is Stage.FINISH and world.full and must_store_decision_again(decision):
             return [*found, (f"{words}; the disk is full", world)]
-        return [*found, *self._rest(world, words, then, spare=may_proceed_unsaved(decision))]
+        return [
+            *found,
+            *self._rest(world, words, then, spare=may_execute_unsaved_decision(decision)),
+        ]
 
     def _rest(self, world: World, words: str, then: Stage, *, spare: bool) -> list[Step]:
         todo = self.shelf.decisions[world.stored].todo
@@ -629,7 +643,7 @@ class Model(Laws):
         if skipped := self._skipped(world.stored, armed=world.armed):
             lags = world.lags or any(isinstance(a, PinKnownGood) for a in todo[:skipped])
             world = world._replace(lags=lags)
-            rest = with_only_one_shot_deletion(self.shelf.decisions[world.stored], skipped)
+            rest = reduce_to_one_shot_deletion(self.shelf.decisions[world.stored], skipped)
             if rest is None:
                 return self._remembered(world, words, then, spare=spare, skipped=skipped)
             if world.full:
@@ -658,8 +672,8 @@ class Model(Laws):
 
     def _skipped_by_daemon(self, stored: int, *, armed: bool) -> int:
         """Return how many actions are skipped: in observe mode, or since their boot has ended."""
-        batch = next_batch(self.shelf.decisions[stored].todo, NOW)
-        is_performed = may_pin(batch.pins, armed=armed) if batch.pins else batch.then
+        batch = next_action_batch(self.shelf.decisions[stored].todo, NOW)
+        is_performed = may_run_pin_worker(batch.pins, armed=armed) if batch.pins else batch.then
         return 0 if is_performed else batch.size
 
     def _remembered(
@@ -696,8 +710,8 @@ class Model(Laws):
 
     @staticmethod
     def _reboots(world: World, action: Action) -> bool:
-        gate = reboot_gate(stopping=False, armed=world.armed, armed_on_disk=world.armed)
-        return next_batch((action,), NOW).then is not None and gate is RebootGate.OPEN
+        gate = decide_reboot_gate(stopping=False, armed=world.armed, armed_on_disk=world.armed)
+        return next_action_batch((action,), NOW).then is not None and gate is RebootGate.OPEN
 
     def _done(self, world: World, action: Action) -> World:
         done, needed = self._do(world, action), self._needed(world.stored)
@@ -706,9 +720,9 @@ class Model(Laws):
     def _needed_in_vault(self, stored: int) -> frozenset[str] | None:
         """Return the boot sets that stay, if the next action is the pin worker's last one."""
         decision = self.shelf.decisions[stored]
-        if len(pin_actions(decision)) != 1:
+        if len(leading_pin_worker_actions(decision)) != 1:
             return None
-        return frozenset(NAMES[each] for each in needed_boot_sets(decision.trial))
+        return frozenset(NAMES[each] for each in boot_sets_to_keep(decision.trial))
 
     def _refusal(self, world: World, action: Action) -> str:
         """Say why the vault may refuse an action: it must where the files are gone."""
@@ -775,7 +789,7 @@ class Model(Laws):
         self._check(world, event, decision)
         # The daemon stores nothing where nothing has changed: the same would be tried for ever.
         self.demand(decision.trial != self.trial(world), "what cannot be kept stays to be done")
-        if world.full and not may_proceed_unsaved(self.shelf.decisions[stored]):
+        if world.full and not may_execute_unsaved_decision(self.shelf.decisions[stored]):
             told = f"{words}; the disk is full"
             return [(told, world._replace(stage=Stage.FINISH))]
         return self.perform(self._stored(world, stored), words, then)

@@ -3,7 +3,7 @@
 from typing import Any
 
 from trialboot.core.facts import BootId
-from trialboot.core.formats.panic_log import MAX_LINES, crashed_kernel_release, panic_lines
+from trialboot.core.formats.panic_log import MAX_LINES, crashed_kernel_release, extract_panic_lines
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.boot_end import (
     Crashes,
@@ -72,12 +72,12 @@ def test_panic_log_yields_release_and_key_lines_with_addresses_masked() -> None:
         "7.0.1-amd64",
         "",
     )
-    first, _, place, last = panic_lines(LOG)
+    first, _, place, last = extract_panic_lines(LOG)
     assert first == "BUG: unable to handle page fault for address: ffff…"
     assert place == "RIP: 0010:ceph_write+0x1/0x20 [ceph]"
     assert last == "Kernel panic - not syncing: Fatal exception"
 
 
 def test_panic_line_is_kept_when_excerpt_hits_line_limit() -> None:
-    lines = panic_lines("".join(f"BUG: number {n}\n" for n in range(20)) + LOG)
+    lines = extract_panic_lines("".join(f"BUG: number {n}\n" for n in range(20)) + LOG)
     assert (len(lines), lines[-1]) == (MAX_LINES, "Kernel panic - not syncing: Fatal exception")

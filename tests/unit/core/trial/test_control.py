@@ -20,7 +20,7 @@ from tests.unit.core.trial.faults import (
     worse_by,
 )
 from tests.unit.core.trial.incident import OUTLOOK
-from trialboot.core.record import plain
+from trialboot.core.record import to_json_value
 from trialboot.core.trial.actions import BootOnce, Reboot
 from trialboot.core.trial.events import Blessed, Retried, Seen
 from trialboot.core.trial.reboot import why_held_back
@@ -29,9 +29,9 @@ from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Control, Outcome, Phase
 from trialboot.features.history.rules.boots import last_sound_boot_start_time
 from trialboot.features.history.rules.past_trial import (
-    boot_end_reason,
+    find_trial_for_boot_index,
+    format_boot_end_reason,
     format_trial_headline,
-    trial_at_index,
 )
 
 NO_DNS = worse_by("no DNS", elsewhere=True)
@@ -141,12 +141,12 @@ def test_held_back_reason_is_unproven_not_failed_for_shared_fault() -> None:
 
 
 def test_record_of_blamed_change_omits_comparison_key() -> None:
-    assert "comparison" not in plain(play(*BLAMED).trial.condemned[-1])
+    assert "comparison" not in to_json_value(play(*BLAMED).trial.condemned[-1])
 
 
 @pytest.mark.parametrize("story", [CUT_OFF_ON_BOTH, BROKEN_ON_BOTH, (*ON_TRIAL, CUT_OFF)])
 def test_retry_leaves_no_comparison_in_the_record(story: tuple[Step, ...]) -> None:
-    assert "comparison" not in str(plain(play(*story, Retried(at="")).trial))
+    assert "comparison" not in str(to_json_value(play(*story, Retried(at="")).trial))
 
 
 def test_retry_after_shared_fault_records_no_earlier_failure() -> None:
@@ -166,14 +166,14 @@ def test_cordon_at_rest_ignores_possibly_external_faults() -> None:
     ("story", "end"), [(CUT_OFF_ON_BOTH, "."), (BROKEN_ON_BOTH, "; the node needs a human.")]
 )
 def test_history_does_not_blame_change_for_shared_fault(story: tuple[Step, ...], end: str) -> None:
-    past = trial_at_index(play(*story).history, 1)
-    assert boot_end_reason(past.boot).startswith(SAME)
+    past = find_trial_for_boot_index(play(*story).history, 1)
+    assert format_boot_end_reason(past.boot).startswith(SAME)
     said = f"The trial of 6.1-new on n1 decided nothing: 6.1-good had the same fault{end}"
     assert format_trial_headline(past, "n1") == said
 
 
 def test_history_blames_change_if_known_good_fails_differently() -> None:
-    past = trial_at_index(play(*ON_TRIAL, NO_CARD, GOOD, CUT_OFF).history, 1)
+    past = find_trial_for_boot_index(play(*ON_TRIAL, NO_CARD, GOOD, CUT_OFF).history, 1)
     assert "6.1-new on n1 failed, and 6.1-good fails too" in format_trial_headline(past, "n1")
 
 

@@ -36,11 +36,11 @@ from trialboot.core.trial.drill import Order
 from trialboot.core.trial.drill_boot import (
     DrillBootFacts,
     ResetFacts,
-    drill_failure_obstacles,
+    drill_recovery_obstacles,
     why_not_inject_failure,
 )
 from trialboot.core.trial.events import Booted, DrillCalledOff, DrillWanted, Event, RolledBack
-from trialboot.core.trial.loader_release import remaining_decision
+from trialboot.core.trial.loader_release import without_completed_actions
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.may_reboot import reboot_obstacles
 from trialboot.core.trial.requests import why_request_refused
@@ -195,7 +195,7 @@ def test_pending_drill_is_cancelled_by_conflicting_event_or_command(
 ) -> None:
     decision, done = decided(READY, event, policy)
     assert (decision.trial.drill, done) == (None, todo)
-    assert last_line(remaining_decision(decision, len(decision.todo))).startswith(text)
+    assert last_line(without_completed_actions(decision, len(decision.todo))).startswith(text)
 
 
 def test_hold_or_obstacle_prevents_drill_one_shot() -> None:
@@ -302,23 +302,23 @@ def test_failure_is_not_injected_unless_all_preconditions_hold(
 
 
 def test_hang_drill_requires_watchdog_armed_by_systemd() -> None:
-    assert drill_failure_obstacles(Failure.HANG, RESETS) == ()
+    assert drill_recovery_obstacles(Failure.HANG, RESETS) == ()
     off = replace(RESETS, watchdog_seconds=0.0)
-    assert drill_failure_obstacles(Failure.PANIC, off) == ()
-    assert drill_failure_obstacles(Failure.HANG, off) == (
+    assert drill_recovery_obstacles(Failure.PANIC, off) == ()
+    assert drill_recovery_obstacles(Failure.HANG, off) == (
         "RuntimeWatchdogSec of systemd is off: no watchdog runs",
     )
     none = replace(RESETS, watchdogs=())
-    assert drill_failure_obstacles(Failure.HANG, none) == hardware_watchdog_obstacles(())
+    assert drill_recovery_obstacles(Failure.HANG, none) == hardware_watchdog_obstacles(())
 
 
 def test_network_drill_requires_local_root_filesystem() -> None:
-    assert drill_failure_obstacles(Failure.NETWORK, RESETS) == ()
+    assert drill_recovery_obstacles(Failure.NETWORK, RESETS) == ()
     for remote, why in (
         ("nfs", "the root lies on the network: nfs"),
         (Unknown("unread"), "whether the root lies on the network is not known: unread"),
     ):
-        assert drill_failure_obstacles(Failure.NETWORK, replace(RESETS, remote_root=remote)) == (
+        assert drill_recovery_obstacles(Failure.NETWORK, replace(RESETS, remote_root=remote)) == (
             why,
         )
 

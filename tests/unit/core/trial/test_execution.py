@@ -40,12 +40,12 @@ from trialboot.core.trial.actions import (
 from trialboot.core.trial.events import DrillCalledOff
 from trialboot.core.trial.execution import (
     Batch,
-    is_give_back_postponed,
+    event_if_preempting,
+    is_failed_unpin_postponed,
     is_keep_failure,
-    may_proceed_unsaved,
-    must_be_stored_again,
-    next_batch,
-    preempting_event,
+    may_execute_unsaved_decision,
+    must_store_decision_again,
+    next_action_batch,
     skip_failed_action,
 )
 from trialboot.core.trial.values import Decision, Drill, Failure, make_node_update
@@ -73,7 +73,7 @@ FAILED, FULL = HostError("refused"), StoreError("the disk is full")
     ],
 )
 def test_next_batch(todo, batch) -> None:
-    assert next_batch(todo, HERE) == batch
+    assert next_action_batch(todo, HERE) == batch
 
 
 @pytest.mark.parametrize(
@@ -88,12 +88,12 @@ def test_next_batch(todo, batch) -> None:
     ],
 )
 def test_only_decisions_that_run_or_end_a_trial_may_proceed_unsaved(trial, todo, expected) -> None:
-    assert may_proceed_unsaved(Decision(trial=trial, todo=todo)) is expected
+    assert may_execute_unsaved_decision(Decision(trial=trial, todo=todo)) is expected
 
 
 @pytest.mark.parametrize(("todo", "expected"), [((PIN, ONCE), True), ((PIN, FORGET), False)])
 def test_pending_one_shot_is_stored_again(todo, expected) -> None:
-    assert must_be_stored_again(Decision(trial=WAITING, todo=todo)) is expected
+    assert must_store_decision_again(Decision(trial=WAITING, todo=todo)) is expected
 
 
 @pytest.mark.parametrize(
@@ -109,16 +109,16 @@ def test_pending_one_shot_is_stored_again(todo, expected) -> None:
     ],
 )
 def test_only_the_booted_candidate_preempts_unfinished_arming(trial, event, expected) -> None:
-    assert preempting_event(Decision(trial=trial, todo=(ONCE,)), event, ARMED) == expected
+    assert event_if_preempting(Decision(trial=trial, todo=(ONCE,)), event, ARMED) == expected
 
 
 def test_only_cancellation_preempts_an_unprepared_drill() -> None:
     off = DrillCalledOff(at=AT, why="the loader takes no write")
     drill = Drill(failure=Failure.PANIC, at=AT, boot=HERE, entry=GOOD.entry)
     unfinished = Decision(trial=replace(STEADY, drill=drill), todo=(BootOnce(GOOD.entry),))
-    assert preempting_event(unfinished, off, ARMED) == off
-    assert preempting_event(unfinished, RETRY, ARMED) is None
-    assert preempting_event(replace(unfinished, trial=STEADY), off, ARMED) is None
+    assert event_if_preempting(unfinished, off, ARMED) == off
+    assert event_if_preempting(unfinished, RETRY, ARMED) is None
+    assert event_if_preempting(replace(unfinished, trial=STEADY), off, ARMED) is None
 
 
 @pytest.mark.parametrize(
@@ -133,7 +133,7 @@ def test_only_cancellation_preempts_an_unprepared_drill() -> None:
 def test_give_back_is_postponed_unless_a_one_shot_would_be_orphaned(
     pins, armed, once_pending, expected
 ) -> None:
-    assert is_give_back_postponed(pins, armed=armed, once_pending=once_pending) is expected
+    assert is_failed_unpin_postponed(pins, armed=armed, once_pending=once_pending) is expected
 
 
 @pytest.mark.parametrize(

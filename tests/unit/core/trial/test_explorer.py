@@ -18,7 +18,7 @@ from tests.unit.core.trial.probation_model import ProbationModel
 from tests.unit.core.trial.world import Family
 from trialboot.cluster import cordon
 from trialboot.core.gate import armed, turn
-from trialboot.core.record import parse_record, plain
+from trialboot.core.record import parse_record, to_json_value
 from trialboot.core.trial import (
     arming,
     booting,
@@ -42,7 +42,7 @@ def test_no_explored_fault_sequence_violates_an_invariant() -> None:
     seen = explorer.summary(DEPTH)
     print(seen)
     for decision in explorer.model.shelf.decisions:
-        assert parse_record(Decision, json.loads(json.dumps(plain(decision)))) == decision
+        assert parse_record(Decision, json.loads(json.dumps(to_json_value(decision)))) == decision
     assert not explorer.broken, f"{seen}\n{explorer.told()}"
 
 
@@ -60,7 +60,7 @@ def test_no_fault_sequence_on_probation_violates_an_invariant() -> None:
     seen = explorer.summary(DEPTH - 1)
     print(seen)
     for decision in explorer.model.shelf.decisions:
-        assert parse_record(Decision, json.loads(json.dumps(plain(decision)))) == decision
+        assert parse_record(Decision, json.loads(json.dumps(to_json_value(decision)))) == decision
     assert not explorer.broken, f"{seen}\n{explorer.told()}"
 
 
@@ -93,12 +93,12 @@ WRONG: Final = {
             "booting._on_one_shot_gone: event.instead == PICKED -> False"
         ),
         "whatever a human picks is on trial": (
-            "booting._on_boot_while_armed: not _runs_armed_candidate(trial, event, running) -> "
-            "False"
+            "booting._on_boot_while_armed: not _is_armed_candidate_running(trial, event, "
+            "running) -> False"
         ),
         "a candidate that was armed is taken for a human's choice": (
-            "booting._on_boot_while_armed: not _runs_armed_candidate(trial, event, running) -> "
-            "True"
+            "booting._on_boot_while_armed: not _is_armed_candidate_running(trial, event, "
+            "running) -> True"
         ),
         "the failure of a one-shot that still waits is held against it": (
             "booting._on_known_good_booted_instead: _is_own_one_shot_pending(trial, event) and "
@@ -112,7 +112,7 @@ WRONG: Final = {
             "wanted.boot_set) -> trial.hold"
         ),
         "what this host cannot try is tried": (
-            "arming._on_snapshot_at_rest: _is_refused(trial, wanted) -> False"
+            "arming._on_snapshot_at_rest: _has_obstacle_or_objection(trial, wanted) -> False"
         ),
         "a verdict on another boot counts": "ending.on_verdict: event.boot != trial.boot -> False",
         "the generation before the known-good is given up while a trial is on": (
@@ -137,18 +137,19 @@ WRONG: Final = {
             "trial.pinned) or (not event.why) -> True"
         ),
         "a change is armed over somebody's one-shot": (
-            "arming._on_snapshot_at_rest: (once := _foreign_one_shot(trial, event)) -> False"
+            "arming._on_snapshot_at_rest: (once := _find_foreign_one_shot(trial, event)) -> False"
         ),
         "a candidate stays armed beside somebody's one-shot": (
-            "arming._on_snapshot_armed: (once := _foreign_one_shot(trial, event)) -> False"
+            "arming._on_snapshot_while_armed: (once := _find_foreign_one_shot(trial, event)) ->"
+            " False"
         ),
         "our own one-shot is taken for somebody's": (
-            "arming._foreign_one_shot: as_wanted or is_own_one_shot(trial, once) or "
+            "arming._find_foreign_one_shot: as_wanted or is_own_one_shot(trial, once) or "
             "is_failed_boot_set(trial, once.boot_set) -> as_wanted or is_failed_boot_set(trial,"
             " once.boot_set)"
         ),
         "observe mode takes somebody's one-shot back": (
-            "arming._unpin_and_uncordon: () if _foreign_one_shot(trial, event) else "
+            "arming._unpin_and_uncordon: () if _find_foreign_one_shot(trial, event) else "
             "(ForgetOnce(),) -> (ForgetOnce(),)"
         ),
         "somebody's one-shot is taken for ours": (
@@ -158,8 +159,8 @@ WRONG: Final = {
     },
     Family.WISHES: {
         "the word go-alone is for each candidate from then on": (
-            "machine._validate_and_normalize: after.alone if needs_no_permission(after) else "
-            "None -> after.alone"
+            "machine._validate_and_normalize: after.alone if is_exempt_from_permission(after) "
+            "else None -> after.alone"
         ),
         "a power cut during a roll-back leaves the default on what was rolled back": (
             "ending.with_rollback_actions: () if pinned_boot_set(before) == good else "
@@ -207,10 +208,10 @@ WRONG: Final = {
     },
     Family.UNLEARNED: {
         "a change is tried although there is no contract": (
-            "arming._on_snapshot_at_rest: _is_refused(trial, wanted) -> False"
+            "arming._on_snapshot_at_rest: _has_obstacle_or_objection(trial, wanted) -> False"
         ),
         "a candidate stays armed although the contract is lost": (
-            "arming._on_snapshot_armed: _is_refused(trial, wanted) -> False"
+            "arming._on_snapshot_while_armed: _has_obstacle_or_objection(trial, wanted) -> False"
         ),
     },
     Family.PERSON: {
@@ -281,7 +282,7 @@ def _broken(family: Family = Family.LIFE) -> dict[str, list[str]]:
 
 ON_PROBATION: Final = {
     "unbootable: the loader's default does not come up": (
-        "guard.end_guard_or_probation: runs_previous(trial) -> False"
+        "guard.end_guard_or_probation: is_previous_known_good_running(trial) -> False"
     ),
     "lost: the record does not name what is pinned": (
         "guard.set_guard: () if probation.guard else (PinKnownGood(earlier),) -> ()"
@@ -320,8 +321,8 @@ REBOOTED: Final = {
             "_permission_reason(now.answer) -> ''"
         ),
         "a one-shot from before the fleet stays in the loader": (
-            "turn.decide_at_shutdown: OneShotAction.TAKE_BACK if once is not None or needed "
-            "else OneShotAction.STAY -> OneShotAction.STAY"
+            "turn.decide_candidate_at_shutdown: OneShotAction.TAKE_BACK if once is not None or "
+            "needed else OneShotAction.STAY -> OneShotAction.STAY"
         ),
         "a candidate is condemned because a file is lost": (
             "armed.is_awaiting_permission: return asks and (claim is None or claim.fingerprint "
@@ -338,7 +339,7 @@ REBOOTED: Final = {
     },
     Family.OTHERS: {
         "somebody's one-shot is overwritten": (
-            "turn.decide_at_shutdown: once is not None and (not "
+            "turn.decide_candidate_at_shutdown: once is not None and (not "
             "is_candidate_one_shot(now.decision.trial, once)) -> False"
         ),
     },
@@ -357,8 +358,8 @@ def test_explorer_catches_permission_reused_for_other_boot_set() -> None:
     """It takes boot sets that share a menu entry, which no family has."""
     explorer = Explorer(model=FleetModel())
     name = (
-        "turn._why_files_differ: '' if is_same else 'its files have changed since it was "
-        "armed' -> ''"
+        "turn._why_candidate_files_changed: '' if is_same else 'its files have changed "
+        "since it was armed' -> ''"
     )
     with MUTANTS[name].alive():
         explorer.explore(NEAR - 1, stop_early=True)
@@ -385,5 +386,5 @@ def test_explorer_catches_rollback_without_known_good_check(
 def test_explorer_catches_always_or_never_acting_on_unsaved_decision(
     monkeypatch: pytest.MonkeyPatch, *, held: bool
 ) -> None:
-    monkeypatch.setattr(model, "may_proceed_unsaved", lambda _: held)
+    monkeypatch.setattr(model, "may_execute_unsaved_decision", lambda _: held)
     assert _broken(Family.DISK)

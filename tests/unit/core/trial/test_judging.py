@@ -21,14 +21,14 @@ from tests.unit.core.trial.samples import (
 )
 from trialboot.core.trial.judging import (
     SHORTEST_PAUSE,
-    began_too_early,
-    counts_during_shutdown,
     failed_worker_judgement,
-    is_failure_excused,
     is_running_boot_set_known,
+    is_worker_failure_excused,
     needs_recheck_when_api_returns,
+    result_counts_during_shutdown,
     seconds_to_next_verification,
     verdict_can_wait,
+    verification_began_too_early,
 )
 from trialboot.core.trial.values import Drill, Failure
 from trialboot.core.verify.unlearned import Unlearned
@@ -60,7 +60,7 @@ def test_only_a_repeated_verdict_at_rest_can_wait(trial, boot, expected) -> None
 
 def test_only_a_sound_verdict_counts_during_a_shutdown() -> None:
     results = (judged(SOUND), judged(WORSE), judged(UNSURE), None)
-    assert [counts_during_shutdown(each) for each in results] == [True, False, False, False]
+    assert [result_counts_during_shutdown(each) for each in results] == [True, False, False, False]
 
 
 @pytest.mark.parametrize(
@@ -75,7 +75,7 @@ def test_only_a_sound_verdict_counts_during_a_shutdown() -> None:
     ],
 )
 def test_verification_that_missed_the_trial_is_repeated(trial, began_unknown, expected) -> None:
-    assert began_too_early(trial, HERE, began_unknown=began_unknown) is expected
+    assert verification_began_too_early(trial, HERE, began_unknown=began_unknown) is expected
 
 
 @pytest.mark.parametrize(
@@ -92,7 +92,9 @@ def test_verification_that_missed_the_trial_is_repeated(trial, began_unknown, ex
     ],
 )
 def test_is_failure_excused(trial, cancellations, seconds_left, expected) -> None:
-    excused = is_failure_excused(trial, cancellations=cancellations, seconds_left=seconds_left)
+    excused = is_worker_failure_excused(
+        trial, cancellations=cancellations, seconds_left=seconds_left
+    )
     assert excused is expected
 
 

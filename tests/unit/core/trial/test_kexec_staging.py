@@ -9,7 +9,7 @@ from tests.unit.core.trial.stalled_trial import GOOD, MENU, NEW, OTHER, TRIAL
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.menu import KEXEC, OWN_BLOCK, Carrier
 from trialboot.core.timestamp import NEVER
-from trialboot.core.trial.kexec_staging import KexecFacts, candidate_to_start
+from trialboot.core.trial.kexec_staging import KexecFacts, select_kexec_entry
 from trialboot.core.trial.values import Choice, Probation, Trial
 from trialboot.core.words import Phase
 
@@ -26,14 +26,14 @@ NOW = KexecFacts(
 
 
 def test_armed_candidate_is_selected_for_kexec() -> None:
-    assert candidate_to_start(NOW) == OTHER
+    assert select_kexec_entry(NOW) == OTHER
 
 
 def test_guarded_known_good_on_probation_is_selected_for_kexec() -> None:
     assert TRIAL.candidate
     probation = Probation(blessed=TRIAL.candidate, since=NEVER, guard=TRIAL.candidate.entry)
     trial = Trial(known_good=NEW, previous=GOOD, pinned=True, probation=probation)
-    assert candidate_to_start(replace(NOW, trial=trial)) == OTHER
+    assert select_kexec_entry(replace(NOW, trial=trial)) == OTHER
 
 
 @pytest.mark.parametrize(
@@ -81,4 +81,4 @@ def test_guarded_known_good_on_probation_is_selected_for_kexec() -> None:
     ],
 )
 def test_kexec_is_skipped_if_any_precondition_fails(change: dict[str, Any], why: str) -> None:
-    assert candidate_to_start(replace(NOW, **change)) == Unknown(why)
+    assert select_kexec_entry(replace(NOW, **change)) == Unknown(why)

@@ -6,7 +6,7 @@ import pytest
 
 from tests.unit.core.trial.samples import ARMED, AT, GOOD, HELD, OBSERVE, STEADY, TOO_LONG, seen
 from trialboot.core.trial.actions import GiveUp, Tell, Unpin
-from trialboot.core.trial.loader_release import on_unpin_failed, remaining_decision
+from trialboot.core.trial.loader_release import on_unpin_failed, without_completed_actions
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.values import Decision, Drill, Failure, Trial
 
@@ -31,13 +31,13 @@ every_way = pytest.mark.parametrize(("decision", "words"), OWN_AGAIN.values(), i
 @every_way
 def test_record_stays_pinned_until_unpin_has_completed(decision: Decision, words: str) -> None:
     assert (decision.trial.pinned, decision.trial.story) == (True, ())
-    forgotten = remaining_decision(decision, 1)
+    forgotten = without_completed_actions(decision, 1)
     assert forgotten == replace(decision, todo=decision.todo[1:])
     for before, done in ((decision, 2), (forgotten, 1)):
-        left = remaining_decision(before, done)
+        left = without_completed_actions(before, done)
         assert (left.trial.pinned, left.trial.story[-1].text) == (False, words)
         assert left.todo == decision.todo[2:]
-        assert remaining_decision(left, 1) == replace(left, todo=())
+        assert without_completed_actions(left, 1) == replace(left, todo=())
 
 
 @every_way
@@ -51,14 +51,14 @@ def test_failed_unpin_is_reported_once_and_can_be_retried(decision: Decision, wo
     assert (held.trial.pinned, [moment.text for moment in held.trial.story]) == (True, [WORDS])
     again = replace(held, todo=decision.todo)
     assert on_unpin_failed(again, WHY).trial == held.trial
-    assert remaining_decision(again, 2).trial.story[-1].text == words
+    assert without_completed_actions(again, 2).trial.story[-1].text == words
 
 
 def test_failed_unpin_restores_pinned_flag_in_older_release_record() -> None:
     todo = step(HELD, TOO_LONG, ARMED).todo
     older = Decision(trial=replace(HELD, pinned=False), todo=todo)
     assert on_unpin_failed(older, WHY).trial.pinned
-    assert remaining_decision(older, 2) == replace(older, todo=todo[2:])
+    assert without_completed_actions(older, 2) == replace(older, todo=todo[2:])
     lost = on_unpin_failed(Decision(trial=Trial(), todo=(Unpin(), *todo[2:])), WHY).trial
     assert not lost.pinned
     assert "the known-good is still its default" in lost.story[-1].text

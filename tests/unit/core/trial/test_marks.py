@@ -18,8 +18,8 @@ from trialboot.core.trial.marks import (
     Foretold,
     Mark,
     count_missed_default_boots,
+    find_other_work_that_used_boot,
     has_candidate_booted,
-    other_work_needing_boot,
     parse_mark,
     why_loader_uses_other_menu,
     why_one_shot_skipped,
@@ -66,10 +66,10 @@ def test_known_good_mark_with_same_kernel_is_not_mistaken_for_candidate() -> Non
 
 def test_needed_by_returns_first_maintenance_reason() -> None:
     update = replace(RAN, needed_by="an offline update")
-    assert other_work_needing_boot(
+    assert find_other_work_that_used_boot(
         (RAN, update, replace(RAN, needed_by="an SELinux relabelling"))
     ) == ("an offline update")
-    assert other_work_needing_boot((RAN,)) == ""
+    assert find_other_work_that_used_boot((RAN,)) == ""
 
 
 def test_trialboot_instead_argument_counts_only_in_known_good_mark() -> None:

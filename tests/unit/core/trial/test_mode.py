@@ -18,11 +18,11 @@ from trialboot.core.trial.actions import (
 )
 from trialboot.core.trial.mode import (
     RebootGate,
+    decide_reboot_gate,
+    is_config_error_fatal,
     may_act,
-    may_pin,
-    reboot_gate,
-    refuses_to_start,
-    with_only_one_shot_deletion,
+    may_run_pin_worker,
+    reduce_to_one_shot_deletion,
 )
 from trialboot.core.trial.values import Decision
 
@@ -43,7 +43,10 @@ READ_ONLY = replace(OUTLOOK, controlled=False)
 def test_config_error_stops_the_daemon_only_if_it_protects_nothing(
     stored, is_readable, says_observe, expected
 ) -> None:
-    assert refuses_to_start(stored, is_readable=is_readable, says_observe=says_observe) is expected
+    assert (
+        is_config_error_fatal(stored, is_readable=is_readable, says_observe=says_observe)
+        is expected
+    )
 
 
 @pytest.mark.parametrize(
@@ -71,12 +74,12 @@ def test_may_act(trial, outlook, says_armed, has_mode, expected) -> None:
     ],
 )
 def test_observe_mode_pins_nothing(action) -> None:
-    assert may_pin((ForgetOnce(), action), armed=True)
-    assert not may_pin((ForgetOnce(), action), armed=False)
+    assert may_run_pin_worker((ForgetOnce(), action), armed=True)
+    assert not may_run_pin_worker((ForgetOnce(), action), armed=False)
 
 
 def test_observe_mode_undoes_one_shot_and_pin() -> None:
-    assert may_pin((ForgetOnce(), Unpin()), armed=False)
+    assert may_run_pin_worker((ForgetOnce(), Unpin()), armed=False)
 
 
 @pytest.mark.parametrize(
@@ -92,11 +95,11 @@ def test_observe_mode_undoes_one_shot_and_pin() -> None:
     ],
 )
 def test_reboot_gate(stopping, armed, on_disk, gate) -> None:
-    assert reboot_gate(stopping=stopping, armed=armed, armed_on_disk=on_disk) is gate
+    assert decide_reboot_gate(stopping=stopping, armed=armed, armed_on_disk=on_disk) is gate
 
 
 def test_of_skipped_actions_only_the_deletion_of_a_one_shot_stays() -> None:
     pin = PinKnownGood(GOOD.boot_set)
     decision = Decision(trial=STEADY, todo=(pin, ForgetOnce(), Unpin()))
-    assert with_only_one_shot_deletion(decision, 1) is None
-    assert with_only_one_shot_deletion(decision, 2) == replace(decision, todo=decision.todo[1:])
+    assert reduce_to_one_shot_deletion(decision, 1) is None
+    assert reduce_to_one_shot_deletion(decision, 2) == replace(decision, todo=decision.todo[1:])

@@ -46,14 +46,14 @@ NEEDS_FILES = (LoaderError, "no /boot: the boot loader's files are there")
     ],
 )
 def test_pin_actions_end_at_the_first_action_for_the_daemon(todo, performed):
-    assert pinning.pin_actions(Decision(trial=TRIAL, todo=todo)) == performed
+    assert pinning.leading_pin_worker_actions(Decision(trial=TRIAL, todo=todo)) == performed
 
 
 @pytest.mark.parametrize(
     ("actions", "found"), [((), False), ((ForgetOnce(),), False), ((ForgetOnce(), Unpin()), True)]
 )
 def test_unpin_is_found_among_other_actions(actions, found):
-    assert pinning.has_unpin(actions) is found
+    assert pinning.has_unpin_action(actions) is found
 
 
 @pytest.mark.parametrize("record", [None, Unknown("not JSON"), Decision(trial=Trial())])
@@ -73,7 +73,7 @@ def test_menu_that_is_not_understood_is_not_empty(menu, empty):
     ("menu", "entry"), [(MENU, OWN), (OTHER_DEFAULT, None), (ONCE_NEW, None), (ONCE_UNKNOWN, None)]
 )
 def test_our_entry_is_next_only_if_that_is_certain(menu, entry):
-    assert pinning.our_next_entry(menu) == entry
+    assert pinning.known_good_entry_if_next(menu) == entry
 
 
 @pytest.mark.parametrize(
@@ -86,7 +86,7 @@ def test_our_entry_is_next_only_if_that_is_certain(menu, entry):
     ],
 )
 def test_vault_keeps_known_good_previous_and_candidate(trial, needed):
-    assert pinning.needed_boot_sets(trial) == {each.fingerprint for each in needed}
+    assert pinning.boot_sets_to_keep(trial) == {each.fingerprint for each in needed}
 
 
 @pytest.mark.parametrize(
@@ -135,9 +135,9 @@ def test_only_a_rollback_works_without_the_boot_partition(action, refusal):
     ],
 )
 def test_default_is_given_back_only_after_a_failed_repair_at_rest(trial, failed, may):
-    assert pinning.may_give_back(trial, failed) is may
+    assert pinning.may_restore_host_default(trial, failed) is may
 
 
 @pytest.mark.parametrize(("trial", "spent"), [(STEADY, True), (DRILLING, False)])
 def test_giving_back_deletes_a_pending_one_shot_only_in_a_drill(trial, spent):
-    assert pinning.cleanup_before_giving_back(trial) == ForgetOnce(spent=spent)
+    assert pinning.one_shot_cleanup_before_unpin(trial) == ForgetOnce(spent=spent)

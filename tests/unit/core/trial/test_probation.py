@@ -14,7 +14,7 @@ from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.guard import snapshot_after_guard_end
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.probation import why_crashes_block_fleet, why_no_recall
+from trialboot.core.trial.probation import why_cannot_recall_now, why_crashes_block_fleet
 from trialboot.core.trial.reboot import next_boot_differs, why_held_back
 from trialboot.core.trial.values import (
     Choice,
@@ -173,7 +173,7 @@ def test_damaged_previous_known_good_is_dropped_not_made_default() -> None:
 def test_disarming_deletes_the_one_shot_and_ends_the_probation() -> None:
     decision = step(GUARDED, seen(NEXT), Policy())
     assert kinds(decision) == "ForgetOnce Unpin Tell"
-    assert loader_release.remaining_decision(decision, 2).trial.probation is None
+    assert loader_release.without_completed_actions(decision, 2).trial.probation is None
 
 
 def test_blessing_previous_known_good_ends_probation_and_clears_one_shot() -> None:
@@ -339,7 +339,7 @@ def test_reboot_after_a_recall_is_not_held_back() -> None:
 @pytest.mark.parametrize("change", [{"previous": None}, {"phase": Phase.TRIAL}, {"pinned": False}])
 def test_recall_is_ignored_on_trial_unpinned_or_without_previous(change: dict[str, Any]) -> None:
     trial = replace(BLESSED, probation=None, **change)
-    assert why_no_recall(trial, RECALL.fingerprint)
+    assert why_cannot_recall_now(trial, RECALL.fingerprint)
     assert step(trial, RECALL, POLICY) == Decision(trial=trial)
 
 

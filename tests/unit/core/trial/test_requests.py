@@ -37,7 +37,7 @@ from trialboot.core.trial.events import (
 )
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.requests import why_request_refused
-from trialboot.core.trial.values import Hold, Trial, needs_no_permission
+from trialboot.core.trial.values import Hold, Trial, is_exempt_from_permission
 from trialboot.core.words import Phase
 
 HOLD = Held(at=AT, why="freeze until Monday")
@@ -96,17 +96,17 @@ def test_observe_mode_ends_a_hold() -> None:
 
 
 def test_go_alone_waives_fleet_permission_for_armed_change() -> None:
-    assert not needs_no_permission(WAITING)
+    assert not is_exempt_from_permission(WAITING)
     end, told = done(WAITING, ALONE)
     assert end == "armed"
     assert told.endswith("is tried here without the fleet's permission: a fix in a hurry")
-    assert needs_no_permission(step(WAITING, ALONE, ARMED).trial)
+    assert is_exempt_from_permission(step(WAITING, ALONE, ARMED).trial)
 
 
 def test_go_alone_applies_to_one_boot_set_and_one_trial() -> None:
     alone = step(WAITING, ALONE, ARMED).trial
     same = step(alone, seen(NEW), ARMED).trial
-    assert needs_no_permission(same), "until it is tried"
+    assert is_exempt_from_permission(same), "until it is tried"
     assert step(alone, seen(OTHER), ARMED).trial.alone is None
     assert step(alone, HOLD, ARMED).trial.alone, "the next snapshot withdraws it"
     booted = Booted(at=AT, boot=LATER, running=NEW, once_pending=False)

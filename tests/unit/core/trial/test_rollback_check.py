@@ -6,7 +6,7 @@ import pytest
 
 from tests.unit.core.trial.stalled_trial import GOOD, MENU, NEW
 from trialboot.core.facts import Unknown
-from trialboot.core.trial.rollback_check import why_no_rollback, why_rollback_waits
+from trialboot.core.trial.rollback_check import why_restart_may_miss_boot_set, why_rollback_waits
 
 PINNED = replace(MENU, known_good=GOOD.fingerprint)
 IN_DOUBT = "a restart may not end on the known-good: "
@@ -41,4 +41,4 @@ def test_rollback_waits_for_other_work_and_in_doubt(work, why):
     ],
 )
 def test_rollback_needs_our_unchanged_entry_with_this_boot_set(change, faults, why):
-    assert why_no_rollback(replace(PINNED, **change), GOOD, faults) == why
+    assert why_restart_may_miss_boot_set(replace(PINNED, **change), GOOD, faults) == why

@@ -33,7 +33,7 @@ from trialboot.core.trial.events import (
     Event,
     GoesAlone,
 )
-from trialboot.core.trial.loader_release import remaining_decision
+from trialboot.core.trial.loader_release import without_completed_actions
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.values import Decision, Policy
@@ -293,7 +293,7 @@ class Shelf:
 
     def _rest(self, stored: int, done: int) -> int:
         """Store what is left of a decision after so many of its actions."""
-        return self.number(bare(remaining_decision(self.decisions[stored], done)))
+        return self.number(bare(without_completed_actions(self.decisions[stored], done)))
 
     def _left(self, stored: int) -> int:
         """Let the boot that runs now be one of before."""

@@ -33,10 +33,10 @@ from trialboot.core.verify.reach import (
     mark_if_cause_is_external,
 )
 from trialboot.core.verify.running import (
-    agent_check,
-    process_check,
-    refusals_of_missing_programs,
-    unit_check,
+    check_cni_agents,
+    check_processes_running,
+    check_units_running,
+    refusals_for_missing_programs,
 )
 from trialboot.core.verify.verdict import Check, Verdict
 from trialboot.core.words import Outcome
@@ -147,12 +147,12 @@ def checks_of(
     """Return all checks of one sample."""
     running = (
         check_api_server(story.api, answered_before=story.answered_before),
-        unit_check(node.units, node.unit_refusals),
-        process_check(node.processes),
+        check_units_running(node.units, node.unit_refusals),
+        check_processes_running(node.processes),
         *node.proof,
     )
     if contract is None:
-        agents = agent_check(current_cni_promise(node.cni), node.cni)
+        agents = check_cni_agents(current_cni_promise(node.cni), node.cni)
         return (check_basic_network_health(node.network), agents, *running)
     seen = _observation(node, young)
     compared, _ = compare_with_contract(contract, seen, story.amendments, on_trial=story.on_trial)
@@ -181,7 +181,9 @@ def _samples(story: Story, contract: Contract | None) -> Iterator[Sample]:
         if node is not shown or young != known:
             checks = checks_of(contract, node, story, young)
         shown, known = node, young
-        yield Sample(at=at, checks=checks, refusals=refusals_of_missing_programs(checks, node.cni))
+        yield Sample(
+            at=at, checks=checks, refusals=refusals_for_missing_programs(checks, node.cni)
+        )
 
 
 def told(story: Story) -> Told:

@@ -32,7 +32,7 @@ from trialboot.core.verify.contract import (
     current_cni_promise,
     iter_promises,
     learn_contract,
-    line_matches,
+    line_matches_any_pattern,
     parse_promise_line,
     promise_subjects_and_lines,
     renew_contract,
@@ -41,7 +41,7 @@ from trialboot.core.verify.contract import (
 from trialboot.core.verify.facts import Cni
 from trialboot.core.verify.network_summary import summarize_network
 from trialboot.core.verify.promises import NodeLink, NodeRoute, Promise, PromisedSysctl, Role
-from trialboot.core.verify.sysctls import promised_sysctls, rename_sysctl_interface
+from trialboot.core.verify.sysctls import learn_sysctl_promises, rename_sysctl_interface
 
 # --- what is learned --------------------------------------------------------------------------
 
@@ -387,10 +387,10 @@ def test_arbitrary_line_parses_or_raises_only_value_error(line: str) -> None:
 def test_arbitrary_pattern_never_raises_and_line_matches_itself(
     line: str, patterns: tuple[str, ...]
 ) -> None:
-    assert line_matches(line, (*patterns, line))
-    assert line_matches(line, ("*",))
-    assert not line_matches(line, ())
-    assert line_matches(line, patterns) in {True, False}
+    assert line_matches_any_pattern(line, (*patterns, line))
+    assert line_matches_any_pattern(line, ("*",))
+    assert not line_matches_any_pattern(line, ())
+    assert line_matches_any_pattern(line, patterns) in {True, False}
 
 
 AMENDED: list[tuple[Amendments, set[str], set[str]]] = [
@@ -463,4 +463,4 @@ def test_sysctl_name_follows_interface_rename(name: str, after: str) -> None:
 def test_renaming_accepts_arbitrary_sysctl_names(name: str, other: str) -> None:
     assert rename_sysctl_interface(rename_sysctl_interface(name, {}), {}) == name
     assert isinstance(rename_sysctl_interface(name, {name: other}), str)
-    assert promised_sysctls((), lambda _: None, frozenset()) == ()
+    assert learn_sysctl_promises((), lambda _: None, frozenset()) == ()

@@ -5,16 +5,16 @@ from dataclasses import replace
 from tests.unit.core.verify.samples import ETH0, NETWORK, contract
 from trialboot.core.facts import BootId
 from trialboot.core.verify.check_name import CheckName, describe_check
-from trialboot.core.verify.checks import network_checks
+from trialboot.core.verify.checks import build_network_checks
 from trialboot.core.verify.comparison import build_comparison_context
-from trialboot.core.verify.facts import Gateway, Network, Sysctl, or_empty
+from trialboot.core.verify.facts import Gateway, Network, Sysctl, empty_if_unknown
 from trialboot.core.verify.judging import (
     Sample,
     VerdictTimeLimits,
     judge_samples,
     mark_untested_checks,
 )
-from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, is_idle
+from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, is_check_idle
 from trialboot.core.words import Outcome
 from trialboot.features.load_test.rules.result import Accepted, RefusedProgram
 
@@ -24,7 +24,7 @@ TAKEN, NO = Accepted(), RefusedProgram(program="p", error="E2BIG", log=("too lar
 
 def judged(network: Network, learned: Network = NETWORK, *, may_get_pods: bool = True) -> Verdict:
     """Judge a network that does not change from the first minute to the deadline."""
-    checks = network_checks(
+    checks = build_network_checks(
         build_comparison_context(contract(learned), network, may_get_pods=may_get_pods)
     )
     samples = [Sample(at=at, checks=checks) for at in (570.0, 600.0)]
@@ -46,7 +46,7 @@ def test_check_with_nothing_in_contract_is_idle_not_passed() -> None:
     passed, idle = verdict.reasons
     assert passed == f"{len(verdict.checks) - len(answers(verdict))} checks passed, none failed"
     assert idle.startswith(f"{len(answers(verdict))} had nothing to look at: neighbours, gateway")
-    assert all(is_idle(check) for check in verdict.checks if check.name in answers(verdict))
+    assert all(is_check_idle(check) for check in verdict.checks if check.name in answers(verdict))
     assert {*verdict.notes} == {"the contract promises nothing of the kind"}
 
 
@@ -78,7 +78,10 @@ def test_unprobed_gateway_is_reported_as_not_tried() -> None:
 
 
 def test_sysctl_check_passes_when_only_sysctls_of_removed_link_are_gone() -> None:
-    more = (*or_empty(NETWORK.sysctls), Sysctl(name="net.ipv4.conf.x.forwarding", value="1"))
+    more = (
+        *empty_if_unknown(NETWORK.sysctls),
+        Sysctl(name="net.ipv4.conf.x.forwarding", value="1"),
+    )
     assert "sysctls" not in answers(judged(NETWORK, replace(NETWORK, sysctls=more)))
 
 

@@ -28,7 +28,7 @@ from trialboot.core.verify.contract import NO_AMENDMENTS, Amendments
 from trialboot.core.verify.earlier_failures import (
     BrokenPromise,
     apply_earlier_failures,
-    broken_promises_in,
+    broken_promises_at_last_verdict,
 )
 from trialboot.core.verify.facts import Agent, Cni, Gateway, Network, Sysctl
 from trialboot.core.verify.judging import Sample, VerdictTimeLimits, judge_samples
@@ -84,17 +84,17 @@ def test_new_failure_is_recorded_alongside_unresolved_earlier_failure() -> None:
 def test_persistent_fault_is_worse_and_recorded_in_verdict() -> None:
     verdict, failures = watch(BARE)
     assert verdict.outcome is Outcome.WORSE
-    assert broken_promises_in(verdict) == failures == (BrokenPromise("pods", ROLE),)
-    assert broken_promises_in(None) == ()
+    assert broken_promises_at_last_verdict(verdict) == failures == (BrokenPromise("pods", ROLE),)
+    assert broken_promises_at_last_verdict(None) == ()
 
 
 def test_earlier_failure_carries_over_to_later_verification_of_same_boot() -> None:
     worse, _ = watch(BARE)
-    unsure, _ = watch(NO_PODS, known=broken_promises_in(worse))
+    unsure, _ = watch(NO_PODS, known=broken_promises_at_last_verdict(worse))
     assert (unsure.outcome, unsure.reasons[0]) == (Outcome.UNSURE, OPEN)
-    again, _ = watch(NO_PODS, known=broken_promises_in(unsure))
+    again, _ = watch(NO_PODS, known=broken_promises_at_last_verdict(unsure))
     assert again.reasons == unsure.reasons
-    assert watch(NETWORK, known=broken_promises_in(again))[0].outcome is Outcome.SOUND
+    assert watch(NETWORK, known=broken_promises_at_last_verdict(again))[0].outcome is Outcome.SOUND
 
 
 def test_ignored_contract_line_clears_earlier_failure() -> None:

@@ -22,13 +22,13 @@ from tests.unit.core.verify.host_states import (
 from tests.unit.core.verify.samples import contract
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.contract import Amendments, Contract, apply_amendments
-from trialboot.core.verify.host_checks import host_checks
+from trialboot.core.verify.host_checks import build_host_checks
 from trialboot.core.verify.host_facts import HostState
 from trialboot.core.verify.host_promises import (
-    device_promises,
-    kernel_health_promises,
-    mount_promises,
-    raid_promises,
+    learn_device_promises,
+    learn_kernel_health_promises,
+    learn_mount_promises,
+    learn_raid_promises,
 )
 from trialboot.core.verify.verdict import Check, CheckAnswer
 
@@ -48,10 +48,10 @@ class Change(NamedTuple):
 
 def learned(state: HostState) -> Contract:
     parts: Parts = {
-        "devices": device_promises(state),
-        "mounts": mount_promises(state),
-        "raids": raid_promises(state),
-        "kernel_health": kernel_health_promises(state),
+        "devices": learn_device_promises(state),
+        "mounts": learn_mount_promises(state),
+        "raids": learn_raid_promises(state),
+        "kernel_health": learn_kernel_health_promises(state),
     }
     return replace(EMPTY, **parts)
 
@@ -59,7 +59,7 @@ def learned(state: HostState) -> Contract:
 def remarkable(change: Change, *, on_trial: bool = True, pin: bool = False) -> list[Check]:
     """Return the checks that do more than pass. Parts that `now` lacks are as they were."""
     before = replace(SERVER, **change.before)
-    checks = host_checks(
+    checks = build_host_checks(
         learned(before),
         replace(before, **change.now),
         on_trial=on_trial,
@@ -341,7 +341,7 @@ SUBJECTS = ["device: network 8086:1572", "mount: /data", f"raid: {UUID}", "kerne
 
 
 def test_contract_of_an_earlier_release_leaves_the_checks_idle() -> None:
-    checks = host_checks(EMPTY, BROKEN, on_trial=True, pinned=())
+    checks = build_host_checks(EMPTY, BROKEN, on_trial=True, pinned=())
     assert [check.name for check in checks] == ["devices", "mounts", "raids", "kernel"]
     assert {(check.answer, check.idle) for check in checks} == {
         (CheckAnswer.PASS, "the contract promises nothing of the kind")
@@ -351,6 +351,6 @@ def test_contract_of_an_earlier_release_leaves_the_checks_idle() -> None:
 @pytest.mark.parametrize("ignored", SUBJECTS)
 def test_each_host_contract_line_can_be_ignored(ignored: str) -> None:
     promised = apply_amendments(learned(SERVER), Amendments(ignore=(ignored,)))
-    checks = host_checks(promised, BROKEN, on_trial=True, pinned=())
+    checks = build_host_checks(promised, BROKEN, on_trial=True, pinned=())
     broken = [subject for check in checks for subject in check.broken]
     assert broken == [subject for subject in SUBJECTS if subject != ignored]

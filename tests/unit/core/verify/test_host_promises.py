@@ -21,17 +21,22 @@ from tests.unit.core.verify.host_states import (
     pci,
 )
 from trialboot.core.facts import Unknown
-from trialboot.core.record import parse_record, plain
+from trialboot.core.record import parse_record, to_json_value
 from trialboot.core.verify.host_facts import BusDevice, HostState, MountedFileSystem
 from trialboot.core.verify.host_promises import (
-    device_promises,
-    kernel_health_promises,
-    mount_promises,
-    raid_promises,
+    learn_device_promises,
+    learn_kernel_health_promises,
+    learn_mount_promises,
+    learn_raid_promises,
 )
 
 Derive = Callable[[HostState], Any]
-ALL: tuple[Derive, ...] = (device_promises, mount_promises, raid_promises, kernel_health_promises)
+ALL: tuple[Derive, ...] = (
+    learn_device_promises,
+    learn_mount_promises,
+    learn_raid_promises,
+    learn_kernel_health_promises,
+)
 
 
 def lines(derive: Derive, state: HostState) -> list[str]:
@@ -57,18 +62,18 @@ def test_empty_host_state_yields_no_contract_lines() -> None:
 
 def test_contract_items_ignore_unknown_keys_from_later_release() -> None:
     for promise in (one for derive in ALL for one in derive(SERVER)):
-        assert parse_record(type(promise), {**plain(promise), "later": 1}) == promise
+        assert parse_record(type(promise), {**to_json_value(promise), "later": 1}) == promise
 
 
 @pytest.mark.parametrize(
     ("derive", "part"),
     [
-        (device_promises, "devices"),
-        (mount_promises, "mounts"),
-        (mount_promises, "boot_mounts"),
-        (raid_promises, "raids"),
-        (raid_promises, "boot_raids"),
-        (kernel_health_promises, "kernel"),
+        (learn_device_promises, "devices"),
+        (learn_mount_promises, "mounts"),
+        (learn_mount_promises, "boot_mounts"),
+        (learn_raid_promises, "raids"),
+        (learn_raid_promises, "boot_raids"),
+        (learn_kernel_health_promises, "kernel"),
     ],
 )
 def test_unreadable_part_gives_unknown(derive: Derive, part: str) -> None:
@@ -107,7 +112,7 @@ def virtual(alias: str) -> BusDevice:
 )
 def test_workload_relevant_device_is_added_to_contract(device: BusDevice, model: str) -> None:
     expected = f"device: {model}: 1 with {device.driver}"
-    assert lines(device_promises, HostState(devices=(device,))) == [expected]
+    assert lines(learn_device_promises, HostState(devices=(device,))) == [expected]
 
 
 @pytest.mark.parametrize(
@@ -125,12 +130,14 @@ def test_workload_relevant_device_is_added_to_contract(device: BusDevice, model:
     ],
 )
 def test_irrelevant_driverless_or_passthrough_device_is_not_in_contract(device: BusDevice) -> None:
-    assert device_promises(HostState(devices=(device,))) == ()
+    assert learn_device_promises(HostState(devices=(device,))) == ()
 
 
 def test_devices_of_one_model_share_a_line() -> None:
     state = HostState(devices=(gpu(), gpu("nouveau"), gpu("vfio-pci")))
-    assert lines(device_promises, state) == ["device: gpu 10de:20b5: 2 with nouveau or nvidia"]
+    assert lines(learn_device_promises, state) == [
+        "device: gpu 10de:20b5: 2 with nouveau or nvidia"
+    ]
 
 
 @pytest.mark.parametrize(
@@ -150,17 +157,17 @@ def test_devices_of_one_model_share_a_line() -> None:
 )
 def test_pod_manual_and_snap_mounts_are_not_in_contract(mount: MountedFileSystem) -> None:
     state = HostState(mounts=(ROOT, mount), boot_mounts=fstab("/snap/core/17"))
-    assert lines(mount_promises, state) == ["mount: /: ext4"]
+    assert lines(learn_mount_promises, state) == ["mount: /: ext4"]
 
 
 def test_zfs_dataset_for_kubelet_directory_is_in_contract() -> None:
     state = HostState(mounts=(mounted("/var/lib/kubelet", "zfs", "tank/kubelet"),))
-    assert lines(mount_promises, state) == ["mount: /var/lib/kubelet: zfs"]
+    assert lines(learn_mount_promises, state) == ["mount: /var/lib/kubelet: zfs"]
 
 
 def test_read_only_mount_is_recorded_as_read_only() -> None:
     state = HostState(mounts=(mounted("/", "erofs", is_read_only=True),))
-    assert lines(mount_promises, state) == ["mount: /: erofs, read-only"]
+    assert lines(learn_mount_promises, state) == ["mount: /: erofs, read-only"]
 
 
 @pytest.mark.parametrize(
@@ -175,9 +182,9 @@ def test_read_only_mount_is_recorded_as_read_only() -> None:
 def test_only_active_local_or_configured_raid_arrays_are_in_contract(
     state: HostState, is_promised: bool
 ) -> None:
-    assert bool(raid_promises(state)) is is_promised
+    assert bool(learn_raid_promises(state)) is is_promised
 
 
 def test_kernel_fault_seen_while_learning_is_left_out_of_contract() -> None:
     state = HostState(kernel=kernel(14, 9, 12))
-    assert lines(kernel_health_promises, state) == ["kernel: no bad page", "kernel: no oops"]
+    assert lines(learn_kernel_health_promises, state) == ["kernel: no bad page", "kernel: no oops"]

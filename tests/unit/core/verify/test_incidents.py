@@ -30,7 +30,7 @@ from trialboot.core.trial.actions import Reboot, Tell
 from trialboot.core.trial.events import Booted
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.values import Choice, Decision, Policy, Trial
-from trialboot.core.verify.proof import Proof, Reach, proof_check
+from trialboot.core.verify.proof import Proof, Reach, check_active_proof
 from trialboot.core.words import Phase
 
 TOO_LARGE = 'level=fatal msg="BPF program is too large. Processed 1000001 insn"'
@@ -54,7 +54,9 @@ def loop_words(name: str, restarts: int = 5) -> str:
 def not_proven(node: Node, target: str, *pods: str) -> Node:
     """Show a node whose pods do not reach what they reached on the last sound boot."""
     reach = Reach(target=target, reached=False, why="timed out")
-    return replace(node, proof=(proof_check(Proof(pods=pods, reaches=(reach,)), (target,)),))
+    return replace(
+        node, proof=(check_active_proof(Proof(pods=pods, reaches=(reach,)), (target,)),)
+    )
 
 
 _LXC_BARE = with_lxc(CILIUM, LXC, carried=0)

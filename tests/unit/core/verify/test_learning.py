@@ -11,7 +11,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.verify.contract import Contract
 from trialboot.core.verify.facts import Cni, CniConfiguration
 from trialboot.core.verify.learning import (
-    explain_unlearned_contract,
+    explain_why_no_contract_learned,
     has_pod_network,
     is_cni_replaced,
     why_trial_awaits_contract,
@@ -71,7 +71,10 @@ def test_pod_network_is_expected_if_cni_config_or_kubelet_exists(
 def test_time_until_agents_are_old_enough_to_learn_is_reported(
     agents: tuple[object, ...], expected: Unlearned
 ) -> None:
-    assert explain_unlearned_contract("w", Cni(configuration=None, agents=agents), NOW) == expected  # type: ignore[arg-type]
+    assert (
+        explain_why_no_contract_learned("w", Cni(configuration=None, agents=agents), NOW)
+        == expected
+    )  # type: ignore[arg-type]
 
 
 def of(node: object) -> tuple[Contract, ...]:

@@ -40,7 +40,7 @@ from tests.unit.core.verify.nodes import (
 )
 from tests.unit.core.verify.samples import KERNEL
 from tests.unit.core.verify.stories import Story, expected, promise, same, told, unsure, worse
-from trialboot.core.verify.checks import network_checks
+from trialboot.core.verify.checks import build_network_checks
 from trialboot.core.verify.comparison import build_comparison_context
 from trialboot.core.verify.facts import Address, Link
 from trialboot.core.verify.promises import NodeLink
@@ -555,7 +555,7 @@ def test_missing_per_pod_device_in_older_contract_is_only_noted() -> None:
     older = replace(promise(FLANNEL), links=(limit, *promise(FLANNEL).links))
     found = {
         check.name: check
-        for check in network_checks(build_comparison_context(older, FLANNEL.network))
+        for check in build_network_checks(build_comparison_context(older, FLANNEL.network))
     }
     assert found["links"].answer is CheckAnswer.PASS
     assert found["links"].notes == (

@@ -72,15 +72,17 @@ EQUIVALENT: dict[str, str] = {
         "route_summary.virtual_ip_prefixes: one.link in links and one not in virtual -> one"
         " not in virtual"
     ): "the same, only slower",
-    "cluster_promises.cluster_promises: 'the API server has no report of this boot' -> ''": "the "
-    "reason is not shown: the old lines are kept",
+    (
+        "cluster_promises.learn_cluster_promises: 'the API server has no report of this "
+        "boot' -> ''"
+    ): "the reason is not shown: the old lines are kept",
     (
         "cluster_promises.is_crash_looping: one.restarts >= _LOOP_RESTARTS and one.age is "
         "not None and (one.age < _LOOP_SECONDS) -> one.restarts >= _LOOP_RESTARTS and "
         "one.age < _LOOP_SECONDS"
     ): ("it is only called for pods that are up, whose lasting containers all have an age"),
     "datapath.check_node_programs: ', ' -> ''": "the state is compared with itself and not shown",
-    "datapath._pod_coverage_losses: 0 -> -1 (the 2th)": (
+    "datapath._find_reduced_pod_coverage: 0 -> -1 (the 2th)": (
         "a class without pods is bare with neither"
     ),
     (
@@ -92,7 +94,8 @@ EQUIVALENT: dict[str, str] = {
     "route_summary.links_in_rule: words.startswith(OUTPUT) -> True": "the other words of a "
     "rule are "
     "names of no link",
-    "route_summary.pod_rules: return network.rules -> return ()": "where rules cannot be "
+    "route_summary.count_pods_with_own_rule: return network.rules -> return ()": "where rules "
+    "cannot be "
     "read, their check ends before it asks which pods they name",
 }
 
@@ -101,7 +104,7 @@ def _unknown_cni() -> None:
     """Compare as if the CNI were unknown: nothing is excused then."""
     for on_trial in (True, False):
         case = build_comparison_context(contract(), without(NETWORK, NETDEV), on_trial=on_trial)
-        found = checks.network_checks(case)
+        found = checks.build_network_checks(case)
         assert [c.name for c in found if c.answer is CheckAnswer.FAIL] == ["roles"]
 
 

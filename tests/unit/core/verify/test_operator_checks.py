@@ -9,8 +9,8 @@ from trialboot.core.verify.operator_checks import (
     CheckLevel,
     OperatorCheck,
     combine_operator_checks,
-    judge_result,
-    not_run_result,
+    judge_operator_check_exit,
+    make_not_run_result,
     sanitize_output,
 )
 from trialboot.core.verify.verdict import Check, CheckAnswer
@@ -24,7 +24,7 @@ def ended(
     name: str = "required.d/10-a",
     level: CheckLevel = REQUIRED,
 ) -> OperatorCheck:
-    return judge_result(name, level, code=code, output=output, seconds=30.04)
+    return judge_operator_check_exit(name, level, code=code, output=output, seconds=30.04)
 
 
 @pytest.mark.parametrize(
@@ -62,7 +62,7 @@ def said(
 PASSES = ended(0, b"ok")
 FAILS = ended(2, b"away", "required.d/20-b")
 UNCLEAR = ended(1, b"slow", "required.d/30-c")
-REFUSED = not_run_result("required.d/40-d", REQUIRED, "it is not executable")
+REFUSED = make_not_run_result("required.d/40-d", REQUIRED, "it is not executable")
 WANTED_FAILS = ended(2, b"poor", "wanted.d/10-e", WANTED)
 WANTED_UNCLEAR = ended(None, b"", "wanted.d/20-f", WANTED)
 

@@ -7,14 +7,14 @@ import pytest
 from tests.unit.core.verify.recorded import recorded
 from tests.unit.core.verify.samples import link, route
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.facts import Address, Network, Route, or_empty
+from trialboot.core.verify.facts import Address, Network, Route, empty_if_unknown
 from trialboot.core.verify.peers import (
     default_gateways,
     is_pingable_address,
-    mtu_towards,
     pod_network_addresses,
     remote_bridge_addresses,
     remote_tunnel_addresses,
+    route_mtu_for_address,
 )
 
 FLANNEL = Network(
@@ -42,7 +42,7 @@ BRIDGES = ("10.244.27.1", "10.244.84.1")
 
 
 def with_routes(network: Network, *routes: Route) -> Network:
-    return replace(network, routes=(*or_empty(network.routes), *routes))
+    return replace(network, routes=(*empty_if_unknown(network.routes), *routes))
 
 
 def test_tunnel_endpoints_are_gateways_reachable_only_through_tunnel() -> None:
@@ -90,7 +90,7 @@ def test_unrelated_routes_add_no_peer_node(destination: str, gateway: str) -> No
 
 
 def test_node_without_bridge_keeps_known_peers_that_still_have_route() -> None:
-    own = tuple(one for one in or_empty(HOST_GW.addresses) if one.link != "cni0")
+    own = tuple(one for one in empty_if_unknown(HOST_GW.addresses) if one.link != "cni0")
     drained = replace(HOST_GW, addresses=own)
     assert remote_bridge_addresses(drained, ()) == ()
     assert remote_bridge_addresses(drained, ("n2", "10.244.27.1", "10.244.9.1")) == (
@@ -121,7 +121,8 @@ def test_mtu_comes_from_longest_prefix_route_or_its_link() -> None:
     )
     network = with_routes(HOST_GW, tunnel)
     mtus = [
-        mtu_towards(network, one) for one in ("10.244.7.1", "10.244.27.1", "10.1.1.1", "fd::1")
+        route_mtu_for_address(network, one)
+        for one in ("10.244.7.1", "10.244.27.1", "10.1.1.1", "fd::1")
     ]
     assert mtus == [1450, 1500, 1500, 0]
 
@@ -138,8 +139,11 @@ def test_mtu_lookup_uses_only_unicast_routes_of_main_table() -> None:
     network, _ = recorded("flannel-vxlan")
     detour = route("10.0.0.2/32", gateway="", device="flannel.1")
     network = with_routes(network, replace(detour, table=7), replace(detour, kind="local"))
-    assert (mtu_towards(network, "10.0.0.2"), mtu_towards(network, "10.244.50.0")) == (1500, 1450)
-    assert mtu_towards(replace(network, links=Unknown("netlink")), "10.0.0.2") == 0
+    assert (
+        route_mtu_for_address(network, "10.0.0.2"),
+        route_mtu_for_address(network, "10.244.50.0"),
+    ) == (1500, 1450)
+    assert route_mtu_for_address(replace(network, links=Unknown("netlink")), "10.0.0.2") == 0
 
 
 @pytest.mark.parametrize(

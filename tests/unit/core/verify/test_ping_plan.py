@@ -9,17 +9,17 @@ from tests.unit.core.verify.recorded import recorded
 from tests.unit.core.verify.samples import route
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.cluster_view import Backend, ClusterView, NodePod, Service
-from trialboot.core.verify.facts import or_empty
+from trialboot.core.verify.facts import empty_if_unknown
 from trialboot.core.verify.peers import Peer
 from trialboot.core.verify.ping_plan import (
     MAX_MEMBERS,
     LocalPod,
     LocalTopology,
     PingOrder,
-    awaits_dns_pods,
     build_ping_request,
     collect_ping_results,
     describe_untried_groups,
+    is_waiting_for_dns_pods,
     plan_pings,
     probes_by_sender,
 )
@@ -98,16 +98,16 @@ def test_dns_is_awaited_only_while_its_pods_may_be_starting_here() -> None:
     before = ("ping dns IPv4 from any pod",)
     pod = NodePod(uid="1", name="kube-system/coredns-1")
     starting = replace(CLUSTER, dns_service=replace(DNS, backends=()), pods=(pod,))
-    assert awaits_dns_pods(starting, before, ())
-    assert not awaits_dns_pods(starting, (), ())
-    assert not awaits_dns_pods(starting, before, ("reach: cluster DNS*",))
+    assert is_waiting_for_dns_pods(starting, before, ())
+    assert not is_waiting_for_dns_pods(starting, (), ())
+    assert not is_waiting_for_dns_pods(starting, before, ("reach: cluster DNS*",))
     for cluster in (
         Unknown("away"),
         replace(starting, dns_service=DNS),
         replace(starting, pods=()),
         replace(starting, pods=(replace(pod, is_ready=True), replace(pod, in_host_network=True))),
     ):
-        assert not awaits_dns_pods(cluster, before, ())
+        assert not is_waiting_for_dns_pods(cluster, before, ())
 
 
 def test_previously_answering_group_without_result_is_reported_as_untried() -> None:
@@ -186,7 +186,7 @@ def test_dns_pods_serve_as_node_ping_targets_after_rescheduling() -> None:
 
 
 def with_mtu(mtu: int, before: tuple[Ping, ...]) -> LocalTopology:
-    links = tuple(replace(link, mtu=mtu) for link in or_empty(FLANNEL.network.links))
+    links = tuple(replace(link, mtu=mtu) for link in empty_if_unknown(FLANNEL.network.links))
     network = replace(FLANNEL.network, links=links)
     return replace(FLANNEL, network=network, before=update_ping_baseline(before, ()))
 
@@ -277,7 +277,7 @@ def test_only_host_and_cni_health_endpoint_send_and_endpoint_may_vanish() -> Non
 
 def test_each_source_sends_to_one_target_of_its_own_family() -> None:
     more = (route("default", gateway=gateway) for gateway in ("fd00::1", "172.31.7.9"))
-    network = replace(CILIUM.network, routes=(*or_empty(CILIUM.network.routes), *more))
+    network = replace(CILIUM.network, routes=(*empty_if_unknown(CILIUM.network.routes), *more))
     servers = (Backend(address="10.0.0.2"), Backend(address="10.0.0.3"))
     order = PingOrder(api=replace(API, backends=servers))
     plan = plan_pings(order, replace(CILIUM, network=network))

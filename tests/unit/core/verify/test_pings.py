@@ -11,10 +11,15 @@ from trialboot.core.verify.pings import (
     Ping,
     judge_pings,
     may_have_external_cause,
-    promised_pings,
+    ping_subjects_and_lines,
     update_ping_baseline,
 )
-from trialboot.core.verify.proof import Proof, Reach, proof_check, update_reachability_baseline
+from trialboot.core.verify.proof import (
+    Proof,
+    Reach,
+    check_active_proof,
+    update_reachability_baseline,
+)
 from trialboot.core.verify.verdict import CheckAnswer
 
 
@@ -121,13 +126,13 @@ def test_pings_and_configured_targets_are_remembered_separately() -> None:
         "gateway",
         "ping pods IPv4 nginx",
     )
-    found = proof_check(replace(both, pings=(mute("coredns"),)), learned)
+    found = check_active_proof(replace(both, pings=(mute("coredns"),)), learned)
     assert (found.answer, found.conclusive, len(found.reasons)) == (CheckAnswer.FAIL, False, 1)
-    assert proof_check(Proof(pods=(), pings=(DNS,)), learned).notes == ()
+    assert check_active_proof(Proof(pods=(), pings=(DNS,)), learned).notes == ()
 
 
 def test_unsent_pings_are_reported_as_untried_and_check_passes() -> None:
-    found = proof_check(Proof(pods=(), untried="it was killed"), ())
+    found = check_active_proof(Proof(pods=(), untried="it was killed"), ())
     assert (found.answer, found.untried) == (
         CheckAnswer.PASS,
         ("not tried: pings: it was killed",),
@@ -179,7 +184,7 @@ def test_each_group_that_answered_is_a_line_of_the_contract() -> None:
         "ping nodes IPv4 10.244.2.0",
         "ping pods IPv4 coredns",
     )
-    assert [line for _, line in promised_pings(stored)] == [
+    assert [line for _, line in ping_subjects_and_lines(stored)] == [
         "reach: own pods over IPv4: coredns",
         "reach: other nodes over IPv4: 10.244.1.0, 10.244.2.0",
         "reach: full MTU over IPv4: n2 at 1450",

@@ -16,8 +16,8 @@ from trialboot.core.verify.proof import (
     Target,
     Way,
     answers_by_traffic_kind,
+    check_active_proof,
     parse_target,
-    proof_check,
     resolve_service_target,
     update_reachability_baseline,
 )
@@ -158,7 +158,7 @@ NOT_NOW = "b is not reached from 2 pods (lxc*): no answer"
 def test_only_previously_reached_targets_can_fail(
     now: Proof | Unknown | None, before: tuple[str, ...] | Unknown | None, wanted: Check
 ) -> None:
-    assert proof_check(now, before) == wanted
+    assert check_active_proof(now, before) == wanted
 
 
 def test_reached_targets_are_remembered_and_kept_when_no_pod_exists() -> None:

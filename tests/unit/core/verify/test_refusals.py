@@ -4,10 +4,10 @@ import pytest
 
 from trialboot.core.verify.refusals import (
     RefusalStreak,
-    best_quotes,
     extract_refusal_quote,
     find_refusal_streaks,
     refusal_kind,
+    select_refusal_quotes,
 )
 
 FIELDS = 'level=error msg="it failed" ' + "key=value " * 200
@@ -48,8 +48,8 @@ def test_refusal_kind_includes_program_name_but_no_details() -> None:
 def test_quotes_are_deduplicated_with_decisive_quotes_first() -> None:
     weak = [f"failed to probe {number}" for number in range(4)]
     quotes = ["", *weak, LOAD, LOAD, "load program:", f"Verifier error: {LOAD}"]
-    assert best_quotes(quotes) == (LOAD, *weak[:2])
-    assert best_quotes([LOAD, "load program:"]) == (LOAD,)
+    assert select_refusal_quotes(quotes) == (LOAD, *weak[:2])
+    assert select_refusal_quotes([LOAD, "load program:"]) == (LOAD,)
 
 
 def test_a_streak_ends_at_the_first_long_pause() -> None:

@@ -36,8 +36,8 @@ from tests.unit.core.verify.nodes import (
 )
 from tests.unit.core.verify.samples import DHCP, INET6, KERNEL, route
 from tests.unit.core.verify.stories import SOUND, Story, expected, promise, same, told, worse
-from trialboot.core.record import parse_record, plain
-from trialboot.core.verify.checks import network_checks
+from trialboot.core.record import parse_record, to_json_value
+from trialboot.core.verify.checks import build_network_checks
 from trialboot.core.verify.comparison import build_comparison_context
 from trialboot.core.verify.contract import Contract
 from trialboot.core.verify.facts import Address
@@ -375,7 +375,7 @@ def test_route_and_rule_attribute_changes_get_expected_verdict(story: Story) -> 
 
 def as_learned_by_0_2_0(node: Node) -> Contract:
     """Return what 0.2.0 would have stored of this node: some fields are new since."""
-    stored: dict[str, Any] = json.loads(json.dumps(plain(promise(node))))
+    stored: dict[str, Any] = json.loads(json.dumps(to_json_value(promise(node))))
     stored["routes"] = [r for r in stored["routes"] if r["destination"] != OWN_PODS]
     for part, new in (("routes", "more"), ("rules", "more"), ("pod_rules", "way")):
         for item in stored[part]:
@@ -386,7 +386,9 @@ def as_learned_by_0_2_0(node: Node) -> Contract:
 @pytest.mark.parametrize("name", ALL)
 def test_contract_from_0_2_0_still_passes_after_upgrade(name: str) -> None:
     node = ALL[name]
-    checks = network_checks(build_comparison_context(as_learned_by_0_2_0(node), node.network))
+    checks = build_network_checks(
+        build_comparison_context(as_learned_by_0_2_0(node), node.network)
+    )
     assert [(c.name, c.reasons, c.notes) for c in checks if c.answer is not CheckAnswer.PASS] == []
     assert [note for check in checks for note in check.notes] == []
 
@@ -403,5 +405,5 @@ MISSED = {
 def test_contract_from_0_2_0_still_detects_lost_rules(lost: str) -> None:
     node, missed = MISSED[lost]
     now = node.less("rules", lost).network
-    found = network_checks(build_comparison_context(as_learned_by_0_2_0(node), now))
+    found = build_network_checks(build_comparison_context(as_learned_by_0_2_0(node), now))
     assert tuple(reason for check in found for reason in check.reasons) == missed

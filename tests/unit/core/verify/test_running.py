@@ -14,16 +14,16 @@ from trialboot.core.verify.facts import (
     Process,
     Unit,
     UnitState,
-    or_empty,
+    empty_if_unknown,
 )
 from trialboot.core.verify.refusals import find_refusal_streaks
 from trialboot.core.verify.running import (
-    agent_check,
     check_agents_without_contract,
+    check_cni_agents,
+    check_processes_running,
+    check_units_running,
     is_unit_unhealthy,
-    process_check,
-    refusals_of_missing_programs,
-    unit_check,
+    refusals_for_missing_programs,
     unreported_refusals,
 )
 from trialboot.core.verify.verdict import Check, CheckAnswer
@@ -90,16 +90,19 @@ UNITS: dict[str, tuple[tuple[Unit, ...] | Unknown, tuple[str, ...], Found]] = {
 def test_inactive_service_fails_and_is_conclusive_if_kernel_refused_it(
     units: tuple[Unit, ...] | Unknown, refusals: tuple[str, ...], found: Found
 ) -> None:
-    check = unit_check(units, refusals)
+    check = check_units_running(units, refusals)
     assert (check.name, check.notes) == ("units", ())
     assert (check.answer, check.reasons, check.conclusive) == found
 
 
 def test_unit_and_process_checks_are_idle_when_not_configured() -> None:
-    assert unit_check((), ()).idle == "«verify.units» names no service"
-    assert process_check(()).idle == "«verify.processes» names none"
+    assert check_units_running((), ()).idle == "«verify.units» names no service"
+    assert check_processes_running(()).idle == "«verify.processes» names none"
     one = Unit(name="a.service", state=UnitState.ACTIVE, restarts=0)
-    assert (unit_check((one,), ()).idle, process_check((Process(name="a", count=1),)).idle) == (
+    assert (
+        check_units_running((one,), ()).idle,
+        check_processes_running((Process(name="a", count=1),)).idle,
+    ) == (
         "",
         "",
     )
@@ -190,7 +193,7 @@ def test_kernel_refusal_is_cited_only_if_it_explains_missing_programs(name: str)
     cni = Cni(
         configuration=None, agents=tuple(replace(a, refusals=(line,)) for a in running(agent))
     )
-    found = refusals_of_missing_programs(
+    found = refusals_for_missing_programs(
         (Check(name=check, answer=CheckAnswer.FAIL, broken=broken),), cni
     )
     assert found == ((f"the kernel refused {agent}: {line}",) if explains else ())
@@ -254,15 +257,15 @@ STAYS_UP: dict[str, tuple[CniPromise, Cni, Check]] = {
 @pytest.mark.parametrize("name", STAYS_UP)
 def test_new_kernel_refusal_fails_agent_check_only_while_it_repeats(name: str) -> None:
     promise, cni, check = STAYS_UP[name]
-    assert agent_check(promise, cni) == check
+    assert check_cni_agents(promise, cni) == check
 
 
 def test_refusal_seen_in_last_sound_boot_leaves_crash_loop_inconclusive() -> None:
     looping = refused(0, age=5.0, restarts=3)
-    new, usual = agent_check(CLEAN, looping), agent_check(USUAL, looping)
+    new, usual = check_cni_agents(CLEAN, looping), check_cni_agents(USUAL, looping)
     assert (new.answer, new.conclusive) == (CheckAnswer.FAIL, True)
     assert (usual.answer, usual.conclusive) == (CheckAnswer.FAIL, False)
-    assert agent_check(replace(CLEAN, refusals=None), looping) == new
+    assert check_cni_agents(replace(CLEAN, refusals=None), looping) == new
 
 
 # --- a trial before which nothing was learned ----------------------------------------------------
@@ -306,7 +309,7 @@ def test_agent_of_known_cni_is_awaited_when_no_contract_exists(name: str) -> Non
     assert found.reasons == ((why,) if missing else ())
     assert found.waits == bool(missing)
     assert found.answer is (CheckAnswer.NO_VERDICT if missing else CheckAnswer.PASS)
-    assert bool(found.idle) == (not or_empty(cni.agents))
+    assert bool(found.idle) == (not empty_if_unknown(cni.agents))
 
 
 def test_refusals_not_quoted_in_reasons_are_listed_once() -> None:

@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from trialboot.core.verify.judging import Sample, VerdictTimeLimits, judge_samples
-from trialboot.core.verify.verdict import Check, CheckAnswer, is_idle
+from trialboot.core.verify.verdict import Check, CheckAnswer, is_check_idle
 from trialboot.core.words import Outcome
 
 PATIENCE = VerdictTimeLimits(minimum_settle=60, settle=30, deadline=600)
@@ -210,6 +210,6 @@ def test_awaited_item_absent_at_deadline_is_only_noted() -> None:
 
 def test_check_is_idle_only_with_no_verdict_and_no_reasons() -> None:
     none, why = CheckAnswer.NO_VERDICT, ("it could not be read",)
-    assert is_idle(Check(name="pods", answer=none))
-    assert not is_idle(Check(name="pods", answer=none, reasons=why))
-    assert not is_idle(Check(name="pods", answer=CheckAnswer.PASS))
+    assert is_check_idle(Check(name="pods", answer=none))
+    assert not is_check_idle(Check(name="pods", answer=none, reasons=why))
+    assert not is_check_idle(Check(name="pods", answer=CheckAnswer.PASS))

@@ -17,7 +17,11 @@ from tests.unit.core.verify.cluster_views import (
 from tests.unit.core.verify.nodes import CILIUM, Node
 from tests.unit.core.verify.stories import Story, expected, promise, same, told, unsure, worse
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.cluster_checks import cluster_checks, is_poll_due, mark_as_waiting
+from trialboot.core.verify.cluster_checks import (
+    build_cluster_checks,
+    is_poll_due,
+    mark_checks_as_waiting,
+)
 from trialboot.core.verify.cluster_view import ClusterView, NodePod, PodContainer
 from trialboot.core.verify.contract import (
     Amendments,
@@ -373,7 +377,7 @@ def test_contract_lines_are_kept_while_api_server_is_unavailable(
 
 def test_checks_without_contract_lines_are_idle() -> None:
     for seen in (HEALTHY, AWAY):
-        checks = cluster_checks(promise(CILIUM), seen, on_trial=True)
+        checks = build_cluster_checks(promise(CILIUM), seen, on_trial=True)
         assert [check.idle for check in checks] == [
             "the contract promises nothing of the kind"
         ] * 3
@@ -381,32 +385,34 @@ def test_checks_without_contract_lines_are_idle() -> None:
 
 def test_checks_that_compared_something_are_not_idle() -> None:
     for learned in (node(), node(pods=(APP,)), node(pods=(ETCD,))):
-        checks = cluster_checks(promise(learned), HEALTHY, on_trial=True)
+        checks = build_cluster_checks(promise(learned), HEALTHY, on_trial=True)
         assert [check.idle for check in checks] == [""] * 3
 
 
 def test_unavailable_disabled_or_stale_cluster_data_is_not_counted_as_pass() -> None:
-    away = cluster_checks(promise(node()), AWAY, on_trial=False)
+    away = build_cluster_checks(promise(node()), AWAY, on_trial=False)
     assert away[0].untried == ("not tried: node: no answer",)
-    off = cluster_checks(promise(node()), None, on_trial=True)
+    off = build_cluster_checks(promise(node()), None, on_trial=True)
     assert off[0].idle == "«node.enabled» is off"
-    stale = cluster_checks(promise(node()), STALE, on_trial=True)
+    stale = build_cluster_checks(promise(node()), STALE, on_trial=True)
     assert stale[1].reasons == (f"workloads: {NO_REPORT}",)
 
 
 def test_just_started_pod_is_named_in_reason() -> None:
-    checks = cluster_checks(promise(node()), view(running(CSI, 1), ETCD), on_trial=True)
+    checks = build_cluster_checks(promise(node()), view(running(CSI, 1), ETCD), on_trial=True)
     assert checks[1].reasons == ("daemonset ns/csi has just started",)
 
 
 def test_only_workload_refused_by_runtime_is_clear_failure() -> None:
-    checks = cluster_checks(promise(node()), view(refused(CSI), unready(ETCD), APP), on_trial=True)
+    checks = build_cluster_checks(
+        promise(node()), view(refused(CSI), unready(ETCD), APP), on_trial=True
+    )
     assert checks[1].clear == ("workload: daemonset ns/csi",)
 
 
 def test_set_of_running_workloads_must_settle_only_during_trial() -> None:
     trial, rest = (
-        cluster_checks(promise(node()), HEALTHY, on_trial=on)[1] for on in (True, False)
+        build_cluster_checks(promise(node()), HEALTHY, on_trial=on)[1] for on in (True, False)
     )
     assert (trial.state, rest.state) == ("daemonset ns/csi, static ns/etcd", "")
     assert not trial.may_recover
@@ -415,14 +421,16 @@ def test_set_of_running_workloads_must_settle_only_during_trial() -> None:
 def test_host_network_pods_add_no_pod_network_line_to_contract() -> None:
     learned = promise(with_pods(ETCD))
     assert not learned.running_pods
-    assert cluster_checks(learned, AWAY, on_trial=True)[1].reasons == ("workloads: no answer",)
+    assert build_cluster_checks(learned, AWAY, on_trial=True)[1].reasons == (
+        "workloads: no answer",
+    )
 
 
 def test_failing_workload_and_resource_checks_do_not_delay_pings() -> None:
     broken = replace(view(unready(CSI), ETCD), unready="PLEG")
-    waiting = mark_as_waiting(cluster_checks(promise(node()), broken, on_trial=True))
+    waiting = mark_checks_as_waiting(build_cluster_checks(promise(node()), broken, on_trial=True))
     assert [check.waits for check in waiting] == [False, True, True]
-    healthy = mark_as_waiting(cluster_checks(promise(node()), HEALTHY, on_trial=True))
+    healthy = mark_checks_as_waiting(build_cluster_checks(promise(node()), HEALTHY, on_trial=True))
     assert not any(check.waits for check in healthy)
 
 

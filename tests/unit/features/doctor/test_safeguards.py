@@ -9,7 +9,10 @@ from tests.unit.loaders.host_folder import OURS, PLAIN
 from trialboot.core.facts import Unknown
 from trialboot.features.doctor import safeguards
 from trialboot.features.doctor.rules.facts import GrubConfigFacts
-from trialboot.features.doctor.safeguards import asks_for_password, scripts_before_ours
+from trialboot.features.doctor.safeguards import (
+    find_earlier_grub_menu_scripts,
+    menu_requires_password,
+)
 from trialboot.host.door import Host
 from trialboot.writers import apt_protection
 
@@ -54,8 +57,8 @@ def test_grub_scripts_adding_entries_before_trialboot_are_listed() -> None:
         + section("09_trialboot", "menuentry 'ours' {", "}")
         + section("10_linux", "menuentry 'theirs' {", "}")
     )
-    assert scripts_before_ours(text) == ("/etc/grub.d/06_mine", "/etc/grub.d/08_more")
-    assert scripts_before_ours(PLAIN) == ()
+    assert find_earlier_grub_menu_scripts(text) == ("/etc/grub.d/06_mine", "/etc/grub.d/08_more")
+    assert find_earlier_grub_menu_scripts(PLAIN) == ()
 
 
 def test_only_drop_ins_after_trialboot_cfg_override_grub_default(node: BootHost) -> None:
@@ -81,11 +84,11 @@ def test_infinite_grub_timeout_is_detected(node: BootHost) -> None:
 
 def test_grub_password_counts_only_if_host_entries_are_restricted() -> None:
     locked = f'set superusers="root"\npassword_pbkdf2 root grub.x\n{OURS}'
-    assert asks_for_password(locked)
+    assert menu_requires_password(locked)
     free = locked.replace("--class gnu-linux", "--class gnu-linux --unrestricted")
-    assert not asks_for_password(free)
-    assert not asks_for_password(OURS)
-    assert not asks_for_password(f'set superusers=""\n{OURS}')
+    assert not menu_requires_password(free)
+    assert not menu_requires_password(OURS)
+    assert not menu_requires_password(f'set superusers=""\n{OURS}')
 
 
 def test_missing_grub_cfg_is_unknown_with_its_path(node: BootHost) -> None:

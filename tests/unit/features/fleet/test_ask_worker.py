@@ -20,7 +20,7 @@ from trialboot.core.trial.downtime import Absence
 from trialboot.core.trial.values import Decision, Hold
 from trialboot.core.words import Answer, Phase, Said
 from trialboot.features.fleet import ask_worker
-from trialboot.features.fleet.rules.messages import entry_text, parse_board
+from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
 from trialboot.nextboot.waiting import is_candidate_waiting
 from trialboot.writers import store
 
@@ -80,7 +80,7 @@ def test_first_node_writes_trying_entry_gets_permission_and_cordons(down, server
     assert asked.fingerprint == ARMED.candidate.boot_set.fingerprint
     assert (said(server).said, said(server).candidate) == (Said.TRYING, NEW)
     assert sent(server) == ["GET", "PATCH"]
-    claim = store.load_membership(down.host).claim
+    claim = store.load_fleet_membership(down.host).claim
     assert (claim.fingerprint, claim.candidate) == (asked.fingerprint, NEW)
     assert isinstance(store.load(down.host, store.WAITING, Waiting), Waiting)
     assert store.load(down.host, store.ASKED, Asked) == asked
@@ -89,20 +89,20 @@ def test_first_node_writes_trying_entry_gets_permission_and_cordons(down, server
 
 def test_earlier_failure_of_this_node_stays_on_board(down, server):
     failed = replace(says("node-a", Said.WORSE, 0, "kernel 1"), why="no route")
-    server.add_board({MINE: entry_text(failed)})
+    server.add_board({MINE: serialize_entry(failed)})
     assert down.asks().permission.is_granted
     assert [each.said for each in said(server).all] == [Said.TRYING, Said.WORSE]
     assert failed in said(server).all
 
 
 def test_the_second_node_waits_and_writes_nothing(down, server):
-    server.add_board({"node.worker-1": entry_text(says("worker-1", Said.TRYING))})
+    server.add_board({"node.worker-1": serialize_entry(says("worker-1", Said.TRYING))})
     asked = down.asks()
     assert asked.permission.answer is Answer.WAIT
     assert "worker-1" in asked.permission.why
     assert [entry.node for entry in asked.entries] == ["worker-1"]
     assert sent(server) == ["GET"]
-    assert store.load_membership(down.host).claim is None
+    assert store.load_fleet_membership(down.host).claim is None
     assert is_candidate_waiting(down.host, ARMED)
     assert not is_cordoned(server), "it boots the known-good"
 
@@ -117,20 +117,20 @@ def alone(down):
 
 @pytest.mark.parametrize("others", [Said.TRYING, Said.WORSE])
 def test_go_alone_overrides_denial_and_writes_trying_entry(alone, server, others):
-    server.add_board({"node.worker-1": entry_text(says("worker-1", others))})
+    server.add_board({"node.worker-1": serialize_entry(says("worker-1", others))})
     asked = alone.asks()
     assert asked.permission.answer is Answer.GO
     assert "by the operator's decision, although" in asked.permission.why
     assert "worker-1" in asked.permission.why
     assert said(server).said is Said.TRYING
-    assert store.load_membership(alone.host).claim.candidate == NEW
+    assert store.load_fleet_membership(alone.host).claim.candidate == NEW
 
 
 def test_go_alone_gives_permission_with_api_server_down(alone, server):
     server.refuse_connections()
     asked = alone.asks()
     assert asked.permission.answer is Answer.GO
-    assert store.load_membership(alone.host).claim.candidate == NEW
+    assert store.load_fleet_membership(alone.host).claim.candidate == NEW
 
 
 def test_go_alone_still_waits_if_outlook_is_missing(alone):
@@ -157,13 +157,13 @@ def test_api_server_error_denies_permission(down, server, status):
     else:
         server.refuse_connections()
     assert down.asks().permission.answer is Answer.AWAY
-    assert store.load_membership(down.host) == Membership(seen=True)
+    assert store.load_fleet_membership(down.host) == Membership(seen=True)
 
 
 def test_deleted_board_ends_fleet_membership(down, server):
     server.remove_board()
     assert down.asks().permission.answer is Answer.OFF
-    assert not store.load_membership(down.host).seen
+    assert not store.load_fleet_membership(down.host).seen
     assert is_candidate_waiting(down.host, ARMED)
 
 
@@ -283,7 +283,7 @@ def test_permission_is_not_requested_again_after_turn_was_used(down, server):
 
 def test_retry_takes_effect_at_the_next_reboot(down, server):
     """Also before the next look at the board."""
-    server.add_board({MINE: entry_text(says("node-a", Said.WORSE))})
+    server.add_board({MINE: serialize_entry(says("node-a", Said.WORSE))})
     assert down.asks().permission.answer is Answer.FAILED
     forgiven = replace(ARMED, forgiven_at="2026-01-01T01:00:00Z")
     store.save_decision(down.host, Decision(trial=forgiven))

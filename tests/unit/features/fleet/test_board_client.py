@@ -18,7 +18,7 @@ from trialboot.features.fleet.board_client import (
     supports_admission_policies,
     write_entry,
 )
-from trialboot.features.fleet.rules.messages import entry_text
+from trialboot.features.fleet.rules.messages import serialize_entry
 
 pytestmark = pytest.mark.usefixtures("compared")
 
@@ -31,7 +31,9 @@ MINE = "node.node-a"
 def test_read_board_returns_settings_and_entries_in_one_request(
     api: Api, server: ApiServer
 ) -> None:
-    server.add_board({"gate": "closed", "node.node-b": entry_text(entry(Said.WORSE, "node-b"))})
+    server.add_board(
+        {"gate": "closed", "node.node-b": serialize_entry(entry(Said.WORSE, "node-b"))}
+    )
     board = read(api)
     assert board.rules.gate is Gate.CLOSED
     assert board.entries == (entry(Said.WORSE, "node-b"),)
@@ -97,7 +99,10 @@ def test_a_node_writes_changes_and_removes_its_entry(api: Api, server: ApiServer
     board = write_entry(api, read(api), "node-a", entry())
     assert board.entry_of("node-a") == entry()
     board = write_entry(api, board, "node-a", entry(Said.WORSE, why="no route"))
-    assert server.board == {"gate": "asks", MINE: entry_text(entry(Said.WORSE, why="no route"))}
+    assert server.board == {
+        "gate": "asks",
+        MINE: serialize_entry(entry(Said.WORSE, why="no route")),
+    }
     board = write_entry(api, board, "node-a", None)
     assert (board.entries, server.board) == ((), {"gate": "asks"})
     assert board == read(api)
@@ -146,7 +151,7 @@ def test_full_board_rejects_new_entries_but_allows_update_and_removal(
     with pytest.raises(RefusedError, match=r"is full.*remove the entries"):
         write_entry(api, board, "node-a", entry())
     assert server.writes == []
-    server.change_board({MINE: entry_text(entry())})
+    server.change_board({MINE: serialize_entry(entry())})
     board = write_entry(api, read(api), "node-a", entry(Said.WORSE))
     write_entry(api, board, "node-a", None)
     assert server.board == rows
@@ -159,7 +164,7 @@ def test_full_board_rejects_new_entries_but_allows_update_and_removal(
 def test_timed_out_write_that_was_applied_is_not_repeated(
     api: Api, server: ApiServer, wanted: Entry | None
 ) -> None:
-    server.add_board({MINE: entry_text(entry(Said.SOUND))})
+    server.add_board({MINE: serialize_entry(entry(Said.SOUND))})
     board = read(api)
     server.fail_next(504, method="PATCH", applied=True)
     board = write_entry(api, board, "node-a", wanted)

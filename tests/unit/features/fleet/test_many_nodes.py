@@ -17,8 +17,8 @@ from trialboot.core.errors import ClusterError
 from trialboot.core.gate.board import Board, Entry
 from trialboot.core.words import Said
 from trialboot.features.fleet.board_client import update_entry_with_retries, write_entry
-from trialboot.features.fleet.rules.decision import ask
-from trialboot.features.fleet.rules.messages import entry_text
+from trialboot.features.fleet.rules.decision import decide_permission
+from trialboot.features.fleet.rules.messages import serialize_entry
 from trialboot.host.door import Host
 
 
@@ -76,13 +76,15 @@ def test_concurrent_nodes_fill_exactly_the_free_turns_with_few_requests(
         given = []
 
         def decide(board: Board) -> Entry | None:
-            given.append(ask(board, name, KERNEL, now="2026-12-20T00:00:00Z").is_granted)
+            given.append(
+                decide_permission(board, name, KERNEL, now="2026-12-20T00:00:00Z").is_granted
+            )
             return entry(node=name) if given[-1] else None
 
         update_entry_with_retries(api, board, name, decide)
         return given[-1]
 
-    proofs = {f"node.old-{n}": entry_text(entry(Said.SOUND, f"old-{n}")) for n in range(8)}
+    proofs = {f"node.old-{n}": serialize_entry(entry(Said.SOUND, f"old-{n}")) for n in range(8)}
     server.add_board(proofs)
     assert sum(at_once(server, tmp_path, 40, ask_for_a_place).values()) == 8
     assert len(server.log) < 5 * 40, "and not all again for each write"

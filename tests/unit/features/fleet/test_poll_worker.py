@@ -28,9 +28,9 @@ from trialboot.core.gate.board import Asked, Claim, Membership
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet import ask_worker, poll_worker
-from trialboot.features.fleet.rules.messages import entry_text, parse_board
+from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
 from trialboot.features.fleet.rules.poll import Looked
-from trialboot.features.fleet.stored_state import LOOKED, read_why_no_permission
+from trialboot.features.fleet.stored_state import LOOKED, read_no_permission_reason
 from trialboot.host.door import Host
 from trialboot.writers import reboot_flag, store
 
@@ -47,7 +47,7 @@ def had_leave(host: Host) -> None:
         fingerprint=trials.NEW.boot_set.fingerprint, candidate=NEW, at="2026-01-01T00:10:00Z"
     )
     store.save(
-        host, store.MEMBERSHIP, replace(store.load_membership(host), seen=True, claim=claim)
+        host, store.MEMBERSHIP, replace(store.load_fleet_membership(host), seen=True, claim=claim)
     )
 
 
@@ -86,9 +86,9 @@ def test_node_needs_no_permission_if_board_rbac_was_never_applied(
     assert sent(server) == ["GET"]
     assert asked(host).permission.answer is Answer.OFF
     assert asked(host).fingerprint == trials.NEW.boot_set.fingerprint
-    membership = store.load_membership(host)
+    membership = store.load_fleet_membership(host)
     assert (membership.seen, membership.looked_at) == (False, asked(host).at)
-    assert read_why_no_permission(host, WAITING) == ""
+    assert read_no_permission_reason(host, WAITING) == ""
 
 
 def test_missing_kubelet_credential_is_an_error_only_for_fleet_member(
@@ -97,7 +97,7 @@ def test_missing_kubelet_credential_is_an_error_only_for_fleet_member(
     host.path("/etc/kubernetes/kubelet.conf").unlink()
     poll_worker.work(host)
     assert sent(server) == []
-    assert not store.load_membership(host).seen
+    assert not store.load_fleet_membership(host).seen
     had_leave(host)
     with pytest.raises(Exception, match="no kubelet credential found"):
         poll_worker.work(host)
@@ -110,7 +110,7 @@ def test_idle_poll_is_one_get_plus_version_check_on_first_poll(
     remembers(host, trials.STEADY)
     poll_worker.work(host)
     assert [request.path for request in server.log][1:] == ["/version"]
-    assert store.load_membership(host).has_policies is True
+    assert store.load_fleet_membership(host).has_policies is True
     server.log.clear()
     poll_worker.work(host)
     assert sent(server) == ["GET"]
@@ -119,10 +119,10 @@ def test_idle_poll_is_one_get_plus_version_check_on_first_poll(
 
 def test_deleted_board_ends_fleet_membership(host: Host, server: ApiServer) -> None:
     poll_worker.work(host)
-    assert store.load_membership(host).seen
+    assert store.load_fleet_membership(host).seen
     server.remove_board()
     poll_worker.work(host)
-    assert not store.load_membership(host).seen
+    assert not store.load_fleet_membership(host).seen
     assert asked(host).permission.answer is Answer.OFF
 
 
@@ -132,15 +132,15 @@ def test_unreachable_api_server_denies_permission_once_board_was_seen(
     server.refuse_connections()
     with pytest.raises(ClusterAwayError):
         poll_worker.work(host)
-    assert read_why_no_permission(host, WAITING) == ""
+    assert read_no_permission_reason(host, WAITING) == ""
     server.accept_connections()
     poll_worker.work(host)
-    looked_at = store.load_membership(host).looked_at
+    looked_at = store.load_fleet_membership(host).looked_at
     server.refuse_connections()
     with pytest.raises(ClusterAwayError):
         poll_worker.work(host)
-    assert "did not answer" in read_why_no_permission(host, WAITING)
-    assert store.load_membership(host).looked_at == looked_at
+    assert "did not answer" in read_no_permission_reason(host, WAITING)
+    assert store.load_fleet_membership(host).looked_at == looked_at
 
 
 def test_lost_read_access_denies_permission_and_raises_error(
@@ -150,8 +150,8 @@ def test_lost_read_access_denies_permission_and_raises_error(
     server.cluster.has_role = False
     with pytest.raises(RefusedError, match="no right to read"):
         poll_worker.work(host)
-    assert store.load_membership(host).seen
-    assert "no right to read" in read_why_no_permission(host, WAITING)
+    assert store.load_fleet_membership(host).seen
+    assert "no right to read" in read_no_permission_reason(host, WAITING)
 
 
 def test_node_enabled_false_ends_membership_without_requests(
@@ -162,13 +162,13 @@ def test_node_enabled_false_ends_membership_without_requests(
     configure(host, "node.enabled = false")
     poll_worker.work(host)
     assert sent(server) == []
-    assert not store.load_membership(host).seen
+    assert not store.load_fleet_membership(host).seen
 
 
 def test_corrupt_membership_record_is_moved_aside(host: Host) -> None:
     write(host.root, store.MEMBERSHIP, "half")
     poll_worker.work(host)
-    assert store.load_membership(host).looked_at == asked(host).at
+    assert store.load_fleet_membership(host).looked_at == asked(host).at
     assert len(list(host.path(store.STATE).glob("fleet.json.unreadable-*"))) == 1
 
 
@@ -178,7 +178,7 @@ def test_forbidden_version_request_does_not_fail_the_poll(host: Host, server: Ap
     remembers(host, BLESSED)
     server.fail_next(403, path="/version")
     poll_worker.work(host)
-    membership = store.load_membership(host)
+    membership = store.load_fleet_membership(host)
     assert (membership.looked_at, membership.has_policies) == (asked(host).at, None)
     assert isinstance(store.load(host, LOOKED, Looked), Looked)
 
@@ -190,17 +190,17 @@ def test_answer_names_node_on_trial_and_lists_related_entries(
     host: Host, server: ApiServer
 ) -> None:
     first, other = says("worker-1", Said.TRYING), says("worker-2", Said.SOUND, 0, "kernel 1")
-    server.add_board({f"node.{entry.node}": entry_text(entry) for entry in (first, other)})
+    server.add_board({f"node.{entry.node}": serialize_entry(entry) for entry in (first, other)})
     poll_worker.work(host)
     assert sent(server) == ["GET"]
-    assert read_why_no_permission(host, WAITING) == "worker-1 tries it first"
+    assert read_no_permission_reason(host, WAITING) == "worker-1 tries it first"
     assert (asked(host).candidate, asked(host).entries) == (NEW, (first,))
 
 
 def test_boot_set_changed_since_arming_gets_no_permission(host: Host) -> None:
     store.save(host, store.OUTLOOK, replace(OUTLOOK, wanted=trials.OTHER, parts=NEW.parts))
     poll_worker.work(host)
-    assert "was not read since it was armed" in read_why_no_permission(host, WAITING)
+    assert "was not read since it was armed" in read_no_permission_reason(host, WAITING)
 
 
 @pytest.mark.parametrize(
@@ -209,7 +209,7 @@ def test_boot_set_changed_since_arming_gets_no_permission(host: Host) -> None:
 def test_trial_result_replaces_trying_entry(
     host: Host, server: ApiServer, trial: Trial, word: Said | None
 ) -> None:
-    server.add_board({MINE: entry_text(says("node-a", Said.TRYING))})
+    server.add_board({MINE: serialize_entry(says("node-a", Said.TRYING))})
     had_leave(host)
     remembers(host, trial)
     poll_worker.work(host)
@@ -222,7 +222,7 @@ def test_trial_result_replaces_trying_entry(
 def test_trying_entry_is_kept_while_record_is_from_previous_boot(
     host: Host, server: ApiServer
 ) -> None:
-    server.add_board({MINE: entry_text(says("node-a", Said.TRYING))})
+    server.add_board({MINE: serialize_entry(says("node-a", Said.TRYING))})
     had_leave(host)
     write(host.root, "/proc/sys/kernel/random/boot_id", f"{trials.LATER}\n")
     poll_worker.work(host)
@@ -234,7 +234,7 @@ def test_board_deleted_during_write_retry_ends_membership(host: Host, server: Ap
     remembers(host, BLESSED)
     server.fail_next(409, method="PATCH")
     poll_worker.work(replace(host, sleep=lambda _seconds: server.remove_board()))
-    assert not store.load_membership(host).seen
+    assert not store.load_fleet_membership(host).seen
 
 
 # --- calling for the reboot ---------------------------------------------------------------------

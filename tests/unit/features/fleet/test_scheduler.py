@@ -71,7 +71,7 @@ class FleetDesk(Desk):
             Asked(at=now, permission=self.permission, fingerprint=waits, **self.more),
         )
         store.save(self.host, LOOKED, Looked(boot=trials.HERE, calls=self.calls))
-        before = store.load_membership(self.host)
+        before = store.load_fleet_membership(self.host)
         self.remembers(replace(before, seen=self.seen, looked_at=now))
 
     def later(self, seconds: float) -> list[float]:
@@ -143,7 +143,7 @@ def test_armed_node_without_board_polls_only_daily(desk: FleetDesk) -> None:
 
 def test_trial_result_triggers_immediate_poll(desk: FleetDesk) -> None:
     desk.later(DAY)
-    desk.remembers(replace(store.load_membership(desk.host), claim=CLAIM))
+    desk.remembers(replace(store.load_fleet_membership(desk.host), claim=CLAIM))
     desk.decision = Decision(trial=BLESSED)
     assert desk.later(20) == [10]
 

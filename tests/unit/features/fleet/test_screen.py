@@ -11,8 +11,8 @@ from tests.unit.report.states import NEW, state, trial
 from trialboot.core.gate.board import Asked, Candidate, Entry, Permission
 from trialboot.core.words import Answer, Phase, Said
 from trialboot.features.fleet.board_reports import format_change_part
-from trialboot.features.fleet.screen import fleet_screen
-from trialboot.report.layout import Style, render
+from trialboot.features.fleet.screen import render_fleet_screen
+from trialboot.report.layout import Style, render_blocks
 
 FIRST = "worker-1 tries it first"
 BOTH = Candidate(parts=(KERNEL, FIRMWARE), like="ice")
@@ -26,7 +26,9 @@ NOT_KNOWN = "NOT KNOWN: the board has not been read since this boot or this chan
 
 
 def lines(phase: Phase = Phase.ARMED, **view: Any) -> list[str]:
-    return render(fleet_screen(state(trial(phase, candidate=NEW), **view), "4 minutes"), Style())
+    return render_blocks(
+        render_fleet_screen(state(trial(phase, candidate=NEW), **view), "4 minutes"), Style()
+    )
 
 
 def reports(screen: list[str]) -> list[str]:
@@ -73,7 +75,7 @@ def test_missing_or_stale_answer_shows_no_board_or_not_known(view: Any, said: st
 def test_state_file_without_fleet_key_shows_no_board() -> None:
     made = state(trial(Phase.STEADY))
     del made["fleet"]
-    assert fleet_screen(made, "")[0].state == "NO BOARD"
+    assert render_fleet_screen(made, "")[0].state == "NO BOARD"
 
 
 def test_idle_screen_shows_last_tried_candidate() -> None:

@@ -10,7 +10,7 @@ from tests.unit.core.trial.incident import BAD_BOOT, incident
 from tests.unit.core.trial.samples import SOUND, WORSE
 from tests.unit.features.history.rules import stories
 from trialboot.core.facts import BootId
-from trialboot.features.history.command import history_lines
+from trialboot.features.history.command import format_history_lines
 from trialboot.features.history.history_file import HISTORY
 from trialboot.features.history.rules.boots import End, History, PastBoot
 from trialboot.writers import store
@@ -19,7 +19,7 @@ NOW: Final = datetime(2026, 12, 22, 8, tzinfo=timezone.utc)
 
 
 def lines(boots: History, width: int = 80) -> list[str]:
-    return history_lines(boots, NOW, width)
+    return format_history_lines(boots, NOW, width)
 
 
 def test_history_of_failed_trial_fits_in_80_columns() -> None:

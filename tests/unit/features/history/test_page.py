@@ -17,9 +17,9 @@ from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.features.history.page import render_trial_page
 from trialboot.features.history.rules.boots import End, History, PastBoot
 from trialboot.features.history.rules.past_trial import (
+    find_trial_for_boot_index,
     format_trial_headline,
     index_of_latest_trial,
-    trial_at_index,
 )
 from trialboot.features.history.timeline import MAX_DOTS
 
@@ -59,14 +59,14 @@ class Page(HTMLParser):
 
 
 def page_of(history: History, node: str = "node-7") -> Page:
-    told = trial_at_index(history, index_of_latest_trial(history))
+    told = find_trial_for_boot_index(history, index_of_latest_trial(history))
     return Page(render_trial_page(told, node, "2026-12-22T08:00:00Z"))
 
 
 def test_failed_trial_page_has_events_reasons_evidence_and_changes() -> None:
     history = incident().history
     page = page_of(history)
-    told = trial_at_index(history, 1)
+    told = find_trial_for_boot_index(history, 1)
     verdict = worse()
     expected = [
         format_trial_headline(told, "node-7"),
@@ -174,7 +174,7 @@ def test_unrecorded_boot_gets_placeholder_row_in_timeline() -> None:
     assert [text for text in page_of(incident().history[1:]).texts if text in rows] == rows
 
 
-def test_a_change_without_a_reason_has_no_brackets() -> None:
+def test_change_without_reason_shows_no_empty_parentheses() -> None:
     good, bad, back = incident().history
     change: Change = replace(bad.changes[0], why="")
     assert " ()" not in page_of((good, replace(bad, changes=(change,)), back)).text

@@ -72,7 +72,7 @@ def test_nothing_is_recorded_while_trial_record_is_from_another_boot(host: Host)
     [(BLESSING, End.BLESSED), (step(BLESSING.trial, UNKEPT, ARMED), End.NOT_KEPT)],
     ids=["kept", "not kept"],
 )
-def test_bless_finished_in_next_boot_updates_outcome_of_trial_boot(
+def test_bless_completed_after_reboot_updates_trial_boot_outcome(
     host: Host, after: Decision, end: End
 ) -> None:
     """A pin worker that fails tries again, also after a reboot that comes in between."""
@@ -94,7 +94,7 @@ def test_unchanged_history_is_not_rewritten(host: Host) -> None:
     assert file.stat().st_ino == written
 
 
-def test_corrupt_history_is_moved_aside_and_restarted(
+def test_corrupt_history_is_moved_aside_and_replaced_by_new_history(
     host: Host, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level(logging.INFO, "trialboot")

@@ -56,12 +56,12 @@ class Machine:
     def install(self, environment: PythonEnvironment = OURS) -> list[str]:
         """Install, and give what was run for it."""
         self.ran.clear()
-        assert command.install(self.host, environment, dry_run=False) == 0
+        assert command.install_command(self.host, environment, dry_run=False) == 0
         return self.ran[1:]
 
     def uninstall(self) -> None:
         self.ran.clear()
-        assert command.uninstall(self.host, OURS) == 0
+        assert command.uninstall_command(self.host, OURS) == 0
 
     def _note(self, word: str) -> str:
         self.ran.append(word)
@@ -134,7 +134,7 @@ def test_hooks_are_installed_only_for_tools_present_on_host(machine: Machine) ->
     assert not any("dnf" in path or "dpkg.cfg.d" in path for path in files)
 
 
-def test_a_second_run_changes_nothing(
+def test_second_install_changes_nothing(
     machine: Machine, capsys: pytest.CaptureFixture[str]
 ) -> None:
     machine.install()
@@ -197,7 +197,7 @@ def test_modified_configuration_is_kept_and_reported(
 
 def test_a_dry_run_writes_nothing(machine: Machine, capsys: pytest.CaptureFixture[str]) -> None:
     before = machine.files()
-    assert command.install(machine.host, OURS, dry_run=True) == 0
+    assert command.install_command(machine.host, OURS, dry_run=True) == 0
     assert machine.files() == before
     assert f"write   {DAEMON}\n" in capsys.readouterr().out
 
@@ -220,7 +220,7 @@ def test_python_environment_unusable_by_systemd_units_is_refused(
     assert machine.files() == before
 
 
-def test_an_environment_that_lacks_a_library_is_refused(machine: Machine) -> None:
+def test_install_is_refused_if_python_environment_lacks_a_library(machine: Machine) -> None:
     machine.refused = "import trialboot.daemon"
     with pytest.raises(HostError, match="the daemon could not start from this environment"):
         machine.install()
@@ -279,7 +279,7 @@ def test_uninstall_keeps_modified_config_but_removes_modified_unit(machine: Mach
     assert DAEMON not in machine.files()
 
 
-def test_removal_script_reports_modified_files_it_keeps(machine: Machine) -> None:
+def test_removal_script_keeps_and_reports_modified_files(machine: Machine) -> None:
     machine.install()
     machine.write(CONFIGURATION, 'mode = "armed"\n')
     said = remove_local_files(machine.root)

@@ -46,7 +46,7 @@ def test_objects_on_the_host_and_in_the_agents_image_are_found(tmp_path: Path) -
     )
 
 
-def test_the_link_from_var_run_is_followed(tmp_path: Path) -> None:
+def test_objects_are_found_through_var_run_symlink(tmp_path: Path) -> None:
     write(tmp_path, "run/cilium/state/bpf_sock.o")
     (tmp_path / "var").mkdir()
     (tmp_path / "var/run").symlink_to("../run")
@@ -118,7 +118,7 @@ def test_non_utf8_file_name_is_decoded_with_replacement(tmp_path: Path) -> None:
     assert name.endswith("/\ufffd\n.o")
 
 
-def test_no_descriptor_is_left_open(tmp_path: Path) -> None:
+def test_reading_objects_leaks_no_file_descriptor(tmp_path: Path) -> None:
     write(tmp_path, f"{STATE}/templates/0a/bpf_lxc.o")
     before = len(os.listdir("/proc/self/fd"))  # noqa: PTH208  names are enough
     read_compiled_objects(Host(root=tmp_path))

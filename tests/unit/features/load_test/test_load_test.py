@@ -14,7 +14,7 @@ from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.features.load_test import load_test, object_store
 from trialboot.features.load_test.keep_objects import keep_objects_for_load_test
 from trialboot.features.load_test.load_test import KernelCalls, Result, run_load_test
-from trialboot.features.load_test.rules.bpf_elf import program_names
+from trialboot.features.load_test.rules.bpf_elf import read_program_names
 from trialboot.features.load_test.rules.in_use import LoadedProgram
 from trialboot.features.load_test.rules.result import (
     Accepted,
@@ -73,7 +73,7 @@ def kept(host: Host) -> Manifest:
 
 def judged(host: Host, found: LoadTest) -> CheckAnswer:
     store.save(host, load_test.RESULT, found)
-    return load_test.judge_stored_result(host).answer
+    return load_test.judge_stored_load_test(host).answer
 
 
 def test_objects_are_loaded_when_kept_and_again_on_new_kernel(tmp_path: Path) -> None:
@@ -268,7 +268,7 @@ class Node:
 
     def _load(self, content: bytes, name: str, only: frozenset[str]) -> Result:
         self.asked.append((name.rpartition("/")[2], only))
-        names = sorted(only or program_names(content))
+        names = sorted(only or read_program_names(content))
         return Accepted(programs=tuple(replace(TAIL, name=name) for name in names))
 
 
@@ -289,7 +289,7 @@ def test_leftover_object_from_earlier_cni_config_is_not_kept(tmp_path: Path) -> 
     assert kept(made.host).left_out == ("1 objects that the CNI does not use",)
 
 
-def test_an_object_that_only_shares_a_name_with_one_in_use_is_not_kept(tmp_path: Path) -> None:
+def test_unused_object_sharing_a_program_name_is_not_kept(tmp_path: Path) -> None:
     made = Node(tmp_path, "cil_from_container", "drop_00")
     made.write("bpf_lxc.o", LXC.replace(b"tail_00", b"drop_00"))
     made.write("bpf_alignchecker.o", HOST.replace(b"cil_from_test", b"drop_00\0\0\0\0\0\0"))
@@ -310,7 +310,7 @@ def test_object_is_reloaded_only_when_a_new_program_comes_into_use(
     assert made.asked[1:] == [("bpf_lxc.o", used)]
 
 
-def test_a_damaged_copy_is_replaced(tmp_path: Path) -> None:
+def test_damaged_object_copy_is_replaced_without_reloading(tmp_path: Path) -> None:
     made = Node(tmp_path, "cil_from_container")
     made.keep()
     (copy,) = made.host.path(object_store.FOLDER).iterdir()

@@ -15,7 +15,7 @@ def test_stored_object_is_read_back_and_readable_only_by_owner(host: Host) -> No
     assert (host.root / FOLDER / digest).stat().st_mode & 0o777 == 0o600
 
 
-def test_a_damaged_or_missing_copy_is_unknown(host: Host) -> None:
+def test_reading_damaged_or_missing_object_returns_unknown(host: Host) -> None:
     digest = object_store.store_object(host, b"object")
     (host.root / FOLDER / digest).write_bytes(b"damage")
     assert object_store.read_stored_object(host, digest) == Unknown("its copy is damaged")
@@ -25,7 +25,7 @@ def test_a_damaged_or_missing_copy_is_unknown(host: Host) -> None:
     )
 
 
-def test_forget_others_deletes_only_unlisted_objects(host: Host) -> None:
+def test_delete_objects_except_keeps_only_listed_objects(host: Host) -> None:
     object_store.delete_objects_except(host, ())
     one, other = object_store.store_object(host, b"one"), object_store.store_object(host, b"other")
     object_store.delete_objects_except(host, {one})

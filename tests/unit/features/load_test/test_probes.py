@@ -98,7 +98,7 @@ def test_missing_kernel_btf_is_reported(tmp_path: Path) -> None:
     assert asked(tmp_path)["BTF of the kernel"].log == ("there is no /sys/kernel/btf/vmlinux",)
 
 
-def test_refused_second_program_fails_only_shared_prog_array_probe(tmp_path: Path) -> None:
+def test_refusal_of_second_program_fails_only_prog_array_probe(tmp_path: Path) -> None:
     def kernel(command: int, attributes: Attributes) -> int:
         attach = struct.unpack_from("=I", attributes, 68) if len(attributes) >= 72 else (0,)
         if command != MAP_CREATE and attach == (14,):

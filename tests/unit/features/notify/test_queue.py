@@ -14,7 +14,7 @@ def delivery(text="t", program="10-a"):
 
 def taken(host, *without):
     found = []
-    while queued := queue.oldest_delivery(host, without):
+    while queued := queue.read_oldest_queued_delivery(host, without):
         found.append(queued.delivery.notification.text)
         queue.remove_delivery(queued)
     return found
@@ -28,11 +28,11 @@ def full(host, folder):
 
 
 def test_queued_deliveries_are_returned_intact_and_in_order(host):
-    assert queue.oldest_delivery(host) is None
+    assert queue.read_oldest_queued_delivery(host) is None
     queue.enqueue_deliveries(host, [delivery("one"), delivery("two")])
     queue.enqueue_deliveries(host, [delivery("thr\udcffe")])
     assert queue.has_pending_deliveries(host)
-    assert queue.oldest_delivery(host).delivery == delivery("one")
+    assert queue.read_oldest_queued_delivery(host).delivery == delivery("one")
     assert taken(host) == ["one", "two", "thr\udcffe"]
     assert not queue.has_pending_deliveries(host)
 
@@ -59,7 +59,7 @@ def test_unwritable_queue_falls_back_to_run_and_keeps_order(host):
     assert taken(host) == ["one", "two"]
 
 
-def test_add_raises_if_queue_and_fallback_are_both_unwritable(host):
+def test_enqueue_raises_if_queue_and_fallback_are_both_unwritable(host):
     full(host, queue.FOLDER)
     full(host, queue.BESIDE)
     with pytest.raises(StoreError, match=r"cannot be stored: /run/trialboot/notices: "):
@@ -69,7 +69,7 @@ def test_add_raises_if_queue_and_fallback_are_both_unwritable(host):
 @pytest.mark.parametrize("content", ["", "[]", '{"format": 2}', '{"format": 1, "value": {}}'])
 def test_corrupt_file_is_moved_aside_and_does_not_block_queue(host, content):
     queue.enqueue_deliveries(host, [delivery("one"), delivery("two")])
-    damaged = queue.oldest_delivery(host).path
+    damaged = queue.read_oldest_queued_delivery(host).path
     damaged.write_text(content)
     assert taken(host) == ["two"]
     (kept,) = damaged.parent.iterdir()

@@ -108,7 +108,7 @@ def test_decision_made_just_before_crash_is_queued_after_restart(desk: NoticeDes
     assert waiting(desk.host) == ["trial-began", "blessed"]
 
 
-def test_blessed_event_is_queued_only_after_pinning(desk: NoticeDesk) -> None:
+def test_blessed_event_is_queued_only_after_known_good_is_pinned(desk: NoticeDesk) -> None:
     desk.learns(TRIAL)
     desk.learns(BLESSED, PinKnownGood(NEW.boot_set))
     assert waiting(desk.host) == ["trial-began"]
@@ -139,7 +139,7 @@ def test_unwritable_queue_is_reported_and_event_is_queued_later(desk: NoticeDesk
     assert (waiting(desk.host), desk.publisher.trouble) == (["trial-began"], ())
 
 
-def test_event_queued_as_worker_exits_is_delivered_without_error(desk: NoticeDesk) -> None:
+def test_event_queued_during_worker_exit_is_delivered_without_error(desk: NoticeDesk) -> None:
     desk.learns(TRIAL)
     desk.notices.on_worker_ended("done")
     assert desk.publisher.trouble == ()

@@ -11,7 +11,7 @@ from trialboot.core.errors import HostError
 from trialboot.features.notify import queue, worker
 from trialboot.features.notify.rules.notification import Delivery, Notification, NotifiedEvent
 from trialboot.host.door import Host
-from trialboot.host.programs import run_check
+from trialboot.host.programs import run_program_with_limits
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="programs must belong to root")
 AT = "2026-01-01T00:00:00Z"
@@ -32,7 +32,7 @@ def host(tmp_path):
 def machine(root, clock=lambda: 0.0, later=0.0):
     return Host(
         root=root,
-        run_check=run_check,
+        run_check=run_program_with_limits,
         monotonic=clock,
         now=lambda: datetime.now(timezone.utc) + timedelta(seconds=later),
     )
@@ -60,7 +60,7 @@ def log(host):
 def test_program_gets_event_and_message_as_arguments_and_json_on_stdin(host):
     program(host, "10-a", 'echo "$#|$1|$2|$TRIALBOOT_BOOT" >>$log; cat >>$log')
     happens(host, "all is well")
-    worker.work(host)
+    worker.deliver_queued_notifications(host)
     first, *document = log(host)
     assert first == "2|blessed|node7: all is well|b"
     assert json.loads("\n".join(document)) == {
@@ -80,24 +80,24 @@ def test_each_program_is_started_once_for_each_event_in_order(host):
     for name in ("10-a", "20-b"):
         program(host, name, f'echo "{name} $2" >>$log')
     happens(host, "one", "two", programs=("10-a", "20-b"))
-    worker.work(host)
-    worker.work(host)
+    worker.deliver_queued_notifications(host)
+    worker.deliver_queued_notifications(host)
     assert log(host) == [
         f"{name} node7: {text}" for text in ("one", "two") for name in ("10-a", "20-b")
     ]
 
 
-def test_failing_program_blocks_no_other_and_gets_events_later_in_order(host):
+def test_failing_program_is_retried_in_order_without_blocking_others(host):
     program(
         host, "10-a", f'[ -e {host.root}/up ] || {{ echo "no route"; exit 7; }}; echo "$2" >>$log'
     )
     program(host, "20-b", 'echo "b $2" >>$log')
     happens(host, "one", "two", programs=("10-a", "20-b"))
     with pytest.raises(HostError, match=r"^10-a said «no route» \(exit 7\)$"):
-        worker.work(host)
+        worker.deliver_queued_notifications(host)
     assert log(host) == ["b node7: one", "b node7: two"]
     (host.root / "up").touch()
-    worker.work(host)
+    worker.deliver_queued_notifications(host)
     assert log(host)[2:] == ["node7: one", "node7: two"]
 
 
@@ -107,25 +107,25 @@ def test_hanging_program_is_killed_at_timeout(host, monkeypatch):
     program(host, "20-b", 'echo "$2" >>$log')
     happens(host, "one", programs=("10-a", "20-b"))
     with pytest.raises(HostError, match=r"^10-a said nothing \(timed out after \d s\)$"):
-        worker.work(host)
+        worker.deliver_queued_notifications(host)
     assert log(host) == ["node7: one"]
 
 
 def test_event_older_than_a_day_is_dropped_after_one_last_attempt(host, capsys):
     program(host, "10-a", "echo try >>$log; exit 1")
     happens(host, "one")
-    worker.work(machine(host.root, later=worker.GIVEN_UP + 60))
+    worker.deliver_queued_notifications(machine(host.root, later=worker.GIVEN_UP + 60))
     assert log(host) == ["try"]
     assert capsys.readouterr().out == "blessed: 10-a said nothing (exit 1)\n"
     assert not queue.has_pending_deliveries(host)
 
 
-def test_clock_years_ahead_just_after_boot_drops_no_event(host):
+def test_wrong_clock_just_after_boot_does_not_expire_events(host):
     program(host, "10-a", "exit 1")
     happens(host, "one")
     (host.root / "proc/uptime").write_text("40.00 0.00\n")
     with pytest.raises(HostError, match="10-a said nothing"):
-        worker.work(machine(host.root, later=3e8))
+        worker.deliver_queued_notifications(machine(host.root, later=3e8))
     assert queue.has_pending_deliveries(host)
 
 
@@ -133,7 +133,7 @@ def test_events_left_at_total_time_limit_stay_queued(host):
     program(host, "10-a", 'echo "$2" >>$log')
     happens(host, "one", "two")
     clock = iter([0.0, 0.0, worker.MAX_SECONDS])
-    worker.work(machine(host.root, clock=lambda: next(clock)))
+    worker.deliver_queued_notifications(machine(host.root, clock=lambda: next(clock)))
     assert log(host) == ["node7: one"]
     assert queue.has_pending_deliveries(host)
 
@@ -144,16 +144,16 @@ def test_world_writable_program_is_not_run_until_mode_is_fixed(host):
     path.chmod(0o777)
     happens(host, "one")
     with pytest.raises(HostError, match=r"^10-a was not run: users other than root can change it"):
-        worker.work(host)
+        worker.deliver_queued_notifications(host)
     assert log(host) == []
     path.chmod(0o755)
-    worker.work(host)
+    worker.deliver_queued_notifications(host)
     assert log(host) == ["node7: one"]
 
 
 def test_events_for_removed_program_are_dropped(host):
     happens(host, "one")
-    worker.work(host)
+    worker.deliver_queued_notifications(host)
     assert not queue.has_pending_deliveries(host)
 
 
@@ -164,7 +164,7 @@ def test_event_stays_queued_if_json_file_cannot_be_written(host):
     with pytest.raises(
         HostError, match=r"was not run: /run/trialboot/notification\.json: Is a dir"
     ):
-        worker.work(host)
+        worker.deliver_queued_notifications(host)
     assert queue.has_pending_deliveries(host)
 
 
@@ -172,7 +172,7 @@ def test_requested_test_event_is_sent_once_to_every_program(host):
     for name in ("10-a", "20-b"):
         program(host, name, 'echo "$1 $2" >>$log')
     host.path(worker.TEST).touch()
-    worker.work(host)
-    worker.work(host)
+    worker.deliver_queued_notifications(host)
+    worker.deliver_queued_notifications(host)
     line = "test node7: a test of the notifications; nothing has happened"
     assert log(host) == [line, line]

@@ -13,7 +13,7 @@ from tests.unit.report.shown import lines_of
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import HostError
 from trialboot.core.trial.may_reboot import NOT_LOOKED_AT
-from trialboot.features.rehearsal.command import code_of, rehearsal_screen
+from trialboot.features.rehearsal.command import code_of, render_rehearsal_screen
 from trialboot.features.rehearsal.rules.result import Rehearsal
 
 
@@ -46,14 +46,14 @@ def test_refusal_is_shown_even_if_rehearsal_was_inconclusive() -> None:
         unknown="busy",
     )
     assert code_of(found) == 1
-    assert lines_of(rehearsal_screen(found)) == [
+    assert lines_of(render_rehearsal_screen(found)) == [
         "REFUSED: 6.2",
         "result Not rehearsed: busy.",
         "refused in a rehearsal its kernel could not use its initrd: junk",
     ]
 
 
-def test_progress_is_shown_while_the_unit_runs(shell: Shell) -> None:
+def test_progress_is_shown_while_rehearsal_unit_runs(shell: Shell) -> None:
     def systemd(*words: Any, **_: Any) -> Any:
         return {"Job": (int(shell.clock.seconds < 3),), "Result": "success"}.get(words[-1])
 

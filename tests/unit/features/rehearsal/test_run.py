@@ -17,7 +17,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.gate.board import Asked, Entry, Permission
 from trialboot.core.nextboot.change import Change, Kind
-from trialboot.core.record import plain
+from trialboot.core.record import to_json_value
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import Answer, Risk, Said
@@ -31,11 +31,15 @@ from trialboot.features.load_test.rules.result import (
 )
 from trialboot.features.load_test.rules.result import RefusedProgram as RefusedByVerifier
 from trialboot.features.rehearsal.guest.image import GuestContents, write_initramfs
-from trialboot.features.rehearsal.last_result import RECORD, can_rehearse, read_rehearsed_changes
+from trialboot.features.rehearsal.last_result import (
+    RECORD,
+    can_rehearse,
+    read_changes_with_rehearsal_result,
+)
 from trialboot.features.rehearsal.rules.guest import FOLDER, Guest, NetworkNeeds, Plan, Report
 from trialboot.features.rehearsal.rules.result import LostProgram, Rehearsal
 from trialboot.features.rehearsal.rules.root_disk import RootDisk
-from trialboot.features.rehearsal.run import read_root_disk, rehearse
+from trialboot.features.rehearsal.run import read_root_disk_spec, rehearse
 from trialboot.writers import store
 
 OLD, NEW = "6.12-old", "7.2-new"
@@ -87,7 +91,7 @@ class Guests:
         if nonce:  # the kernel's own initrd has no plan
             refuses = self.refusing and self.refusing in guest.kernel
             report = Report(nonce=nonce[1].decode(), test=_test(refuses=bool(refuses)))
-            self.host.write(f"{FOLDER}/result", json.dumps(plain(report)) + "\n")
+            self.host.write(f"{FOLDER}/result", json.dumps(to_json_value(report)) + "\n")
 
     @property
     def kernels(self) -> list[str]:
@@ -129,14 +133,14 @@ def _rehearse(guests: Guests, outlook: Outlook = OUTLOOK) -> Rehearsal:
     return found
 
 
-def test_clean_rehearsal_is_not_repeated_and_removes_its_files(guests: Guests) -> None:
+def test_passing_rehearsal_is_not_repeated_and_removes_its_files(guests: Guests) -> None:
     found = _rehearse(guests)
     assert (found.release, found.programs, found.taken, found.unknown) == (NEW, "cni-1", 1, "")
     assert guests.kernels == ["new", "new"]  # with its own initrd, and with ours
     assert not guests.host.host.exists(FOLDER)
 
 
-def test_refusal_triggers_a_second_run_and_a_run_of_current_kernel(guests: Guests) -> None:
+def test_refusal_triggers_retry_and_control_run_on_current_kernel(guests: Guests) -> None:
     guests.refusing = "new"
     found = _rehearse(guests)
     assert [each.program for each in found.refused] == ["cil_sock"]
@@ -174,7 +178,7 @@ def test_initrd_failure_counts_only_if_current_initrd_works_in_guest(
 
 
 @pytest.mark.parametrize("library", ["libbpf.so.1", "libbpf.so.0"])
-def test_the_guest_gets_the_libbpf_that_this_host_has(host: BootHost, library: str) -> None:
+def test_guest_initramfs_includes_libbpf_from_host(host: BootHost, library: str) -> None:
     """Ubuntu 22.04 has only libbpf.so.0."""
     host.write(f"/usr/lib/{library}", "the library")
     cache = f"\t{library} (libc6,{host.host.architecture.linker}) => /usr/lib/{library}\n"
@@ -183,7 +187,7 @@ def test_the_guest_gets_the_libbpf_that_this_host_has(host: BootHost, library: s
     assert b"the library" in door.path("/image").read_bytes()
 
 
-def test_several_initrds_are_joined_as_grub_does_it(guests: Guests) -> None:
+def test_multiple_initrds_are_concatenated_like_grub(guests: Guests) -> None:
     guests.host.write("/boot/microcode.img", "odd")
     guests.host.write(
         "/boot/grub/grub.cfg", MENU.replace("initrd /", "initrd /boot/microcode.img /")
@@ -222,9 +226,9 @@ def test_raid_root_is_emulated_as_one_disk_with_same_driver(host: BootHost) -> N
     host.write(f"/{array.relative_to(host.root)}/md/level", "raid1\n")
     _link(host, "/sys/devices/pci0/0000:00:1f.2/driver", "/sys/bus/pci/drivers/ahci")
     _link(host, "/sys/dev/block/9:0", str(array.relative_to(host.root)))
-    assert read_root_disk(host.host, "root=UUID=1-2 ro") == Unknown("mke2fs is not installed")
+    assert read_root_disk_spec(host.host, "root=UUID=1-2 ro") == Unknown("mke2fs is not installed")
     host.write("/usr/sbin/mke2fs")
-    assert read_root_disk(host.host, "root=UUID=1-2 ro") == RootDisk(
+    assert read_root_disk_spec(host.host, "root=UUID=1-2 ro") == RootDisk(
         root="UUID=1-2", uuid="1-2", label="top", driver="ahci"
     )
 
@@ -271,11 +275,13 @@ CANDIDATE = Candidate(parts=("kernel",), like="c")
 
 def test_rehearsal_is_due_only_if_enabled_and_qemu_is_installed(host: BootHost) -> None:
     assert not can_rehearse(host.host)
-    assert not read_rehearsed_changes(host.host, WANTED, (ROW,), None).is_due
+    assert not read_changes_with_rehearsal_result(host.host, WANTED, (ROW,), None).is_due
     host.write("/usr/bin/qemu-system-x86_64")
-    found = read_rehearsed_changes(host.host, WANTED, (ROW,), None)
+    found = read_changes_with_rehearsal_result(host.host, WANTED, (ROW,), None)
     assert (found.is_due, found.rows, found.sentence) == (True, (ROW,), "")
-    only_settings = read_rehearsed_changes(host.host, WANTED, (ROW,), None, runs=WANTED)
+    only_settings = read_changes_with_rehearsal_result(
+        host.host, WANTED, (ROW,), None, runs=WANTED
+    )
     assert not only_settings.is_due, "else it would begin again each minute"
     host.write("/etc/trialboot/trialboot.toml", "rehearsal.enabled = false")
     assert not can_rehearse(host.host)
@@ -286,21 +292,24 @@ def test_rehearsal_is_due_only_if_enabled_and_qemu_is_installed(host: BootHost) 
 def test_stored_result_is_valid_until_cni_programs_change(host: BootHost) -> None:
     host.write("/usr/bin/qemu-system-x86_64")
     store.save(host.host, RECORD, SHOWN)
-    found = read_rehearsed_changes(host.host, WANTED, (ROW,), None)
+    found = read_changes_with_rehearsal_result(host.host, WANTED, (ROW,), None)
     assert (found.is_due, found.taken_with) == (False, "cni-1")
     assert found.sentence == f"Rehearsed: {NEW} accepted 1 eBPF object."
     store.save(host.host, RECORD, replace(SHOWN, programs="cni-0"))
-    assert read_rehearsed_changes(host.host, WANTED, (ROW,), None).is_due
-    assert read_rehearsed_changes(host.host, Fingerprint("other"), (ROW,), None).sentence == ""
+    assert read_changes_with_rehearsal_result(host.host, WANTED, (ROW,), None).is_due
+    assert (
+        read_changes_with_rehearsal_result(host.host, Fingerprint("other"), (ROW,), None).sentence
+        == ""
+    )
 
 
 def test_success_in_cohort_downgrades_refusal_of_locally_compiled_program(host: BootHost) -> None:
     refused = LostProgram(name="sock.o", program="cil_sock", why="EINVAL: no", shipped=False)
     store.save(host.host, RECORD, replace(SHOWN, refused=(refused,)))
-    (row, _) = read_rehearsed_changes(host.host, WANTED, (ROW,), CANDIDATE).rows
+    (row, _) = read_changes_with_rehearsal_result(host.host, WANTED, (ROW,), CANDIDATE).rows
     assert row.risk is Risk.DANGER
     entry = Entry(node="node-b", said=Said.SOUND, at="", candidate=CANDIDATE)
     permission = Permission(answer=Answer.GO, why="")
     store.save(host.host, store.ASKED, Asked(at="", permission=permission, entries=(entry,)))
-    rows = read_rehearsed_changes(host.host, WANTED, (ROW,), CANDIDATE).rows
+    rows = read_changes_with_rehearsal_result(host.host, WANTED, (ROW,), CANDIDATE).rows
     assert {each.risk for each in rows} == {Risk.CAUTION}

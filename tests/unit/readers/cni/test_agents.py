@@ -21,7 +21,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.verify.facts import Agent
 from trialboot.core.verify.refusals import find_refusal_streaks
 from trialboot.readers.cni.agents import read_agents
-from trialboot.readers.cni.inventory import read_cni
+from trialboot.readers.cni.inventory import read_cni_inventory
 
 POD = f"kube-system_cilium-x7k2p_{CILIUM}"
 IMAGE = "quay.io/cilium/cilium:v1.17.2@sha256:" + "ab" * 32
@@ -204,7 +204,7 @@ def test_service_agent_restart_count_comes_from_systemd(node: Node) -> None:
     assert only(node) == Agent(name="ovs-vswitchd", age=500.0, restarts=4, image="")
 
 
-def test_restart_count_is_unknown_for_unit_unknown_to_systemd(node: Node) -> None:
+def test_restart_count_is_unknown_if_systemd_does_not_know_unit(node: Node) -> None:
     node.process(33, "kube-router", "0::/system.slice/odd.service\n")
     assert only(node).restarts is None
 
@@ -235,7 +235,7 @@ def test_agents_are_unknown_without_proc_uptime(tmp_path: Path) -> None:
 
 def test_read_cni_returns_configuration_and_agents(node: Node) -> None:
     cilium(node)
-    cni = read_cni(node.host)
+    cni = read_cni_inventory(node.host)
     assert cni.configuration is None
     assert [agent.name for agent in cni.agents] == ["cilium-agent"]
 
@@ -299,7 +299,7 @@ def test_only_tail_of_huge_log_is_read(node: Node) -> None:
     assert len(line) == 300
 
 
-def test_streak_spans_two_logs_and_counts_only_lines_dated_in_this_boot(
+def test_streak_spans_two_logs_and_ignores_lines_from_other_boots(
     node: Node,
 ) -> None:
     line = "2024-05-01T{}Z stderr F Verifier error\n".format

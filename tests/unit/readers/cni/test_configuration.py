@@ -65,7 +65,7 @@ def test_k3s_and_microk8s_folders_take_precedence_over_etc_cni(
 @pytest.mark.parametrize(
     ("settings", "used"), [(f'conf_dir = "{K3S}"\n', K3S), ("version = 3\n", FOLDER)]
 )
-def test_k3s_folder_counts_only_while_its_containerd_uses_it(
+def test_k3s_cni_folder_is_used_only_if_set_in_containerd_config(
     tmp_path: Path, settings: str, used: str
 ) -> None:
     write(tmp_path, "/var/lib/rancher/k3s/agent/etc/containerd/config.toml", settings)
@@ -128,7 +128,7 @@ def test_fifo_is_rejected_without_blocking(tmp_path: Path) -> None:
     assert why(tmp_path) == f"{FOLDER}/00-pipe.conf: it is not a regular file"
 
 
-def test_dangling_symlink_is_unknown_not_absent(tmp_path: Path) -> None:
+def test_dangling_symlink_makes_configuration_unknown(tmp_path: Path) -> None:
     write(tmp_path, f"{FOLDER}/kubeconfig", b"")
     (tmp_path / "etc/cni/net.d/00-a.conf").symlink_to("nowhere")
     assert why(tmp_path) == f"{FOLDER}/00-a.conf: No such file or directory"
@@ -197,7 +197,7 @@ def test_multus_cluster_network_is_resolved_by_path_or_name(
     assert plugins(tmp_path) == ("multus-shim", "calico", "portmap")
 
 
-def test_multus_in_pod_path_is_mapped_to_k3s_folder(tmp_path: Path) -> None:
+def test_multus_container_path_is_mapped_to_k3s_host_folder(tmp_path: Path) -> None:
     write(tmp_path, f"{K3S}/10-flannel.conflist", CALICO)
     multus(tmp_path, f"{K3S}/00-multus.conf", clusterNetwork=f"/host{FOLDER}/10-flannel.conflist")
     assert plugins(tmp_path) == ("multus", "calico", "portmap")

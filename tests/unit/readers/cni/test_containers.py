@@ -6,7 +6,7 @@ from tests.unit.readers.cni.nodes import CILIUM, identity, slice_of
 from trialboot.readers.cni.containers import (
     CgroupMembership,
     parse_cgroup_membership,
-    parse_container,
+    parse_container_name_and_image,
 )
 
 A = identity("a")
@@ -64,5 +64,7 @@ def test_cgroup_path_is_parsed_into_pod_container_or_unit(
 
 
 def test_control_characters_in_image_name_are_sanitized() -> None:
-    found = parse_container(b'{"annotations": {"io.kubernetes.cri.image-name": "a\\u001bb"}}')
+    found = parse_container_name_and_image(
+        b'{"annotations": {"io.kubernetes.cri.image-name": "a\\u001bb"}}'
+    )
     assert found.image == "a b"

@@ -29,13 +29,13 @@ from trialboot.readers.cni.logs import parse_refusals, read_verifier_kernel_warn
         ("2024-05-01T09:55:00Z stderr F all is well", None),
     ],
 )
-def test_refusal_lines_of_this_boot_are_returned_without_runtime_prefix(
+def test_bpf_load_errors_of_this_boot_are_returned_without_log_prefix(
     line: str, text: str | None
 ) -> None:
     assert [quote for _, quote in parse_refusals(line, BOOT)] == ([text] if text else [])
 
 
-def test_refusals_are_returned_newest_first() -> None:
+def test_bpf_load_errors_are_returned_newest_first() -> None:
     assert parse_refusals("failed to probe 1\nx\nfailed to probe 2\n", BOOT) == [
         (None, "failed to probe 2"),
         (None, "failed to probe 1"),

@@ -40,7 +40,7 @@ def before(attempt: int) -> pods.ContainerLog:
         ("more starts than runs ever", [log(1), log(2)], 40, 2),
     ],
 )
-def test_restarts_in_this_boot_are_counted_from_logs_and_starts(
+def test_restart_count_is_derived_from_log_files_and_container_starts(
     case: str, logs: list[pods.ContainerLog], starts: int | None, restarts: int | None
 ) -> None:
     assert pods.count_restarts(logs, starts) == restarts, case
@@ -76,7 +76,7 @@ def test_pods_are_keyed_by_uid_suffix_of_log_folder(tmp_path: Path) -> None:
     }
 
 
-def test_without_logs_there_are_no_pods(tmp_path: Path) -> None:
+def test_missing_pod_log_folder_yields_no_pods(tmp_path: Path) -> None:
     assert pods.read_pods_with_logs(Node(tmp_path).host) == {}
 
 
@@ -84,7 +84,9 @@ def test_without_logs_there_are_no_pods(tmp_path: Path) -> None:
     "root",
     ["/var/lib/kubelet", "/var/lib/k0s/kubelet", "/var/snap/microk8s/common/var/lib/kubelet"],
 )
-def test_starts_are_counted_in_every_known_kubelet_root(tmp_path: Path, root: str) -> None:
+def test_container_starts_are_counted_in_every_known_kubelet_root(
+    tmp_path: Path, root: str
+) -> None:
     node = Node(tmp_path)
     for number, at in enumerate((BEGAN - 50, BEGAN + 50, BEGAN + 90)):
         node.start(CILIUM, "agent", number, at, root)
@@ -102,7 +104,7 @@ def test_start_count_is_unknown_for_folder_with_too_many_files(tmp_path: Path) -
     assert pods.count_container_starts(Node(tmp_path).host, pod, "agent", BOOT) is None
 
 
-def test_this_boot_spans_kernel_start_until_now(tmp_path: Path) -> None:
+def test_boot_time_span_runs_from_kernel_start_until_now(tmp_path: Path) -> None:
     assert pods.read_boot_time_span(Node(tmp_path).host) == BOOT
     assert [BOOT.includes(BEGAN + at) for at in (-1, 0, 600, 629, 700)] == [
         False,
@@ -149,4 +151,4 @@ def test_non_host_network_pods_are_counted_from_kubelet_folders(
         folder.mkdir()
         if text is not None:
             (folder / "etc-hosts").write_text(text)
-    assert pods.count_bound_pods(folder_host(tmp_path)) == bound
+    assert pods.count_pod_network_pods(folder_host(tmp_path)) == bound

@@ -17,7 +17,7 @@ def container(node: Node) -> PodContainer:
     return with_container_age_and_restarts(node.host, VIEW).pods[0].containers[0]
 
 
-def test_a_container_is_as_old_as_its_oldest_process(tmp_path: Path) -> None:
+def test_container_age_is_age_of_oldest_process(tmp_path: Path) -> None:
     node = Node(tmp_path)
     node.process(20, "probe", slice_of(CILIUM, identity("a")), age=1)
     node.process(30, "driver", slice_of(CILIUM, identity("a")), age=200)
@@ -31,7 +31,7 @@ def test_container_without_local_process_is_not_marked_running(tmp_path: Path) -
     assert container(node) == REPORTED
 
 
-def test_only_restarts_of_this_boot_count(tmp_path: Path) -> None:
+def test_restart_count_excludes_earlier_boots(tmp_path: Path) -> None:
     node = Node(tmp_path)
     node.log(f"ns_csi_{CILIUM}", "main", 6, at=BEGAN - 60)
     for attempt in (7, 8, 9):

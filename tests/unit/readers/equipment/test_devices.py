@@ -7,7 +7,10 @@ import pytest
 from tests.fakes.folder import write
 from trialboot.core.nextboot.facts import Device
 from trialboot.host.door import Host
-from trialboot.readers.equipment.devices import parse_microcode, read_devices
+from trialboot.readers.equipment.devices import (
+    parse_microcode_revisions,
+    read_device_firmware_versions,
+)
 
 NVIDIA = """\
 Model: \t\t NVIDIA A100-SXM4-80GB
@@ -81,7 +84,7 @@ def host(root: Path, files: dict[str, str]) -> Host:
 def test_firmware_version_is_read_for_each_device_kind(
     tmp_path: Path, files: dict[str, str], device: Device
 ) -> None:
-    assert read_devices(host(tmp_path, files)) == ((device,), ())
+    assert read_device_firmware_versions(host(tmp_path, files)) == ((device,), ())
 
 
 def test_host_without_firmware_files_yields_no_devices_or_errors(tmp_path: Path) -> None:
@@ -90,14 +93,14 @@ def test_host_without_firmware_files_yields_no_devices_or_errors(tmp_path: Path)
         "sys/block/vda/device/vendor": "0x1af4\n",
         "sys/class/infiniband/rxe0/node_guid": "0\n",
     }
-    assert read_devices(Host(root=tmp_path)) == ((), ())
-    assert read_devices(host(tmp_path, files)) == ((), ())
+    assert read_device_firmware_versions(Host(root=tmp_path)) == ((), ())
+    assert read_device_firmware_versions(host(tmp_path, files)) == ((), ())
 
 
 def test_nvidia_vbios_and_firmware_versions_are_read(tmp_path: Path) -> None:
     place = f"proc/driver/nvidia/gpus/{BUS}/information"
     name = f"{BUS} NVIDIA A100-SXM4-80GB"
-    assert read_devices(host(tmp_path, {place: NVIDIA}))[0] == (
+    assert read_device_firmware_versions(host(tmp_path, {place: NVIDIA}))[0] == (
         Device(kind="gpu", name=f"{name} Video BIOS", running="92.00.45.00.03"),
         Device(kind="gpu", name=f"{name} GPU Firmware", running="535.183.01"),
     )
@@ -105,7 +108,7 @@ def test_nvidia_vbios_and_firmware_versions_are_read(tmp_path: Path) -> None:
 
 def test_all_distinct_microcode_revisions_are_read() -> None:
     text = "microcode\t: 0x2\nmicrocode\t: 0x10\nmicrocode\t: 0x2\nxmicrocode : 0x3\n"
-    assert parse_microcode(text) == ("0x10", "0x2")
+    assert parse_microcode_revisions(text) == ("0x10", "0x2")
 
 
 def test_unreadable_source_is_reported_and_others_are_still_read(
@@ -113,7 +116,9 @@ def test_unreadable_source_is_reported_and_others_are_still_read(
 ) -> None:
     (tmp_path / "sys/class/dmi/id/bios_version").mkdir(parents=True)
     (tmp_path / "sys/class/infiniband").symlink_to("infiniband")
-    found, unread = read_devices(host(tmp_path, {"proc/cpuinfo": "microcode : 0x1\n"}))
+    found, unread = read_device_firmware_versions(
+        host(tmp_path, {"proc/cpuinfo": "microcode : 0x1\n"})
+    )
     assert found == (Device(kind="microcode", name="CPU", running="0x1"),)
     assert unread == (
         "/sys/class/dmi/id/bios_version: Is a directory",
@@ -123,6 +128,6 @@ def test_unreadable_source_is_reported_and_others_are_still_read(
 
 def test_device_strings_are_sanitized_and_truncated(tmp_path: Path) -> None:
     files = {"sys/block/sda/device/rev": "\x1b[31m \t1\x00" + "x" * 500}
-    ((device,), _) = read_devices(host(tmp_path, files))
+    ((device,), _) = read_device_firmware_versions(host(tmp_path, files))
     assert device.running.startswith("?[31m 1?xx")
     assert len(device.running) == 200

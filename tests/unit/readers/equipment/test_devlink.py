@@ -14,14 +14,14 @@ from tests.unit.readers.equipment.devlink_answers import (
     message,
 )
 from trialboot.core.nextboot.facts import Device
-from trialboot.readers.equipment.devlink import read_devlink
+from trialboot.readers.equipment.devlink import read_devlink_firmware_versions
 
 DONE = ended(3)
 NAME = "pci/0000:3b:00.0"
 
 
 def test_stored_firmware_version_is_reported_with_running_version() -> None:
-    assert read_devlink(kernel(FOUND + ended(2), WAITING + DONE)) == (
+    assert read_devlink_firmware_versions(kernel(FOUND + ended(2), WAITING + DONE)) == (
         (
             Device(kind="devlink", name=f"{NAME} fw.mgmt", running="7.2.1", stored="7.4.0"),
             Device(kind="devlink", name=f"{NAME} fw.undi", running="1.3"),
@@ -31,15 +31,17 @@ def test_stored_firmware_version_is_reported_with_running_version() -> None:
 
 
 def test_kernel_without_devlink_yields_no_devices_or_errors() -> None:
-    assert read_devlink(kernel(ended(2, -errno.ENOENT))) == ((), ())
+    assert read_devlink_firmware_versions(kernel(ended(2, -errno.ENOENT))) == ((), ())
 
 
 def test_empty_dump_yields_no_devices_or_errors() -> None:
-    assert read_devlink(kernel(FOUND + ended(2), DONE)) == ((), ())
+    assert read_devlink_firmware_versions(kernel(FOUND + ended(2), DONE)) == ((), ())
 
 
 def test_done_message_without_error_code_counts_as_success() -> None:
-    devices, _ = read_devlink(kernel(FOUND + ended(2), WAITING + message(3, b"")))
+    devices, _ = read_devlink_firmware_versions(
+        kernel(FOUND + ended(2), WAITING + message(3, b""))
+    )
     assert devices[0].running == "7.2.1"
 
 
@@ -61,11 +63,11 @@ def test_done_message_without_error_code_counts_as_success() -> None:
 def test_netlink_failure_is_returned_as_error_message(
     answers: tuple[bytes | int, ...], why: str
 ) -> None:
-    assert read_devlink(kernel(*answers)) == ((), (why,))
+    assert read_devlink_firmware_versions(kernel(*answers)) == ((), (why,))
 
 
 def test_socket_timeout_is_returned_as_error_message() -> None:
     def slow(_: bytes) -> Iterator[bytes]:
         raise TimeoutError("timed out")
 
-    assert read_devlink(slow) == ((), ("devlink: timed out",))
+    assert read_devlink_firmware_versions(slow) == ((), ("devlink: timed out",))

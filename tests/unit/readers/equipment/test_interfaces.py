@@ -105,7 +105,7 @@ def test_module_name_comes_from_sysfs_and_other_fields_from_ethtool(tmp_path: Pa
     )
 
 
-def test_lower_devices_of_default_route_interface_are_flagged_too(tmp_path: Path) -> None:
+def test_lower_devices_inherit_default_route_flag(tmp_path: Path) -> None:
     net = Net(tmp_path)
     net.routes(IPV4, IPV6)
     net.add("bond0.7", lower=("bond0",))
@@ -141,7 +141,7 @@ def test_cycle_in_lower_devices_does_not_loop(tmp_path: Path) -> None:
     assert [row.default_route for row in net.read(kernel())] == [True, True]
 
 
-def test_a_host_without_ipv6_is_read(tmp_path: Path) -> None:
+def test_missing_ipv6_route_file_is_not_an_error(tmp_path: Path) -> None:
     net = Net(tmp_path)
     (tmp_path / "proc/net/ipv6_route").unlink()
     assert net.read(kernel()) == ()
@@ -159,7 +159,7 @@ def test_ethtool_permission_error_makes_interfaces_unknown(tmp_path: Path) -> No
     assert net.read(kernel(eth0=errno.EPERM)) == Unknown("driver of eth0: Operation not permitted")
 
 
-def test_routes_or_links_that_cannot_be_read_are_unknown(tmp_path: Path) -> None:
+def test_unreadable_routes_or_links_make_interfaces_unknown(tmp_path: Path) -> None:
     net = Net(tmp_path)
     (tmp_path / "proc/net/route").unlink()
     assert net.read(kernel()) == Unknown("/proc/net/route: No such file or directory")

@@ -123,7 +123,7 @@ def check_known_good(host: DoctorFacts) -> DoctorRow:
     if kept is None and host.uncontrolled:
         return note("none: it needs a boot loader that trialboot can write")
     if kept is None or not kept.pinned:
-        return _check_running_can_be_kept(host) or _describe_not_kept_yet(host, kept)
+        return _check_boot_set_can_be_kept(host) or _make_nothing_kept_row(host, kept)
     return _check_pinned_known_good(host, kept)
 
 
@@ -141,7 +141,7 @@ def _check_pinned_known_good(host: DoctorFacts, kept: KnownGoodFacts) -> DoctorR
     return fine(f"{kept.release} is proven and kept, and its hashes match")
 
 
-def _check_running_can_be_kept(host: DoctorFacts) -> DoctorRow | None:
+def _check_boot_set_can_be_kept(host: DoctorFacts) -> DoctorRow | None:
     """Return why the running boot set cannot be kept; None if it can or another row says why."""
     if not host.unread_running or isinstance(host.menu, Unknown):
         return None
@@ -154,7 +154,7 @@ def _check_running_can_be_kept(host: DoctorFacts) -> DoctorRow | None:
     return warning(text, FIRST_REBOOT)
 
 
-def _describe_not_kept_yet(host: DoctorFacts, kept: KnownGoodFacts | None) -> DoctorRow:
+def _make_nothing_kept_row(host: DoctorFacts, kept: KnownGoodFacts | None) -> DoctorRow:
     """Describe a host on which nothing is kept yet, but can be."""
     remedy = "" if host.is_armed else "trialboot arm"
     if host.provisional:
@@ -224,7 +224,8 @@ def check_default_entry(host: DoctorFacts) -> DoctorRow | None:
     if menu.loader == GRUB_BLS and menu.default_spec != SAVED:
         text = f"GRUB_DEFAULT is «{menu.default_spec}», not saved"
         return blocks(
-            text, f"set GRUB_DEFAULT=saved in /etc/default/grub; {_regenerate_menu_command(menu)}"
+            text,
+            f"set GRUB_DEFAULT=saved in /etc/default/grub; {_menu_regeneration_command(menu)}",
         )
     return _check_pinned_default(host, menu)
 
@@ -247,7 +248,7 @@ def _check_default_overrides(
     if menu.sets_default:
         text = f"{menu.sets_default} overrides the one-shot: no change can be tried"
         remedy = "remove «set default» there, and name the entry in GRUB_DEFAULT"
-        return blocks(text, f"{remedy}; {_regenerate_menu_command(menu)}")
+        return blocks(text, f"{remedy}; {_menu_regeneration_command(menu)}")
     if isinstance(grub, GrubConfigFacts) and grub.other_default:
         file = grub.other_default[0]
         text = f"{file} sets GRUB_DEFAULT or GRUB_SAVEDEFAULT after trialboot.cfg"
@@ -255,7 +256,7 @@ def _check_default_overrides(
     return None
 
 
-def _regenerate_menu_command(menu: Menu) -> str:
+def _menu_regeneration_command(menu: Menu) -> str:
     """Return the command that regenerates this menu."""
     return "grub2-mkconfig -o /boot/grub2/grub.cfg" if menu.loader == GRUB_BLS else "update-grub"
 
@@ -273,7 +274,7 @@ def check_ambiguous_entries(host: DoctorFacts) -> DoctorRow | None:
     return note(text, "give each entry an id of its own, one kernel, and literal arguments")
 
 
-def check_menu_is_unattended(host: DoctorFacts) -> DoctorRow | None:
+def check_menu_needs_no_input(host: DoctorFacts) -> DoctorRow | None:
     """Judge whether a trial can begin and end without a person at the menu."""
     grub, menu = host.grub, host.menu
     if isinstance(menu, Menu) and menu.loader == SYSTEMD_BOOT and menu.waits:

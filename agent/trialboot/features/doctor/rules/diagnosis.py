@@ -22,7 +22,7 @@ ROWS: Final[Mapping[str, Callable[[DoctorFacts], DoctorRow | None]]] = {
     "known-good entry": boot.check_known_good_entry,
     "default": boot.check_default_entry,
     "entries": boot.check_ambiguous_entries,
-    "menu": boot.check_menu_is_unattended,
+    "menu": boot.check_menu_needs_no_input,
     "room in /boot": boot.check_free_space_in_boot,
     "panic= of this boot": partial(host.check_panic_argument, "running"),
     "panic= of the next boot": partial(host.check_panic_argument, "next"),

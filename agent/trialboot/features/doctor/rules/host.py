@@ -101,12 +101,12 @@ def _remedy_if_has_watchdog(host: DoctorFacts, command: str) -> str:
 def check_initrd_watchdog(host: DoctorFacts) -> DoctorRow:
     """Judge whether a hang before systemd runs ends in a reset."""
     early = host.watchdogs.early
-    rebuild = rebuild_initrds_command(has_dracut=host.has_dracut)
+    rebuild = initrd_rebuild_command(has_dracut=host.has_dracut)
     remedy = rebuild if host.watchdogs.asked_early else _remedy_if_has_watchdog(host, _SET_EARLY)
     return _row_from_problems(initrd_watchdog_obstacles(early), "armed there", remedy, early)
 
 
-def rebuild_initrds_command(*, has_dracut: bool) -> str:
+def initrd_rebuild_command(*, has_dracut: bool) -> str:
     """Return the command that rebuilds all initrds."""
     return "dracut -f --regenerate-all" if has_dracut else "update-initramfs -u -k all"
 
@@ -141,7 +141,7 @@ def check_rescue_mode(host: DoctorFacts) -> DoctorRow:
         return unknown(host.rescue.why)
     if host.rescue:
         text = f"{', '.join(host.rescue)} not enabled: a trial that ends there waits"
-        remedy = _enable_units_remedy(
+        remedy = _remedy_for_disabled_units(
             host, "trialboot-standstill.service trialboot-late-start.timer"
         )
         return lowers(text, remedy)
@@ -202,10 +202,10 @@ def check_boot_complete_target(host: DoctorFacts) -> DoctorRow:
     if host.gate:
         return fine("waits for the verdict where boots are counted")
     text = "does not wait for the verdict: services that rely on it mark a boot as good too early"
-    return note(text, _enable_units_remedy(host, "trialboot-boot-check.service"))
+    return note(text, _remedy_for_disabled_units(host, "trialboot-boot-check.service"))
 
 
-def _enable_units_remedy(host: DoctorFacts, units: str) -> str:
+def _remedy_for_disabled_units(host: DoctorFacts, units: str) -> str:
     """Return how to enable units. An installation by pip alone has none."""
     if host.has_units:
         return f"systemctl enable {units}"
@@ -232,7 +232,7 @@ def check_daemon(host: DoctorFacts) -> DoctorRow:
     text = f"trialbootd does not answer ({host.daemon}): no trial would be judged"
     if host.invalid:
         return lowers(text, f"correct the configuration first: {host.invalid}")
-    return lowers(text, _enable_units_remedy(host, "--now trialbootd.service"))
+    return lowers(text, _remedy_for_disabled_units(host, "--now trialbootd.service"))
 
 
 def check_units_enabled(host: DoctorFacts) -> DoctorRow | None:

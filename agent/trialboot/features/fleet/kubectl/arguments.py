@@ -12,7 +12,7 @@ from trialboot.core.errors import TrialbootError
 from trialboot.features.fleet.kubectl import commands
 from trialboot.host.kubectl import Kubectl
 from trialboot.host.output import write
-from trialboot.report.layout import Block, Command, detect_terminal_style, render
+from trialboot.report.layout import Block, Command, detect_terminal_style, render_blocks
 
 PASSED_ON: Final = ("context", "kubeconfig", "cluster", "user", "as", "request-timeout")
 """The options that each call of kubectl gets."""
@@ -79,7 +79,7 @@ def _build_parser() -> argparse.ArgumentParser:
 
 
 def _run_command(kubectl: Kubectl, given: dict[str, Any]) -> list[Block]:
-    confirm = partial(_confirm, yes=given.get("yes", False))
+    confirm = partial(_require_confirmation, yes=given.get("yes", False))
     change = " ".join(given.get("change", ()))
     if given.get("cancel"):
         return commands.cancel_recall(kubectl, change)
@@ -94,7 +94,7 @@ def _run_command(kubectl: Kubectl, given: dict[str, Any]) -> list[Block]:
     return run[given["command"] or "status"]()
 
 
-def _confirm(plan: Sequence[Block], *, yes: bool) -> None:
+def _require_confirmation(plan: Sequence[Block], *, yes: bool) -> None:
     """Show what will be done, and raise unless the user agrees. Without a terminal that is no."""
     _print_screen(sys.stderr, plan)
     if not yes and sys.stdin.isatty():
@@ -112,4 +112,7 @@ def _print_screen(stream: TextIO, screen: Sequence[Block], options: Sequence[str
         else block
         for block in screen
     )
-    write(stream, "".join(f"{line}\n" for line in render(blocks, detect_terminal_style(stream))))
+    write(
+        stream,
+        "".join(f"{line}\n" for line in render_blocks(blocks, detect_terminal_style(stream))),
+    )

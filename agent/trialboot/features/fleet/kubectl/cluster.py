@@ -48,16 +48,16 @@ def patch_board(kubectl: Kubectl, data: Mapping[str, str | None], version: str =
     """Set or delete keys of the board; with `version`, only if it is still as it was read."""
     metadata = {"metadata": {"resourceVersion": version}} if version else {}
     return _parse_stored_board(
-        _merge_patch(kubectl, _BOARD, {**metadata, "data": dict(data)})
+        _apply_merge_patch(kubectl, _BOARD, {**metadata, "data": dict(data)})
     ).board
 
 
 def annotate_node(kubectl: Kubectl, node: str, key: str, value: str) -> None:
     """Set an annotation of a Node."""
-    _merge_patch(kubectl, ("node", node), {"metadata": {"annotations": {key: value}}})
+    _apply_merge_patch(kubectl, ("node", node), {"metadata": {"annotations": {key: value}}})
 
 
-def _merge_patch(kubectl: Kubectl, target: tuple[str, ...], patch: object) -> dict[str, Any]:
+def _apply_merge_patch(kubectl: Kubectl, target: tuple[str, ...], patch: object) -> dict[str, Any]:
     return kubectl.run("patch", *target, "--type=merge", f"--patch={json.dumps(patch)}")
 
 

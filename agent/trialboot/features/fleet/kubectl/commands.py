@@ -7,7 +7,7 @@ from typing import TypeAlias
 from trialboot.core.errors import TrialbootError
 from trialboot.core.gate.board import Board, Gate
 from trialboot.core.words import Said
-from trialboot.features.fleet.board_reports import mistake_rows
+from trialboot.features.fleet.board_reports import render_board_error_rows
 from trialboot.features.fleet.kubectl.cluster import (
     StoredBoard,
     annotate_node,
@@ -19,9 +19,9 @@ from trialboot.features.fleet.kubectl.cluster import (
 from trialboot.features.fleet.kubectl.status_screen import (
     format_count,
     format_node_names,
-    status_screen,
+    render_status_screen,
 )
-from trialboot.features.fleet.kubectl.why_screen import why_screen
+from trialboot.features.fleet.kubectl.why_screen import render_why_screen
 from trialboot.features.fleet.rules.decision import find_recalled_part
 from trialboot.features.fleet.rules.messages import entry_key
 from trialboot.features.fleet.rules.overview import (
@@ -41,13 +41,13 @@ Confirm: TypeAlias = Callable[[Sequence[Block]], None]
 def show_rollout_status(kubectl: Kubectl, *, all_nodes: bool) -> list[Block]:
     """Return the state of the rollout."""
     found, board = _read_statuses_and_board(kubectl)
-    return status_screen(found, board, kubectl.timestamp(), all_nodes=all_nodes)
+    return render_status_screen(found, board, kubectl.timestamp(), all_nodes=all_nodes)
 
 
 def explain_node(kubectl: Kubectl, name: str) -> list[Block]:
     """Return one node's state and its reason."""
     found, board = _read_statuses_and_board(kubectl)
-    return why_screen(
+    return render_why_screen(
         _find_node_status(found, name), board, read_events(kubectl, name), kubectl.timestamp()
     )
 
@@ -59,7 +59,7 @@ def pause_rollout(kubectl: Kubectl) -> list[Block]:
     was = "; the gate was open" if before is Gate.OPEN else ""
     return [
         Headline(Tone.WARNING, "PAUSED", f"no node begins a trial, and running ones go on{was}"),
-        Table(mistake_rows(board.unread)),
+        Table(render_board_error_rows(board.unread)),
         "",
         Command("kubectl trialboot resume", "To go on:"),
     ]
@@ -71,7 +71,10 @@ def resume_rollout(kubectl: Kubectl) -> list[Block]:
     board = patch_board(kubectl, {"gate": Gate.ASKS})
     if board.rules.gate is not Gate.ASKS:
         raise TrialbootError(f"a mistake on the board stops all nodes: {'; '.join(board.unread)}")
-    return [Headline(Tone.GOOD, "RESUMED", "nodes take turns"), Table(mistake_rows(board.unread))]
+    return [
+        Headline(Tone.GOOD, "RESUMED", "nodes take turns"),
+        Table(render_board_error_rows(board.unread)),
+    ]
 
 
 def request_retry(kubectl: Kubectl, name: str, confirm: Confirm) -> list[Block]:

@@ -10,8 +10,8 @@ from typing import Final
 
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import ENOUGH, Board, Gate, Rules
-from trialboot.core.timestamp import Timestamp, format_short_time, seconds_since
-from trialboot.features.fleet.board_reports import format_change, mistake_rows
+from trialboot.core.timestamp import Timestamp, format_short_time, seconds_between
+from trialboot.features.fleet.board_reports import format_change, render_board_error_rows
 from trialboot.features.fleet.rules.decision import find_recalled_part
 from trialboot.features.fleet.rules.messages import NAME, NAMESPACE
 from trialboot.features.fleet.rules.overview import (
@@ -20,7 +20,16 @@ from trialboot.features.fleet.rules.overview import (
     RolloutStage,
     summarize_changes,
 )
-from trialboot.report.layout import Block, Cell, ColoredText, Command, Headline, Table, Tone, faint
+from trialboot.report.layout import (
+    Block,
+    Cell,
+    ColoredText,
+    Command,
+    Headline,
+    Table,
+    Tone,
+    dimmed_text,
+)
 
 MAX_NODES: Final = 30
 """In a larger cluster only `MAX_OF_A_STAGE` nodes of each stage are listed."""
@@ -53,7 +62,7 @@ _Answer = tuple[Headline, str]
 """A headline, and the command to type next; empty if there is none."""
 
 
-def status_screen(
+def render_status_screen(
     found: Sequence[NodeRolloutStatus],
     board: Board | None,
     now: Timestamp,
@@ -62,19 +71,19 @@ def status_screen(
 ) -> list[Block]:
     """Return the screen. Without `all_nodes`, a large cluster is abridged."""
     headline, command = next(_headlines_by_urgency(_NodesByStage(found), board, now))
-    changes = [_change_row(each) for each in summarize_changes(found, board, now)]
+    changes = [_render_change_row(each) for each in summarize_changes(found, board, now)]
     header = ("CHANGE", "PROVEN", "TRYING", "WAITING", "FAILED", "")
     rules = _describe_rules(board.rules) if board else "none: nodes take no turns"
     has_older = any(_runs_older_trialboot(each) for each in found)
     return [
         headline,
         "",
-        *_node_table_blocks(found, now, all_nodes=all_nodes),
+        *_render_node_table(found, now, all_nodes=all_nodes),
         "",
         Table(changes, header if changes else ()),
         "",
-        Table([("board", rules), *mistake_rows(board.unread if board else ())]),
-        faint(_OLDER) if has_older else "",
+        Table([("board", rules), *render_board_error_rows(board.unread if board else ())]),
+        dimmed_text(_OLDER) if has_older else "",
         "",
         Command(command) if command else "",
     ]
@@ -117,7 +126,7 @@ def format_node_names(nodes: Iterable[str]) -> str:
 
 
 def _format_deadline(at: Timestamp, now: Timestamp) -> str:
-    minutes = ceil(seconds_since(now, at) / 60)
+    minutes = ceil(seconds_between(now, at) / 60)
     left = f"in {_format_duration(60 * minutes)}" if minutes > 0 else "due"
     return f"{format_short_time(at)} ({left})"
 
@@ -154,7 +163,7 @@ def _headlines_by_urgency(
 ) -> Iterator[_Answer]:
     """Yield each true headline, the most urgent first. There is always one."""
     rules = board.rules if board else Rules()
-    yield from _needs_operator_headlines(fleet, rules)
+    yield from _headlines_for_urgent_nodes(fleet, rules)
     if rules.gate is Gate.CLOSED:
         busy = fleet.format_stage_counts(
             RolloutStage.TRYING,
@@ -165,7 +174,7 @@ def _headlines_by_urgency(
         )
         text = f"no node begins a trial{busy and f'; {busy}'}"
         yield Headline(Tone.WARNING, "PAUSED", text), "kubectl trialboot resume"
-    yield from _setback_headlines(fleet, rules)
+    yield from _recall_and_failure_headlines(fleet, rules)
     yield from _rollout_headlines(fleet, board, now)
     if steady := fleet.in_stages(RolloutStage.STEADY):
         text = f"no change is under way on {format_count(len(steady), 'armed node')}"
@@ -173,36 +182,39 @@ def _headlines_by_urgency(
     yield Headline(Tone.WARNING, "NOT ARMED", "trialboot is armed on no node of this cluster"), ""
 
 
-def _why_command_line(standing: NodeRolloutStatus) -> str:
+def _format_kubectl_why_command(standing: NodeRolloutStatus) -> str:
     return f"kubectl trialboot why {standing.node.name}"
 
 
-def _format_names(found: Iterable[NodeRolloutStatus]) -> str:
+def _format_names_from_statuses(found: Iterable[NodeRolloutStatus]) -> str:
     return format_node_names(each.node.name for each in found)
 
 
-def _needs_operator_headlines(fleet: _NodesByStage, rules: Rules) -> Iterator[_Answer]:
+def _headlines_for_urgent_nodes(fleet: _NodesByStage, rules: Rules) -> Iterator[_Answer]:
     if urgent := fleet.in_stages(*NEEDS_PERSON):
         first, *others = urgent
-        more = f"; see also {_format_names(others)}" if others else ""
+        more = f"; see also {_format_names_from_statuses(others)}" if others else ""
         yield (
             Headline(Tone.BAD, "NEEDS YOU", f"{first.node.name} is {first.stage}{more}"),
-            _why_command_line(first),
+            _format_kubectl_why_command(first),
         )
     if isinstance(rules.gate, Unknown):
         text = "no node begins a trial, because of a mistake on the board"
         yield Headline(Tone.BAD, "NEEDS YOU", text), _EDIT_BOARD
 
 
-def _setback_headlines(fleet: _NodesByStage, rules: Rules) -> Iterator[_Answer]:
+def _recall_and_failure_headlines(fleet: _NodesByStage, rules: Rules) -> Iterator[_Answer]:
     """Yield the headlines for recalls, failures, and nodes that got worse."""
     if recalled := fleet.in_stages(RolloutStage.RECALLED):
-        text = f"{format_count(len(recalled), 'node')} still to go back: {_format_names(recalled)}"
+        text = (
+            f"{format_count(len(recalled), 'node')} still to go back: "
+            f"{_format_names_from_statuses(recalled)}"
+        )
         yield Headline(Tone.WARNING, "RECALLING", text), ""
     yield from _failure_headlines(fleet, rules)
     if worse := fleet.in_stages(RolloutStage.WORSE):
-        text = f"{_format_names(worse)} got worse, with no change to blame"
-        yield Headline(Tone.BAD, "WORSE", text), _why_command_line(worse[0])
+        text = f"{_format_names_from_statuses(worse)} got worse, with no change to blame"
+        yield Headline(Tone.BAD, "WORSE", text), _format_kubectl_why_command(worse[0])
 
 
 def _failure_headlines(fleet: _NodesByStage, rules: Rules) -> Iterator[_Answer]:
@@ -218,9 +230,9 @@ def _failure_headlines(fleet: _NodesByStage, rules: Rules) -> Iterator[_Answer]:
             _nodes_sharing_change(fleet.in_stages(RolloutStage.FAILED), first),
             _nodes_sharing_change(going, first),
         )
-        where = f" on {_format_names(failed)}" if failed else ""
+        where = f" on {_format_names_from_statuses(failed)}" if failed else ""
         text = f"{format_change(first.parts) or 'a change'} has failed{where}"
-        command = _why_command_line((*failed, first)[0])
+        command = _format_kubectl_why_command((*failed, first)[0])
         if exposed:
             more = f"{format_count(len(exposed), 'node')} may still run it"
             yield Headline(Tone.BAD, "FAILED", f"{text}; {more}"), command
@@ -250,16 +262,19 @@ def _rollout_headlines(
     if fleet.in_stages(RolloutStage.TRYING, RolloutStage.SOAKING):
         yield Headline(Tone.GOOD, "ROLLING OUT", f"{what}: {tally}"), ""
     elif cleared := fleet.in_stages(RolloutStage.CLEARED):
-        text = f"{what} needs a reboot of {_format_names(cleared)}"
+        text = f"{what} needs a reboot of {_format_names_from_statuses(cleared)}"
         yield Headline(Tone.WARNING, "WAITING", text), ""
     else:
-        yield Headline(Tone.WARNING, "WAITING", f"{what}: {tally}"), _why_command_line(busy[0])
+        yield (
+            Headline(Tone.WARNING, "WAITING", f"{what}: {tally}"),
+            _format_kubectl_why_command(busy[0]),
+        )
 
 
 # --- tables -------------------------------------------------------------------------------------
 
 
-def _node_table_blocks(
+def _render_node_table(
     found: Sequence[NodeRolloutStatus], now: Timestamp, *, all_nodes: bool
 ) -> list[Block]:
     seen: Counter[RolloutStage] = Counter()
@@ -267,13 +282,13 @@ def _node_table_blocks(
     for each in found:
         seen[each.stage] += 1
         if all_nodes or len(found) <= MAX_NODES or seen[each.stage] <= MAX_OF_A_STAGE:
-            rows.append(_node_row(each, now))
+            rows.append(_render_node_row(each, now))
     hidden = (f"{seen[s] - MAX_OF_A_STAGE} {s}" for s in RolloutStage if seen[s] > MAX_OF_A_STAGE)
     more = f"  … and {', '.join(hidden)}; --all lists them" if len(rows) < len(found) else ""
     return [Table(rows, ("NODE", "STATE", "KNOWN-GOOD", "CHANGE", "DETAIL"), most=3), more]
 
 
-def _node_row(standing: NodeRolloutStatus, now: Timestamp) -> tuple[Cell, ...]:
+def _render_node_row(standing: NodeRolloutStatus, now: Timestamp) -> tuple[Cell, ...]:
     node, stage = standing.node, standing.stage
     state = ColoredText(TONES[stage], stage, "*" if _runs_older_trialboot(standing) else "")
     change = _abbreviate_change(standing.parts) or "-"
@@ -290,7 +305,7 @@ def _runs_older_trialboot(standing: NodeRolloutStatus) -> bool:
     }
 
 
-def _change_row(change: ChangeProgress) -> tuple[Cell, ...]:
+def _render_change_row(change: ChangeProgress) -> tuple[Cell, ...]:
     proven = len(change.proven)
     where = f"on {format_node_names(change.failed)}" if change.failed else ""
     return (

@@ -7,10 +7,14 @@ from trialboot.core.candidate import Candidate
 from trialboot.core.gate.board import Asked, Board, Gate, Permission
 from trialboot.core.timestamp import Timestamp, format_short_time
 from trialboot.core.words import Answer
-from trialboot.features.fleet.board_reports import format_change, mistake_rows, report_blocks
+from trialboot.features.fleet.board_reports import (
+    format_change,
+    render_board_error_rows,
+    render_reports_table,
+)
 from trialboot.features.fleet.kubectl.status_screen import TONES, format_stage_details
 from trialboot.features.fleet.rules.cluster_nodes import ClusterNode
-from trialboot.features.fleet.rules.decision import reports_on_parts
+from trialboot.features.fleet.rules.decision import reports_for_change_parts
 from trialboot.features.fleet.rules.overview import NodeRolloutStatus, RolloutStage
 from trialboot.report.fleet_state import fleet_answer_to_json
 from trialboot.report.layout import Block, Command, Headline, Table
@@ -24,7 +28,7 @@ _ON_THE_NODE: Final = (
 )
 
 
-def why_screen(
+def render_why_screen(
     standing: NodeRolloutStatus,
     board: Board | None,
     events: Sequence[Mapping[str, Any]],
@@ -45,11 +49,11 @@ def why_screen(
         "",
         Table([row for row in rows if row[1]], most=4),
         "",
-        *(_change_report_blocks(standing, board, now) if board and standing.parts else ()),
+        *(_render_change_reports(standing, board, now) if board and standing.parts else ()),
         "",
-        *_event_blocks(events),
+        *_render_events(events),
         "",
-        Table(mistake_rows(board.unread if board else ())),
+        Table(render_board_error_rows(board.unread if board else ())),
         "",
         _suggested_command(standing, board),
     ]
@@ -64,7 +68,7 @@ def _describe_node(node: ClusterNode) -> str:
     return ", ".join(filter(None, facts))
 
 
-def _change_report_blocks(
+def _render_change_reports(
     standing: NodeRolloutStatus, board: Board, now: Timestamp
 ) -> list[Block]:
     """Return the reports of all nodes on this node's change, as the node itself shows them."""
@@ -73,13 +77,13 @@ def _change_report_blocks(
         at=now,
         permission=Permission(answer=Answer.WAIT, why=standing.why),
         candidate=Candidate(parts=standing.parts, like=summary.like if summary else ""),
-        entries=reports_on_parts(board, standing.parts),
+        entries=reports_for_change_parts(board, standing.parts),
         soak=board.rules.soak,
     )
-    return report_blocks(fleet_answer_to_json(asked) or {}) if asked.entries else []
+    return render_reports_table(fleet_answer_to_json(asked) or {}) if asked.entries else []
 
 
-def _event_blocks(events: Sequence[Mapping[str, Any]]) -> list[Block]:
+def _render_events(events: Sequence[Mapping[str, Any]]) -> list[Block]:
     found = sorted(
         tuple(str(event.get(key) or "") for key in ("lastTimestamp", "reason", "message"))
         for event in events

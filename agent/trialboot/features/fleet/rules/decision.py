@@ -21,7 +21,7 @@ from trialboot.core.gate.board import (
     Rules,
     is_confirmation_overdue,
 )
-from trialboot.core.timestamp import NEVER, Timestamp, seconds_since
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.words import Answer, Said
 
 NEXT_LASTS: Final = 48 * 3600.0
@@ -36,7 +36,7 @@ Each further trial would cost two reboots, and the cause may be a package that e
 _FIRST: Final = "this node tries it first"
 
 
-def ask(  # noqa: PLR0911  a table: the first row that fits is the answer
+def decide_permission(  # noqa: PLR0911  a table: the first row that fits is the answer
     board: Board,
     node: str,
     candidate: Candidate,
@@ -61,37 +61,41 @@ def ask(  # noqa: PLR0911  a table: the first row that fits is the answer
         return permission
     own = (e for e in board.reports_by(node) if e.candidate.parts == candidate.parts)
     if failed := next((each for each in own if each.said is Said.WORSE), None):
-        return _failed_answer(
+        return _make_failed_answer(
             f"{_describe_failure(failed, 'this node')}; «trialboot retry» forgives it"
         )
-    others = [e for e in board.reports_by_others(node) if is_about_parts(e, candidate.parts)]
-    successes = confirmed_successes_of_others(board, node, candidate, now)
-    old = [success for success in successes if seconds_since(success.at, now) >= late]
+    others = [e for e in board.reports_by_others(node) if entry_concerns_parts(e, candidate.parts)]
+    successes = other_nodes_confirmed_successes(board, node, candidate, now)
+    old = [success for success in successes if seconds_between(success.at, now) >= late]
     proven = [success for success in old if success.candidate.like == candidate.like]
     failures = [e for e in others if _is_blocking_failure(e, candidate, proven)]
-    failed_on, alike = count_nodes(failures), count_nodes(proven)
+    failed_on, alike = count_distinct_nodes(failures), count_distinct_nodes(proven)
     if failed_on >= (board.rules.failures if alike >= ENOUGH else 1):
         more = f", and on {failed_on - 1} more" if failed_on > 1 else ""
-        return _failed_answer(f"{_describe_failure(failures[0], failures[0].node)}{more}")
+        return _make_failed_answer(f"{_describe_failure(failures[0], failures[0].node)}{more}")
     if alike >= ENOUGH:
         return Permission(answer=Answer.GO, why=f"proven by {alike} nodes like this one")
     if reserved:
         return Permission(answer=Answer.GO, why="this node has reserved its turn", claims=True)
-    if late and not old and seconds_since(since, now) < late:
-        return _wait_answer(
+    if late and not old and seconds_between(since, now) < late:
+        return _make_wait_answer(
             "this node follows others (fleet.late_seconds), and no success is old enough"
         )
     settled = [e for e in others if is_confirmed_success(e, board.rules, now)]
     rivals = (e for e in others if control_plane or not e.control_plane)
-    busy = [e for e in rivals if _holds_a_turn(e, board, now, calls=calls)]
-    first = _find_entry_ahead(busy, settled, candidate, proven)
+    busy = [e for e in rivals if _entry_holds_turn(e, board, now, calls=calls)]
+    first = _find_entry_ahead_in_queue(busy, settled, candidate, proven)
     against = (
-        _describe_node_ahead(first, board.rules, now) if first else _why_wait_for_outage(others)
+        _describe_node_ahead(first, board.rules, now)
+        if first
+        else _why_wait_for_outage_to_end(others)
     )
-    worker = find_waiting_worker(others, candidate, now) if control_plane and not proven else None
+    worker = (
+        find_waiting_worker_node(others, candidate, now) if control_plane and not proven else None
+    )
     if against := against or _why_others_go_first(board.rules, node, settled, worker):
-        return _wait_answer(against)
-    why = f"proven by {count_nodes(successes)}: this node is next"
+        return _make_wait_answer(against)
+    why = f"proven by {count_distinct_nodes(successes)}: this node is next"
     return Permission(answer=Answer.GO, why=why if successes else _FIRST, claims=True)
 
 
@@ -112,13 +116,17 @@ def find_recalled_part(rules: Rules, parts: Iterable[str]) -> str:
     return next((recall for recall, part in pairs if f"{part} ".startswith(f"{recall} ")), "")
 
 
-def is_proven_enough(board: Board, node: str, candidate: Candidate, now: Timestamp) -> bool:
+def is_proven_on_enough_nodes(
+    board: Board, node: str, candidate: Candidate, now: Timestamp
+) -> bool:
     """Return whether enough nodes of this cohort have proven a candidate for all to proceed."""
-    successes = confirmed_successes_of_others(board, node, candidate, now)
-    return count_nodes(p for p in successes if p.candidate.like == candidate.like) >= ENOUGH
+    successes = other_nodes_confirmed_successes(board, node, candidate, now)
+    return (
+        count_distinct_nodes(p for p in successes if p.candidate.like == candidate.like) >= ENOUGH
+    )
 
 
-def confirmed_successes_of_others(
+def other_nodes_confirmed_successes(
     board: Board, node: str, candidate: Candidate, now: Timestamp
 ) -> list[Entry]:
     """Return other nodes' successes that cover all parts of a candidate and outlasted the soak."""
@@ -130,42 +138,44 @@ def confirmed_successes_of_others(
     ]
 
 
-def reports_on_parts(board: Board, parts: Sequence[str]) -> tuple[Entry, ...]:
+def reports_for_change_parts(board: Board, parts: Sequence[str]) -> tuple[Entry, ...]:
     """Return the reports of all nodes on these parts as a flat tuple."""
-    return tuple(said for e in board.entries for said in e.all if is_about_parts(said, parts))
+    return tuple(
+        said for e in board.entries for said in e.all if entry_concerns_parts(said, parts)
+    )
 
 
-def count_nodes(entries: Iterable[Entry]) -> int:
+def count_distinct_nodes(entries: Iterable[Entry]) -> int:
     """Return the number of distinct nodes: one may have tried the same part more than once."""
     return len({entry.node for entry in entries})
 
 
 def _answer_by_gate_or_recall(rules: Rules, candidate: Candidate) -> Permission | None:
     if part := find_recalled_part(rules, candidate.parts):
-        return _failed_answer(f"the operator has recalled {part}")
+        return _make_failed_answer(f"the operator has recalled {part}")
     match gate := rules.gate:
         case Unknown():
-            return _wait_answer(f"the gate of the fleet is not known: {gate.why}")
+            return _make_wait_answer(f"the gate of the fleet is not known: {gate.why}")
         case Gate.CLOSED:
-            return _wait_answer("the gate of the fleet is closed")
+            return _make_wait_answer("the gate of the fleet is closed")
         case Gate.OPEN:
             return Permission(answer=Answer.GO, why="the gate of the fleet is open")
         case Gate.ASKS:
             return None
 
 
-def _wait_answer(why: str) -> Permission:
+def _make_wait_answer(why: str) -> Permission:
     return Permission(answer=Answer.WAIT, why=why)
 
 
-def _failed_answer(why: str) -> Permission:
+def _make_failed_answer(why: str) -> Permission:
     return Permission(answer=Answer.FAILED, why=why)
 
 
 # --- what an entry means for a candidate --------------------------------------------------------
 
 
-def is_about_parts(entry: Entry, parts: Sequence[str]) -> bool:
+def entry_concerns_parts(entry: Entry, parts: Sequence[str]) -> bool:
     """Return whether an entry is about one of these parts; one without parts is about any."""
     own = entry.candidate.parts
     return not own or not {*own}.isdisjoint(parts)
@@ -194,15 +204,15 @@ def is_confirmed_success(entry: Entry, rules: Rules, now: Timestamp) -> bool:
     Releases up to 0.3.0 confirm nothing: their successes count by age alone.
     """
     is_confirmed = entry.said is Said.SOUND and not entry.soaking
-    return is_confirmed and seconds_since(entry.at, now) >= rules.soak
+    return is_confirmed and seconds_between(entry.at, now) >= rules.soak
 
 
 def is_fresh_reboot_request(entry: Entry, now: Timestamp) -> bool:
     """Return whether an entry is a `next` that has not expired."""
-    return entry.said is Said.NEXT and seconds_since(entry.at, now) < NEXT_LASTS
+    return entry.said is Said.NEXT and seconds_between(entry.at, now) < NEXT_LASTS
 
 
-def _holds_a_turn(entry: Entry, board: Board, now: Timestamp, *, calls: bool) -> bool:
+def _entry_holds_turn(entry: Entry, board: Board, now: Timestamp, *, calls: bool) -> bool:
     match entry.said:
         case Said.TRYING:
             return entry.is_under_way
@@ -214,7 +224,7 @@ def _holds_a_turn(entry: Entry, board: Board, now: Timestamp, *, calls: bool) ->
             return False
 
 
-def _find_entry_ahead(
+def _find_entry_ahead_in_queue(
     busy: Sequence[Entry], settled: Sequence[Entry], candidate: Candidate, proven: Sequence[Entry]
 ) -> Entry | None:
     """Return the entry of a node that goes first; None if it is this node's turn."""
@@ -223,9 +233,11 @@ def _find_entry_ahead(
         if first := next(alike, None):
             return first
     for part in candidate.parts:
-        trying = [entry for entry in busy if is_about_parts(entry, (part,))]
-        proven_by = count_nodes(entry for entry in settled if is_about_parts(entry, (part,)))
-        if count_nodes(trying) >= max(1, proven_by):
+        trying = [entry for entry in busy if entry_concerns_parts(entry, (part,))]
+        proven_by = count_distinct_nodes(
+            entry for entry in settled if entry_concerns_parts(entry, (part,))
+        )
+        if count_distinct_nodes(trying) >= max(1, proven_by):
             return trying[0]
     return None
 
@@ -233,7 +245,7 @@ def _find_entry_ahead(
 # --- who goes first -----------------------------------------------------------------------------
 
 
-def find_waiting_worker(
+def find_waiting_worker_node(
     entries: Iterable[Entry], candidate: Candidate, now: Timestamp
 ) -> Entry | None:
     """Return the entry of a worker of this cohort that waits with all parts of a candidate."""
@@ -265,12 +277,12 @@ def _describe_failure(entry: Entry, node: str) -> str:
     return f"{what}: {entry.why}" if entry.why else what
 
 
-def _why_wait_for_outage(others: Sequence[Entry]) -> str:
+def _why_wait_for_outage_to_end(others: Sequence[Entry]) -> str:
     """Return why to wait for the end of faults from elsewhere; empty if few nodes have one."""
     lasting = [entry for entry in others if entry.said is Said.TRYING and entry.shared]
-    if count_nodes(lasting) < MAX_ELSEWHERE:
+    if count_distinct_nodes(lasting) < MAX_ELSEWHERE:
         return ""
-    names = f"{lasting[0].node} and {count_nodes(lasting) - 1} more"
+    names = f"{lasting[0].node} and {count_distinct_nodes(lasting) - 1} more"
     return f"{names} have a fault on their known-good too, and are not sound again yet"
 
 

@@ -40,7 +40,7 @@ def derive_zincati_node_id(machine_id: str) -> str | Unknown:
     return digest.hex()
 
 
-def request_body(group: str, node: str) -> bytes:
+def build_request_body(group: str, node: str) -> bytes:
     """Return the body of each request, which identifies the client."""
     return json.dumps({"client_params": {"id": node, "group": group}}).encode()
 

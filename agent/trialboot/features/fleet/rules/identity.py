@@ -52,7 +52,7 @@ def identify_changed_parts(
         "argument": _cmdline_change_parts(before, after),
     }
     parts = sorted(
-        part for kind, found in kinds.items() for part in _merge_if_too_many(kind, found)
+        part for kind, found in kinds.items() for part in _collapse_parts_if_too_many(kind, found)
     )
     return tuple(parts) or (_initrd_change_part(after, packages),)
 
@@ -89,7 +89,7 @@ def compute_cohort_id(
 # --- what differs -------------------------------------------------------------------------------
 
 
-def _merge_if_too_many(kind: str, found: Iterable[str]) -> list[str]:
+def _collapse_parts_if_too_many(kind: str, found: Iterable[str]) -> list[str]:
     parts = sorted({replace_unprintable(part) for part in found})
     if len(parts) <= MAX_OF_A_KIND and sum(map(json_size, parts)) <= ROOM[kind]:
         return parts

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import ANY, Board, Candidate, Entry
-from trialboot.core.timestamp import NEVER, parse_time
+from trialboot.core.timestamp import NEVER, parse_rfc3339_time
 from trialboot.core.words import Said
 from trialboot.features.fleet.rules.settings import parse_rules
 
@@ -100,7 +100,7 @@ def _parse_report(key: str, found: Mapping[str, Any]) -> Entry | Unknown:
     except ValueError:
         return Unknown(f"`is` is none of {', '.join(Said)}")
     at, like, why = (_string_or_empty(found, key) for key in ("at", "like", "why"))
-    time, parts = parse_time(at), _parse_parts(found, "parts")
+    time, parts = parse_rfc3339_time(at), _parse_parts(found, "parts")
     unless = _parse_parts(found, "unless")
     if isinstance(parts, Unknown):
         return parts
@@ -150,7 +150,7 @@ def _parse_parts(found: Mapping[str, Any], key: str) -> tuple[str, ...] | Unknow
     return tuple(sorted({replace_unprintable(part) for part in value}))
 
 
-def entry_text(entry: Entry) -> str:
+def serialize_entry(entry: Entry) -> str:
     """Return the text of an entry for the board. Reason and parts are cut to fit `MAX_BYTES`."""
     return _to_compact_json(_entry_to_dict(entry))
 
@@ -160,7 +160,7 @@ def _entry_to_dict(entry: Entry) -> dict[str, Any]:
         "is": Said.TRYING if entry.soaking else entry.said,
         "at": entry.at,
         "like": _sanitize_short_value(entry.candidate.like),
-        "parts": list(_parts_that_fit(map(replace_unprintable, entry.candidate.parts))),
+        "parts": list(_parts_within_size_limit(map(replace_unprintable, entry.candidate.parts))),
         "why": _truncate_reason(entry.why),
         "set": entry.boot_set,
         "unless": list(entry.unless),
@@ -174,7 +174,7 @@ def _entry_to_dict(entry: Entry) -> dict[str, Any]:
     return {key: value for key, value in row.items() if value}
 
 
-def _parts_that_fit(parts: Iterable[str]) -> Iterator[str]:
+def _parts_within_size_limit(parts: Iterable[str]) -> Iterator[str]:
     room = MAX_PARTS_BYTES
     for part in parts:
         room -= json_size(part)

@@ -12,20 +12,20 @@ from typing import Final
 from trialboot.core.dataclass import dataclass
 from trialboot.core.gate.board import Board, Entry, Permission, Rules, is_confirmation_overdue
 from trialboot.core.language import Word
-from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_since
+from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.node import TRIAL_BEGINS
 from trialboot.core.trial.reboot_cordon import AHEAD, OBSERVING
 from trialboot.core.words import Answer, Phase, Said
 from trialboot.features.fleet.rules.cluster_nodes import ClusterNode
 from trialboot.features.fleet.rules.decision import (
-    ask,
+    decide_permission,
     find_recalled_part,
     is_confirmed_success,
     is_fresh_reboot_request,
-    reports_on_parts,
+    reports_for_change_parts,
 )
 from trialboot.features.fleet.rules.messages import NOTE
-from trialboot.features.fleet.rules.recall import is_return_reboot_report
+from trialboot.features.fleet.rules.recall import is_non_trial_reboot_report
 from trialboot.features.fleet.rules.summary import NodeSummary
 
 SILENT_TRIAL: Final = 900.0
@@ -126,7 +126,7 @@ def _derive_node_status(
     said = (
         each
         for each in (board.reports_by(node.name) if board else ())
-        if not is_return_reboot_report(each)
+        if not is_non_trial_reboot_report(each)
     )
     reports = sorted(said, key=lambda each: each.at, reverse=True)
     stages = (
@@ -159,7 +159,7 @@ def _status_if_on_trial(
         else _describe_turn(turn, stage),
         since=turn.at if turn else NEVER,
     )
-    is_overdue = not node.is_ready and seconds_since(found.since, now) >= SILENT_TRIAL
+    is_overdue = not node.is_ready and seconds_between(found.since, now) >= SILENT_TRIAL
     if found.stage is RolloutStage.TRYING and is_overdue:
         found = replace(found, stage=RolloutStage.SILENT, why="it is not back from its trial")
     yield found
@@ -184,7 +184,7 @@ def _status_if_soaking(
             yield replace(
                 soak, stage=RolloutStage.SILENT, why="it has not confirmed its soak", since=end
             )
-        elif report.why and seconds_since(report.at, now) >= rules.soak:
+        elif report.why and seconds_between(report.at, now) >= rules.soak:
             yield replace(soak, stage=RolloutStage.STALLED, why=report.why)
         else:
             yield replace(soak, why=report.why, until=NEVER if report.why else end)
@@ -232,7 +232,7 @@ def _status_of_waiting_node(
         return replace(found, stage=RolloutStage.BLOCKED, why=permission.why)
     ends = (
         end
-        for end in _times_answer_may_change(board, summary, now)
+        for end in _future_permission_change_times(board, summary, now)
         if answer(end, confirmed=True).is_granted
     )
     return replace(found, stage=RolloutStage.WAITING, why=permission.why, until=next(ends, NEVER))
@@ -244,7 +244,7 @@ def _predict_permission(
     """Return a node's answer at a time; with `confirmed`, if each soak ends well and in time."""
     if confirmed:
         board = replace(board, entries=tuple(map(_with_soak_confirmed, board.entries)))
-    return ask(
+    return decide_permission(
         board,
         node.name,
         summary.candidate,
@@ -260,12 +260,12 @@ def _with_soak_confirmed(entry: Entry) -> Entry:
     return replace(entry, soaking=soaking, earlier=tuple(map(_with_soak_confirmed, entry.earlier)))
 
 
-def _times_answer_may_change(
+def _future_permission_change_times(
     board: Board, summary: NodeSummary, now: Timestamp
 ) -> list[Timestamp]:
     """Return the future times at which the answer may change by itself, in their order."""
     successes = [
-        each for each in reports_on_parts(board, summary.parts) if each.said is Said.SOUND
+        each for each in reports_for_change_parts(board, summary.parts) if each.said is Said.SOUND
     ]
     if any(is_confirmation_overdue(each, board.rules.soak, now) for each in successes):
         return []
@@ -298,7 +298,10 @@ def summarize_changes(
     """Return the changes that nodes are busy with, and the last finished one; the newest first."""
     board = board or Board(rules=Rules(), entries=(), version="")
     said = (
-        each for entry in board.entries for each in entry.all if not is_return_reboot_report(each)
+        each
+        for entry in board.entries
+        for each in entry.all
+        if not is_non_trial_reboot_report(each)
     )
     reports = sorted(said, key=lambda each: each.at, reverse=True)
     own = (each.parts for each in found if each.stage is not RolloutStage.RECALLED)

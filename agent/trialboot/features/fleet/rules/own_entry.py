@@ -14,21 +14,21 @@ from trialboot.core.facts import Unknown
 from trialboot.core.gate.armed import candidate_if_armed, to_fleet_candidate
 from trialboot.core.gate.board import ENOUGH, Board, Candidate, Claim, Entry, Gate
 from trialboot.core.nextboot.objection import objection_for_change
-from trialboot.core.timestamp import NEVER, Timestamp, seconds_since
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.probation import why_crashes_block_fleet
-from trialboot.core.trial.values import Condemned, Trial, first_reason
+from trialboot.core.trial.values import Condemned, Trial, summarize_verdict_reasons
 from trialboot.core.words import Control, Outcome, Phase, Said, short_fingerprint
 from trialboot.features.fleet.rules.decision import (
-    count_nodes,
+    count_distinct_nodes,
     is_confirmed_success,
     is_fresh_reboot_request,
-    is_proven_enough,
+    is_proven_on_enough_nodes,
 )
-from trialboot.features.fleet.rules.messages import MAX_BYTES, entry_text
+from trialboot.features.fleet.rules.messages import MAX_BYTES, serialize_entry
 from trialboot.features.fleet.rules.recall import (
-    current_return_reboot_report,
-    is_return_reboot_report,
+    current_non_trial_reboot_report,
+    is_non_trial_reboot_report,
 )
 from trialboot.features.fleet.rules.soak import SoakObservation, advance_soak
 
@@ -55,7 +55,7 @@ class ThisNode:
     wanted: Candidate | Unknown = Unknown("nothing is armed")
     """What the armed candidate changes. While it waits, no failure is held against it."""
     refused: Entry | None = None
-    """The report of a rehearsal on this node: see `rehearsal_refusal_report`."""
+    """The report of a rehearsal on this node: see `build_rehearsal_refusal_report`."""
     since: Timestamp = NEVER
     """When the candidate was armed."""
     late: float = 0.0
@@ -86,11 +86,11 @@ def build_own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | 
     said = [
         narrow_failure_report(each, waits)
         for each in board.reports_by(node)
-        if not is_return_reboot_report(each)
+        if not is_non_trial_reboot_report(each)
     ]
     result, reserved = (
-        _trial_result_report(board, said, this, now),
-        _reservation_report(this, waits),
+        _build_trial_result_report(board, said, this, now),
+        _build_reservation_report(this, waits),
     )
     if result and reserved and result.boot_set == reserved.boot_set:
         result = None
@@ -101,8 +101,10 @@ def build_own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | 
     )
     named = (replace(entry, node=node) for entry in due if entry)
     new = list(_drop_redundant_reports(board, said, named, now))
-    back = filter(None, (current_return_reboot_report(board, node, trial, now),))
-    return joined(*new, *still_valid_reports(said, new, board, trial, now), *back)
+    back = filter(None, (current_non_trial_reboot_report(board, node, trial, now),))
+    return merge_reports_into_entry(
+        *new, *still_valid_reports(said, new, board, trial, now), *back
+    )
 
 
 def is_soaking(board: Board, node: str, claim: Claim | None, now: Timestamp) -> bool:
@@ -114,13 +116,15 @@ def is_soaking(board: Board, node: str, claim: Claim | None, now: Timestamp) -> 
     )
 
 
-def _reservation_report(this: ThisNode, waits: Candidate | None) -> Entry | None:
+def _build_reservation_report(this: ThisNode, waits: Candidate | None) -> Entry | None:
     """Return the report of a node that has reserved its turn; None without a reservation."""
     candidate = candidate_if_armed(this.trial)
     if not (this.reserved and waits and candidate):
         return None
     fingerprint = candidate.boot_set.fingerprint
-    return _trying_report(Claim(fingerprint=fingerprint, candidate=waits, at=this.reserved))
+    return _build_trial_started_report(
+        Claim(fingerprint=fingerprint, candidate=waits, at=this.reserved)
+    )
 
 
 def build_entry_with_claim(board: Board, this: ThisNode, claim: Claim) -> Entry | None:
@@ -129,12 +133,14 @@ def build_entry_with_claim(board: Board, this: ThisNode, claim: Claim) -> Entry 
     The result of its last claim may not be on the board yet.
     """
     told = build_own_entry(board, this, now=claim.at)
-    entry = replace(_trying_report(claim), node=this.node)
-    before = [each for each in told.all if not is_return_reboot_report(each)] if told else []
-    return joined(entry, *still_valid_reports(before, (entry,), board, this.trial, claim.at))
+    entry = replace(_build_trial_started_report(claim), node=this.node)
+    before = [each for each in told.all if not is_non_trial_reboot_report(each)] if told else []
+    return merge_reports_into_entry(
+        entry, *still_valid_reports(before, (entry,), board, this.trial, claim.at)
+    )
 
 
-def _trying_report(claim: Claim) -> Entry:
+def _build_trial_started_report(claim: Claim) -> Entry:
     digits = short_fingerprint(claim.fingerprint)
     return Entry(
         node="", said=Said.TRYING, at=claim.at, candidate=claim.candidate, boot_set=digits
@@ -163,26 +169,26 @@ def _pending_reboot_request(said: Iterable[Entry], trial: Trial, now: Timestamp)
     return call if lasts else None
 
 
-def _trial_result_report(
+def _build_trial_result_report(
     board: Board, said: Iterable[Entry], this: ThisNode, now: Timestamp
 ) -> Entry | None:
     """Return the report on the last candidate that had permission; None if there is no result."""
     trial, claim = this.trial, this.claim
     if claim is None:
         return None
-    entry = _trying_report(claim)
-    if failed := _find_failure_of_claim(trial, claim):
-        return _failure_report(failed, entry)
-    if _is_claim_in_progress(trial, claim, now):
+    entry = _build_trial_started_report(claim)
+    if failed := _find_claimed_candidate_failure(trial, claim):
+        return _build_failure_report(failed, entry)
+    if _is_claimed_trial_in_progress(trial, claim, now):
         return entry
     if trial.known_good and trial.known_good.fingerprint == claim.fingerprint:
-        return _report_on_proven_candidate(
+        return _build_proven_candidate_report(
             board, said, this, claim, replace(entry, said=Said.SOUND, at=now)
         )
     return None
 
 
-def _failure_report(failed: Condemned, entry: Entry) -> Entry | None:
+def _build_failure_report(failed: Condemned, entry: Entry) -> Entry | None:
     """Return the report of a failed trial; None if its fault lay elsewhere, or after a recall.
 
     A fault that may lie elsewhere is never `worse`, unless the known-good turns out to be sound.
@@ -206,12 +212,12 @@ def _is_redundant_report(board: Board, entry: Entry, now: Timestamp) -> bool:
         told = (e for e in board.reports_by_others(entry.node) if e.said is Said.WORSE)
         parts, like = {*entry.candidate.parts}, entry.candidate.like
         same = (e for e in told if e.candidate.like == like and parts <= {*e.candidate.parts})
-        return count_nodes(same) >= ENOUGH
+        return count_distinct_nodes(same) >= ENOUGH
     is_open = board.rules.gate is Gate.OPEN and entry.said is Said.TRYING
-    return is_open or is_proven_enough(board, entry.node, entry.candidate, now)
+    return is_open or is_proven_on_enough_nodes(board, entry.node, entry.candidate, now)
 
 
-def _find_failure_of_claim(trial: Trial, claim: Claim) -> Condemned | None:
+def _find_claimed_candidate_failure(trial: Trial, claim: Claim) -> Condemned | None:
     """Return the failure of the candidate that had permission; None if it has not failed.
 
     A package run between the permission and the boot changes the candidate's fingerprint. So the
@@ -226,17 +232,17 @@ def _find_failure_of_claim(trial: Trial, claim: Claim) -> Condemned | None:
     return next((failed for failed in trial.condemned if failed.at >= claim.at), None)
 
 
-def _is_claim_in_progress(trial: Trial, claim: Claim, now: Timestamp) -> bool:
+def _is_claimed_trial_in_progress(trial: Trial, claim: Claim, now: Timestamp) -> bool:
     """Return whether the candidate that had permission is running, or its reboot is under way."""
     candidate = candidate_if_armed(trial)
     if candidate is None or candidate.boot_set.fingerprint != claim.fingerprint:
         return trial.phase is Phase.TRIAL
     if claim.at < trial.forgiven_at:  # «retry» has armed it again: that permission is spent
         return False
-    return trial.running is None or seconds_since(claim.at, now) < LEAVE_LASTS
+    return trial.running is None or seconds_between(claim.at, now) < LEAVE_LASTS
 
 
-def _report_on_proven_candidate(
+def _build_proven_candidate_report(
     board: Board, said: Iterable[Entry], this: ThisNode, claim: Claim, sound: Entry
 ) -> Entry:
     """Return a node's report on a candidate that it has proven: `sound`, unless it broke since.
@@ -260,10 +266,10 @@ def _report_on_proven_candidate(
     if verdict and outcome is Outcome.WORSE:
         if broke and (broke.said is Said.WORSE or verdict.elsewhere):
             return broke
-        is_fresh = seconds_since(before.at if before else claim.at, now) < board.rules.soak
+        is_fresh = seconds_between(before.at if before else claim.at, now) < board.rules.soak
         if broke or is_fresh or (success and success.soaking):
             how = Said.TRYING if verdict.elsewhere else Said.WORSE
-            return replace(sound, said=how, why=first_reason(verdict))
+            return replace(sound, said=how, why=summarize_verdict_reasons(verdict))
     elif broke and outcome is not Outcome.SOUND:
         return broke
     if success and is_confirmed_success(success, board.rules, now):
@@ -276,7 +282,7 @@ def _report_on_proven_candidate(
 # --- the report of a rehearsal ------------------------------------------------------------------
 
 
-def rehearsal_refusal_report(trial: Trial, outlook: Outlook | None) -> Entry | None:
+def build_rehearsal_refusal_report(trial: Trial, outlook: Outlook | None) -> Entry | None:
     """Return the report of a rehearsal's refusal, without the node's name; None without one.
 
     A boot set that the operator has allowed does not count as refused.
@@ -297,7 +303,7 @@ def rehearsal_refusal_report(trial: Trial, outlook: Outlook | None) -> Entry | N
 # --- reports that stay valid --------------------------------------------------------------------
 
 
-def joined(*said: Entry) -> Entry | None:
+def merge_reports_into_entry(*said: Entry) -> Entry | None:
     """Join a node's reports into one entry, as many as fit; None if there are none."""
     if not said:
         return None
@@ -305,7 +311,7 @@ def joined(*said: Entry) -> Entry | None:
     first, *rest = sorted(newest, key=_report_sort_key)
     for each in rest:
         longer = replace(first, earlier=(*first.earlier, each))
-        if len(entry_text(longer).encode()) <= MAX_BYTES:
+        if len(serialize_entry(longer).encode()) <= MAX_BYTES:
             first = longer
     return first
 
@@ -326,7 +332,7 @@ def still_valid_reports(
         if any(_supersedes_report(one, each) for one in new):
             continue
         if failed := failures.get(each.boot_set):
-            if report := _failure_report(failed, each):
+            if report := _build_failure_report(failed, each):
                 yield each if (each.said, each.shared) == (report.said, report.shared) else report
         elif each.said is Said.SOUND:
             if is_confirmed_success(each, board.rules, now) and board.size <= CROWDED:

@@ -16,14 +16,18 @@ from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet.rules.decision import (
-    ask,
-    confirmed_successes_of_others,
-    find_waiting_worker,
+    decide_permission,
+    find_waiting_worker_node,
+    other_nodes_confirmed_successes,
 )
-from trialboot.features.fleet.rules.own_entry import ThisNode, build_own_entry, joined
+from trialboot.features.fleet.rules.own_entry import (
+    ThisNode,
+    build_own_entry,
+    merge_reports_into_entry,
+)
 from trialboot.features.fleet.rules.recall import (
-    decide_return_reboot_turn,
-    is_return_reboot_report,
+    decide_non_trial_reboot_turn,
+    is_non_trial_reboot_report,
 )
 
 CONTROL_PLANE: Final = "control plane"
@@ -65,17 +69,17 @@ class Looked:
         return self.role == CONTROL_PLANE if self.role else None
 
 
-def trial_as_of_boot(trial: Trial, boot: BootId) -> Trial:
+def trial_for_current_boot(trial: Trial, boot: BootId) -> Trial:
     """Return the trial, with `running` unknown if the trial has not seen this boot yet."""
     return trial if trial.boot == boot else replace(trial, running=None)
 
 
-def decide_poll(board: Board, this: ThisNode, *, now: Timestamp) -> PollDecision:
+def decide_entry_and_permission(board: Board, this: ThisNode, *, now: Timestamp) -> PollDecision:
     """Return the entry that a node must write, and whether a reboot would try its candidate."""
     result = _decide_for_candidate(board, this, now)
-    turn, report = decide_return_reboot_turn(board, this.node, this.trial, now)
+    turn, report = decide_non_trial_reboot_turn(board, this.node, this.trial, now)
     entry = (
-        _with_report_replaced(result.entry, report, is_return_reboot_report)
+        _with_report_replaced(result.entry, report, is_non_trial_reboot_report)
         if report
         else result.entry
     )
@@ -92,7 +96,7 @@ def _decide_for_candidate(board: Board, this: ThisNode, now: Timestamp) -> PollD
         return PollDecision(entry=entry, permission=Permission(answer=Answer.WAIT, why=wanted.why))
     settled = board.with_entry(node, entry)  # withdrawn reports must not block this node
     may = partial(
-        ask,
+        decide_permission,
         settled,
         node,
         wanted,
@@ -115,7 +119,7 @@ def _decide_for_candidate(board: Board, this: ThisNode, now: Timestamp) -> PollD
 
 
 def _is_reboot_request(report: Entry) -> bool:
-    return report.said is Said.NEXT and not is_return_reboot_report(report)
+    return report.said is Said.NEXT and not is_non_trial_reboot_report(report)
 
 
 def _find_reboot_request(entry: Entry | None) -> Entry | None:
@@ -131,7 +135,7 @@ def _with_report_replaced(
 ) -> Entry | None:
     """Return an entry without the reports that `replaces` selects, and with a new one if given."""
     rest = [each for each in entry.all if not replaces(each)] if entry else []
-    return joined(report, *rest) if report else joined(*rest)
+    return merge_reports_into_entry(report, *rest) if report else merge_reports_into_entry(*rest)
 
 
 def _with_reboot_request(
@@ -165,13 +169,13 @@ def _volunteer_to_go_first(
         return result
     proven = (
         e
-        for e in confirmed_successes_of_others(board, node, wanted, now)
+        for e in other_nodes_confirmed_successes(board, node, wanted, now)
         if e.candidate.like == wanted.like
     )
-    own = find_waiting_worker(entry.all if entry else (), wanted, now)
+    own = find_waiting_worker_node(entry.all if entry else (), wanted, now)
     is_ready = result.permission.claims and this.is_control_plane is False
     is_leaving = entry is not None and entry.is_under_way
-    is_needed = not any(proven) and not find_waiting_worker(
+    is_needed = not any(proven) and not find_waiting_worker_node(
         board.reports_by_others(node), wanted, now
     )
     report = None
@@ -192,7 +196,9 @@ def build_poll_record(
     entry, claim = _own_entry_on_empty_board(last, replace(this, observed=None), now), this.claim
     if entry and claim:
         written = result.entry.all if result.entry else ()
-        entry = joined(*(_backdate_unwritten_success(claim, each, written) for each in entry.all))
+        entry = merge_reports_into_entry(
+            *(_backdate_unwritten_success(claim, each, written) for each in entry.all)
+        )
     return replace(last, entry=entry)
 
 

@@ -10,10 +10,10 @@ from typing import Final
 
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.gate.armed import candidate_if_armed, has_answer_for
+from trialboot.core.gate.armed import candidate_if_armed, has_fleet_answer_for_candidate
 from trialboot.core.gate.board import Asked, Candidate, Claim, Entry, Membership, Rules
 from trialboot.core.sha256 import sha256
-from trialboot.core.timestamp import Timestamp, seconds_since
+from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.values import Trial, is_known_good
 from trialboot.core.words import Answer, Control, Outcome, Phase
 from trialboot.features.fleet.rules.own_entry import LEAVE_LASTS, ThisNode
@@ -56,7 +56,7 @@ def seconds_until_next_poll(known: LocalFleetState, *, now: Timestamp) -> float:
     """Return the seconds until the next poll of the board; 0 means now."""
     trial, membership = known.trial, known.membership
     candidate = candidate_if_armed(trial)
-    if candidate and not has_answer_for(candidate, known.asked):
+    if candidate and not has_fleet_answer_for_candidate(candidate, known.asked):
         return 0.0
     wanted = known.wanted or Unknown("it was not read")
     this = ThisNode(
@@ -68,18 +68,18 @@ def seconds_until_next_poll(known: LocalFleetState, *, now: Timestamp) -> float:
         reserved=reservation_renewed_at(known.reservation, now),
     )
     if membership.seen and (
-        has_own_entry_changed(known.last, this, now=now) or _lacks_answer(known)
+        has_own_entry_changed(known.last, this, now=now) or _needs_fresh_fleet_answer(known)
     ):
         return 0.0
     pause = min(_poll_intervals(known, now), default=None) if membership.seen else None
     if pause is None:
         return _seconds_until_daily_poll(membership.looked_at, now, known.share)
-    age = seconds_since(membership.looked_at, now)
+    age = seconds_between(membership.looked_at, now)
     # A last poll far in the future was stamped by a clock that was ahead.
     return 0.0 if age < -pause else min(pause, max(0.0, pause - age))
 
 
-def _lacks_answer(known: LocalFleetState) -> bool:
+def _needs_fresh_fleet_answer(known: LocalFleetState) -> bool:
     """Return whether a node that wants a reboot, or has rolled back, has not asked about that."""
     if known.trial.wants_reboot:
         return known.asked is None or known.asked.return_turn is None
@@ -95,7 +95,7 @@ def _poll_intervals(known: LocalFleetState, now: Timestamp) -> Iterator[float]:
     if trial.wants_reboot:
         yield SOON
     good = trial.known_good.fingerprint if trial.known_good else None
-    if claim and claim.fingerprint == good and seconds_since(claim.at, now) < RECALL_WATCH:
+    if claim and claim.fingerprint == good and seconds_between(claim.at, now) < RECALL_WATCH:
         yield RARELY
     for report in last.entry.all if last and last.entry else ():
         if last and report.soaking:
@@ -106,17 +106,17 @@ def _soak_poll_interval(report: Entry, last: Looked, trial: Trial, looked_at: Ti
     """Return the pause in a soak: up to its end, or growing while it cannot begin or end."""
     if last.boot != trial.boot:
         return 0.0
-    age = seconds_since(report.at, looked_at)
+    age = seconds_between(report.at, looked_at)
     return min(SOON, max(_SHORTEST, abs(last.soak - age) if report.boot else age))
 
 
 def _seconds_until_daily_poll(looked_at: Timestamp, now: Timestamp, share: float) -> float:
     """Return the seconds until this node's daily poll, at least half a day after the last."""
-    age = seconds_since(looked_at, now)
+    age = seconds_between(looked_at, now)
     if not looked_at or age < 0:  # never, or the clock was set back
         return 0.0
     midnight = Timestamp(f"{looked_at[:10]}T00:00:00Z")
-    passed = seconds_since(midnight, looked_at)
+    passed = seconds_between(midnight, looked_at)
     pause = DAY / 2 + (share * DAY - passed - DAY / 2) % DAY
     return max(0.0, pause - age)
 
@@ -169,7 +169,7 @@ def _reasons_to_keep_slot(
     well = {Phase.STEADY, Phase.ARMED, *((Phase.RECOVERED,) if is_over else ())}
     if trial.phase not in well:
         yield f"the node is not well: its trial is in phase {trial.phase}"
-    if claim and trial.phase is Phase.ARMED and seconds_since(claim.at, now) < LEAVE_LASTS:
+    if claim and trial.phase is Phase.ARMED and seconds_between(claim.at, now) < LEAVE_LASTS:
         yield "the reboot that it is for may be under way"
     if trial.running is None or not is_known_good(trial, trial.running):
         yield "what runs is not the known-good"

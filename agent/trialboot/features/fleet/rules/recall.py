@@ -18,11 +18,11 @@ from trialboot.core.gate.board import (
     Recall,
     Rules,
 )
-from trialboot.core.timestamp import Timestamp, seconds_since
-from trialboot.core.trial.probation import why_no_recall
+from trialboot.core.timestamp import Timestamp, seconds_between
+from trialboot.core.trial.probation import why_cannot_recall_now
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Answer, Outcome, Said
-from trialboot.features.fleet.rules.decision import count_nodes, find_recalled_part
+from trialboot.features.fleet.rules.decision import count_distinct_nodes, find_recalled_part
 
 TURN_LASTS: Final = 26 * 3600.0
 """Seconds for which the others wait for a node's return: it may be rebooted only at night."""
@@ -45,23 +45,23 @@ def why_recall_impossible(trial: Trial, recall: Recall) -> str:
     """Return why a recall cannot take this node off the recalled part; empty if it can."""
     if trial.previous and recall.part == f"kernel {trial.previous.release}":
         return "the known-good before it has the same kernel"
-    return why_no_recall(trial, recall.fingerprint)
+    return why_cannot_recall_now(trial, recall.fingerprint)
 
 
-def is_return_reboot_report(report: Entry) -> bool:
+def is_non_trial_reboot_report(report: Entry) -> bool:
     """Return whether a report is about a reboot that tries nothing."""
     return any(part.startswith(_RETURN) for part in report.candidate.parts)
 
 
-def current_return_reboot_report(
+def current_non_trial_reboot_report(
     board: Board, node: str, trial: Trial, now: Timestamp
 ) -> Entry | None:
     """Return a node's report on its return, without taking a new turn; None if it has none.
 
     The turn lasts until the boot after it is sound.
     """
-    own = next((each for each in board.reports_by(node) if is_return_reboot_report(each)), None)
-    if own is None or not _is_unexpired(own, now):
+    own = next((each for each in board.reports_by(node) if is_non_trial_reboot_report(each)), None)
+    if own is None or not _is_report_unexpired(own, now):
         return None
     is_sound = trial.judged is not None and trial.judged.outcome is Outcome.SOUND
     if own.said is Said.NEXT and is_sound and trial.running and not trial.wants_reboot:
@@ -69,7 +69,7 @@ def current_return_reboot_report(
     return own
 
 
-def decide_return_reboot_turn(
+def decide_non_trial_reboot_turn(
     board: Board, node: str, trial: Trial, now: Timestamp
 ) -> tuple[Permission | None, Entry | None]:
     """Return whether a node may have the reboot that it wants, and a new report that says so."""
@@ -78,27 +78,33 @@ def decide_return_reboot_turn(
     target = Candidate(parts=(f"{_RETURN}{trial.known_good.release}",), like="")
     go = Permission(answer=Answer.GO, why="it is this node's turn to reboot")
     own = next(
-        (e for e in board.reports_by(node) if is_return_reboot_report(e) and e.said is Said.NEXT),
+        (
+            e
+            for e in board.reports_by(node)
+            if is_non_trial_reboot_report(e) and e.said is Said.NEXT
+        ),
         None,
     )
-    if own and _is_unexpired(own, now):
+    if own and _is_report_unexpired(own, now):
         return go, None
     others = [
         e
         for e in board.reports_by_others(node)
-        if is_return_reboot_report(e) and _is_unexpired(e, now)
+        if is_non_trial_reboot_report(e) and _is_report_unexpired(e, now)
     ]
     going = [each for each in others if each.said is Said.NEXT]
-    back = count_nodes(e for e in others if e.said is Said.SOUND and e.candidate == target)
+    back = count_distinct_nodes(
+        e for e in others if e.said is Said.SOUND and e.candidate == target
+    )
     if back >= ENOUGH or board.rules.gate is Gate.OPEN:
         return go, None
-    if count_nodes(going) >= max(1, back):
+    if count_distinct_nodes(going) >= max(1, back):
         return Permission(answer=Answer.WAIT, why=f"{going[0].node} is to be rebooted first"), None
     if own:
         return Permission(answer=Answer.WAIT, why="nobody rebooted this node in its turn"), None
     return go, Entry(node=node, said=Said.NEXT, at=now, candidate=target)
 
 
-def _is_unexpired(report: Entry, now: Timestamp) -> bool:
+def _is_report_unexpired(report: Entry, now: Timestamp) -> bool:
     lasts = TURN_LASTS if report.said is Said.NEXT else RETURN_COUNTS
-    return seconds_since(report.at, now) < lasts
+    return seconds_between(report.at, now) < lasts

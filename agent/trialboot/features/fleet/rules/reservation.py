@@ -12,7 +12,7 @@ from trialboot.core.boot_set import Fingerprint
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId
 from trialboot.core.gate.armed import IN_VAIN, armed_since, candidate_if_armed
-from trialboot.core.timestamp import NEVER, Timestamp, seconds_since
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.values import Choice, Trial
 from trialboot.core.words import Phase
 
@@ -53,7 +53,7 @@ def reservation_for_this_boot(stored: Reservation | None, trial: Trial) -> Reser
 def has_reboot_missed_candidate(trial: Trial, now: Timestamp, uptime: float) -> bool:
     """Return whether the candidate was armed before this boot, so that a reboot has missed it."""
     return (
-        candidate_if_armed(trial) is not None and seconds_since(armed_since(trial), now) > uptime
+        candidate_if_armed(trial) is not None and seconds_between(armed_since(trial), now) > uptime
     )
 
 
@@ -61,7 +61,9 @@ def reservation_renewed_at(reservation: Reservation | None, now: Timestamp) -> T
     """Return when a current reservation was last renewed; empty if it is not valid now."""
     if reservation is None or not reservation.is_held:
         return NEVER
-    return reservation.at if 0 <= seconds_since(reservation.at, now) < RESERVATION_LASTS else NEVER
+    return (
+        reservation.at if 0 <= seconds_between(reservation.at, now) < RESERVATION_LASTS else NEVER
+    )
 
 
 def why_no_more_reboot_requests(reservation: Reservation | None) -> str:
@@ -69,7 +71,7 @@ def why_no_more_reboot_requests(reservation: Reservation | None) -> str:
     return IN_VAIN if reservation and reservation.missed >= MAX_MISSED else ""
 
 
-def is_reboot_flag_useless(reservation: Reservation | None, *, control_plane: bool) -> bool:
+def would_reboot_go_unanswered(reservation: Reservation | None, *, control_plane: bool) -> bool:
     """Return whether a reboot that does not ask `may-reboot` would again get no answer.
 
     On a worker, a single missing answer may be chance.

@@ -25,9 +25,9 @@ _LONGEST_QUOTE: Final = 40
 def parse_rules(data: Mapping[str, str]) -> tuple[Rules, dict[str, Unknown]]:
     """Return the rules, and the mistakes by their keys."""
     gate = _parse_gate(data.get("gate", Gate.ASKS))
-    soak = _parse_soak(data["soak"]) if "soak" in data else _DEFAULT.soak
-    failures = _parse_failures(data["failures"]) if "failures" in data else _DEFAULT.failures
-    recall = [*map(_parse_recall, split_recall_setting(data.get("recall", "")))]
+    soak = _parse_soak_duration(data["soak"]) if "soak" in data else _DEFAULT.soak
+    failures = _parse_failure_limit(data["failures"]) if "failures" in data else _DEFAULT.failures
+    recall = [*map(_parse_recalled_part, split_recall_setting(data.get("recall", "")))]
     unread = next((each for each in recall if isinstance(each, Unknown)), None)
     strange = {key: _unknown_key_error(key) for key in data if key not in _SETTINGS}
     misspelled = next((key for key in strange if key.lower() in _SETTINGS), "")
@@ -64,7 +64,7 @@ def _parse_gate(text: str) -> Gate | Unknown:
         return Unknown(f"{_quote_truncated(text)} is none of {', '.join(Gate)}, so nobody goes")
 
 
-def _parse_soak(text: str) -> float | Unknown:
+def _parse_soak_duration(text: str) -> float | Unknown:
     count, duration = 1, text.strip()
     if found := _SOAK_OF_ONE_UNIT.fullmatch(duration):
         count, duration = int(found[1]), f"1{found[2]}"
@@ -76,13 +76,13 @@ def _parse_soak(text: str) -> float | Unknown:
     return count * seconds
 
 
-def _parse_failures(text: str) -> int | Unknown:
+def _parse_failure_limit(text: str) -> int | Unknown:
     if not _FAILURES.fullmatch(text.strip()):
         return Unknown(f"{_quote_truncated(text)} is not a positive number, so 1 is used")
     return int(text)
 
 
-def _parse_recall(text: str) -> str | Unknown:
+def _parse_recalled_part(text: str) -> str | Unknown:
     """Return one recalled part; empty for a blank. A bare release names a kernel."""
     part = " ".join(text.split())
     if _RELEASE.fullmatch(part):

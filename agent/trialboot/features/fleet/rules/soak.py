@@ -9,7 +9,7 @@ from dataclasses import replace
 from trialboot.core.dataclass import dataclass
 from trialboot.core.gate.board import Entry, Rules
 from trialboot.core.sha256 import sha256
-from trialboot.core.timestamp import Timestamp, seconds_since
+from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.values import Trial, is_known_good
 from trialboot.core.words import Outcome, short_fingerprint
 
@@ -38,7 +38,7 @@ def advance_soak(
     boot = short_fingerprint(sha256(trial.boot.encode()))
     if report.boot != boot:
         return replace(report, soaking=True, boot=boot, at=now, why="")
-    if seconds_since(report.at, now) < rules.soak:
+    if seconds_between(report.at, now) < rules.soak:
         return replace(report, soaking=True, why="")
     is_sound = trial.judged is not None and trial.judged.outcome is Outcome.SOUND
     why = seen.trouble if is_sound else "its last verdict is not sound"

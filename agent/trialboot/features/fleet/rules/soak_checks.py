@@ -8,7 +8,7 @@ from typing import Final
 
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.dataclass import dataclass
-from trialboot.core.timestamp import Timestamp, seconds_since
+from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.verify.cluster_checks import (
     RUNTIME_REFUSES,
     describe_container_failure,
@@ -17,7 +17,7 @@ from trialboot.core.verify.cluster_checks import (
 )
 from trialboot.core.verify.cluster_promises import Resource, Workload
 from trialboot.core.verify.cluster_view import ClusterView, NodePod
-from trialboot.core.verify.contract import promise_matches
+from trialboot.core.verify.contract import promise_matches_any_pattern
 from trialboot.features.fleet.rules.soak import SoakObservation
 
 START_SECONDS: Final = 300.0
@@ -37,7 +37,7 @@ class SoakBaseline:
     resources: tuple[Resource, ...] = ()
 
 
-def check_node_under_load(
+def check_workloads_during_soak(
     view: ClusterView,
     baseline: SoakBaseline,
     *,
@@ -51,8 +51,12 @@ def check_node_under_load(
     if view.is_cordoned:
         return SoakObservation(out_of_service="it is cordoned, and so gets no load")
     patience = min(START_SECONDS, soak / 2)
-    resources = [one for one in baseline.resources if not promise_matches(one, ignored)]
-    workloads = [one for one in baseline.workloads if not promise_matches(one, ignored)]
+    resources = [
+        one for one in baseline.resources if not promise_matches_any_pattern(one, ignored)
+    ]
+    workloads = [
+        one for one in baseline.workloads if not promise_matches_any_pattern(one, ignored)
+    ]
     troubles = (
         *(words for _, words in lost_resources(resources, view)),
         *_describe_lost_workloads(workloads, view),
@@ -77,8 +81,8 @@ def _describe_stuck_applications(
 ) -> Iterator[str]:
     """Yield a reason if several applications with volumes, or most of all, start no pod here."""
     own = [pod for pod in pods if not pod.workload]
-    started = {pod.application for pod in own if not _is_stuck(pod)}
-    old = (pod for pod in own if seconds_since(pod.bound_at, now) >= patience)
+    started = {pod.application for pod in own if not _is_pod_stuck_starting(pod)}
+    old = (pod for pod in own if seconds_between(pod.bound_at, now) >= patience)
     stuck = {pod.application: pod for pod in old if pod.application not in started}
     with_volumes = [
         pod for pod in stuck.values() if pod.has_volumes and _has_no_container_created(pod)
@@ -89,7 +93,7 @@ def _describe_stuck_applications(
         yield f"most pods do not start: {_format_pod_names([*stuck.values()])}"
 
 
-def _is_stuck(pod: NodePod) -> bool:
+def _is_pod_stuck_starting(pod: NodePod) -> bool:
     """Return whether no program of a pod was started, though its image is not what it lacks."""
     is_refused = any({one.trouble, one.last_end} & RUNTIME_REFUSES for one in pod.containers)
     return not pod.is_ready and (is_refused or _has_no_container_created(pod))

@@ -16,7 +16,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.gate.armed import armed_since, candidate_if_armed
 from trialboot.core.regex import regex
 from trialboot.core.sha256 import sha256
-from trialboot.core.timestamp import NEVER, Timestamp, parse_time
+from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.probation import why_crashes_block_fleet
 from trialboot.core.trial.reboot import why_held_back
@@ -24,8 +24,8 @@ from trialboot.core.trial.values import (
     AT_REST,
     Choice,
     Trial,
+    is_exempt_from_permission,
     is_failed_boot_set,
-    needs_no_permission,
 )
 from trialboot.core.words import Phase, phase_display_name, short_fingerprint
 
@@ -94,7 +94,7 @@ def build_node_summary(
         returns=trial.wants_reboot[:_LONGEST_REASON],
         token=short_fingerprint(sha256(repr(history).encode())),
     )
-    change = _changed_boot_set(trial, outlook)
+    change = _find_pending_or_failed_boot_set(trial, outlook)
     if change is None:
         return summary
     summary = replace(summary, release=change.boot_set.release)
@@ -109,7 +109,7 @@ def build_node_summary(
         return replace(summary, failure=whys[change.boot_set.fingerprint][:_LONGEST_REASON])
     if trial.phase not in AT_REST:
         return summary
-    is_exempt = needs_no_permission(trial)
+    is_exempt = is_exempt_from_permission(trial)
     held = why_held_back(trial, outlook, no_permission="" if is_exempt else in_vain)
     return replace(
         summary,
@@ -121,7 +121,7 @@ def build_node_summary(
     )
 
 
-def _changed_boot_set(trial: Trial, outlook: Outlook | None) -> Choice | None:
+def _find_pending_or_failed_boot_set(trial: Trial, outlook: Outlook | None) -> Choice | None:
     """Return the boot set that waits, is on trial or has failed; None without one."""
     if trial.phase not in {Phase.STEADY, Phase.RECOVERED} or outlook is None:
         return trial.candidate
@@ -137,12 +137,12 @@ def node_labels_for_summary(summary: NodeSummary | None) -> dict[str, str]:
         return dict.fromkeys((PHASE, KNOWN_GOOD, WAITING), "")
     return {
         PHASE: phase_display_name(summary.phase),
-        KNOWN_GOOD: to_label_value(summary.known_good),
-        WAITING: to_label_value(summary.release) if summary.waits else "",
+        KNOWN_GOOD: kernel_release_to_label_value(summary.known_good),
+        WAITING: kernel_release_to_label_value(summary.release) if summary.waits else "",
     }
 
 
-def to_label_value(release: str) -> str:
+def kernel_release_to_label_value(release: str) -> str:
     """Return a kernel release as a valid label value: `6.12.9+deb13` becomes `6.12.9_deb13`."""
     return _NOT_IN_LABEL.sub("_", release)[:_LONGEST_LABEL].strip("-_.")
 
@@ -160,12 +160,12 @@ def parse_summary(text: str) -> NodeSummary | None:
         phase = Phase(found["phase"])
     except (ValueError, RecursionError, KeyError, TypeError):
         return None
-    values = _valid_summary_fields(found)
-    since = parse_time(values.get("since", ""))
+    values = _filter_valid_summary_fields(found)
+    since = parse_rfc3339_time(values.get("since", ""))
     return NodeSummary(**{**values, "phase": phase, "since": since})
 
 
-def _valid_summary_fields(found: Mapping[str, Any]) -> dict[str, Any]:
+def _filter_valid_summary_fields(found: Mapping[str, Any]) -> dict[str, Any]:
     """Return the values that have the name and the type of a field."""
     parts = found.get("parts")
     is_list = isinstance(parts, list) and all(isinstance(part, str) for part in parts)

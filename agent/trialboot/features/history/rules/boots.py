@@ -16,7 +16,7 @@ from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import NO_BOOT, Condemned, Moment, Trial
-from trialboot.core.verify.verdict import CheckAnswer, Verdict, is_idle
+from trialboot.core.verify.verdict import CheckAnswer, Verdict, is_check_idle
 from trialboot.core.words import Outcome, Phase
 
 MAX_BOOTS: Final = 50
@@ -142,31 +142,34 @@ def _record_failure(
     history: History, trial: Trial, failed: Condemned, now: RunningBoot
 ) -> History:
     """Mark the boot of a failed boot set, or add one if none is known."""
-    if any(_is_record_of_failure(past, failed) for past in history):
-        return tuple(_with_shared_fault(past, failed) for past in history)
+    if any(_is_history_entry_for_failure(past, failed) for past in history):
+        return tuple(_add_shared_fault_to_boot(past, failed) for past in history)
     if len(history) >= MAX_BOOTS and failed.at < history[1].at:
         return history  # already dropped; the first entry may be the boot that reported it
     boot = _boot_id_of_failure(trial, failed)
     last = history[-1] if history else None
     if last and _is_boot_that_failed(last, boot, failed):
         ended = replace(
-            last, end=End.CONDEMNED, condemned_at=failed.at, why=_extra_failure_reason(failed)
+            last,
+            end=End.CONDEMNED,
+            condemned_at=failed.at,
+            why=_failure_reason_beyond_verdict(failed),
         )
         return (*history[:-1], ended)
     return (*history, _build_failed_boot_entry(trial, failed, boot, now.version))
 
 
-def _is_record_of_failure(past: PastBoot, failed: Condemned) -> bool:
+def _is_history_entry_for_failure(past: PastBoot, failed: Condemned) -> bool:
     return past.condemned_at == failed.at and past.fingerprint == failed.fingerprint
 
 
-def _with_shared_fault(past: PastBoot, failed: Condemned) -> PastBoot:
+def _add_shared_fault_to_boot(past: PastBoot, failed: Condemned) -> PastBoot:
     """Add to the boot of a failed boot set that the known-good had the same fault, if it had."""
-    is_shared = failed.is_shared and _is_record_of_failure(past, failed)
+    is_shared = failed.is_shared and _is_history_entry_for_failure(past, failed)
     return replace(past, why=failed.why) if is_shared else past
 
 
-def _extra_failure_reason(failed: Condemned) -> str:
+def _failure_reason_beyond_verdict(failed: Condemned) -> str:
     return failed.why if failed.is_shared or not failed.reasons else ""
 
 
@@ -204,7 +207,7 @@ def _build_failed_boot_entry(
         summary=candidate.summary if candidate else "",
         known_good=trial.known_good.release if is_last and trial.known_good else "",
         condemned_at=failed.at,
-        why=_extra_failure_reason(failed),
+        why=_failure_reason_beyond_verdict(failed),
         verdicts=judged,
         story=tuple(m for m in trial.story if m.at <= failed.at) if is_last else (),
         version=version,
@@ -218,7 +221,7 @@ def _record_running_boot(history: History, trial: Trial, now: RunningBoot) -> Hi
     """Add the running boot once it is a trial or has a verdict, and update its entry."""
     running, on_trial = trial.running, _is_on_trial(trial)
     if running:
-        history = tuple(_mark_cut_short_if_open(past, trial.boot) for past in history)
+        history = tuple(_mark_unfinished_trial_cut_short(past, trial.boot) for past in history)
     place = next((i for i, past in enumerate(history) if past.boot == trial.boot), len(history))
     if place == len(history):
         if trial.judged is None and not on_trial:
@@ -234,11 +237,11 @@ def _record_running_boot(history: History, trial: Trial, now: RunningBoot) -> Hi
         trial=past.trial or on_trial,
         known_good=trial.known_good.release if on_trial and trial.known_good else past.known_good,
         verdicts=_merge_verdict(past, trial.judged, now.at),
-        story=_merge_story(past, trial, everything=on_trial),
+        story=_merge_timeline_events(past, trial, everything=on_trial),
         version=now.version,
         drill=_drill_result_text(past, trial),
     )
-    past = replace(past, end=_derive_boot_end(past, trial, history[:place]))
+    past = replace(past, end=_derive_boot_outcome(past, trial, history[:place]))
     return (*history[:place], past, *history[place + 1 :])
 
 
@@ -255,7 +258,7 @@ def _is_on_trial(trial: Trial) -> bool:
     return running.boot_set.fingerprint == candidate.boot_set.fingerprint
 
 
-def _mark_cut_short_if_open(past: PastBoot, running: BootId) -> PastBoot:
+def _mark_unfinished_trial_cut_short(past: PastBoot, running: BootId) -> PastBoot:
     """Mark an earlier boot that is still recorded as on trial as cut short."""
     is_open = past.end is End.ON_TRIAL and past.boot != running
     return replace(past, end=End.CUT_SHORT) if is_open else past
@@ -267,7 +270,9 @@ def _merge_verdict(
     """Add a verdict if the outcome has changed; otherwise keep the verdict with more reasons."""
     if verdict is None:
         return past.verdicts
-    failing = (c for c in verdict.checks if c.answer is not CheckAnswer.PASS and not is_idle(c))
+    failing = (
+        c for c in verdict.checks if c.answer is not CheckAnswer.PASS and not is_check_idle(c)
+    )
     verdict = Verdict(
         outcome=verdict.outcome,
         reasons=verdict.reasons[:MAX_REASONS],
@@ -284,19 +289,21 @@ def _merge_verdict(
     return (*others, replace(last, verdict=verdict))
 
 
-def _merge_story(past: PastBoot, trial: Trial, *, everything: bool) -> tuple[Moment, ...]:
+def _merge_timeline_events(
+    past: PastBoot, trial: Trial, *, everything: bool
+) -> tuple[Moment, ...]:
     told = (moment for moment in trial.story if everything or moment.boot == past.boot)
     return (*past.story, *(moment for moment in told if moment not in past.story))[-MAX_MOMENTS:]
 
 
-def _derive_boot_end(past: PastBoot, trial: Trial, before: Sequence[PastBoot]) -> End:
+def _derive_boot_outcome(past: PastBoot, trial: Trial, before: Sequence[PastBoot]) -> End:
     if _is_on_trial(trial):
         is_unsure = trial.judged is not None and trial.judged.outcome is Outcome.UNSURE
         return End.UNSURE if is_unsure else End.ON_TRIAL
     if trial.phase is Phase.STRANDED:
         return End.STRANDED
     if past.trial or past.condemned_at:
-        return _derive_trial_end(past, trial)
+        return _derive_trial_outcome(past, trial)
     if past.end is End.RECOVERED or trial.judged is None:
         return past.end
     after_failure = bool(before) and before[-1].end in FAILED
@@ -305,7 +312,7 @@ def _derive_boot_end(past: PastBoot, trial: Trial, before: Sequence[PastBoot]) -
     return End(str(trial.judged.outcome))
 
 
-def _derive_trial_end(past: PastBoot, trial: Trial) -> End:
+def _derive_trial_outcome(past: PastBoot, trial: Trial) -> End:
     good = trial.known_good
     if good and good.fingerprint == past.fingerprint:
         return End.BLESSED

@@ -1,7 +1,7 @@
 """Finds the boots of one trial in the history, and says in one sentence how it went."""
 
 from trialboot.core.dataclass import dataclass
-from trialboot.core.trial.values import Moment, first_reason
+from trialboot.core.trial.values import Moment, summarize_verdict_reasons
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import SAME_FAULT, Outcome
 from trialboot.features.history.rules.boots import FAILED, End, History, PastBoot
@@ -40,7 +40,7 @@ def index_of_latest_trial(history: History) -> int:
     return next(failed, next(tried, len(history) - 1))
 
 
-def trial_at_index(history: History, place: int) -> PastTrial:
+def find_trial_for_boot_index(history: History, place: int) -> PastTrial:
     """Return the trial to which the boot at this index of the history belongs."""
     if history[place].end in {End.RECOVERED, End.STRANDED}:
         place = _index_of_previous_failure(history, place)
@@ -74,12 +74,12 @@ def last_unsound_verdict(past: PastBoot) -> Verdict | None:
     return bad[-1] if bad else None
 
 
-def boot_end_reason(past: PastBoot) -> str:
+def format_boot_end_reason(past: PastBoot) -> str:
     """Return the first reason for the end of a boot, and how many more there are; or empty."""
     if past.why:
         return past.why
     verdict = last_unsound_verdict(past) or (past.verdicts[-1].verdict if past.verdicts else None)
-    return first_reason(verdict) if verdict and verdict.reasons else ""
+    return summarize_verdict_reasons(verdict) if verdict and verdict.reasons else ""
 
 
 def format_trial_headline(trial: PastTrial, node: str) -> str:

@@ -147,7 +147,7 @@ def plan_file_changes(
     )
 
 
-def merge_digests(one: Digests, other: Digests) -> Digests:
+def merge_file_digests(one: Digests, other: Digests) -> Digests:
     """Merge two lists of files, keeping all digests of each path."""
     paths = sorted({*one, *other})
     return {path: one.get(path, frozenset()) | other.get(path, frozenset()) for path in paths}

@@ -91,7 +91,7 @@ def read_relocations(content: bytes | bytearray, table: Section) -> Iterator[Rel
         yield Relocation(at, place, info >> 32)
 
 
-def program_names(raw: bytes) -> frozenset[str]:
+def read_program_names(raw: bytes) -> frozenset[str]:
     """Return the names of the programs in an object. Raises `ValueError` if it is damaged."""
     try:
         sections = read_sections(raw)

@@ -17,8 +17,8 @@ from trialboot.features.load_test.rules.btf import (
     STRUCT,
     BtfType,
     decode_map_attribute,
+    iter_struct_members,
     read_types,
-    struct_members,
 )
 
 _PROGRAM_SECTIONS: Final = ("tc/", "xdp/")
@@ -30,7 +30,7 @@ _PIN_BY_NAME: Final = 1
 _KNOWN_PINNING: Final = (0, _PIN_BY_NAME)
 
 
-def patch_for_libbpf(raw: bytes) -> bytes:
+def patch_object_for_libbpf(raw: bytes) -> bytes:
     """Return the object, of the same length, in a form that libbpf accepts.
 
     Raises `ValueError` for anything but a complete little-endian ELF64 eBPF object.
@@ -73,7 +73,7 @@ def _drop_initial_map_values(content: bytearray, sections: list[bpf_elf.Section]
 def _replace_unsupported_pinning(content: bytearray, section: bpf_elf.Section) -> None:
     """Replace each pinning mode that libbpf does not support with pinning by name."""
     types, strings = read_types(content, section.offset)
-    members = dict(_pinning_members(content, types, strings))
+    members = dict(_find_pinning_struct_members(content, types, strings))
     kinds = {at: decode_map_attribute(content, types, pointer) for at, pointer in members.items()}
     unknown = [at for at, kind in kinds.items() if kind not in (None, *_KNOWN_PINNING)]
     if not unknown:
@@ -93,13 +93,13 @@ def _replace_unsupported_pinning(content: bytearray, section: bpf_elf.Section) -
         struct.pack_into("<I", content, at + 4, replacement)
 
 
-def _pinning_members(
+def _find_pinning_struct_members(
     content: bytearray, types: list[BtfType], strings: int
 ) -> Iterator[tuple[int, int]]:
     """Yield the offset and type of each struct member named `pinning`."""
     word = b"pinning\0"
     for type_ in types:
         if type_.kind == STRUCT:
-            for at, name, pointer in struct_members(content, type_):
+            for at, name, pointer in iter_struct_members(content, type_):
                 if content[strings + name : strings + name + len(word)] == word:
                     yield at, pointer

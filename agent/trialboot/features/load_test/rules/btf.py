@@ -59,7 +59,9 @@ def read_types(content: bytes | bytearray, offset: int) -> tuple[list[BtfType], 
     return types, begin + strings_at
 
 
-def struct_members(content: bytes | bytearray, type_: BtfType) -> Iterator[tuple[int, int, int]]:
+def iter_struct_members(
+    content: bytes | bytearray, type_: BtfType
+) -> Iterator[tuple[int, int, int]]:
     """Yield the offset, name offset and type of each struct member."""
     for number in range(type_.members):
         at = type_.at + TYPE.size * (number + 1)
@@ -79,7 +81,7 @@ def decode_map_attribute(
     array = types[pointer].third
     if array >= len(types) or types[array].kind != ARRAY:
         return None
-    return array_element_and_length(content, types[array])[1]
+    return read_array_type_and_length(content, types[array])[1]
 
 
 def type_size(content: bytes | bytearray, types: list[BtfType], number: int) -> int:
@@ -92,7 +94,7 @@ def type_size(content: bytes | bytearray, types: list[BtfType], number: int) -> 
         if type_.kind == POINTER:
             return count * _POINTER_SIZE
         if type_.kind == ARRAY:
-            number, length = array_element_and_length(content, type_)
+            number, length = read_array_type_and_length(content, type_)
             count *= length
         elif number:
             number = type_.third
@@ -101,7 +103,7 @@ def type_size(content: bytes | bytearray, types: list[BtfType], number: int) -> 
     raise ValueError("its BTF has a value without a size")
 
 
-def array_element_and_length(content: bytes | bytearray, array: BtfType) -> tuple[int, int]:
+def read_array_type_and_length(content: bytes | bytearray, array: BtfType) -> tuple[int, int]:
     """Return the type of an array's elements, and their number."""
     element, _, length = TYPE.unpack_from(content, array.at + TYPE.size)
     return int(element), int(length)

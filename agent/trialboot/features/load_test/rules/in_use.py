@@ -37,12 +37,12 @@ class LoadedProgram:
     """Only the first characters of the name are known."""
 
 
-def programs_of_known_objects(objects: Iterable[Collection[str]]) -> frozenset[str]:
+def find_programs_in_known_objects(objects: Iterable[Collection[str]]) -> frozenset[str]:
     """Return the programs of those objects that have a known entry point."""
     return frozenset(name for names in objects if _ENTRIES.intersection(names) for name in names)
 
 
-def programs_in_use(
+def find_programs_in_use(
     object_name: str,
     declared: Collection[str],
     loaded: Collection[LoadedProgram],
@@ -83,14 +83,14 @@ def _may_be_loaded_on_demand(program: str) -> bool:
 # --- the fewest objects that hold them ----------------------------------------------------------
 
 
-def minimal_covering_objects(objects: Sequence[KeptObject]) -> tuple[KeptObject, ...]:
+def select_objects_covering_programs(objects: Sequence[KeptObject]) -> tuple[KeptObject, ...]:
     """Return a small set of objects that hold all programs in use, those with the most first.
 
     Objects that were compiled on this node are always kept, and come before the others, because
     their constants differ too. The same goes for an object whose programs in use are not known.
     """
     optional = [one for one in objects if one.used and one.shipped]
-    chosen = _greedy_set_cover(optional)
+    chosen = _select_objects_greedily(optional)
     for one in sorted(chosen, key=_count_unused_programs, reverse=True):
         others = [other for other in chosen if other is not one]
         if _used_program_tags([one]) <= _used_program_tags(others):
@@ -100,7 +100,7 @@ def minimal_covering_objects(objects: Sequence[KeptObject]) -> tuple[KeptObject,
     return (*(one for one in objects if one not in optional), *kept)
 
 
-def _greedy_set_cover(objects: Sequence[KeptObject]) -> list[KeptObject]:
+def _select_objects_greedily(objects: Sequence[KeptObject]) -> list[KeptObject]:
     """Choose the object that holds most of the missing programs, until none is missing.
 
     In a tie, the object with the fewest unused programs wins.

@@ -131,7 +131,7 @@ class _Parser:
                 self._read_legacy_maps(number, section)
             elif section.name == _MAPS:
                 self._read_btf_maps(number)
-        self._in_memory = self._find_dereferenced_sections()
+        self._in_memory = self._find_accessed_data_sections()
         functions = [
             one
             for one in self._symbols
@@ -206,7 +206,7 @@ class _Parser:
     def _parse_btf_map(self, types: list[btf.BtfType], strings: int, number: int) -> BpfMapSpec:
         members = {
             bpf_elf.read_c_string(self._content, strings + name): member
-            for _, name, member in btf.struct_members(self._content, types[number])
+            for _, name, member in btf.iter_struct_members(self._content, types[number])
         }
 
         def attribute(name: str) -> int:
@@ -219,7 +219,7 @@ class _Parser:
 
         inner = None
         if "values" in members:
-            element, _ = btf.array_element_and_length(self._content, types[members["values"]])
+            element, _ = btf.read_array_type_and_length(self._content, types[members["values"]])
             pointer = types[element]
             if types[pointer.third].kind == btf.STRUCT:  # otherwise they are programs
                 inner = self._parse_btf_map(types, strings, pointer.third)
@@ -230,7 +230,7 @@ class _Parser:
 
     # --- programs -------------------------------------------------------------------------------
 
-    def _find_dereferenced_sections(self) -> set[int]:
+    def _find_accessed_data_sections(self) -> set[int]:
         """Return the sections that programs read or write: the others are only constants.
 
         A constant is encoded as an address, so nothing is ever loaded from that address.

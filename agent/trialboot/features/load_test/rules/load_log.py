@@ -27,14 +27,16 @@ _UNRESOLVED: Final = "<invalid CO-RE relocation>"
 _MAX_LINE_LENGTH: Final = 400
 
 
-def parse_failure(messages: Sequence[str], names: Mapping[str, str]) -> RefusedProgram | Unknown:
+def parse_load_failure(
+    messages: Sequence[str], names: Mapping[str, str]
+) -> RefusedProgram | Unknown:
     """Return which program the kernel refused, from the log of a failed load, or Unknown.
 
     `names` maps the text of strerror(3) to an errno's name. Without the verifier's own log nothing
     counts as refused: a security module or a lack of memory can cause EPERM too.
     """
     lines = [line[:_MAX_LINE_LENGTH] for line in messages if "Retrying" not in line]
-    failure = _last_failure(lines)
+    failure = _find_last_failed_program(lines)
     if failure is None:
         texts = [line.removeprefix("libbpf: ").strip() for line in lines]
         texts = [text for text in texts if text and not text.startswith("failed to load object")]
@@ -65,7 +67,7 @@ def verifier_log_tail(log: Sequence[str]) -> tuple[str, ...]:
     return tuple([line for line in log if not _PER_FUNCTION.match(line)][-LINES_KEPT:])
 
 
-def _last_failure(lines: Sequence[str]) -> tuple[str, str] | None:
+def _find_last_failed_program(lines: Sequence[str]) -> tuple[str, str] | None:
     """Return the program of the last failure and its error; None if no program failed to load."""
     failures = [match for line in lines for regex in _FAILED if (match := regex.match(line))]
     if not failures:

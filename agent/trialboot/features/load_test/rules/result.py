@@ -141,7 +141,7 @@ class Refusal:
     """Why the refusal proves nothing; empty if it is conclusive."""
 
 
-def why_no_evidence(kept: KeptObject) -> Unknown | None:
+def why_refusal_would_prove_nothing(kept: KeptObject) -> Unknown | None:
     """Return why a refusal of this object would prove nothing; None if it would be evidence."""
     if isinstance(kept.control, Unknown):
         return kept.control
@@ -173,7 +173,10 @@ def judge_load_test(
     if manifest is None or not isinstance(test, LoadTest) or test.boot != boot:
         return passed
     reasons, notes = _judge_objects(manifest, test)
-    notes += [*_verifier_limit_notes(test), *_lost_feature_notes(manifest, test)]
+    notes += [
+        *_iter_verifier_limit_warnings(test),
+        *_describe_lost_kernel_features(manifest, test),
+    ]
     answer = CheckAnswer.FAIL if reasons else CheckAnswer.PASS
     return replace(
         passed, answer=answer, reasons=tuple(reasons), notes=tuple(notes), conclusive=bool(reasons)
@@ -186,14 +189,16 @@ def describe_untried_objects(
     """Return which objects were not tried on the running kernel, and why; empty if all were."""
     if manifest.boot == boot or (isinstance(test, LoadTest) and test.not_needed):
         # The kernel that runs is the one on which they were kept.
-        return format_untried_results([(kept.name, kept.control) for kept in manifest.objects])
+        return format_untried_object_count(
+            [(kept.name, kept.control) for kept in manifest.objects]
+        )
     if isinstance(test, LoadTest) and test.boot == boot:
-        return format_untried_results([(tried.name, tried.result) for tried in test.objects])
+        return format_untried_object_count([(tried.name, tried.result) for tried in test.objects])
     why = test.why if isinstance(test, Unknown) else "it did not run in this boot"
     return f"not tested: {why}"
 
 
-def format_untried_results(results: Collection[tuple[str, Result]]) -> str:
+def format_untried_object_count(results: Collection[tuple[str, Result]]) -> str:
     """Return `3 of 4 objects could not be tried: ...`; empty if all have a result."""
     names: dict[str, list[str]] = {}
     for path, result in results:
@@ -253,7 +258,7 @@ def find_refusals(manifest: Manifest | None, test: LoadTest) -> tuple[Refusal, .
             digest=tried.digest,
             program=tried.result.program,
             error=tried.result.error,
-            log=" / ".join(_without_statistics(tried.result.log)[-_LOG_LINES_SHOWN:]),
+            log=" / ".join(_strip_verifier_statistics(tried.result.log)[-_LOG_LINES_SHOWN:]),
             doubt=_why_refusal_inconclusive(manifest, test, tried.digest, tried.result.program),
         )
         for tried in test.objects
@@ -266,38 +271,38 @@ def _why_refusal_inconclusive(
 ) -> str:
     """Return why the refusal of a program proves nothing; empty if it is conclusive."""
     kept = next((one for one in manifest.objects if one.digest == digest), None)
-    if kept is None or why_no_evidence(kept):
+    if kept is None or why_refusal_would_prove_nothing(kept):
         return "this proves nothing: the kernel it was kept on is not known to have accepted it"
     if kept.used and program not in {used.name for used in kept.used}:
         return "the CNI did not use that program"
     if kept.shipped:
         return ""
-    if _version_numbers(test.release) < _version_numbers(manifest.release):
+    if _parse_kernel_version(test.release) < _parse_kernel_version(manifest.release):
         return "it was compiled for a newer kernel, and the CNI compiles it again"
     return ""
 
 
-def _version_numbers(release: str) -> tuple[int, ...]:
+def _parse_kernel_version(release: str) -> tuple[int, ...]:
     """Return the numbers that a kernel's release begins with: `6.12.57+deb13` -> 6, 12, 57."""
     version = re.match(r"\d+(\.\d+)*", release)
     return tuple(map(int, version.group().split("."))) if version else ()
 
 
-def _without_statistics(log: tuple[str, ...]) -> tuple[str, ...]:
+def _strip_verifier_statistics(log: tuple[str, ...]) -> tuple[str, ...]:
     """Return the lines of a verifier's log without its statistics, unless there are no others."""
     return tuple(line for line in log if not line.startswith(_STATISTICS)) or log
 
 
-def _verifier_limit_notes(test: LoadTest) -> Iterator[str]:
+def _iter_verifier_limit_warnings(test: LoadTest) -> Iterator[str]:
     for tried in test.objects:
         programs = tried.result.programs if isinstance(tried.result, Accepted) else ()
         for program in sorted(programs, key=lambda p: -p.verified_instructions):
-            note = verifier_limit_note(program.name, program.verified_instructions)
+            note = format_verifier_limit_warning(program.name, program.verified_instructions)
             if note:
                 yield f"load test: {tried.name}: {note}"
 
 
-def verifier_limit_note(program: str, instructions: int) -> str:
+def format_verifier_limit_warning(program: str, instructions: int) -> str:
     """Return a note on a program that is near the verifier's limit; empty for one that is not.
 
     It is never judged, because counts were measured to differ two to five times between kernels,
@@ -309,12 +314,12 @@ def verifier_limit_note(program: str, instructions: int) -> str:
     return f"{word}{program} took the verifier {instructions:,} of {_LIMIT:,} instructions"
 
 
-def _lost_feature_notes(manifest: Manifest, test: LoadTest) -> Iterator[str]:
+def _describe_lost_kernel_features(manifest: Manifest, test: LoadTest) -> Iterator[str]:
     """Yield a note for each feature that this kernel refuses and the previous one accepted."""
     had = {probe.name for probe in manifest.probes if isinstance(probe.result, Accepted)}
     for probe in test.probes:
         if isinstance(probe.result, RefusedProgram) and probe.name in had:
-            last = "".join(_without_statistics(probe.result.log)[-1:])
+            last = "".join(_strip_verifier_statistics(probe.result.log)[-1:])
             error = f"{probe.result.error}: {last}" if last else probe.result.error
             yield (
                 f"load test: {test.release} refuses «{probe.name}» ({error}), "

@@ -7,11 +7,11 @@ from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.values import (
     AT_REST,
     Trial,
-    first_reason,
     is_known_good,
     is_network_drill_active,
     last_failure_is_shared,
     last_failure_reason,
+    summarize_verdict_reasons,
 )
 from trialboot.core.words import Control, Outcome, Phase
 from trialboot.features.notify.rules.notification import Known, Notification, NotifiedEvent
@@ -34,7 +34,7 @@ _Told: TypeAlias = tuple[str, tuple[str, ...]] | None
 def derive_notifications(before: Known, after: Known, at: Timestamp) -> tuple[Notification, ...]:
     """Return the events between two states, in the order in which they happened."""
     told = {
-        NotifiedEvent.TRIAL_BEGAN: _detect_trial_began(before.trial, after.trial),
+        NotifiedEvent.TRIAL_BEGAN: _detect_trial_started(before.trial, after.trial),
         NotifiedEvent.TRIAL_UNSURE: _detect_trial_unsure(before.trial, after.trial),
         NotifiedEvent.BLESSED: _detect_blessing(before.trial, after.trial),
         NotifiedEvent.TRIAL_FAILED: _detect_trial_failed(before.trial, after.trial),
@@ -69,10 +69,10 @@ def has_unresolved_problem(before: Known, after: Known, told: Iterable[Notificat
     )
 
 
-def _detect_trial_began(before: Trial, after: Trial) -> _Told:
+def _detect_trial_started(before: Trial, after: Trial) -> _Told:
     if after.phase is not Phase.TRIAL or before.phase is Phase.TRIAL:
         return None
-    return f"the trial of {_candidate_release(after)} has begun", ()
+    return f"the trial of {_candidate_kernel_release(after)} has begun", ()
 
 
 def _detect_trial_unsure(before: Trial, after: Trial) -> _Told:
@@ -83,16 +83,17 @@ def _detect_trial_unsure(before: Trial, after: Trial) -> _Told:
     if before.judged and before.judged.outcome is Outcome.UNSURE:
         return None
     words = (
-        f"it is not known whether {_candidate_release(after)} is good, and the node stays cordoned"
+        f"it is not known whether {_candidate_kernel_release(after)} is good, and the node "
+        "stays cordoned"
     )
-    return f"{words}: {first_reason(verdict)}", verdict.reasons
+    return f"{words}: {summarize_verdict_reasons(verdict)}", verdict.reasons
 
 
 def _detect_blessing(before: Trial, after: Trial) -> _Told:
     """Return the event of a new known-good, whether a verdict or the operator blessed it."""
     if not after.pinned or after.phase in _ENDED or not _has_known_good_changed(before, after):
         return None
-    return f"{_known_good_release(after)} is the known-good now", ()
+    return f"{_known_good_kernel_release(after)} is the known-good now", ()
 
 
 def _detect_trial_failed(before: Trial, after: Trial) -> _Told:
@@ -101,21 +102,23 @@ def _detect_trial_failed(before: Trial, after: Trial) -> _Told:
     if after.known_good is None:
         end = "there is no known-good to go back to"
     elif after.running and is_known_good(after, after.running):
-        end = f"the node is back on {_known_good_release(after)}"
+        end = f"the node is back on {_known_good_kernel_release(after)}"
     elif after.phase is Phase.CONDEMNED:
-        end = f"the node goes back to {_known_good_release(after)}"
+        end = f"the node goes back to {_known_good_kernel_release(after)}"
     else:
-        end = f"the node cannot go back to {_known_good_release(after)}"
-    head = f"{_candidate_release(after)} has failed"
+        end = f"the node cannot go back to {_known_good_kernel_release(after)}"
+    head = f"{_candidate_kernel_release(after)} has failed"
     if any(failed.control is Control.DOUBTED for failed in after.condemned):
-        head = f"the trial of {_candidate_release(after)} found a fault that may lie elsewhere"
+        head = (
+            f"the trial of {_candidate_kernel_release(after)} found a fault that may lie elsewhere"
+        )
     return f"{head}, and {end}: {last_failure_reason(after)}", _last_failure_reasons(after)
 
 
 def _detect_known_good_damaged(before: Known, after: Known) -> _Told:
     if after.damage and not before.damage:
         words = (
-            f"the known-good {_known_good_release(after.trial)} is damaged on disk: "
+            f"the known-good {_known_good_kernel_release(after.trial)} is damaged on disk: "
             f"{after.damage[0]}"
         )
         return words, after.damage
@@ -140,13 +143,13 @@ def _detect_recovered(before: Trial, after: Trial) -> _Told:
     if after.phase is not Phase.RECOVERED or before.phase is Phase.RECOVERED:
         return None
     words = (
-        f"the node has recovered on {_known_good_release(after)}, after "
-        f"{_candidate_release(after)} failed"
+        f"the node has recovered on {_known_good_kernel_release(after)}, after "
+        f"{_candidate_kernel_release(after)} failed"
     )
     if last_failure_is_shared(after):
         words = (
-            f"the node is back in service on {_known_good_release(after)}, and "
-            f"{_candidate_release(after)} is "
+            f"the node is back in service on {_known_good_kernel_release(after)}, and "
+            f"{_candidate_kernel_release(after)} is "
             "neither proven nor to blame"
         )
     return f"{words}: {last_failure_reason(after)}", _last_failure_reasons(after)
@@ -160,14 +163,16 @@ def _detect_network_worse(before: Trial, after: Trial) -> _Told:
         before.judged and before.judged.outcome is Outcome.WORSE
     ):
         return None
-    return f"the node is worse than it was: {first_reason(verdict)}", verdict.reasons
+    return f"the node is worse than it was: {summarize_verdict_reasons(verdict)}", verdict.reasons
 
 
 def _detect_problem_resolved(before: Known, after: Known) -> _Told:
     """Return the event that closes a problem with no closing event, such as a worse network."""
     if not before.alarmed or not _is_node_healthy(after):
         return None
-    whole = f", and {_known_good_release(after.trial)} is intact" if after.trial.pinned else ""
+    whole = (
+        f", and {_known_good_kernel_release(after.trial)} is intact" if after.trial.pinned else ""
+    )
     return f"all is well again: the node is sound{whole}", ()
 
 
@@ -177,11 +182,11 @@ def _is_node_healthy(known: Known) -> bool:
     return is_sound and known.trial.phase in AT_REST and not known.damage
 
 
-def _candidate_release(trial: Trial) -> str:
+def _candidate_kernel_release(trial: Trial) -> str:
     return trial.candidate.boot_set.release if trial.candidate else "a boot set"
 
 
-def _known_good_release(trial: Trial) -> str:
+def _known_good_kernel_release(trial: Trial) -> str:
     return trial.known_good.release if trial.known_good else "the known-good"
 
 

@@ -4,7 +4,7 @@ from typing import Any, Final
 
 from trialboot.core.dataclass import dataclass
 from trialboot.core.language import Word
-from trialboot.core.plain_text import one_line
+from trialboot.core.plain_text import escape_to_single_line
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.actions import Keep, PinKnownGood
 from trialboot.core.trial.values import Decision, Trial
@@ -72,19 +72,19 @@ def has_pending_keep_or_pin(decision: Decision) -> bool:
 
 def format_notification_line(notification: Notification, host: str) -> str:
     """Return what happened on which host, as one line that can be printed."""
-    return " ".join(one_line(f"{host}: {notification.text}").split())
+    return " ".join(escape_to_single_line(f"{host}: {notification.text}").split())
 
 
-def document_of(notification: Notification, host: str) -> dict[str, Any]:
+def notification_to_json(notification: Notification, host: str) -> dict[str, Any]:
     """Return the document that a program reads. Unknown values are None."""
     return {
         "format": FORMAT,
         "event": str(notification.event),
-        "host": one_line(host),
+        "host": escape_to_single_line(host),
         "line": format_notification_line(notification, host),
-        "kernel": one_line(notification.kernel) or None,
-        "candidate": one_line(notification.candidate) or None,
-        "reasons": [*map(one_line, notification.reasons)],
+        "kernel": escape_to_single_line(notification.kernel) or None,
+        "candidate": escape_to_single_line(notification.candidate) or None,
+        "reasons": [*map(escape_to_single_line, notification.reasons)],
         "time": notification.at,
         "boot": notification.boot,
     }

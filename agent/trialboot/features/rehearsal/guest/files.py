@@ -35,8 +35,8 @@ class InitramfsBuilder:
     def add_file(self, path: str, content: bytes, permissions: int = 0o644) -> None:
         """Add a file that is not on this host; links in its folder's path are followed."""
         folder, _, name = path.rpartition("/")
-        self._add_member(
-            f"{self._resolve_and_add_links(folder)}/{name}", _FILE | permissions, content
+        self._add_archive_member(
+            f"{self._resolve_and_add_symlinks(folder)}/{name}", _FILE | permissions, content
         )
 
     def copy(self, path: str, target: str) -> None:
@@ -46,15 +46,15 @@ class InitramfsBuilder:
 
     def add_device(self, path: str, major: int, minor: int) -> None:
         """Add the node of a character device."""
-        self._add_member(path, _DEVICE, b"", (major, minor))
+        self._add_archive_member(path, _DEVICE, b"", (major, minor))
 
     def add_folder(self, path: str) -> None:
         """Add an empty folder."""
-        self._add_member(path, _FOLDER, b"")
+        self._add_archive_member(path, _FOLDER, b"")
 
     def add_host_file(self, path: str) -> None:
         """Add a file of this host, with the links that lead to it and the libraries it needs."""
-        real = self._resolve_and_add_links(path)
+        real = self._resolve_and_add_symlinks(path)
         if real.strip("/") in self._members:
             return
         place = self._host.path(real)
@@ -66,7 +66,7 @@ class InitramfsBuilder:
             content = place.read_bytes()
         except OSError:
             return
-        self._add_member(real, _FILE | (mode & 0o777), content)
+        self._add_archive_member(real, _FILE | (mode & 0o777), content)
         if content.startswith(_ELF):
             self._add_elf_dependencies(content)
 
@@ -80,16 +80,16 @@ class InitramfsBuilder:
         if path := self._library_paths().get(name):
             self.add_host_file(path)
 
-    def _add_member(
+    def _add_archive_member(
         self, path: str, mode: int, content: bytes, device: tuple[int, int] = (0, 0)
     ) -> None:
         path = path.strip("/")
         if not path or path in self._members:
             return
-        self._add_member(os.path.dirname(path), _FOLDER, b"")  # noqa: PTH120  a name, not a file
+        self._add_archive_member(os.path.dirname(path), _FOLDER, b"")  # noqa: PTH120  a name, not a file
         self._members[path] = pack_member(len(self._members) + 1, path, mode, content, device)
 
-    def _resolve_and_add_links(self, path: str) -> str:
+    def _resolve_and_add_symlinks(self, path: str) -> str:
         """Resolve the links in a path, and add each of them to the archive."""
         done, rest = "", [part for part in path.split("/") if part]
         for _ in range(_MAX_LINKS * 4):
@@ -101,7 +101,7 @@ class InitramfsBuilder:
                 done = here
                 continue
             target = str(place.readlink())
-            self._add_member(here, _LINK, os.fsencode(target))
+            self._add_archive_member(here, _LINK, os.fsencode(target))
             whole = os.path.normpath(target if target.startswith("/") else f"{done}/{target}")
             done, rest = "", [*(part for part in whole.split("/") if part), *rest]
         return done

@@ -6,7 +6,7 @@ from typing import Final
 
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import StoreError
-from trialboot.core.record import plain
+from trialboot.core.record import to_json_value
 from trialboot.features.load_test import libbpf
 from trialboot.features.rehearsal.guest.files import InitramfsBuilder
 from trialboot.features.rehearsal.guest.modules import GuestModules, add_kernel_modules
@@ -48,7 +48,7 @@ def write_initramfs(host: Host, path: str, contents: GuestContents) -> None:
         add_python_program(files, host, _POD_PROGRAM, POD)
     for name in _LIBRARIES:
         files.add_host_library(name)
-    files.add_file(PLAN, json.dumps(plain(contents.plan)).encode())
+    files.add_file(PLAN, json.dumps(to_json_value(contents.plan)).encode())
     for place, content in contents.files.items():
         files.add_file(place, content, 0o755)  # some are programs
     files.add_host_files(contents.taken)

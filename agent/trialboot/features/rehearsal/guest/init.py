@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.errors import HostError
-from trialboot.core.record import parse_record, plain
+from trialboot.core.record import parse_record, to_json_value
 from trialboot.features.load_test import load_test
 from trialboot.features.rehearsal.rules.guest import PLAN, Done, Plan, Report, Step
 from trialboot.host import pid1
@@ -30,12 +30,12 @@ _NO_HARDWARE: Final = "No such device"
 def main() -> None:
     """Carry out the plan, write the result to the second serial port, and power off."""
     try:
-        pid1.mount_all()
+        pid1.mount_essential_file_systems()
         host = Host()
         report = _execute_plan(
             host, parse_record(Plan, json.loads(Path(PLAN).read_text(encoding="utf-8")))
         )
-        line = json.dumps(plain(report))
+        line = json.dumps(to_json_value(report))
         Path(host.architecture.guest.result).write_text(f"{line}\n", encoding="utf-8")
     except BaseException as error:  # noqa: BLE001  the guest must power off; the console shows why
         print_error(f"the rehearsal has failed: {error!r}")
@@ -45,7 +45,7 @@ def main() -> None:
 
 def _execute_plan(host: Host, plan: Plan) -> Report:
     modules = _load_modules(host, plan.modules)
-    load = partial(load_test.load_in_child_process, seconds=_EACH_SECONDS)
+    load = partial(load_test.load_object_in_child_process, seconds=_EACH_SECONDS)
     test = load_test.run_load_test(host, seconds=plan.seconds, ask=load_test.KernelCalls(load))
     steps = tuple(_run_steps(host, plan.steps))
     return Report(nonce=plan.nonce, test=test, modules=modules, steps=steps)

@@ -42,7 +42,7 @@ def add_kernel_modules(
     Raises `HostError` if depmod has not run for this kernel.
     """
     needs = _parse_modules_dep(host.read_text(f"{tree.folder}/modules.dep"))
-    wanted = {path for path in needs if _is_autoloaded(path)}
+    wanted = {path for path in needs if _is_module_autoloaded(path)}
     by_name = {module_name_from_path(path): path for path in needs}
     wanted |= {by_name[name] for name in names if name in by_name}
     wanted |= {path for each in tuple(wanted) for path in needs[each]}
@@ -51,7 +51,7 @@ def add_kernel_modules(
         files.copy(f"{tree.folder}/{path}", f"/lib/modules/{tree.release}/{path}")
 
 
-def _is_autoloaded(path: str) -> bool:
+def _is_module_autoloaded(path: str) -> bool:
     return path.startswith(_AUTOLOADED) or (
         path.startswith(_LINKS) and "/" not in path.removeprefix(_LINKS)
     )

@@ -15,9 +15,9 @@ from trialboot.features.rehearsal.rules.pod_path import (
     SERVICE,
     SERVICE_PORT,
     PodPathConfig,
-    node_ip_commands,
-    pod_ip_commands,
-    service_nat_commands,
+    build_node_ip_commands,
+    build_pod_ip_commands,
+    build_service_nat_commands,
 )
 from trialboot.host.door import Host
 from trialboot.host.netns import NewNamespace
@@ -46,14 +46,14 @@ def _set_up_network(host: Host, way: PodPathConfig) -> tuple[NewNamespace, NewNa
             f"link add wire type veth peer name wire netns {other.path}",
             f"link add pod type veth peer name eth0 netns {pod.path}",
         ]
-        _run_ip_batch(host, [*wires, *node_ip_commands(way, 0)])
+        _run_ip_batch(host, [*wires, *build_node_ip_commands(way, 0)])
         host.path("/proc/sys/net/ipv4/ip_forward").write_text("1", encoding="ascii")
-        for command in service_nat_commands(way):
-            _run_or_raise(host, command)
+        for command in build_service_nat_commands(way):
+            _run_command_or_raise(host, command)
     with other.enter():
-        _run_ip_batch(host, node_ip_commands(way, 1))
+        _run_ip_batch(host, build_node_ip_commands(way, 1))
     with pod.enter():
-        _run_ip_batch(host, pod_ip_commands())
+        _run_ip_batch(host, build_pod_ip_commands())
     return pod, other
 
 
@@ -62,12 +62,12 @@ def _run_ip_batch(host: Host, lines: list[str]) -> None:
     text = os.memfd_create("commands")
     try:
         os.write(text, "\n".join([*lines, ""]).encode())
-        _run_or_raise(host, ("ip", "-batch", f"/proc/{os.getpid()}/fd/{text}"))
+        _run_command_or_raise(host, ("ip", "-batch", f"/proc/{os.getpid()}/fd/{text}"))
     finally:
         os.close(text)
 
 
-def _run_or_raise(host: Host, command: tuple[str, ...]) -> None:
+def _run_command_or_raise(host: Host, command: tuple[str, ...]) -> None:
     """Run a command. Raises `HostError` with its whole output: the reason is seldom last."""
     ran = host.run_check(command, seconds=_SECONDS, most_bytes=_MAX_OUTPUT_BYTES, environment={})
     if ran.code != 0:
@@ -86,11 +86,11 @@ def _test_service_connection(way: PodPathConfig, pod: NewNamespace, other: NewNa
     accepted.settimeout(_SECONDS)
     if origin != node:
         raise HostError(f"the server is asked by {origin}, and not by the pod's node")
-    _send_and_verify(client, accepted)
-    _send_and_verify(accepted, client)
+    _send_and_verify_test_data(client, accepted)
+    _send_and_verify_test_data(accepted, client)
 
 
-def _send_and_verify(sender: socket.socket, receiver: socket.socket) -> None:
+def _send_and_verify_test_data(sender: socket.socket, receiver: socket.socket) -> None:
     sender.sendall(_DATA)
     arrived = b""
     while len(arrived) < len(_DATA):

@@ -99,7 +99,7 @@ class Report:
     steps: tuple[Done, ...] = ()
 
 
-def qemu_command(
+def build_qemu_command(
     guest: Guest, folder: str, architecture: Architecture = X86_64
 ) -> tuple[str, ...]:
     """Return the command that runs a guest; its messages and its result go to files in `folder`.
@@ -124,7 +124,7 @@ def qemu_command(
     )  # fmt: skip
 
 
-def parse_report(text: str, nonce: str) -> Report | Unknown:
+def parse_guest_report(text: str, nonce: str) -> Report | Unknown:
     """Parse what a guest wrote. Without its last line the guest did not finish."""
     line = text.rpartition("\n")[0].rpartition("\n")[2]
     try:
@@ -140,13 +140,13 @@ _TIME: Final = regex(r"(?m)^(?:\[[^]]*\])+ ")
 """A line begins with `[ 1.234567] `; some kernels add the caller after that: `[ T1]`."""
 
 
-def console_failure_line(console: str) -> str:
+def find_failure_line_in_console(console: str) -> str:
     """Return the console line that explains why a guest failed, or otherwise the last line."""
     lines = [line for line in _TIME.sub("", console).splitlines() if line.strip()]
     explaining = (line for line in lines if any(words in line for words in _FAILURE_MESSAGES))
     return next(explaining, "".join(lines[-1:]))[:_MAX_LINE_LENGTH]
 
 
-def errors_by_name(done: Iterable[Done]) -> dict[str, str]:
+def map_failed_steps_to_errors(done: Iterable[Done]) -> dict[str, str]:
     """Map the name of each failed step or module to its error message."""
     return {each.name: each.why for each in done if each.why}

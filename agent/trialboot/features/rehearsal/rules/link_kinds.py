@@ -68,10 +68,10 @@ def parse_link_kinds(text: str) -> frozenset[str]:
     return frozenset(kind for kind, _ in _parse_links(text))
 
 
-def build_link_steps(text: str) -> tuple[Step, ...]:
+def build_link_test_steps(text: str) -> tuple[Step, ...]:
     """Return a step for each kind of link in the output of `ip -json -details link`."""
     steps = (
-        _build_link_step(kind, _KINDS[kind], data)
+        _build_link_test_step(kind, _KINDS[kind], data)
         for kind, data in _parse_links(text)
         if kind in _KINDS
     )
@@ -88,7 +88,7 @@ def _parse_links(text: str) -> Iterator[tuple[str, Mapping[str, Any]]]:
             yield str(details.get("info_kind")), data if isinstance(data, dict) else {}
 
 
-def _build_link_step(name: str, kind: _LinkRecipe, data: Mapping[str, Any]) -> Step:
+def _build_link_test_step(name: str, kind: _LinkRecipe, data: Mapping[str, Any]) -> Step:
     options = list(_link_option_arguments(kind, data))
     words = [] if "external" in options else [kind.words]
     if name == "vxlan":

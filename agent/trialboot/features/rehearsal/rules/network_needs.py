@@ -8,14 +8,17 @@ from trialboot.core.nextboot.network_modules import MERGED, is_network_module
 from trialboot.core.nextboot.used_modules import module_name_from_path
 from trialboot.features.rehearsal.rules.guest import Step
 from trialboot.features.rehearsal.rules.link_kinds import (
-    build_link_steps,
+    build_link_test_steps,
     build_policy_rule_steps,
     parse_link_kinds,
 )
-from trialboot.features.rehearsal.rules.pod_path import build_pod_traffic_step, choose_pod_path
+from trialboot.features.rehearsal.rules.pod_path import (
+    build_pod_traffic_step,
+    choose_pod_traffic_path,
+)
 from trialboot.features.rehearsal.rules.rule_kinds import (
-    ipset_restore_input_by_type,
-    ipvs_input_by_scheduler,
+    build_ipset_restore_input_by_type,
+    build_ipvsadm_input_by_scheduler,
     parse_ipset_names,
     shorten_iptables_tables,
     shorten_nft_tables,
@@ -34,12 +37,12 @@ Saved: TypeAlias = Mapping[str, str | Unknown]
 """Each tool's output for this node's network, by tool name, `LINKS` or a key of `RULES`."""
 
 
-def build_network_steps(saved: Saved) -> tuple[Step, ...]:
+def build_network_test_steps(saved: Saved) -> tuple[Step, ...]:
     """Return a step for each kind of link, rule, set and service in the saved output."""
-    texts = _successful_outputs(saved)
-    way = choose_pod_path(parse_link_kinds(texts.get(LINKS, "")), texts)
+    texts = _filter_successful_tool_outputs(saved)
+    way = choose_pod_traffic_path(parse_link_kinds(texts.get(LINKS, "")), texts)
     return (
-        *build_link_steps(texts.get(LINKS, "")),
+        *build_link_test_steps(texts.get(LINKS, "")),
         *(
             step
             for name, family in RULES.items()
@@ -50,14 +53,14 @@ def build_network_steps(saved: Saved) -> tuple[Step, ...]:
     )
 
 
-def _successful_outputs(saved: Saved) -> dict[str, str]:
+def _filter_successful_tool_outputs(saved: Saved) -> dict[str, str]:
     return {subject: text for subject, text in saved.items() if isinstance(text, str)}
 
 
 def _build_rule_set_steps(texts: Mapping[str, str]) -> Iterator[Step]:
     """Return the steps for rule sets. They share a namespace, because rules refer to sets."""
     sets = texts.get(IPSET, "")
-    for kind, text in ipset_restore_input_by_type(sets).items():
+    for kind, text in build_ipset_restore_input_by_type(sets).items():
         yield Step(name=f"ipset of type {kind}", command=("ipset", "restore"), text=text)
     for tool in IPTABLES:
         for table, text in shorten_iptables_tables(
@@ -67,7 +70,7 @@ def _build_rule_set_steps(texts: Mapping[str, str]) -> Iterator[Step]:
             yield Step(name=name, command=(f"{tool}-restore",), text=text)
     for table, text in shorten_nft_tables(texts.get(NFT, "")).items():
         yield Step(name=f"nftables table {table}", command=("nft", "-f", "-"), text=text)
-    for scheduler, text in ipvs_input_by_scheduler(texts.get(IPVS, "")).items():
+    for scheduler, text in build_ipvsadm_input_by_scheduler(texts.get(IPVS, "")).items():
         yield Step(name=f"IPVS by {scheduler}", command=_IPVS_RESTORE, text=text)
 
 
@@ -75,9 +78,9 @@ def _build_rule_set_steps(texts: Mapping[str, str]) -> Iterator[Step]:
 _IPVS_RESTORE: Final = ("sh", "-c", "ip link set lo up ; exec ipvsadm --restore")
 
 
-def native_nft_tables(listed: str, saved: Saved) -> tuple[tuple[str, str], ...]:
+def find_native_nft_tables(listed: str, saved: Saved) -> tuple[tuple[str, str], ...]:
     """Return the tables of `nft list tables`, as family and name, that iptables did not save."""
-    texts = _successful_outputs(saved)
+    texts = _filter_successful_tool_outputs(saved)
     others = {
         (family, line[1:].strip())
         for tool, family in _FAMILIES.items()
@@ -108,7 +111,7 @@ _USERS_COLUMN: Final = 3
 """The column of /proc/modules with a module's users."""
 
 
-def out_of_tree_modules(dependencies: str) -> dict[str, str]:
+def find_out_of_tree_modules(dependencies: str) -> dict[str, str]:
     """Return the modules of a modules.dep that did not come with the kernel: name -> path.
 
     DKMS and others install them outside the `kernel/` folder.

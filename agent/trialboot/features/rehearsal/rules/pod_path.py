@@ -49,7 +49,9 @@ class PodPathConfig(NamedTuple):
         return ("10.2.0.1", "10.2.0.2") if self.overlay in _OVERLAYS else _NODES
 
 
-def choose_pod_path(kinds: Collection[str], texts: Mapping[str, str]) -> PodPathConfig | None:
+def choose_pod_traffic_path(
+    kinds: Collection[str], texts: Mapping[str, str]
+) -> PodPathConfig | None:
     """Return the path for a node with these kinds of links; None if no saved rule does DNAT."""
     overlay = next((kind for kind in _OVERLAYS if kind in kinds), "none")
     for tool, words in _DNAT_MARKERS.items():
@@ -69,7 +71,7 @@ _DNAT_MARKERS: Final[Mapping[str, str]] = {
 }  # fmt: skip
 
 
-def pod_ip_commands() -> list[str]:
+def build_pod_ip_commands() -> list[str]:
     """Return the commands of `ip` in the pod's namespace."""
     return [
         f"addr add {_POD_ADDRESS}/24 dev eth0",
@@ -78,7 +80,7 @@ def pod_ip_commands() -> list[str]:
     ]
 
 
-def node_ip_commands(way: PodPathConfig, number: int) -> list[str]:
+def build_node_ip_commands(way: PodPathConfig, number: int) -> list[str]:
     """Return the commands of `ip` in the namespace of a node: 0 has the pod, 1 the server."""
     node, other = _NODES[number], _NODES[1 - number]
     lines = ["link set lo up", f"addr add {node}/24 dev wire", f"link set wire mtu {_WIRE_MTU} up"]
@@ -94,7 +96,7 @@ def node_ip_commands(way: PodPathConfig, number: int) -> list[str]:
     return lines
 
 
-def service_nat_commands(way: PodPathConfig) -> tuple[tuple[str, ...], ...]:
+def build_service_nat_commands(way: PodPathConfig) -> tuple[tuple[str, ...], ...]:
     """Return the commands that create the Service on the pod's node."""
     server = f"{way.node_addresses[1]}:{SERVER_PORT}"
     if way.tool == "nft":

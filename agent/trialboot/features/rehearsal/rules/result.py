@@ -14,17 +14,17 @@ from trialboot.core.boot_set import Fingerprint
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.change import Change, Kind, make_change
-from trialboot.core.nextboot.sentence import format_count, format_first_names
+from trialboot.core.nextboot.sentence import format_count, format_truncated_name_list
 from trialboot.core.regex import regex
-from trialboot.core.timestamp import Timestamp, seconds_since
+from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.words import Risk
 from trialboot.features.load_test.rules.result import (
     Accepted,
     Manifest,
     find_refusals,
-    format_untried_results,
+    format_untried_object_count,
 )
-from trialboot.features.rehearsal.rules.guest import Report, errors_by_name
+from trialboot.features.rehearsal.rules.guest import Report, map_failed_steps_to_errors
 
 _NOT_PROVEN: Final = "refused, but not twice, or by the running kernel, too"
 _FEATURE: Final = "network feature"
@@ -81,16 +81,20 @@ class Rehearsal:
     seconds: float = 0.0
 
 
-def has_passed_everything(manifest: Manifest | None, report: Report) -> bool:
+def has_guest_passed_all_tests(manifest: Manifest | None, report: Report) -> bool:
     """Return whether a kernel passed everything, in which case no other guest is needed."""
     refused = [each for each in find_refusals(manifest, report.test) if not each.doubt]
-    return not (refused or errors_by_name(report.modules) or errors_by_name(report.steps))
+    return not (
+        refused
+        or map_failed_steps_to_errors(report.modules)
+        or map_failed_steps_to_errors(report.steps)
+    )
 
 
 _NOT_NEEDED: Final = Unknown("not needed")
 
 
-def with_guest_results(
+def add_guest_results_to_rehearsal(
     found: Rehearsal,
     manifest: Manifest | None,
     first: Report,
@@ -107,14 +111,16 @@ def with_guest_results(
         untried=_describe_undecided_objects(manifest, first),
         steps=sum(not done.why for done in first.steps),
     )
-    if has_passed_everything(manifest, first):
+    if has_guest_passed_all_tests(manifest, first):
         return found
     if isinstance(again, Unknown) or isinstance(control, Unknown):
         doubts = [report.why for report in (again, control) if isinstance(report, Unknown)]
         return replace(found, unknown=f"it refuses something, and {'; '.join(doubts)}")
-    refused = tuple(_find_lost_programs(manifest, first, again, control))
-    lost = tuple(_find_lost_features(first, again, control))
-    unmade = errors_by_name([*first.modules, *first.steps]).keys() - {each.name for each in lost}
+    refused = tuple(_find_newly_refused_programs(manifest, first, again, control))
+    lost = tuple(_find_newly_failing_features(first, again, control))
+    unmade = map_failed_steps_to_errors([*first.modules, *first.steps]).keys() - {
+        each.name for each in lost
+    }
     return replace(
         found,
         refused=refused,
@@ -137,12 +143,12 @@ def _describe_undecided_objects(
         if each.name not in proven
     }
     tried = report.test.objects
-    return format_untried_results(
+    return format_untried_object_count(
         [(each.name, doubts.get(each.digest, each.result)) for each in tried]
     )
 
 
-def _find_lost_programs(
+def _find_newly_refused_programs(
     manifest: Manifest | None, first: Report, again: Report, control: Report
 ) -> Iterator[LostProgram]:
     """Yield the programs that a kernel refuses in both guests and the running one accepts."""
@@ -159,15 +165,17 @@ def _find_lost_programs(
             )
 
 
-def _find_lost_features(first: Report, again: Report, control: Report) -> Iterator[Lost]:
+def _find_newly_failing_features(first: Report, again: Report, control: Report) -> Iterator[Lost]:
     """Yield the modules and steps that fail in both guests but not under the running kernel."""
     parts = (
         (first.modules, again.modules, control.modules),
         (first.steps, again.steps, control.steps),
     )
     for once, twice, then in parts:
-        for name, why in errors_by_name(once).items():
-            if name in errors_by_name(twice) and name not in errors_by_name(then):
+        for name, why in map_failed_steps_to_errors(once).items():
+            if name in map_failed_steps_to_errors(
+                twice
+            ) and name not in map_failed_steps_to_errors(then):
                 yield Lost(name=name, why=why)
 
 
@@ -181,7 +189,7 @@ def rehearsal_to_changes(rehearsal: Rehearsal, *, proven: str = "") -> tuple[Cha
     the programs that the CNI compiles locally must have compiled differently there.
     """
     rows = (
-        [_refusal_change(Kind.REHEARSAL_INITRD, "initrd", rehearsal.initrd)]
+        [_build_change_for_refusal(Kind.REHEARSAL_INITRD, "initrd", rehearsal.initrd)]
         if rehearsal.initrd
         else []
     )
@@ -190,12 +198,15 @@ def rehearsal_to_changes(rehearsal: Rehearsal, *, proven: str = "") -> tuple[Cha
         if not each.shipped:
             kind = Kind.REHEARSAL_LOST if proven else Kind.REHEARSAL_REFUSED_HERE
             why += f"; but {proven} keeps its network with this boot set" if proven else ""
-        rows.append(_refusal_change(kind, f"program {each.program} of {each.name}", why))
-    rows += [_refusal_change(Kind.REHEARSAL_LOST, each.name, each.why) for each in rehearsal.lost]
+        rows.append(_build_change_for_refusal(kind, f"program {each.program} of {each.name}", why))
+    rows += [
+        _build_change_for_refusal(Kind.REHEARSAL_LOST, each.name, each.why)
+        for each in rehearsal.lost
+    ]
     return tuple(rows)
 
 
-def _refusal_change(kind: Kind, subject: str, why: str) -> Change:
+def _build_change_for_refusal(kind: Kind, subject: str, why: str) -> Change:
     risk = Risk.CAUTION if kind is Kind.REHEARSAL_LOST else Risk.DANGER
     return make_change(kind, subject, "works", "refused", risk, why)
 
@@ -219,7 +230,8 @@ def summarize_rehearsal(rehearsal: Rehearsal) -> str:
         sentences.append(rehearsal.untried)
     if names := rehearsal.unmade:
         sentences.append(
-            f"{format_count(len(names), _FEATURE)} could not be tried: {format_first_names(names)}"
+            f"{format_count(len(names), _FEATURE)} could not be tried: "
+            f"{format_truncated_name_list(names)}"
         )
     return f"{'. '.join(sentences)}."
 
@@ -239,7 +251,7 @@ def is_rehearsal_due(known: Rehearsal | None, programs: str, now: Timestamp) -> 
     """Return whether a rehearsal is due; `known` is the last one of the same boot set."""
     if known is None or known.programs != programs:
         return True
-    age = seconds_since(known.at, now)  # below 0: the clock was ahead then
+    age = seconds_between(known.at, now)  # below 0: the clock was ahead then
     return bool(known.unknown) and not 0 <= age < _RETRY_SECONDS
 
 

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Final
 
-from trialboot.core.command_line import argument_value
+from trialboot.core.command_line import get_argument_value
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 
@@ -45,7 +45,7 @@ def choose_root_disk(
     `udev` has the properties of the mounted root, and `drivers` are the drivers of its disks. An
     initrd may contain only its own host's drivers, so any other disk would prove nothing.
     """
-    root = argument_value(command_line, "root")
+    root = get_argument_value(command_line, "root")
     if isinstance(root, Unknown):
         return root
     kind, _, name = root.partition("=")

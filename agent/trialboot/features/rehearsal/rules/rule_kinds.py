@@ -96,7 +96,10 @@ def shorten_iptables_tables(text: str, sets: frozenset[str]) -> dict[str, str]:
 
     Rules that name a set are left out if it is not in `sets`.
     """
-    return {name: _shorten_table(name, lines, sets) for name, lines in _split_iptables_save(text)}
+    return {
+        name: _shorten_iptables_table(name, lines, sets)
+        for name, lines in _split_iptables_save(text)
+    }
 
 
 def _split_iptables_save(text: str) -> Iterator[tuple[str, list[str]]]:
@@ -110,7 +113,7 @@ def _split_iptables_save(text: str) -> Iterator[tuple[str, list[str]]]:
             lines.append(line)
 
 
-def _shorten_table(table: str, lines: list[str], sets: frozenset[str]) -> str:
+def _shorten_iptables_table(table: str, lines: list[str], sets: frozenset[str]) -> str:
     chains: dict[str, list[str]] = {}
     policies: dict[str, str] = {}
     for line in lines:
@@ -217,7 +220,7 @@ def _drop_unreferenced_sets(blocks: list[str], chains: str) -> list[str]:
 # --- ipset and IPVS ------------------------------------------------------------------------------
 
 
-def ipset_restore_input_by_type(text: str) -> dict[str, str]:
+def build_ipset_restore_input_by_type(text: str) -> dict[str, str]:
     """Return input that recreates the sets of `ipset save`, by type, with one member each."""
     members: dict[str, str] = {}
     created: dict[str, dict[str, str]] = {}
@@ -241,7 +244,7 @@ def parse_ipset_names(text: str) -> frozenset[str]:
     return frozenset(line.split()[1] for line in text.splitlines() if line.startswith("create "))
 
 
-def ipvs_input_by_scheduler(text: str) -> dict[str, str]:
+def build_ipvsadm_input_by_scheduler(text: str) -> dict[str, str]:
     """Return input for `ipvsadm`, by scheduler: one service of each kind, with one server."""
     found: dict[str, dict[str, list[str]]] = {}
     lines: list[str] = []

@@ -27,7 +27,11 @@ from trialboot.core.architecture import lookup_architecture
 from trialboot.core.facts import Keepers, Unknown
 from trialboot.core.loaders.boot_path import BootOrder, MenuDiversion
 from trialboot.core.loaders.menu import GRUB_BLS, SYSTEMD_BOOT
-from trialboot.core.protection import Protection, is_below, minimum_protection_errors
+from trialboot.core.protection import (
+    Protection,
+    is_below_minimum_protection,
+    minimum_protection_errors,
+)
 from trialboot.core.safety import SafetyFacts, assess_protection, grubenv_write_obstacles
 from trialboot.core.words import Level
 from trialboot.features.doctor.rules.diagnosis import ROWS, arming_obstacles, diagnose
@@ -474,7 +478,9 @@ def test_protection_below_configured_minimum_is_an_obstacle(
 def test_protection_levels_are_ordered_from_full_to_none() -> None:
     levels = [Level.FULL, Level.PANIC_ONLY, Level.USERSPACE_ONLY, Level.NONE]
     for at, level in enumerate(levels):
-        assert [is_below(other, level) for other in levels] == [n > at for n in range(4)]
+        assert [is_below_minimum_protection(other, level) for other in levels] == [
+            n > at for n in range(4)
+        ]
 
 
 @st.composite
@@ -535,5 +541,5 @@ def test_rows_are_always_consistent_with_protection_level(seen: DoctorFacts) -> 
 def test_obstacle_exists_exactly_if_protection_is_none_or_below_minimum(
     found: Protection, least: Level
 ) -> None:
-    below = is_below(found.level, least) or found.level is Level.NONE
+    below = is_below_minimum_protection(found.level, least) or found.level is Level.NONE
     assert bool(minimum_protection_errors(found, least)) is below

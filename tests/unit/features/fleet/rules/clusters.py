@@ -6,7 +6,7 @@ from typing import Any, NamedTuple
 from tests.unit.features.fleet.rules.samples import at, says
 from trialboot.core.gate.board import Entry
 from trialboot.core.words import Phase, Said
-from trialboot.features.fleet.rules.messages import entry_key, entry_text
+from trialboot.features.fleet.rules.messages import entry_key, serialize_entry
 from trialboot.features.fleet.rules.summary import (
     RETRY,
     SUMMARY,
@@ -67,7 +67,7 @@ def report(name: str, said: Said, minute: int, part: str = PART, **more: Any) ->
 
 
 def data(*entries: Entry, **settings: str) -> dict[str, str]:
-    return {**settings, **{entry_key(entry.node): entry_text(entry) for entry in entries}}
+    return {**settings, **{entry_key(entry.node): serialize_entry(entry) for entry in entries}}
 
 
 def soaking(name: str, minute: int, why: str = "") -> Entry:

@@ -18,12 +18,12 @@ from tests.unit.features.fleet.rules.samples import FIRMWARE, NEW, at
 from trialboot.core.gate.board import Board, Candidate, Claim, Entry, Permission, Rules
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Said
-from trialboot.features.fleet.rules.decision import ask
+from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.own_entry import (
     ThisNode,
     build_entry_with_claim,
     build_own_entry,
-    joined,
+    merge_reports_into_entry,
 )
 
 BEFORE, LONG_AGO, NOW = "2025-12-31T00:00:00Z", at(0), at(600)
@@ -205,7 +205,10 @@ class Rollout:
         return replace(kernel, like=self.cohorts[number].lower())
 
     def board(self, words: tuple[tuple[Words, ...], ...]) -> Board:
-        said = (joined(*self._entries(number, rows)) for number, rows in enumerate(words))
+        said = (
+            merge_reports_into_entry(*self._entries(number, rows))
+            for number, rows in enumerate(words)
+        )
         entries = (*self.witnesses, *(entry for entry in said if entry))
         return Board(rules=Rules(), entries=entries, version="")
 
@@ -236,7 +239,7 @@ def _ask(
 ) -> Permission:
     late = 3600.0 if rollout.cohorts[number].isupper() else 0.0
     candidate = rollout.candidate(number, kernel)
-    return ask(rollout.board(words), str(number), candidate, now=NOW, late=late)
+    return decide_permission(rollout.board(words), str(number), candidate, now=NOW, late=late)
 
 
 @cache

@@ -9,16 +9,16 @@ from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import ANY, ENOUGH, Candidate, Entry, Gate, Permission, Rules
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet.rules.decision import (
-    ask,
+    decide_permission,
     grant_by_operator_override,
-    reports_on_parts,
+    reports_for_change_parts,
 )
 
 BOTH = Candidate(parts=(FIRMWARE, KERNEL), like="ice")
 
 
 def answer(*entries: Entry, rules: Rules | None = None, candidate: Candidate = NEW) -> Permission:
-    return ask(board(*entries, rules=rules), "me", candidate, now=at(600))
+    return decide_permission(board(*entries, rules=rules), "me", candidate, now=at(600))
 
 
 def proofs(count: int, minute: int = 0, like: str = "ice") -> list[Entry]:
@@ -40,7 +40,9 @@ def turn(why: str) -> Permission:
 def test_entries_for_a_change_include_earlier_results() -> None:
     before = says("a", Said.WORSE, 0, KERNEL)
     now = replace(says("a", Said.TRYING, 5, FIRMWARE), earlier=(before,))
-    assert reports_on_parts(board(now, says("b", Said.SOUND, 1, FIRMWARE)), (KERNEL,)) == (before,)
+    assert reports_for_change_parts(board(now, says("b", Said.SOUND, 1, FIRMWARE)), (KERNEL,)) == (
+        before,
+    )
 
 
 # --- the gate -----------------------------------------------------------------------------------
@@ -174,7 +176,7 @@ def test_note_without_cohort_counts_as_failure_but_not_as_success() -> None:
 
 
 def late(*entries: Entry, since: str = "") -> Permission:
-    return ask(board(*entries), "me", NEW, now=at(600), late=3600.0, since=since)
+    return decide_permission(board(*entries), "me", NEW, now=at(600), late=3600.0, since=since)
 
 
 def test_late_node_waits_until_a_success_is_old_enough() -> None:
@@ -190,7 +192,9 @@ def test_late_node_waits_until_a_success_is_old_enough() -> None:
 def test_late_node_goes_first_after_delay_if_no_other_node_has_change() -> None:
     assert late(since=at(541)).answer is Answer.WAIT
     assert late(since=at(540)) == turn("this node tries it first")
-    assert ask(board(), "me", NEW, now=at(600), since=at(601)).claims, "its clock was set back"
+    assert decide_permission(board(), "me", NEW, now=at(600), since=at(601)).claims, (
+        "its clock was set back"
+    )
 
 
 # --- who calls for a reboot ---------------------------------------------------------------------
@@ -202,8 +206,8 @@ def test_reboot_request_blocks_only_other_reboot_requests_for_48_hours(
 ) -> None:
     called = board(replace(says("a", Said.NEXT), at="2026-01-01T00:00:00Z"))
     now = f"2026-01-{1 + hours // 24:02}T{hours % 24:02}:00:00Z"
-    assert ask(called, "me", NEW, now=now).claims
-    asked = ask(called, "me", NEW, now=now, calls=True)
+    assert decide_permission(called, "me", NEW, now=now).claims
+    asked = decide_permission(called, "me", NEW, now=now, calls=True)
     assert asked == (
         wait("a is to be rebooted first") if waits else turn("this node tries it first")
     )

@@ -8,9 +8,9 @@ from tests.unit.features.fleet.rules.nodes import waiting_node
 from tests.unit.features.fleet.rules.samples import NEW, at, board, says
 from trialboot.core.gate.board import Entry, Rules
 from trialboot.core.words import Said
-from trialboot.features.fleet.rules.decision import ask
-from trialboot.features.fleet.rules.messages import entry_text, parse_board
-from trialboot.features.fleet.rules.poll import build_poll_record, decide_poll
+from trialboot.features.fleet.rules.decision import decide_permission
+from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
+from trialboot.features.fleet.rules.poll import build_poll_record, decide_entry_and_permission
 
 WORKER = waiting_node("worker", is_control_plane=False)
 MASTER = waiting_node("master", is_control_plane=True)
@@ -19,11 +19,11 @@ NAMED = Rules(first=("canary-*", "master"))
 
 
 def test_control_plane_waits_for_a_worker_that_has_the_same_change() -> None:
-    assert decide_poll(board(), MASTER, now=at(0)).permission.is_granted
-    assert decide_poll(board(), MASTER, now=at(0)).entry is None
-    assert decide_poll(board(), WORKER, now=at(0)).entry == OFFER
-    read = parse_board({"node.worker": entry_text(OFFER)}, "1")
-    assert decide_poll(read, MASTER, now=at(1)).permission.why.startswith(
+    assert decide_entry_and_permission(board(), MASTER, now=at(0)).permission.is_granted
+    assert decide_entry_and_permission(board(), MASTER, now=at(0)).entry is None
+    assert decide_entry_and_permission(board(), WORKER, now=at(0)).entry == OFFER
+    read = parse_board({"node.worker": serialize_entry(OFFER)}, "1")
+    assert decide_entry_and_permission(read, MASTER, now=at(1)).permission.why.startswith(
         "worker waits with it too"
     )
 
@@ -40,40 +40,52 @@ def test_control_plane_waits_for_a_worker_that_has_the_same_change() -> None:
 def test_control_plane_proceeds_without_a_pending_offer_from_similar_worker(
     entries: tuple[Entry, ...],
 ) -> None:
-    assert decide_poll(board(*entries), MASTER, now=at(60)).permission.is_granted
+    assert decide_entry_and_permission(board(*entries), MASTER, now=at(60)).permission.is_granted
 
 
 def test_offer_to_go_first_is_made_once_and_blocks_no_other_worker() -> None:
-    assert decide_poll(board(OFFER), WORKER, now=at(9)).entry == OFFER
+    assert decide_entry_and_permission(board(OFFER), WORKER, now=at(9)).entry == OFFER
     other = replace(WORKER, node="w2")
-    assert decide_poll(board(OFFER), other, now=at(9)).entry is None
-    assert decide_poll(board(OFFER), replace(other, must_call=True), now=at(9)).calls
+    assert decide_entry_and_permission(board(OFFER), other, now=at(9)).entry is None
+    assert decide_entry_and_permission(
+        board(OFFER), replace(other, must_call=True), now=at(9)
+    ).calls
 
 
 @pytest.mark.parametrize("said", [Said.TRYING, Said.WORSE, Said.SOUND])
 def test_offer_to_go_first_is_withdrawn_once_another_node_has_tried(said: Said) -> None:
-    assert decide_poll(board(OFFER, says("w2", said)), WORKER, now=at(60)).entry is None
+    assert (
+        decide_entry_and_permission(board(OFFER, says("w2", said)), WORKER, now=at(60)).entry
+        is None
+    )
 
 
 def test_worker_does_not_yield_to_a_reboot_request_of_the_control_plane() -> None:
-    request = decide_poll(board(), replace(MASTER, must_call=True), now=at(0)).entry
+    request = decide_entry_and_permission(
+        board(), replace(MASTER, must_call=True), now=at(0)
+    ).entry
     assert request is not None
-    read = parse_board({"node.master": entry_text(request)}, "1")
-    assert decide_poll(read, replace(WORKER, must_call=True), now=at(1)).calls
+    read = parse_board({"node.master": serialize_entry(request)}, "1")
+    assert decide_entry_and_permission(read, replace(WORKER, must_call=True), now=at(1)).calls
 
 
 def test_named_nodes_go_first_even_in_the_control_plane() -> None:
-    assert "names canary-*, master" in ask(board(rules=NAMED), "worker", NEW, now=at(0)).why
-    assert ask(board(rules=NAMED), "canary-7", NEW, now=at(0)).is_granted
-    assert decide_poll(board(OFFER, rules=NAMED), MASTER, now=at(0)).permission.is_granted
+    assert (
+        "names canary-*, master"
+        in decide_permission(board(rules=NAMED), "worker", NEW, now=at(0)).why
+    )
+    assert decide_permission(board(rules=NAMED), "canary-7", NEW, now=at(0)).is_granted
+    assert decide_entry_and_permission(
+        board(OFFER, rules=NAMED), MASTER, now=at(0)
+    ).permission.is_granted
     proven = board(says("canary-7", Said.SOUND), rules=NAMED)
-    assert ask(proven, "worker", NEW, now=at(30)).is_granted
+    assert decide_permission(proven, "worker", NEW, now=at(30)).is_granted
 
 
 @pytest.mark.parametrize("role", [True, False, None])
 def test_control_plane_role_is_stored_for_use_at_shutdown(role: bool | None) -> None:
     this = replace(WORKER, is_control_plane=role)
-    result = decide_poll(board(), this, now=at(0))
+    result = decide_entry_and_permission(board(), this, now=at(0))
     assert (
         build_poll_record(board(), this, result, boot=this.trial.boot, now=at(0)).is_control_plane
         is role

@@ -9,9 +9,9 @@ from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Permission
 from trialboot.core.words import Answer
 from trialboot.features.fleet.rules.fleetlock import (
+    build_request_body,
     derive_zincati_node_id,
     parse_permission,
-    request_body,
     why_slot_not_released,
 )
 
@@ -79,7 +79,7 @@ def test_invalid_machine_id_makes_node_id_unknown(text):
 
 
 def test_request_body_contains_node_id_and_group():
-    asked = json.loads(request_body("workers", "a1"))
+    asked = json.loads(build_request_body("workers", "a1"))
     assert asked == {"client_params": {"id": "a1", "group": "workers"}}
 
 

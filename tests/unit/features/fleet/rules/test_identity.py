@@ -23,8 +23,8 @@ from trialboot.features.fleet.rules.identity import (
 from trialboot.features.fleet.rules.messages import (
     MAX_BYTES,
     MAX_PARTS_BYTES,
-    entry_text,
     parse_board,
+    serialize_entry,
 )
 
 KERNEL = replace(NEXT, build="#2 SMP Debian 6.2.1-1")
@@ -172,8 +172,8 @@ def test_largest_candidate_is_printable_and_fits_in_board_entry() -> None:
         at="2026-01-01T00:00:00Z",
         candidate=Candidate(parts=found, like="b"),
     )
-    assert len(entry_text(entry).encode()) <= MAX_BYTES
-    assert parse_board({"node.a": entry_text(entry)}, "1").entries == (entry,)
+    assert len(serialize_entry(entry).encode()) <= MAX_BYTES
+    assert parse_board({"node.a": serialize_entry(entry)}, "1").entries == (entry,)
 
 
 # --- the cohort ---------------------------------------------------------------------------------

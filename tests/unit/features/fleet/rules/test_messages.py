@@ -10,7 +10,12 @@ from hypothesis import strategies as st
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import ANY, Board, Candidate, Entry, Gate, Rules
 from trialboot.core.words import Said
-from trialboot.features.fleet.rules.messages import MAX_BYTES, entry_key, entry_text, parse_board
+from trialboot.features.fleet.rules.messages import (
+    MAX_BYTES,
+    entry_key,
+    parse_board,
+    serialize_entry,
+)
 
 KERNEL = "kernel 5.15.0-72-generic #79-Ubuntu SMP Wed Apr 19 08:22:18 UTC 2023"
 FIRMWARE = "firmware bnx2x/bnx2x-e2-7.13.21.0.fw 505c6d608bf4"
@@ -82,7 +87,7 @@ def test_unknown_setting_is_reported() -> None:
 
 
 def test_entry_is_serialized_as_expected_json_and_parsed_back() -> None:
-    text = entry_text(FAILED)
+    text = serialize_entry(FAILED)
     assert json.loads(text) == {
         "is": "worse",
         "at": AT,
@@ -140,7 +145,7 @@ def test_timestamps_are_converted_to_utc_or_dropped_if_invalid(at: str, read: st
     ],
 )
 def test_malformed_entry_counts_as_trying_any_change(text: str) -> None:
-    read = board(node__a=text, node__b=entry_text(FAILED))
+    read = board(node__a=text, node__b=serialize_entry(FAILED))
     assert read.entries[0] == Entry(node="a", said=Said.TRYING, at="", candidate=ANY)
     assert read.entries[1].said is Said.WORSE
     assert len(read.unread) == 1
@@ -165,7 +170,7 @@ def test_oversized_entry_is_truncated_to_size_limit() -> None:
         candidate=Candidate(parts=parts, like="ü" * 9000),
         why="𝄞" * 9000,
     )
-    text = entry_text(long)
+    text = serialize_entry(long)
     assert 2000 < len(text.encode()) <= MAX_BYTES
     (read,) = parse_board({"node.a": text}, "7").entries
     assert read.candidate.parts
@@ -198,4 +203,4 @@ ENTRIES = st.builds(
 
 @given(ENTRIES)
 def test_any_entry_survives_serialization_round_trip(entry: Entry) -> None:
-    assert parse_board({entry_key(entry.node): entry_text(entry)}, "7").entries == (entry,)
+    assert parse_board({entry_key(entry.node): serialize_entry(entry)}, "7").entries == (entry,)

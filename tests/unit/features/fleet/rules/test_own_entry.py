@@ -27,15 +27,15 @@ from trialboot.core.trial.machine import step
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Answer, Phase, Said, short_fingerprint
-from trialboot.features.fleet.rules.decision import ask
-from trialboot.features.fleet.rules.messages import MAX_BYTES, entry_text, parse_board
+from trialboot.features.fleet.rules.decision import decide_permission
+from trialboot.features.fleet.rules.messages import MAX_BYTES, parse_board, serialize_entry
 from trialboot.features.fleet.rules.own_entry import (
     CROWDED,
     ThisNode,
     build_entry_with_claim,
     build_own_entry,
-    joined,
-    rehearsal_refusal_report,
+    build_rehearsal_refusal_report,
+    merge_reports_into_entry,
 )
 from trialboot.features.rehearsal.rules.result import LostProgram, Rehearsal, rehearsal_to_changes
 
@@ -186,10 +186,10 @@ def test_failure_entry_is_kept_if_new_candidate_has_same_parts() -> None:
 def test_failure_does_not_block_nodes_that_add_the_same_possible_fix() -> None:
     told = say(REARMED, BAD, wanted=BOTH.candidate)
     assert told == replace(BAD, unless=(FIRMWARE,))
-    assert ask(board(told), "other", BOTH.candidate, now=at(30)).claims
-    assert ask(board(told), "other", NEW, now=at(30)).answer is Answer.FAILED
+    assert decide_permission(board(told), "other", BOTH.candidate, now=at(30)).claims
+    assert decide_permission(board(told), "other", NEW, now=at(30)).answer is Answer.FAILED
     more = replace(NEW, parts=("argument quiet", KERNEL))
-    assert ask(board(told), "other", more, now=at(30)).answer is Answer.FAILED
+    assert decide_permission(board(told), "other", more, now=at(30)).answer is Answer.FAILED
 
 
 # --- next ---------------------------------------------------------------------------------------
@@ -224,7 +224,7 @@ REFUSED = replace(trials.STEADY, refused=trials.REFUSED)
 def test_failed_rehearsal_is_reported_as_refused_with_reason() -> None:
     why = "in a rehearsal its kernel refused the CNI's program cil_sock of sock.o (EINVAL: no)"
     told = replace(mine(Said.REFUSED), node="", why=why)
-    assert rehearsal_refusal_report(REFUSED, REFUSING) == told
+    assert build_rehearsal_refusal_report(REFUSED, REFUSING) == told
 
 
 @pytest.mark.parametrize(
@@ -242,7 +242,7 @@ def test_failed_rehearsal_is_reported_as_refused_with_reason() -> None:
 def test_refused_entry_requires_failed_rehearsal_of_wanted_boot_set(
     trial: Trial, outlook: Outlook | None
 ) -> None:
-    assert rehearsal_refusal_report(trial, outlook) is None
+    assert build_rehearsal_refusal_report(trial, outlook) is None
 
 
 # --- what still holds beside it -----------------------------------------------------------------
@@ -279,8 +279,8 @@ def test_earlier_failure_is_kept_beside_next_trying_entry(told: Entry) -> None:
     entry = goes(FAILED, told)
     assert entry.all == (TRYING_NEWER, BAD)
     seen = board(entry)
-    assert ask(seen, "other", NEW, now=at(61)).answer is Answer.FAILED
-    assert ask(seen, "other", NEWER, now=at(61)).why == "me tries it first"
+    assert decide_permission(seen, "other", NEW, now=at(61)).answer is Answer.FAILED
+    assert decide_permission(seen, "other", NEWER, now=at(61)).why == "me tries it first"
 
 
 def test_failure_entry_survives_host_reinstall_until_retry() -> None:
@@ -355,9 +355,9 @@ def test_soaked_success_is_kept_beside_next_trial_unless_board_is_crowded() -> N
 def test_node_with_several_matching_reports_is_counted_once() -> None:
     both = says("a", Said.SOUND, 1, FIRMWARE, KERNEL)
     seen = board(replace(both, earlier=(says("a", Said.SOUND, 0),)), says("b", Said.TRYING))
-    assert ask(seen, "me", NEW, now=at(90)).why == "b tries it first"
+    assert decide_permission(seen, "me", NEW, now=at(90)).why == "b tries it first"
     bad = replace(says("a", Said.WORSE), earlier=(says("a", Said.WORSE, 0, FIRMWARE, KERNEL),))
-    assert ask(board(bad), "me", NEW, now=at(90)).why == "it failed on a"
+    assert decide_permission(board(bad), "me", NEW, now=at(90)).why == "it failed on a"
 
 
 # --- room ---------------------------------------------------------------------------------------
@@ -367,9 +367,9 @@ def test_oversized_entry_keeps_newest_failures_first() -> None:
     long = "x" * 150
     failures = [says("me", Said.WORSE, n, f"kernel {n} {long}") for n in range(30)]
     proofs = [says("me", Said.SOUND, 100 + n, f"kernel {n}") for n in range(5)]
-    entry = joined(TRYING, *proofs, *failures)
+    entry = merge_reports_into_entry(TRYING, *proofs, *failures)
     assert entry is not None
-    assert len(entry_text(entry).encode()) <= MAX_BYTES
+    assert len(serialize_entry(entry).encode()) <= MAX_BYTES
     kept = [each for each in entry.all if each.said is Said.WORSE]
     assert kept == failures[::-1][: len(kept)]
     assert 10 < len(kept) < 20
@@ -378,5 +378,5 @@ def test_oversized_entry_keeps_newest_failures_first() -> None:
 
 def test_entry_with_earlier_reports_survives_round_trip() -> None:
     entry = goes(FAILED, replace(BAD, unless=(FIRMWARE,)))
-    read: Board = parse_board({"node.me": entry_text(entry)}, "1")
+    read: Board = parse_board({"node.me": serialize_entry(entry)}, "1")
     assert (read.entries, read.unread) == ((entry,), ())

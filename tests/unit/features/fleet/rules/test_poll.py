@@ -27,9 +27,9 @@ from trialboot.features.fleet.rules.poll import (
     Looked,
     PollDecision,
     build_poll_record,
-    decide_poll,
+    decide_entry_and_permission,
     has_own_entry_changed,
-    trial_as_of_boot,
+    trial_for_current_boot,
 )
 
 WAITING = ThisNode(node="me", trial=trials.WAITING, claim=None, wanted=NEW, since=at(0))
@@ -43,7 +43,7 @@ LAPSED = int(NEXT_LASTS / 60)
 def look(
     member: ThisNode, *entries: Entry, minute: int = 60, rules: Rules | None = None
 ) -> PollDecision:
-    return decide_poll(board(*entries, rules=rules), member, now=at(minute))
+    return decide_entry_and_permission(board(*entries, rules=rules), member, now=at(minute))
 
 
 def late(minutes: int) -> str:
@@ -122,9 +122,9 @@ def test_widely_proven_change_requests_reboot_without_an_entry() -> None:
 
 def test_expired_reboot_request_is_withdrawn_before_being_renewed() -> None:
     now = late(60 + LAPSED)
-    lapsed = decide_poll(board(NEXT), CALLING, now=now)
+    lapsed = decide_entry_and_permission(board(NEXT), CALLING, now=now)
     assert (lapsed.entry, lapsed.calls) == (None, False)
-    assert decide_poll(board(), CALLING, now=now).calls
+    assert decide_entry_and_permission(board(), CALLING, now=now).calls
 
 
 def test_next_entry_is_updated_to_currently_armed_candidate() -> None:
@@ -174,7 +174,7 @@ def test_node_has_nothing_new_to_publish_after_a_poll(
     member: ThisNode, entries: tuple[Entry, ...]
 ) -> None:
     seen: Board = board(*entries, rules=Rules(soak=60.0))
-    finding = decide_poll(seen, member, now=at(12))
+    finding = decide_entry_and_permission(seen, member, now=at(12))
     last = build_poll_record(seen, member, finding, boot=trials.HERE, now=at(12))
     assert (last.boot, last.calls) == (trials.HERE, finding.calls)
     nameless = replace(member, node="")  # between two looks nobody asks for the node's name
@@ -194,8 +194,8 @@ def test_trial_result_needs_publishing_but_running_trial_does_not() -> None:
 
 
 def test_running_boot_set_is_unknown_if_record_is_from_another_boot() -> None:
-    assert trial_as_of_boot(trials.WAITING, trials.HERE) == trials.WAITING
-    assert trial_as_of_boot(trials.WAITING, trials.LATER).running is None
+    assert trial_for_current_boot(trials.WAITING, trials.HERE) == trials.WAITING
+    assert trial_for_current_boot(trials.WAITING, trials.LATER).running is None
 
 
 # --- the law of the reboot ----------------------------------------------------------------------

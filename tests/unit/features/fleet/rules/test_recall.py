@@ -11,8 +11,8 @@ from trialboot.core.gate.board import ENOUGH, Asked, Entry, Gate, Membership, Re
 from trialboot.core.trial.may_reboot import reboot_obstacles
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Answer, Said
-from trialboot.features.fleet.rules.decision import ask
-from trialboot.features.fleet.rules.poll import PollDecision, decide_poll
+from trialboot.features.fleet.rules.decision import decide_permission
+from trialboot.features.fleet.rules.poll import PollDecision, decide_entry_and_permission
 from trialboot.features.fleet.rules.poll_times import (
     SOON,
     LocalFleetState,
@@ -25,7 +25,7 @@ BACK = replace(RECALLED, wants_reboot="", running=trials.GOOD)
 
 
 def poll(node: str, *entries: Entry, trial: Trial = RECALLED, now: str = at(60)) -> PollDecision:
-    return decide_poll(board(*entries), this_node(trial, node=node), now=now)
+    return decide_entry_and_permission(board(*entries), this_node(trial, node=node), now=now)
 
 
 def may_go(result: PollDecision) -> bool:
@@ -48,10 +48,14 @@ def asked_of(result: PollDecision) -> Asked:
 
 
 def test_recalled_change_is_not_tried_even_with_an_open_gate() -> None:
-    answer = ask(board(rules=Rules(gate=Gate.OPEN, recall=(KERNEL,))), "me", NEW, now=at(0))
+    answer = decide_permission(
+        board(rules=Rules(gate=Gate.OPEN, recall=(KERNEL,))), "me", NEW, now=at(0)
+    )
     assert (answer.answer, answer.why) == (Answer.FAILED, "the operator has recalled kernel 2")
     fixed = replace(NEW, parts=("kernel 21 build",))
-    assert ask(board(rules=Rules(recall=(KERNEL,))), "me", fixed, now=at(0)).is_granted
+    assert decide_permission(
+        board(rules=Rules(recall=(KERNEL,))), "me", fixed, now=at(0)
+    ).is_granted
 
 
 def test_recall_matches_known_good_by_kernel_release_or_tried_part() -> None:
@@ -97,7 +101,7 @@ def test_concurrent_rollbacks_are_limited_to_number_completed() -> None:
     last = poll("c", *returned(ENOUGH))
     assert (may_go(last), last.entry) == (True, None)
     hurry = board(going("a"), rules=Rules(gate=Gate.OPEN))
-    assert may_go(decide_poll(hurry, this_node(RECALLED), now=at(60)))
+    assert may_go(decide_entry_and_permission(hurry, this_node(RECALLED), now=at(60)))
 
 
 def test_turn_passes_on_if_nobody_reboots_the_node() -> None:

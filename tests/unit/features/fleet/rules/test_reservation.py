@@ -10,17 +10,17 @@ from trialboot.core.gate.armed import IN_VAIN
 from trialboot.core.gate.board import Gate, Rules
 from trialboot.core.trial.values import Moment
 from trialboot.core.words import Phase, Said
-from trialboot.features.fleet.rules.decision import ask
-from trialboot.features.fleet.rules.poll import decide_poll
+from trialboot.features.fleet.rules.decision import decide_permission
+from trialboot.features.fleet.rules.poll import decide_entry_and_permission
 from trialboot.features.fleet.rules.reservation import (
     count_unanswered_shutdown,
     has_reboot_missed_candidate,
-    is_reboot_flag_useless,
     release_reservation,
     renew_reservation,
     reservation_for_this_boot,
     reservation_renewed_at,
     why_no_more_reboot_requests,
+    would_reboot_go_unanswered,
 )
 
 HELD = renew_reservation(None, WAITING, trials.NEW, at(10))
@@ -48,11 +48,11 @@ def test_reservation_ends_with_bless_new_candidate_or_retry() -> None:
 
 
 def test_others_wait_for_a_reserved_turn_until_it_ends() -> None:
-    entry = decide_poll(board(), replace(RESERVED, claim=CLAIM), now=at(10)).entry
+    entry = decide_entry_and_permission(board(), replace(RESERVED, claim=CLAIM), now=at(10)).entry
     assert entry is not None
     assert [each.said for each in entry.all] == [Said.TRYING]
-    assert ask(board(entry), "other", NEW, now=at(50)).why == "me tries it first"
-    assert decide_poll(board(entry), waiting_node(), now=at(71)).entry is None
+    assert decide_permission(board(entry), "other", NEW, now=at(50)).why == "me tries it first"
+    assert decide_entry_and_permission(board(entry), waiting_node(), now=at(71)).entry is None
 
 
 def test_only_a_failure_or_the_operator_ends_a_reserved_turn() -> None:
@@ -61,7 +61,10 @@ def test_only_a_failure_or_the_operator_ends_a_reserved_turn() -> None:
         board(says("a", Said.WORSE)),
         board(rules=Rules(gate=Gate.CLOSED)),
     )
-    given = [decide_poll(each, RESERVED, now=at(20)).permission.is_granted for each in boards]
+    given = [
+        decide_entry_and_permission(each, RESERVED, now=at(20)).permission.is_granted
+        for each in boards
+    ]
     assert given == [True, False, False]
 
 
@@ -73,7 +76,9 @@ def test_reboot_requests_stop_after_two_reserved_reboots_without_trial() -> None
     assert not why_no_more_reboot_requests(
         reservation_for_this_boot(release_reservation(again), THIRD)
     )
-    result = decide_poll(board(), waiting_node(in_vain=IN_VAIN, must_call=True), now=at(40))
+    result = decide_entry_and_permission(
+        board(), waiting_node(in_vain=IN_VAIN, must_call=True), now=at(40)
+    )
     assert (result.permission.why, result.calls) == (IN_VAIN, False)
 
 
@@ -82,7 +87,7 @@ def test_reboot_flag_is_withheld_after_unanswered_shutdown_requests() -> None:
     twice = count_unanswered_shutdown(once, SECOND, trials.NEW, at(20))
     for control_plane, expected in ((True, [False, True, True]), (False, [False, False, True])):
         found = [
-            is_reboot_flag_useless(each, control_plane=control_plane)
+            would_reboot_go_unanswered(each, control_plane=control_plane)
             for each in (None, once, twice)
         ]
         assert found == expected

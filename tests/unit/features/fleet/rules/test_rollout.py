@@ -23,7 +23,7 @@ from trialboot.features.fleet.rules import decision, own_entry
 from trialboot.features.fleet.rules.own_entry import ThisNode
 from trialboot.features.fleet.rules.poll import (
     build_poll_record,
-    decide_poll,
+    decide_entry_and_permission,
     has_own_entry_changed,
 )
 
@@ -94,9 +94,9 @@ def test_repeated_poll_is_idempotent_and_leaves_nothing_to_publish(nature: str) 
         seen, name = story.board(words), str(number)
         wanted, claim = story.candidate(number, node.has), story.claim(number, node)
         member = ThisNode(node=name, trial=node.trial, claim=claim, wanted=wanted, must_call=True)
-        found = decide_poll(seen, member, now=NOW)
+        found = decide_entry_and_permission(seen, member, now=NOW)
         settled = seen.with_entry(name, found.entry)
-        assert decide_poll(settled, member, now=NOW).entry == found.entry
+        assert decide_entry_and_permission(settled, member, now=NOW).entry == found.entry
         last = build_poll_record(settled, member, found, boot=HERE, now=NOW)
         assert not has_own_entry_changed(last, member, now=NOW)
 
@@ -122,27 +122,29 @@ BAD_TWICE = {
         "node -> node"
     ),
     "nobody waits for a node that tries it": (
-        "decision._holds_a_turn: return entry.is_under_way -> return ()"
+        "decision._entry_holds_turn: return entry.is_under_way -> return ()"
     ),
     "a failure is forgotten when its node tries a newer kernel": (
         "own_entry.still_valid_reports: yield (each if (each.said, each.shared) == "
         "(report.said, report.shared) else report) -> pass"
     ),
     "a node on trial takes its entry back": (
-        "own_entry._trial_result_report: _is_claim_in_progress(trial, claim, now) -> False"
+        "own_entry._build_trial_result_report: _is_claimed_trial_in_progress(trial, claim, "
+        "now) -> False"
     ),
 }
 STUCK = {
     "a permission that was not used is never given back": (
-        "own_entry._trial_result_report: _is_claim_in_progress(trial, claim, now) -> True"
+        "own_entry._build_trial_result_report: _is_claimed_trial_in_progress(trial, claim, "
+        "now) -> True"
     ),
     "a success counts as trying for ever": (
-        "decision._holds_a_turn: return not is_confirmed_success(entry, board.rules, now) "
-        "-> return True"
+        "decision._entry_holds_turn: return not is_confirmed_success(entry, board.rules, "
+        "now) -> return True"
     ),
     "nobody is ever late enough": (
-        "decision.ask: seconds_since(success.at, now) >= late -> "
-        "seconds_since(success.at, now) < late"
+        "decision.decide_permission: seconds_between(success.at, now) >= late -> "
+        "seconds_between(success.at, now) < late"
     ),
 }
 

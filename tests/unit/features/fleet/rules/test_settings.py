@@ -4,7 +4,7 @@ import pytest
 
 from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.core.words import Answer
-from trialboot.features.fleet.rules.decision import ask
+from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.messages import parse_board
 
 
@@ -21,13 +21,13 @@ def test_soak_accepts_compound_and_legacy_duration_formats(text: str, seconds: i
 def test_typo_in_gate_or_recall_is_reported_and_blocks_trials(key: str, value: str) -> None:
     board = parse_board({key: value}, "1")
     assert [text.partition(":")[0] for text in board.unread] == [key]
-    assert ask(board, "me", NEW, now=at(0)).answer is Answer.WAIT
+    assert decide_permission(board, "me", NEW, now=at(0)).answer is Answer.WAIT
 
 
 def test_unknown_setting_is_reported_but_does_not_block_trials() -> None:
     board = parse_board({"colour": "red"}, "1")
     assert board.unread == ("colour: no such setting",)
-    assert ask(board, "me", NEW, now=at(0)).is_granted
+    assert decide_permission(board, "me", NEW, now=at(0)).is_granted
 
 
 def test_lists_are_split_at_commas_and_lines() -> None:

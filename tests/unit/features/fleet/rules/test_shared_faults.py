@@ -21,9 +21,13 @@ from tests.unit.features.fleet.rules.samples import NEW, at, board, says
 from trialboot.core.gate.board import Board, Claim, Entry, Permission
 from trialboot.core.trial.events import Retried
 from trialboot.core.words import Answer, Said
-from trialboot.features.fleet.rules.decision import ask
-from trialboot.features.fleet.rules.messages import entry_text, parse_board
-from trialboot.features.fleet.rules.own_entry import ThisNode, build_own_entry, joined
+from trialboot.features.fleet.rules.decision import decide_permission
+from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
+from trialboot.features.fleet.rules.own_entry import (
+    ThisNode,
+    build_own_entry,
+    merge_reports_into_entry,
+)
 from trialboot.features.fleet.rules.poll import Looked, has_own_entry_changed
 from trialboot.features.fleet.rules.poll_times import why_keep_slot
 
@@ -38,7 +42,7 @@ def this(story: tuple[Step, ...], claim: Claim | None = CLAIM) -> ThisNode:
 def written(before: Board, node: ThisNode, now: str = NOW) -> Board:
     """Return the board after a poll of n1, as another node reads it."""
     entry = build_own_entry(before, node, now=now)
-    read = parse_board({"node.n1": entry_text(entry)} if entry else {}, "1")
+    read = parse_board({"node.n1": serialize_entry(entry)} if entry else {}, "1")
     assert read.entry_of("n1") == entry
     return read
 
@@ -51,7 +55,7 @@ def after_each_step(story: tuple[Step, ...]) -> Board:
 
 
 def answer(found: Board) -> Permission:
-    return ask(found, "n2", NEW, now=NOW)
+    return decide_permission(found, "n2", NEW, now=NOW)
 
 
 STORIES = {
@@ -106,7 +110,7 @@ def test_two_nodes_with_persistent_external_fault_block_the_fleet() -> None:
 
 def test_failure_is_listed_before_shared_fault_for_older_releases() -> None:
     failed = says("a", Said.WORSE, 0, "kernel 1")
-    entry = joined(replace(says("a", Said.TRYING, 5), shared=True), failed)
+    entry = merge_reports_into_entry(replace(says("a", Said.TRYING, 5), shared=True), failed)
     assert entry
     assert entry.all[0] == failed
 

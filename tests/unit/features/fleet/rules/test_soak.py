@@ -19,9 +19,13 @@ from trialboot.core.facts import BootId
 from trialboot.core.gate.board import Entry, Membership, Permission, Rules
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Answer, Said
-from trialboot.features.fleet.rules.decision import ask
-from trialboot.features.fleet.rules.messages import entry_text, parse_board
-from trialboot.features.fleet.rules.own_entry import build_own_entry, is_soaking, joined
+from trialboot.features.fleet.rules.decision import decide_permission
+from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
+from trialboot.features.fleet.rules.own_entry import (
+    build_own_entry,
+    is_soaking,
+    merge_reports_into_entry,
+)
 from trialboot.features.fleet.rules.poll import Looked
 from trialboot.features.fleet.rules.poll_times import (
     RARELY,
@@ -47,11 +51,11 @@ def poll(
     found = board(*filter(None, (before,)), rules=Rules(soak=soak))
     entry = build_own_entry(found, this_node(trial, observed=seen), now=at(minute))
     assert entry is not None
-    return parse_board({"node.me": entry_text(entry)}, "1").entries[0]
+    return parse_board({"node.me": serialize_entry(entry)}, "1").entries[0]
 
 
 def next_node(entry: Entry, minute: int) -> Permission:
-    return ask(board(entry), "other", NEW, now=at(minute))
+    return decide_permission(board(entry), "other", NEW, now=at(minute))
 
 
 BEGUN = poll(None, 20)
@@ -71,10 +75,10 @@ def test_node_that_never_confirms_soak_blocks_fleet_and_is_named() -> None:
 
 
 def test_soak_is_serialized_as_trying_then_sound_for_older_releases() -> None:
-    beside_failure = joined(BEGUN, says("me", Said.WORSE, 0, "kernel 1"))
+    beside_failure = merge_reports_into_entry(BEGUN, says("me", Said.WORSE, 0, "kernel 1"))
     assert beside_failure is not None
-    assert json.loads(entry_text(beside_failure))["is"] == "trying"
-    written = json.loads(entry_text(CONFIRMED))
+    assert json.loads(serialize_entry(beside_failure))["is"] == "trying"
+    written = json.loads(serialize_entry(CONFIRMED))
     assert (written["is"], written["at"]) == ("sound", at(20))
 
 

@@ -10,7 +10,7 @@ from trialboot.core.boot_set import Fingerprint
 from trialboot.core.verify.cluster_promises import Resource, Workload
 from trialboot.core.verify.cluster_view import ClusterView, NodePod, PodContainer
 from trialboot.features.fleet.rules.soak import SoakObservation
-from trialboot.features.fleet.rules.soak_checks import SoakBaseline, check_node_under_load
+from trialboot.features.fleet.rules.soak_checks import SoakBaseline, check_workloads_during_soak
 
 AGENT = pod("agent")
 BASELINE = SoakBaseline(
@@ -21,7 +21,7 @@ BASELINE = SoakBaseline(
 
 
 def seen(found: ClusterView, *ignored: str) -> SoakObservation:
-    return check_node_under_load(found, BASELINE, ignored=ignored, soak=1800, now=at(50))
+    return check_workloads_during_soak(found, BASELINE, ignored=ignored, soak=1800, now=at(50))
 
 
 def app(name: str, *, volumes: bool = False, minute: int = 20) -> NodePod:

@@ -20,9 +20,9 @@ from trialboot.features.fleet.rules.summary import (
     NodeSummary,
     build_node_summary,
     format_summary_annotation,
+    kernel_release_to_label_value,
     node_labels_for_summary,
     parse_summary,
-    to_label_value,
 )
 
 CHANGED = replace(OUTLOOK, parts=NEW.parts, like=NEW.like)
@@ -102,12 +102,12 @@ def test_retry_token_changes_only_on_failure_crash_or_retry() -> None:
     ],
 )
 def test_kernel_release_is_sanitized_and_truncated_for_label(release: str, value: str) -> None:
-    assert to_label_value(release) == value
+    assert kernel_release_to_label_value(release) == value
 
 
 @given(st.text())
 def test_any_release_gives_a_valid_label_value(release: str) -> None:
-    assert LABEL_VALUE.fullmatch(to_label_value(release))
+    assert LABEL_VALUE.fullmatch(kernel_release_to_label_value(release))
 
 
 @pytest.mark.parametrize("text", ["", "[]", "7", "{}", '{"phase": "later"}'])

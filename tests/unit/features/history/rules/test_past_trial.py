@@ -13,10 +13,10 @@ from trialboot.core.words import Outcome
 from trialboot.features.history.rules.boots import End, PastBoot
 from trialboot.features.history.rules.past_trial import (
     PastTrial,
-    boot_end_reason,
+    find_trial_for_boot_index,
+    format_boot_end_reason,
     format_trial_headline,
     index_of_latest_trial,
-    trial_at_index,
 )
 
 
@@ -61,7 +61,9 @@ def test_headline_describes_each_trial_outcome(story: str, sentence: str) -> Non
     steps, _ = STORIES[story]
     history = played(*steps).history
     assert (
-        format_trial_headline(trial_at_index(history, index_of_latest_trial(history)), "n")
+        format_trial_headline(
+            find_trial_for_boot_index(history, index_of_latest_trial(history)), "n"
+        )
         == sentence
     )
 
@@ -84,10 +86,10 @@ def test_headline_describes_each_trial_outcome(story: str, sentence: str) -> Non
     ids=lambda part: str(part.end) if isinstance(part, PastBoot) else "",
 )
 def test_headline_describes_history_of_a_single_boot(boot: PastBoot, sentence: str) -> None:
-    assert format_trial_headline(trial_at_index((boot,), 0), "n") == sentence
+    assert format_trial_headline(find_trial_for_boot_index((boot,), 0), "n") == sentence
 
 
-def test_selection_prefers_last_failure_then_last_trial_then_last_boot() -> None:
+def test_latest_trial_index_prefers_failure_then_trial_then_last_boot() -> None:
     sound, blessed = past(End.SOUND), past(End.BLESSED, trial=True)
     assert index_of_latest_trial((sound, failed(), blessed, sound)) == 1
     assert index_of_latest_trial((sound, blessed, sound)) == 1
@@ -96,8 +98,8 @@ def test_selection_prefers_last_failure_then_last_trial_then_last_boot() -> None
 
 def test_rollback_boot_is_grouped_with_the_failed_trial() -> None:
     history = incident().history
-    told = trial_at_index(history, 1)
-    assert told == trial_at_index(history, 2)
+    told = find_trial_for_boot_index(history, 1)
+    assert told == find_trial_for_boot_index(history, 2)
     assert told.boots == history
     assert [moment.text.partition(" ")[0] for moment in told.story] == [
         "armed:",
@@ -108,22 +110,28 @@ def test_rollback_boot_is_grouped_with_the_failed_trial() -> None:
     ]
 
 
-def test_boots_grouped_with_failure_end_at_recovery_or_next_trial() -> None:
+def test_failed_trial_grouping_ends_at_recovery_or_next_trial() -> None:
     unsure, lost, back = past(End.UNSURE), past(End.STRANDED), past(End.RECOVERED)
     first = failed()
-    assert trial_at_index((first, unsure, lost, back, back), 0).after == (unsure, lost, back)
-    assert trial_at_index((first, unsure, failed()), 0).after == (unsure,)
-    assert trial_at_index((past(End.BLESSED, trial=True), back), 0) == PastTrial(
+    assert find_trial_for_boot_index((first, unsure, lost, back, back), 0).after == (
+        unsure,
+        lost,
+        back,
+    )
+    assert find_trial_for_boot_index((first, unsure, failed()), 0).after == (unsure,)
+    assert find_trial_for_boot_index((past(End.BLESSED, trial=True), back), 0) == PastTrial(
         boot=past(End.BLESSED, trial=True)
     )
 
 
-def test_reason_prefers_failure_over_sound_verdict() -> None:
+def test_boot_end_reason_prefers_failure_over_sound_verdict() -> None:
     sound, worse = (
         Judgement(boot=BootId("a"), at="", verdict=Verdict(outcome=outcome, reasons=reasons))
         for outcome, reasons in ((Outcome.SOUND, ("all passed",)), (Outcome.WORSE, ("a", "b")))
     )
-    assert boot_end_reason(past(End.SOUND)) == ""
-    assert boot_end_reason(past(End.SOUND, verdicts=(sound,))) == "all passed"
-    assert boot_end_reason(past(End.SOUND, verdicts=(worse, sound))) == "a (and 1 more)"
-    assert boot_end_reason(past(End.CONDEMNED, why="by hand", verdicts=(sound,))) == "by hand"
+    assert format_boot_end_reason(past(End.SOUND)) == ""
+    assert format_boot_end_reason(past(End.SOUND, verdicts=(sound,))) == "all passed"
+    assert format_boot_end_reason(past(End.SOUND, verdicts=(worse, sound))) == "a (and 1 more)"
+    assert (
+        format_boot_end_reason(past(End.CONDEMNED, why="by hand", verdicts=(sound,))) == "by hand"
+    )

@@ -8,7 +8,7 @@ from trialboot.features.install.rules.layout import (
     Digests,
     format_installed_files_list,
     is_actions_plugin_new_enough,
-    merge_digests,
+    merge_file_digests,
     parse_installed_files_list,
     plan_file_changes,
 )
@@ -50,7 +50,7 @@ def test_deleted_obsolete_file_is_dropped_from_file_list() -> None:
 
 
 def test_interrupted_install_allows_overwriting_old_or_new_version() -> None:
-    during = merge_digests(listed(a="old", b="1"), listed(a="new", c="1"))
+    during = merge_file_digests(listed(a="old", b="1"), listed(a="new", c="1"))
     assert during == listed(a="old new", b="1", c="1")
     for found in ("old", "new"):
         assert plan_file_changes({"a": "newest"}, {"a": found}, during).write == ("a",)

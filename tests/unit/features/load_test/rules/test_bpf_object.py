@@ -7,7 +7,7 @@ import pytest
 from tests.bpf.objects import build
 from tests.fakes.module_files import elf64
 from trialboot.features.load_test.rules import bpf_elf, bpf_object, btf
-from trialboot.features.load_test.rules.bpf_object import patch_for_libbpf
+from trialboot.features.load_test.rules.bpf_object import patch_object_for_libbpf
 
 CILIUM = build("cilium")
 PLAIN = build("set_retval")
@@ -21,11 +21,11 @@ def with_half_word(at: int, value: int) -> bytes:
 
 
 def test_object_without_cilium_extensions_is_not_patched() -> None:
-    assert patch_for_libbpf(PLAIN) == PLAIN
+    assert patch_object_for_libbpf(PLAIN) == PLAIN
 
 
 def test_patch_keeps_length_and_changes_only_a_few_bytes() -> None:
-    new = patch_for_libbpf(CILIUM)
+    new = patch_object_for_libbpf(CILIUM)
     assert len(new) == len(CILIUM)
     changed = [at for at in range(len(new)) if new[at] != CILIUM[at]]
     # A pinning's type, two symbols made global, two initial values that name a function.
@@ -33,8 +33,8 @@ def test_patch_keeps_length_and_changes_only_a_few_bytes() -> None:
 
 
 def test_patch_is_idempotent() -> None:
-    once = patch_for_libbpf(CILIUM)
-    assert patch_for_libbpf(once) == once
+    once = patch_object_for_libbpf(CILIUM)
+    assert patch_object_for_libbpf(once) == once
 
 
 @pytest.mark.parametrize(
@@ -53,7 +53,7 @@ def test_patch_is_idempotent() -> None:
 )
 def test_truncated_or_non_ebpf_file_is_rejected(raw: bytes, why: str) -> None:
     with pytest.raises(ValueError, match=why):
-        patch_for_libbpf(raw)
+        patch_object_for_libbpf(raw)
 
 
 # --- maps that are pinned otherwise --------------------------------------------------------------
@@ -68,7 +68,7 @@ def btf_of(content: bytearray) -> tuple[list[btf.BtfType], dict[int, int]]:
         s for s in bpf_elf.read_sections(content) if content[s.offset : s.offset + 3] == MAGIC
     )
     types, strings = btf.read_types(content, section.offset)
-    return types, dict(bpf_object._pinning_members(content, types, strings))
+    return types, dict(bpf_object._find_pinning_struct_members(content, types, strings))
 
 
 def pinnings(content: bytearray) -> list[int | None]:
@@ -90,11 +90,11 @@ def all_foreign() -> bytearray:
 
 def test_cilium_specific_pinning_is_patched_to_pin_by_name() -> None:
     assert sorted(map(str, pinnings(bytearray(CILIUM)))) == ["1", "16"]
-    assert pinnings(bytearray(patch_for_libbpf(CILIUM))) == [BY_NAME, BY_NAME]
+    assert pinnings(bytearray(patch_object_for_libbpf(CILIUM))) == [BY_NAME, BY_NAME]
 
 
 def test_pinning_falls_back_to_any_valid_value_if_no_map_pins_by_name() -> None:
-    assert pinnings(bytearray(patch_for_libbpf(bytes(all_foreign()))))[0] in (0, 1)
+    assert pinnings(bytearray(patch_object_for_libbpf(bytes(all_foreign()))))[0] in (0, 1)
 
 
 def test_object_without_btf_type_for_valid_pinning_is_rejected() -> None:
@@ -106,7 +106,7 @@ def test_object_without_btf_type_for_valid_pinning_is_rejected() -> None:
             if content[at : at + 4] in (struct.pack("<I", 0), struct.pack("<I", 1)):
                 content[at : at + 4] = struct.pack("<I", 7)
     with pytest.raises(ValueError, match="pinned in a way that libbpf does not know"):
-        patch_for_libbpf(bytes(content))
+        patch_object_for_libbpf(bytes(content))
 
 
 def test_non_numeric_pinning_is_not_patched() -> None:
@@ -121,13 +121,13 @@ def test_non_numeric_pinning_is_not_patched() -> None:
     for member in members:
         content[member + 4 : member + 8] = struct.pack("<I", plain)
     assert pinnings(content) == [None, None]
-    assert pinnings(bytearray(patch_for_libbpf(bytes(content)))) == [None, None]
+    assert pinnings(bytearray(patch_object_for_libbpf(bytes(content)))) == [None, None]
 
 
 def test_btf_with_invalid_magic_is_rejected() -> None:
     broken = bytes(CILIUM).replace(MAGIC, b"\0\0\0")
     with pytest.raises(ValueError, match="has an invalid header"):
-        patch_for_libbpf(broken)
+        patch_object_for_libbpf(broken)
 
 
 def test_truncated_btf_is_rejected() -> None:
@@ -135,7 +135,7 @@ def test_truncated_btf_is_rejected() -> None:
     # struct btf_header: type_len is its fourth number of 32 bits (include/uapi/linux/btf.h).
     struct.pack_into("<I", content, content.index(MAGIC) + 12, len(content))
     with pytest.raises(ValueError, match="cut short"):
-        patch_for_libbpf(bytes(content))
+        patch_object_for_libbpf(bytes(content))
 
 
 def test_unknown_btf_kind_is_rejected() -> None:
@@ -143,7 +143,7 @@ def test_unknown_btf_kind_is_rejected() -> None:
     types, _ = btf_of(content)
     content[types[1].at + 7] = 31
     with pytest.raises(ValueError, match="kind 31, which is not known"):
-        patch_for_libbpf(bytes(content))
+        patch_object_for_libbpf(bytes(content))
 
 
 # --- sections and initial values -----------------------------------------------------------------
@@ -160,7 +160,7 @@ def test_truncated_section_is_rejected(offset: int, size: int, why: str) -> None
     (sections,) = struct.unpack_from("<Q", content, 0x28)
     struct.pack_into("<QQ", content, sections + 64 * number + 0x18, offset, size)
     with pytest.raises(ValueError, match=why):
-        patch_for_libbpf(bytes(content))
+        patch_object_for_libbpf(bytes(content))
 
 
 def test_map_relocation_not_pointing_at_a_function_is_not_patched() -> None:
@@ -172,7 +172,7 @@ def test_map_relocation_not_pointing_at_a_function_is_not_patched() -> None:
     for at in entries:
         place, _ = bpf_elf.RELOCATION.unpack_from(content, at)
         struct.pack_into("<Q", content, maps.offset + place, 1)
-    new = patch_for_libbpf(bytes(content))
+    new = patch_object_for_libbpf(bytes(content))
     assert new[table.offset : table.offset + table.size] == bytes(
         content[table.offset : table.offset + table.size]
     )

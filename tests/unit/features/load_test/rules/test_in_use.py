@@ -8,9 +8,9 @@ from trialboot.core.facts import Unknown
 from trialboot.features.load_test.rules.in_use import (
     XDP,
     LoadedProgram,
-    minimal_covering_objects,
-    programs_in_use,
-    programs_of_known_objects,
+    find_programs_in_known_objects,
+    find_programs_in_use,
+    select_objects_covering_programs,
 )
 from trialboot.features.load_test.rules.result import Accepted, AcceptedProgram, KeptObject
 
@@ -56,15 +56,15 @@ def _loaded(name: str, kind: int = TC, *, is_cut: bool = False) -> LoadedProgram
 def test_programs_in_use_are_matched_by_name_and_type(
     name: str, declared: tuple[str, ...], loaded: list[LoadedProgram], used: set[str] | None
 ) -> None:
-    assert programs_in_use(f"/var/run/cilium/state/{name}", declared, loaded) == used
+    assert find_programs_in_use(f"/var/run/cilium/state/{name}", declared, loaded) == used
 
 
-def test_program_name_shared_with_another_object_does_not_prove_use() -> None:
-    claimed = programs_of_known_objects([(*HOST, "notify"), ("notify", "own")])
+def test_program_name_shared_by_two_objects_does_not_count_as_use() -> None:
+    claimed = find_programs_in_known_objects([(*HOST, "notify"), ("notify", "own")])
     assert claimed == {*HOST, "notify"}
-    assert programs_in_use("a.o", ("notify", "own"), [_loaded("notify")], claimed) == set()
+    assert find_programs_in_use("a.o", ("notify", "own"), [_loaded("notify")], claimed) == set()
     both = [_loaded("notify"), _loaded("own")]
-    assert programs_in_use("a.o", ("notify", "own"), both, claimed) == {"notify", "own"}
+    assert find_programs_in_use("a.o", ("notify", "own"), both, claimed) == {"notify", "own"}
 
 
 def test_locally_compiled_objects_with_same_tag_are_both_kept() -> None:
@@ -77,7 +77,7 @@ def test_locally_compiled_objects_with_same_tag_are_both_kept() -> None:
         )
         for number in "12"
     )  # fmt: skip
-    assert minimal_covering_objects(kept) == kept
+    assert select_objects_covering_programs(kept) == kept
 
 
 # --- the fewest objects ----------------------------------------------------------------------
@@ -110,20 +110,22 @@ def shipped(name: str, used: str, unused: str = "") -> KeptObject:
         ([("b", "12"), ("a", "34")], ["b", "a"]),
     ],
 )
-def test_selection_drops_objects_whose_programs_others_cover(
+def test_selection_drops_redundant_objects(
     objects: list[tuple[str, ...]], kept: list[str]
 ) -> None:
-    found = minimal_covering_objects([shipped(*one) for one in objects])
+    found = select_objects_covering_programs([shipped(*one) for one in objects])
     assert [one.name for one in found] == kept
 
 
 @pytest.mark.parametrize("control", [Accepted(), Unknown("it took more than 20 s")])
-def test_object_not_proven_unused_is_kept(control: Accepted | Unknown) -> None:
+def test_selection_keeps_objects_with_unknown_usage(control: Accepted | Unknown) -> None:
     compiled = KeptObject(name="bpf_lxc.o", digest="d", size=9, shipped=False, control=control)
     odd = KeptObject(
         name="odd", digest="o", size=9, shipped=True, control=control, used=shipped("", "9").used
     )
-    found = minimal_covering_objects([shipped("a", "1"), odd, shipped("b", "12"), compiled])
+    found = select_objects_covering_programs(
+        [shipped("a", "1"), odd, shipped("b", "12"), compiled]
+    )
     assert [one.name for one in found] == ["bpf_lxc.o", "b", "odd"]
 
 
@@ -142,8 +144,8 @@ def test_selection_covers_all_used_programs_without_redundant_objects(
     def tags(some: tuple[KeptObject, ...] | list[KeptObject]) -> set[str]:
         return {program.tag for one in some for program in one.used}
 
-    found = minimal_covering_objects(objects)
+    found = select_objects_covering_programs(objects)
     assert tags(found) == tags(objects)
     for one in (one for one in found if one.used):
         assert tags([other for other in found if other != one]) != tags(objects)
-    assert minimal_covering_objects(found) == found
+    assert select_objects_covering_programs(found) == found

@@ -8,7 +8,7 @@ from tests.bpf.objects import build
 from tests.fakes.module_files import elf64
 from trialboot.core.formats import elf
 from trialboot.features.load_test.rules import bpf_elf
-from trialboot.features.load_test.rules.bpf_elf import program_names
+from trialboot.features.load_test.rules.bpf_elf import read_program_names
 from trialboot.features.load_test.rules.iproute2_object import (
     ARRAY,
     READ_ONLY,
@@ -44,12 +44,12 @@ def test_iproute2_format_is_detected_from_sections(name: str, *, is_old: bool) -
 @pytest.mark.parametrize("name", ["cilium", "iproute2"])
 def test_program_names_are_read_from_iproute2_and_libbpf_objects(name: str) -> None:
     """A function that they call is none: `rank` is in `.text`."""
-    assert program_names(build(name)) == PROGRAMS.keys()
+    assert read_program_names(build(name)) == PROGRAMS.keys()
 
 
 @pytest.mark.parametrize("raw", [b"", OLD[:80], OLD[:2000], elf64({".text": b"code"})])
 def test_truncated_or_non_ebpf_file_is_rejected_by_all_parsers(raw: bytes) -> None:
-    for read in (is_iproute2_format, parse_object, program_names):
+    for read in (is_iproute2_format, parse_object, read_program_names):
         with pytest.raises(ValueError, match=r"not a little-endian|cut short|not an eBPF"):
             read(raw)
 
@@ -142,4 +142,4 @@ def test_unsupported_or_damaged_object_is_rejected_with_reason(raw: bytes, why: 
 
 def test_symbol_table_with_invalid_string_section_is_rejected() -> None:
     with pytest.raises(ValueError, match="cut short or damaged"):
-        program_names(_with_section(".symtab", 40, 99))
+        read_program_names(_with_section(".symtab", 40, 99))

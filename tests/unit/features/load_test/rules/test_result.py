@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.record import parse_record, plain
+from trialboot.core.record import parse_record, to_json_value
 from trialboot.core.verify.verdict import Check, CheckAnswer
 from trialboot.features.load_test.rules.result import (
     Accepted,
@@ -18,7 +18,7 @@ from trialboot.features.load_test.rules.result import (
     Tried,
     downgrade_harmless_refusal,
     find_refusals,
-    format_untried_results,
+    format_untried_object_count,
     judge_load_test,
 )
 
@@ -137,11 +137,11 @@ def test_probe_accepted_only_by_previous_kernel_adds_a_note() -> None:
     assert judge_load_test(KEPT, found, BOOT).notes == ()
 
 
-def test_the_records_are_read_back_as_they_were_written() -> None:
+def test_manifest_and_load_test_records_round_trip() -> None:
     whole = replace(KEPT, probes=(Probe(name="a", result=Unknown("b")),), left_out=("c",))
-    assert parse_record(Manifest, plain(whole)) == whole
+    assert parse_record(Manifest, to_json_value(whole)) == whole
     found = tried(REFUSED)
-    assert parse_record(LoadTest, plain(found)) == found
+    assert parse_record(LoadTest, to_json_value(found)) == found
 
 
 # --- what was not tried -------------------------------------------------------------------------
@@ -186,7 +186,7 @@ NONE_KEPT = "load test: no compiled programs of a CNI are kept"
         (manifest(TOOK, TOOK), SAME, "", ()),
     ],
 )
-def test_objects_that_were_not_tried_are_counted_and_named(
+def test_check_counts_and_names_untried_objects(
     kept: Manifest | Unknown | None, test: LoadTest | None, idle: str, untried: tuple[str, ...]
 ) -> None:
     check = judge_load_test(kept, test, BOOT)
@@ -198,22 +198,22 @@ OLD, LATE = Unknown("its maps are not known"), Unknown("the time was up")
 
 def test_untried_objects_are_grouped_by_reason() -> None:
     results = [("/s/1/bpf_lxc.o", OLD), ("/s/2/bpf_lxc.o", OLD), ("/s/h.o", LATE), ("t.o", TOOK)]
-    assert format_untried_results(results) == (
+    assert format_untried_object_count(results) == (
         "3 of 4 objects could not be tried: bpf_lxc.o (its maps are not known); "
         "h.o (the time was up)"
     )
 
 
 def test_long_list_of_untried_objects_is_abbreviated() -> None:
-    words = format_untried_results([(f"{number}.o", LATE) for number in range(6)])
+    words = format_untried_object_count([(f"{number}.o", LATE) for number in range(6)])
     assert words == (
         "6 of 6 objects could not be tried: 0.o, 1.o, 2.o, 3.o, 2 more (the time was up)"
     )
 
 
 def test_untried_text_is_singular_for_one_object_and_empty_for_none() -> None:
-    assert format_untried_results([("a.o", OLD)]).startswith("1 of 1 object could not")
-    assert format_untried_results([("a.o", TOOK), ("b.o", REFUSED)]) == ""
+    assert format_untried_object_count([("a.o", OLD)]).startswith("1 of 1 object could not")
+    assert format_untried_object_count([("a.o", TOOK), ("b.o", REFUSED)]) == ""
 
 
 # --- what the CNI itself shows -------------------------------------------------------------------
@@ -246,6 +246,6 @@ def test_refusal_becomes_a_note_if_cni_has_changed() -> None:
 
 
 @pytest.mark.parametrize("changed", [True, False])
-def test_excuse_refusal_leaves_passed_check_unchanged(*, changed: bool) -> None:
+def test_downgrade_leaves_passed_check_unchanged(*, changed: bool) -> None:
     passed = Check(name="load", answer=CheckAnswer.PASS, notes=("head-room",))
     assert downgrade_harmless_refusal(passed, WHOLE, changed=changed) == passed

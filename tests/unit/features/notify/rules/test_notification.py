@@ -40,9 +40,9 @@ from trialboot.features.notify.rules.events import derive_notifications, has_unr
 from trialboot.features.notify.rules.notification import (
     Known,
     NotifiedEvent,
-    document_of,
     format_notification_line,
     has_pending_keep_or_pin,
+    notification_to_json,
 )
 
 FAILED = replace(condemned(NEW), why="no eBPF", reasons=("no eBPF on eth0", "no eBPF on lxc*"))
@@ -139,7 +139,7 @@ def test_no_blessed_event_if_boot_set_could_not_be_kept():
         (Reboot("worse", HERE), False),
     ],
 )
-def test_decision_is_open_while_keep_or_pin_is_pending(action, is_unkept):
+def test_pending_keep_or_pin_action_is_detected(action, is_unkept):
     assert has_pending_keep_or_pin(Decision(trial=TRYING, todo=(action,))) is is_unkept
 
 
@@ -211,14 +211,14 @@ def test_unknown_boot_sets_get_generic_text_and_null_fields():
     after = Known(trial=replace(bare, phase=Phase.RECOVERED))
     (recovered,) = derive_notifications(Known(trial=bare), after, AT)
     assert recovered.text.startswith("the node has recovered on the known-good, after")
-    assert document_of(recovered, "node7")["kernel"] is None
-    assert document_of(recovered, "node7")["candidate"] is None
+    assert notification_to_json(recovered, "node7")["kernel"] is None
+    assert notification_to_json(recovered, "node7")["candidate"] is None
 
 
 def test_notification_json_contains_all_fields():
     (told,) = derive_notifications(Known(trial=FORGOTTEN), Known(trial=PROVEN), AT)
     line = "node7: the node has recovered on 6.1-good, after 6.1-new failed: no eBPF"
-    assert document_of(told, "node7") == {
+    assert notification_to_json(told, "node7") == {
         "format": 1,
         "event": "recovered",
         "host": "node7",

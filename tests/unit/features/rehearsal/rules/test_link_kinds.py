@@ -4,7 +4,10 @@ import json
 
 import pytest
 
-from trialboot.features.rehearsal.rules.link_kinds import build_link_steps, build_policy_rule_steps
+from trialboot.features.rehearsal.rules.link_kinds import (
+    build_link_test_steps,
+    build_policy_rule_steps,
+)
 
 
 def _link(kind: str, **data: object) -> dict[str, object]:
@@ -28,10 +31,10 @@ def _link(kind: str, **data: object) -> dict[str, object]:
         (_link("wireguard"), "wireguard", None),
     ],
 )
-def test_options_that_a_kernel_may_refuse_are_kept(
+def test_link_step_keeps_kernel_dependent_options(
     link: dict[str, object], name: str, made: str | None
 ) -> None:
-    (step,) = build_link_steps(json.dumps([link, link]))
+    (step,) = build_link_test_steps(json.dumps([link, link]))
     kind = f"{name.split(maxsplit=1)[0]} {made}" if made else name
     assert step.name == f"link of type {name}"
     assert step.text == f"link add name trialboot0 type {kind}\nlink set trialboot0 up\n"
@@ -39,7 +42,7 @@ def test_options_that_a_kernel_may_refuse_are_kept(
 
 
 def test_vlan_link_is_created_on_a_veth_parent() -> None:
-    (step,) = build_link_steps(json.dumps([_link("vlan", protocol="802.1ad", id=7)]))
+    (step,) = build_link_test_steps(json.dumps([_link("vlan", protocol="802.1ad", id=7)]))
     assert step.text.splitlines() == [
         "link add trialboot1 type veth",
         "link set trialboot1 up",
@@ -50,12 +53,14 @@ def test_vlan_link_is_created_on_a_veth_parent() -> None:
 
 def test_physical_nics_and_unsupported_link_types_are_skipped() -> None:
     links = [{"ifname": "eth0"}, _link("openvswitch"), {"linkinfo": {"info_kind": "veth"}}]
-    assert [step.name for step in build_link_steps(json.dumps(links))] == ["link of type veth"]
+    assert [step.name for step in build_link_test_steps(json.dumps(links))] == [
+        "link of type veth"
+    ]
 
 
 @pytest.mark.parametrize("text", ["", "no JSON", "7", '["eth0"]'])
 def test_invalid_link_json_gives_no_steps(text: str) -> None:
-    assert not build_link_steps(text)
+    assert not build_link_test_steps(text)
 
 
 def test_ip_rules_are_deduplicated_by_selector_into_one_step() -> None:

@@ -2,9 +2,9 @@
 
 from trialboot.core.facts import Unknown
 from trialboot.features.rehearsal.rules.network_needs import (
-    build_network_steps,
-    native_nft_tables,
-    out_of_tree_modules,
+    build_network_test_steps,
+    find_native_nft_tables,
+    find_out_of_tree_modules,
     select_modules_to_load,
 )
 
@@ -29,7 +29,7 @@ def test_saved_network_gives_steps_with_readable_names() -> None:
         "links": '[{"linkinfo": {"info_kind": "veth"}}]',
         "rules of IPv6": '[{"fwmark": "0x1"}]',
     }
-    assert [(step.name, step.command[0]) for step in build_network_steps(saved)] == [
+    assert [(step.name, step.command[0]) for step in build_network_test_steps(saved)] == [
         ("link of type veth", "unshare"),
         ("IPv6 rules by fwmark", "unshare"),
         ("ipset of type hash:ip", "ipset"),
@@ -42,7 +42,7 @@ def test_saved_network_gives_steps_with_readable_names() -> None:
 
 def test_nft_tables_already_saved_by_iptables_are_excluded() -> None:
     listed = "table ip mangle\ntable ip6 mangle\ntable inet host\n\n"
-    assert native_nft_tables(listed, {"ip6tables-nft": MARK, "nft": ""}) == (
+    assert find_native_nft_tables(listed, {"ip6tables-nft": MARK, "nft": ""}) == (
         ("ip", "mangle"),
         ("inet", "host"),
     )
@@ -71,7 +71,7 @@ def test_network_modules_are_listed_without_their_dependencies() -> None:
 
 def test_out_of_tree_modules_are_found_in_modules_dep() -> None:
     text = "kernel/net/a.ko.xz: kernel/lib/b.ko.xz\nupdates/dkms/my-card.ko.zst:\nextra/c.ko: x\n"
-    assert out_of_tree_modules(text) == {
+    assert find_out_of_tree_modules(text) == {
         "my_card": "updates/dkms/my-card.ko.zst",
         "c": "extra/c.ko",
     }

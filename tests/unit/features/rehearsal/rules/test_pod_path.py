@@ -4,11 +4,11 @@ import pytest
 
 from trialboot.features.rehearsal.rules.pod_path import (
     PodPathConfig,
+    build_node_ip_commands,
+    build_pod_ip_commands,
     build_pod_traffic_step,
-    choose_pod_path,
-    node_ip_commands,
-    pod_ip_commands,
-    service_nat_commands,
+    build_service_nat_commands,
+    choose_pod_traffic_path,
 )
 
 
@@ -32,7 +32,7 @@ from trialboot.features.rehearsal.rules.pod_path import (
 def test_overlay_and_nat_tool_are_chosen_to_match_the_node(
     kinds: set[str], texts: dict[str, str], way: PodPathConfig | None
 ) -> None:
-    assert choose_pod_path(kinds, texts) == way
+    assert choose_pod_traffic_path(kinds, texts) == way
 
 
 def test_step_name_states_overlay_and_nat_tool() -> None:
@@ -47,36 +47,38 @@ def test_step_name_states_overlay_and_nat_tool() -> None:
 
 def test_overlay_endpoint_is_created_on_both_nodes() -> None:
     way = PodPathConfig("geneve", "iptables-nft")
-    assert node_ip_commands(way, 0)[-3:] == [
+    assert build_node_ip_commands(way, 0)[-3:] == [
         "link add overlay type geneve id 7 remote 192.0.2.2",
         "addr add 10.2.0.1/24 dev overlay",
         "link set overlay up",
     ]
-    assert "link add overlay type geneve id 7 remote 192.0.2.1" in node_ip_commands(way, 1)
-    assert pod_ip_commands()[-1] == "route add default via 10.1.0.1"
+    assert "link add overlay type geneve id 7 remote 192.0.2.1" in build_node_ip_commands(way, 1)
+    assert build_pod_ip_commands()[-1] == "route add default via 10.1.0.1"
 
 
 def test_service_targets_node_address_if_there_is_no_overlay() -> None:
     way = PodPathConfig("none", "iptables-legacy")
-    assert not any("overlay" in line for line in node_ip_commands(way, 1))
-    assert service_nat_commands(way)[0][-1] == "192.0.2.2:8080"
+    assert not any("overlay" in line for line in build_node_ip_commands(way, 1))
+    assert build_service_nat_commands(way)[0][-1] == "192.0.2.2:8080"
 
 
 def test_service_rules_use_same_nat_tool_as_the_node() -> None:
-    to, source = service_nat_commands(PodPathConfig("vxlan", "iptables-nft"))
+    to, source = build_service_nat_commands(PodPathConfig("vxlan", "iptables-nft"))
     assert to[0] == source[0] == "iptables-nft"
-    ((nft, rules),) = service_nat_commands(PodPathConfig("vxlan", "nft"))
+    ((nft, rules),) = build_service_nat_commands(PodPathConfig("vxlan", "nft"))
     assert nft == "nft"
     assert "ip daddr 10.3.0.1 tcp dport 80 dnat to 10.2.0.2:8080;" in rules
 
 
 def test_only_packets_of_the_pod_are_masqueraded() -> None:
-    _, source = service_nat_commands(PodPathConfig("vxlan", "iptables-nft"))
+    _, source = build_service_nat_commands(PodPathConfig("vxlan", "iptables-nft"))
     assert "POSTROUTING -s 10.1.0.2 -j MASQUERADE" in " ".join(source)
-    ((_, rules),) = service_nat_commands(PodPathConfig("vxlan", "nft"))
+    ((_, rules),) = build_service_nat_commands(PodPathConfig("vxlan", "nft"))
     assert "ip saddr 10.1.0.2 masquerade" in rules
 
 
 @pytest.mark.parametrize("node", [0, 1])
 def test_link_between_the_nodes_has_room_for_overlay_headers(node: int) -> None:
-    assert "link set wire mtu 1600 up" in node_ip_commands(PodPathConfig("vxlan", "nft"), node)
+    assert "link set wire mtu 1600 up" in build_node_ip_commands(
+        PodPathConfig("vxlan", "nft"), node
+    )

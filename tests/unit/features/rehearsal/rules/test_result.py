@@ -10,7 +10,7 @@ from trialboot.core.boot_set import Fingerprint
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.nextboot.compare import list_objections
 from trialboot.core.nextboot.sentence import summarize_changes
-from trialboot.core.record import plain
+from trialboot.core.record import to_json_value
 from trialboot.core.words import Risk
 from trialboot.features.load_test.rules.result import (
     Accepted,
@@ -25,9 +25,9 @@ from trialboot.features.rehearsal.rules.guest import (
     Done,
     Guest,
     Report,
-    console_failure_line,
-    parse_report,
-    qemu_command,
+    build_qemu_command,
+    find_failure_line_in_console,
+    parse_guest_report,
 )
 from trialboot.features.rehearsal.rules.initrd_check import (
     InitrdTestResult,
@@ -38,14 +38,14 @@ from trialboot.features.rehearsal.rules.result import (
     Lost,
     LostProgram,
     Rehearsal,
+    add_guest_results_to_rehearsal,
     has_accepted_all_programs,
-    has_passed_everything,
+    has_guest_passed_all_tests,
     is_rehearsal_due,
     merge_with_previous_result,
     rehearsal_to_changes,
     summarize_rehearsal,
     why_rehearsal_must_wait,
-    with_guest_results,
 )
 from trialboot.features.rehearsal.rules.root_disk import RootDisk, choose_root_disk
 
@@ -81,10 +81,10 @@ FOUND = Rehearsal(
 UNTRIED = "1 of 2 objects could not be tried: sock.o (its maps are not known)"
 
 
-def test_clean_first_report_counts_everything_as_accepted() -> None:
+def test_passing_first_report_counts_all_objects_and_steps_as_accepted() -> None:
     report = _report(YES, steps=[Done(name="rules of iptables")])
-    assert has_passed_everything(_manifest(_kept()), report)
-    found = with_guest_results(FOUND, _manifest(_kept()), report)
+    assert has_guest_passed_all_tests(_manifest(_kept()), report)
+    found = add_guest_results_to_rehearsal(FOUND, _manifest(_kept()), report)
     assert (found.taken, found.steps, found.refused, found.unknown) == (1, 1, (), "")
     assert has_accepted_all_programs(found)
     assert summarize_rehearsal(replace(found, finds_root=True)) == (
@@ -104,7 +104,7 @@ def test_clean_first_report_counts_everything_as_accepted() -> None:
 def test_refusal_counts_only_if_repeated_and_running_kernel_accepts(
     again: Report, control: Report, *, refused: bool
 ) -> None:
-    found = with_guest_results(FOUND, _manifest(_kept()), _report(NO), again, control)
+    found = add_guest_results_to_rehearsal(FOUND, _manifest(_kept()), _report(NO), again, control)
     assert bool(found.refused) is refused
     if refused:
         (each,) = found.refused
@@ -116,7 +116,7 @@ def test_refusal_counts_only_if_repeated_and_running_kernel_accepts(
 def test_refused_object_compiled_for_newer_kernel_counts_as_untried() -> None:
     """The CNI compiles its programs again for the older kernel that is to boot."""
     newer = replace(_manifest(_kept()), release="7.3")
-    found = with_guest_results(FOUND, newer, _report(NO))
+    found = add_guest_results_to_rehearsal(FOUND, newer, _report(NO))
     assert found.untried == (
         "1 of 1 object could not be tried: sock.o (it was compiled for a newer kernel, and the "
         "CNI compiles it again)"
@@ -125,7 +125,7 @@ def test_refused_object_compiled_for_newer_kernel_counts_as_untried() -> None:
 
 def test_untried_object_is_recorded_and_not_counted_as_accepted() -> None:
     report = _report(YES, Unknown("its maps are not known"))
-    found = with_guest_results(FOUND, _manifest(_kept()), report)
+    found = add_guest_results_to_rehearsal(FOUND, _manifest(_kept()), report)
     assert found.taken == 1
     assert found.untried == UNTRIED
     assert not has_accepted_all_programs(found)
@@ -134,7 +134,7 @@ def test_untried_object_is_recorded_and_not_counted_as_accepted() -> None:
 def test_failed_network_step_is_a_caution_only_if_running_kernel_passes() -> None:
     lost, both = Done(name="netkit", why="Unknown device type"), Done(name="wg", why="no")
     refuses, control = _report(steps=[lost, both]), _report(steps=[Done(name="netkit"), both])
-    found = with_guest_results(FOUND, None, refuses, refuses, control)
+    found = add_guest_results_to_rehearsal(FOUND, None, refuses, refuses, control)
     assert found.lost == (Lost(name="netkit", why="Unknown device type"),)
     assert summarize_rehearsal(found) == (
         "Rehearsed: 7.2 refused 1 network feature. 1 network feature could not be tried: wg."
@@ -146,14 +146,16 @@ def test_failed_network_step_is_a_caution_only_if_running_kernel_passes() -> Non
 
 def test_refusal_without_control_run_gives_unknown_result() -> None:
     refuses = _report(NO)
-    found = with_guest_results(FOUND, _manifest(_kept()), refuses, refuses, Unknown("no entry"))
+    found = add_guest_results_to_rehearsal(
+        FOUND, _manifest(_kept()), refuses, refuses, Unknown("no entry")
+    )
     assert (found.refused, found.unknown) == ((), "it refuses something, and no entry")
     assert summarize_rehearsal(found) == "Not rehearsed: it refuses something, and no entry."
 
 
 def test_refusal_of_unused_program_is_ignored() -> None:
     unused = replace(_kept(shipped=True), used=())
-    assert has_passed_everything(_manifest(unused), _report(NO))
+    assert has_guest_passed_all_tests(_manifest(unused), _report(NO))
 
 
 # --- what it means for the next boot ------------------------------------------------------------
@@ -164,7 +166,7 @@ def _refused(*, shipped: bool) -> Rehearsal:
     return replace(FOUND, refused=(refused,))
 
 
-def test_refused_shipped_program_is_objection_despite_success_elsewhere() -> None:
+def test_refused_shipped_program_is_objection_even_if_other_node_passed() -> None:
     rows = rehearsal_to_changes(_refused(shipped=True), proven="node-b")
     assert list_objections(rows) == (
         "in a rehearsal its kernel refused the CNI's program cil_sock of sock.o (EINVAL: no)",
@@ -172,7 +174,7 @@ def test_refused_shipped_program_is_objection_despite_success_elsewhere() -> Non
     assert summarize_changes(rows).endswith("its kernel refuses 1 program of the CNI.")
 
 
-def test_refused_locally_compiled_program_is_caution_once_proven_elsewhere() -> None:
+def test_refused_compiled_program_is_only_caution_if_other_node_passed() -> None:
     found = _refused(shipped=False)
     (objection,) = list_objections(rehearsal_to_changes(found))
     assert "compiles it on this node" in objection
@@ -181,7 +183,7 @@ def test_refused_locally_compiled_program_is_caution_once_proven_elsewhere() -> 
     assert "node-b keeps its network with this boot set" in row.why
 
 
-def test_an_initrd_that_cannot_be_unpacked_is_refused() -> None:
+def test_initrd_unpack_failure_is_an_objection() -> None:
     found = replace(FOUND, initrd="ZSTD-compressed data is truncated", taken=1)
     rows = rehearsal_to_changes(found)
     assert list_objections(rows) == (
@@ -194,14 +196,14 @@ def test_an_initrd_that_cannot_be_unpacked_is_refused() -> None:
     )
 
 
-def test_sentence_contrasts_accepted_objects_with_refused_programs() -> None:
+def test_summary_counts_accepted_objects_and_refused_programs() -> None:
     program = LostProgram(name="bpf_sock.o", program="connect", why="EINVAL", shipped=True)
     assert summarize_rehearsal(replace(FOUND, taken=6, refused=(program,))) == (
         "Rehearsed: 7.2 accepted 6 eBPF objects, but refused 1 eBPF program."
     )
 
 
-def test_sentence_says_when_nothing_was_tested() -> None:
+def test_summary_says_when_nothing_was_tested() -> None:
     assert summarize_rehearsal(FOUND) == "Rehearsed: 7.2 was not tested against the network."
 
 
@@ -251,25 +253,27 @@ def test_inconclusive_rehearsal_keeps_earlier_refusals() -> None:
 
 
 def test_guest_report_is_parsed_from_last_complete_line() -> None:
-    line = json.dumps(plain(_report(YES)))
-    assert parse_report(f"garbage\r\n{line}\r\n", "n") == _report(YES)
-    assert parse_report(f"{line}\n", "other") == Unknown("its result is from another machine")
+    line = json.dumps(to_json_value(_report(YES)))
+    assert parse_guest_report(f"garbage\r\n{line}\r\n", "n") == _report(YES)
+    assert parse_guest_report(f"{line}\n", "other") == Unknown(
+        "its result is from another machine"
+    )
     for cut in ("", line, f"{line[:50]}\n", "[" * 100_000 + "\n", "{}\n", "7\n"):
-        assert parse_report(cut, "n") == Unknown("it did not finish")
+        assert parse_guest_report(cut, "n") == Unknown("it did not finish")
 
 
 def test_console_summary_prefers_panic_message_over_last_line() -> None:
     console = "[    1.2] Loading\n[    2.0] Kernel panic - not syncing: x\n[    2.1] ---[ end\n"
-    assert console_failure_line(console) == "Kernel panic - not syncing: x"
-    assert console_failure_line("[    2.0][    T1] no root\n") == "no root"
-    assert console_failure_line("GRUB\nlast\n") == "last"
-    assert console_failure_line("") == ""
+    assert find_failure_line_in_console(console) == "Kernel panic - not syncing: x"
+    assert find_failure_line_in_console("[    2.0][    T1] no root\n") == "no root"
+    assert find_failure_line_in_console("GRUB\nlast\n") == "last"
+    assert find_failure_line_in_console("") == ""
 
 
 def test_native_guest_uses_kvm_and_host_cpu() -> None:
     guest = Guest(kernel="/boot/vmlinuz", initrd="/guest.cpio", words="rdinit=/none")
     emulated, native = (
-        " ".join(qemu_command(g, "/f")) for g in (guest, replace(guest, native=True))
+        " ".join(build_qemu_command(g, "/f")) for g in (guest, replace(guest, native=True))
     )
     assert "-accel tcg" in emulated
     assert "-accel kvm -cpu host" in native
@@ -314,7 +318,7 @@ def test_guest_root_disk_copies_host_uuid_label_and_driver(root: str) -> None:
     guest = Guest(
         kernel="k", initrd="i", words=kernel_args_for_root_disk(disk), disk="d", driver="nvme"
     )
-    command = " ".join(qemu_command(guest, "/f"))
+    command = " ".join(build_qemu_command(guest, "/f"))
     assert "-drive file=d,format=raw,if=none,id=root" in command
     assert "-device nvme,drive=root" in command
     assert f"root={root} ro init=/arrived" in command
@@ -333,7 +337,7 @@ def test_guest_root_disk_copies_host_uuid_label_and_driver(root: str) -> None:
         ("root=UUID=1-2", {}, {""}, "QEMU has no disk for its controller"),
     ],
 )  # fmt: skip
-def test_root_disk_that_cannot_be_emulated_is_unknown_with_reason(
+def test_unsupported_root_disk_gives_unknown_with_reason(
     command_line: str, changed: dict[str, str], drivers: set[str], why: str
 ) -> None:
     assert choose_root_disk(command_line, UDEV | changed, frozenset(drivers)) == Unknown(why)

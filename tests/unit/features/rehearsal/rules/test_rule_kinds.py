@@ -3,9 +3,9 @@
 import pytest
 
 from trialboot.features.rehearsal.rules.rule_kinds import (
+    build_ipset_restore_input_by_type,
+    build_ipvsadm_input_by_scheduler,
     deduplicate_chains_by_kind,
-    ipset_restore_input_by_type,
-    ipvs_input_by_scheduler,
     parse_ipset_names,
     shorten_iptables_tables,
     shorten_nft_tables,
@@ -200,7 +200,7 @@ add pods 10.1.0.2
 # a remark
 add all pods
 """
-    assert ipset_restore_input_by_type(text) == {
+    assert build_ipset_restore_input_by_type(text) == {
         "bitmap:port": "create ports bitmap:port range 0-1024\n",
         "hash:ip": """\
 create pods hash:ip family inet hashsize 1024 maxelem 65536
@@ -209,7 +209,7 @@ add pods 10.1.0.1
 """,
         "list:set": "create all list:set size 8\nadd all pods\n",
     }
-    assert list(ipset_restore_input_by_type(text)) == ["bitmap:port", "hash:ip", "list:set"]
+    assert list(build_ipset_restore_input_by_type(text)) == ["bitmap:port", "hash:ip", "list:set"]
     assert parse_ipset_names(text) == {"all", "ports", "pods", "hosts"}
 
 
@@ -223,7 +223,7 @@ def test_ipvs_services_are_deduplicated_and_grouped_by_scheduler() -> None:
 -A -t 10.96.0.3:80 -s rr -p 10800
 -A -u 10.96.0.4:53 -s sh
 """
-    assert ipvs_input_by_scheduler(text) == {
+    assert build_ipvsadm_input_by_scheduler(text) == {
         "rr": """\
 -A -t 10.96.0.1:443 -s rr
 -a -t 10.96.0.1:443 -r 10.0.0.1:6443 -m -w 1
