@@ -26,7 +26,7 @@ AS_THE_DAEMON = (
 UNITS = ("kexec-load.service", "kexec.service")
 CALL = (
     "from trialboot.host.door import Host; from trialboot.writers.power import "
-    "mask_kexec_units, reboot, reboot_without_logind; {0}(Host())"
+    "mask_kexec_units, request_reboot_from_logind, reboot_without_logind; {0}(Host())"
 )
 
 # Newer versions of systemd start a staged kernel by themselves, if «systemctl reboot» asks for it.
@@ -90,7 +90,12 @@ def test_plain_reboot_with_kexec_tools_kexecs_into_newest_kernel(machine: Machin
 
 
 @pytest.mark.parametrize(
-    ("way", "staged"), [("reboot", 0), ("reboot", 1), ("reboot_without_logind", 1)]
+    ("way", "staged"),
+    [
+        ("request_reboot_from_logind", 0),
+        ("request_reboot_from_logind", 1),
+        ("reboot_without_logind", 1),
+    ],
 )
 def test_rollback_reboot_bypasses_kexec_tools(machine: Machine, way: str, staged: int) -> None:
     assert started(machine, (*AS_THE_DAEMON, CALL.format(way)), staged=staged) == []
@@ -106,7 +111,10 @@ def test_plain_reboot_skips_kexec_if_kexec_units_are_masked(machine: Machine) ->
 @pytest.mark.parametrize("debian", ["trixie"], indirect=True)
 @pytest.mark.parametrize(
     ("how", "by_kexec"),
-    [(("systemctl", "reboot"), True), ((*AS_THE_DAEMON, CALL.format("reboot")), False)],
+    [
+        (("systemctl", "reboot"), True),
+        ((*AS_THE_DAEMON, CALL.format("request_reboot_from_logind")), False),
+    ],
 )
 def test_rollback_reboot_ignores_staged_kexec_kernel(
     debian: Installed, tmp_path: Path, how: tuple[str, ...], *, by_kexec: bool

@@ -175,7 +175,7 @@ boot_set = BootSet(
 sources = boot_sets.BootSetSources(kernel="/boot/vmlinuz", initrds=("/boot/initrd.img",))
 for _ in range(2):
     boot_sets.keep_boot_set(host, boot_set, sources)
-boot_sets.verify(host, boot_set.fingerprint)
+boot_sets.verify_kept_boot_set(host, boot_set.fingerprint)
 kept = root / "boot/trialboot" / boot_set.fingerprint
 assert sorted(p.name for p in kept.iterdir()) == ["initrd.img", "manifest.json", "vmlinuz"]
 assert not (kept / "vmlinuz").samefile(files[0])

@@ -264,7 +264,7 @@ def test_load_test_worker_writes_world_readable_result(tmp_path: Path) -> None:
 
 # --- how a worker begins and ends ---------------------------------------------------------------
 
-# service.run makes its own Host: the child has a root folder of its own, in namespaces of its own.
+# run_worker_main makes its own Host: the child has a root folder of its own, in namespaces of its own.
 CHILD = """
 import ctypes, os, sys
 libc = ctypes.CDLL(None, use_errno=True)
@@ -280,17 +280,17 @@ def work(host):
     if sys.argv[1]:
         raise VaultRoomError(sys.argv[1], "/boot/trialboot", 7)
 codes = []
-codes.append(service.run("pin", work))
+codes.append(service.run_worker_main("pin", work))
 left = "/run/trialboot/pin.trouble"
 print(codes, open(left).read() if os.path.exists(left) else None)
 def crash(host):
     raise SystemExit(os.path.exists(left))
 try:
-    service.run("pin", crash)
+    service.run_worker_main("pin", crash)
 except SystemExit as crashed:
     print("left over:", crashed.code)
 sys.argv[1] = ""
-codes.append(service.run("pin", work))
+codes.append(service.run_worker_main("pin", work))
 print(codes, os.path.exists(left))
 """
 

@@ -5,7 +5,6 @@ A field that is a dataclass itself is a section of the file.
 
 from collections.abc import Iterator, Mapping
 from dataclasses import fields, is_dataclass
-from types import ModuleType
 from typing import Any, Final, TypeVar, get_type_hints
 
 from trialboot.core.formats.toml_file import Document, Key, Mistake
@@ -84,7 +83,9 @@ def _describe_unknown_key(key: Key, hints: Mapping[str, Any]) -> str:
         if each.startswith(prefix) and "." not in each.removeprefix(prefix)
     }
     elsewhere = [each for each in hints if each.rpartition(".")[2] == name]
-    meant = _import_suggestions_module().closest_word(name, here)
+    from trialboot.core.formats import suggestions  # noqa: PLC0415  only needed after an error
+
+    meant = suggestions.find_closest_word(name, here)
     if elsewhere:
         sections = (each.rpartition(".")[0] for each in elsewhere)
         places = (f"below [{each}]" if each else "above the first section" for each in sections)
@@ -120,10 +121,12 @@ def _is_valid_for_type(hint: Any, value: Any) -> bool:
 
 def _describe_expected_value(hint: Any, value: Any) -> str:
     """Return what a value must be, what it is instead, and what was probably meant."""
-    suggestions = _import_suggestions_module()
+    from trialboot.core.formats import suggestions  # noqa: PLC0415  only needed after an error
+
+    meant: object
     if isinstance(hint, type) and issubclass(hint, Word):
         wanted = " or ".join(f'"{word}"' for word in hint)
-        meant = suggestions.closest_value(value, [str(word) for word in hint])
+        meant = suggestions.find_closest_with_same_initial(value, [str(word) for word in hint])
     else:
         wanted, guess = {
             float: ("a number of seconds", suggestions.guess_seconds),
@@ -131,15 +134,8 @@ def _describe_expected_value(hint: Any, value: Any) -> str:
             str: ("text in quotes", suggestions.guess_string),
         }.get(hint, ("a list of names", suggestions.guess_list))
         meant = guess(value)
-    found = suggestions.as_toml(value)
+    found = suggestions.format_toml_value(value)
     if len(found) > _MAX_SHOWN:
         found = f"{found[:_MAX_SHOWN]}..."
-    proposal = "" if meant is None else f"; write {suggestions.as_toml(meant)}"
+    proposal = "" if meant is None else f"; write {suggestions.format_toml_value(meant)}"
     return f"{wanted}, not {found}{proposal}"
-
-
-def _import_suggestions_module() -> ModuleType:
-    """Import `suggestions` lazily: its libraries are needed only after a mistake."""
-    from trialboot.core.formats import suggestions  # noqa: PLC0415  as the docstring says
-
-    return suggestions
