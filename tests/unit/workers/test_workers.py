@@ -264,7 +264,7 @@ def test_load_test_worker_writes_world_readable_result(tmp_path: Path) -> None:
 
 # --- how a worker begins and ends ---------------------------------------------------------------
 
-# run_worker_main makes its own Host: the child has a root folder of its own, in namespaces of its own.
+# A worker makes its own Host: the child has a root folder of its own, in namespaces of its own.
 CHILD = """
 import ctypes, os, sys
 libc = ctypes.CDLL(None, use_errno=True)
