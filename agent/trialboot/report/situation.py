@@ -179,7 +179,7 @@ def _stranded_situation(state: Mapping[str, Any]) -> Situation:
         return Situation(
             NEEDS_YOU,
             "the known-good has the same fault; the node stays cordoned",
-            f"look for the cause on this node{_other_packages_hint(state)}; a device may "
+            f"look for the cause on this node{_other_packages_clause(state)}; a device may "
             "need a power "
             "cycle. Passing checks uncordon the node",
             WHY,
@@ -197,7 +197,7 @@ def _stranded_situation(state: Mapping[str, Any]) -> Situation:
     return Situation(NEEDS_YOU, text, f"look at this node by hand, then «{_RETRY}»", WHY)
 
 
-def _other_packages_hint(state: Mapping[str, Any]) -> str:
+def _other_packages_clause(state: Mapping[str, Any]) -> str:
     others = state.get("other_packages")  # not in older states
     return ", or in the other packages" if others and others["count"] != 0 else ""
 
@@ -236,7 +236,7 @@ def _broken_node_situations(state: Mapping[str, Any]) -> Iterator[Situation]:
         and last_known_good_comparison(state) == Control.ELSEWHERE
     ):
         text = "the known-good has the same fault, which may lie outside this node"
-        todo = f"look for the cause in the cluster{_other_packages_hint(state)}, then «{_RETRY}»"
+        todo = f"look for the cause in the cluster{_other_packages_clause(state)}, then «{_RETRY}»"
         yield Situation(NEEDS_YOU, text, todo, WHY)
     elif state["phase"] == Phase.ARMED:
         todo = "repair it before the reboot, or the change may be blamed"

@@ -106,7 +106,7 @@ def test_inaccessible_second_block_makes_menu_unknown(tmp_path, place, why):
     GrubBls(host.host).clear_one_shot()
 
 
-def test_second_block_on_multi_device_btrfs_makes_menu_unknown(tmp_path):
+def test_second_grubenv_block_on_multi_device_btrfs_makes_menu_unknown(tmp_path):
     host = fedora(tmp_path, env_block="512+1")
     with_second(tmp_path)
     host.write("/sys/fs/btrfs/5f0c/devices/vda2")

@@ -37,7 +37,7 @@ def test_no_pings_are_sent_without_systemd(tmp_path: Path) -> None:
     assert proving.run_proof_in_service(Host(root=tmp_path), Config(), PingOrder()) is None
 
 
-def test_enabled_proof_is_unknown_if_its_service_cannot_start(tmp_path: Path) -> None:
+def test_active_proof_result_is_unknown_if_its_service_cannot_start(tmp_path: Path) -> None:
     (tmp_path / "run/systemd/system").mkdir(parents=True)
     found = proving.run_proof_in_service(Host(root=tmp_path, call=refuse), ASKED, PingOrder())
     assert found == Unknown("StartUnit trialboot-prove.service: no")
@@ -60,7 +60,9 @@ def test_reached_targets_are_stored_and_survive_an_empty_proof(tmp_path: Path) -
 
 
 @pytest.mark.parametrize("content", ["", "{", '{"format": 1, "value": [1]}'])
-def test_corrupt_reached_record_is_moved_aside_and_rewritten(tmp_path: Path, content: str) -> None:
+def test_corrupt_record_of_reached_targets_is_moved_aside_and_rewritten(
+    tmp_path: Path, content: str
+) -> None:
     host = Host(root=tmp_path, now=lambda: datetime(2026, 1, 2, tzinfo=timezone.utc))
     record = host.path(store.REACHED)
     record.parent.mkdir(parents=True)

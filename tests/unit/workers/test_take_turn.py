@@ -61,7 +61,7 @@ def test_known_good_boots_if_permission_was_not_requested(node, capsys):
     assert "the next boot is the known-good" in capsys.readouterr().out
 
 
-def test_one_shot_set_before_joining_fleet_is_cleared_without_permission(tmp_path, capsys):
+def test_one_shot_set_before_joining_fleet_is_cleared_if_told_to_wait(tmp_path, capsys):
     node = armed_node(tmp_path)
     trial = node.arm(seen=False)
     take_turn.work(node.host)

@@ -144,14 +144,14 @@ def was_tested_on_kernel(manifest: Manifest, running: Kernel) -> bool:
 def limit_load_by_time_and_memory(host: Host, until: float, load: Load) -> Load:
     """Return a function that calls `load` only while there is time and enough memory."""
 
-    def load_within_limits(content: bytes, name: str, only: frozenset[str]) -> Result:
+    def load_if_resources_allow(content: bytes, name: str, only: frozenset[str]) -> Result:
         if host.monotonic() > until:
             return Unknown("the time for the load test was up before its turn")
         if _available_memory_mib(host) < _MIN_AVAILABLE_MIB:
             return Unknown(f"less than {_MIN_AVAILABLE_MIB} MiB of memory are available")
         return load(content, name, only)
 
-    return load_within_limits
+    return load_if_resources_allow
 
 
 def _available_memory_mib(host: Host) -> int:

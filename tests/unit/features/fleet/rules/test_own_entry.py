@@ -74,7 +74,7 @@ def test_node_on_trial_reports_trying_even_if_candidate_files_changed() -> None:
     assert say(replace(trials.TRYING, candidate=trials.OTHER), TRYING) == TRYING
 
 
-def test_no_trying_entry_is_added_if_gate_is_open_or_change_is_proven() -> None:
+def test_trial_is_not_posted_to_board_if_gate_is_open_or_change_is_proven() -> None:
     assert say(trials.TRYING, *others(Said.SOUND), minute=60) is None
     assert say(trials.TRYING, rules=Rules(gate=Gate.OPEN)) is None
     assert say(trials.TRYING, TRYING, rules=Rules(gate=Gate.OPEN)) == TRYING
