@@ -19,7 +19,7 @@ from trialboot.core.words import short_fingerprint
 
 
 @pytest.mark.parametrize("part", [field.name for field in fields(BootSet)])
-def test_each_part_is_in_the_fingerprint(part: str) -> None:
+def test_changing_any_part_changes_the_fingerprint(part: str) -> None:
     changed: BootSet = replace(boot_set(), **{part: "another"})
     assert changed.fingerprint != boot_set().fingerprint
 
@@ -111,7 +111,7 @@ def test_non_utf8_names_and_cmdlines_can_be_hashed() -> None:
     assert replace(plain, command_line=odd).fingerprint != plain.fingerprint
 
 
-def test_initrd_identity_is_single_hash_or_order_dependent_combination() -> None:
+def test_initrd_identity_depends_on_hashes_and_their_order() -> None:
     assert [combine_initrd_hashes(()), combine_initrd_hashes(["a"])] == ["", "a"]
     assert len({combine_initrd_hashes(names) for names in ("ab", "ba", "abc", "a")}) == 4
 

@@ -241,7 +241,7 @@ def test_float_overflow_raises_value_error() -> None:
         parse_record(float, 10**400)
 
 
-def test_a_renamed_field_keeps_its_key_on_disk() -> None:
+def test_renamed_field_is_serialized_under_its_released_key() -> None:
     check = Check(name="load", answer=CheckAnswer.FAIL, conclusive=True)
     record = through_json(check)
     assert (record["proof"], parse_record(Check, record)) == (True, check)

@@ -46,7 +46,7 @@ def verify(rig: Rig, verdict: Verdict | None, result: str = "done") -> None:
     end(rig, verdict, result)
 
 
-def test_running_verification_is_published(start) -> None:
+def test_state_shows_verifying_only_while_verification_runs(start) -> None:
     rig = start(STEADY)
     begin(rig)
     assert rig.state["verifying"]
@@ -54,7 +54,7 @@ def test_running_verification_is_published(start) -> None:
     assert not rig.state["verifying"]
 
 
-def test_sound_verdict_blesses_and_keeps_the_programs(start, caplog) -> None:
+def test_sound_verdict_blesses_candidate_and_stores_cni_programs(start, caplog) -> None:
     rig = start(TRYING)
     verify(rig, SOUND)
     assert (rig.trial.known_good, rig.snapshots.stale) == (NEW.boot_set, True)
@@ -69,7 +69,7 @@ def test_worse_verdict_at_rest_only_takes_a_snapshot(start) -> None:
     assert (rig.trial.judged, rig.snapshots.stale, rig.later()) == (WORSE, False, ["snapshot"])
 
 
-def test_contract_that_is_due_brings_the_next_verification_forward(start) -> None:
+def test_pending_contract_learning_schedules_earlier_verification(start) -> None:
     rig = start(STEADY)
     store.UNLEARNED.save(rig.host, Unlearned(why="the agent is young", seconds=200))
     verify(rig, SOUND)
@@ -138,14 +138,14 @@ def test_dead_worker_after_the_deadline_makes_the_verdict_unsure(start) -> None:
     assert (rig.trial.phase, rig.bus.reboots) == (Phase.TRIAL, [])
 
 
-def test_damaged_judgement_makes_the_verdict_unsure(start) -> None:
+def test_corrupt_judgement_record_gives_unsure_verdict(start) -> None:
     rig = start(STEADY)
     write(rig.root, store.JUDGEMENT, "{")
     verify(rig, None)
     assert rig.trial.judged.outcome is Outcome.UNSURE
 
 
-def test_only_the_first_cancellation_since_a_verdict_is_excused(start) -> None:
+def test_second_consecutive_cancellation_gives_unsure_verdict(start) -> None:
     rig, outcomes = start(replace(STEADY, judged=SOUND)), []
     for result in (CANCELED, "done", CANCELED, CANCELED):
         rig.later()
@@ -154,7 +154,7 @@ def test_only_the_first_cancellation_since_a_verdict_is_excused(start) -> None:
     assert outcomes == [Outcome.SOUND, Outcome.SOUND, Outcome.SOUND, Outcome.UNSURE]
 
 
-def test_first_cancellation_is_still_excused_after_worker_failures(start) -> None:
+def test_first_cancellation_after_worker_failure_gives_no_verdict_yet(start) -> None:
     rig = start(TRYING)
     for result in ("failed", CANCELED):
         verify(rig, None, result)
@@ -189,7 +189,7 @@ def test_verification_from_before_the_trial_is_repeated_at_once(start, caplog) -
     assert "what runs was not known when this verification began: once more" in caplog.messages
 
 
-def test_verification_of_an_earlier_daemon_does_not_end_a_trial(start) -> None:
+def test_verification_started_by_previous_daemon_is_repeated(start) -> None:
     rig = start(TRYING)
     rig.bus.running = {"verify"}
     verify(rig, SOUND)
@@ -228,7 +228,7 @@ def test_running_verification_is_not_repeated_when_the_api_server_is_back(start)
     assert "verify" not in rig.later()
 
 
-def test_first_verification_waits_for_startup_while_that_delays_no_verdict(start) -> None:
+def test_first_verification_waits_for_startup_without_delaying_verdict(start) -> None:
     rig = start(STEADY)
     rig.bus.starting = True
     rig.set_uptime(5)
@@ -237,7 +237,7 @@ def test_first_verification_waits_for_startup_while_that_delays_no_verdict(start
 
 
 @pytest.mark.parametrize(("starting", "running"), [(False, set()), (True, {"boot-check"})])
-def test_first_verification_does_not_wait_after_startup_or_for_boot_check(
+def test_first_verification_starts_at_once_after_startup_or_in_boot_check(
     start, starting, running
 ) -> None:
     rig = start(STEADY)

@@ -63,9 +63,7 @@ def test_reset_timer_fires_later_and_cancelled_timer_never_fires(loop: Loop, clo
     assert run_due(loop) == ["a"]
 
 
-def test_due_timers_run_in_the_order_in_which_they_were_first_set(
-    loop: Loop, clock: Clock
-) -> None:
+def test_due_timers_run_in_order_of_first_scheduling(loop: Loop, clock: Clock) -> None:
     first, second = loop.timer(lambda: "a"), loop.timer(lambda: "b")
     second.set(300)
     first.set(0)
@@ -150,7 +148,7 @@ def test_drained_descriptor_wakes_loop_only_once(loop: Loop) -> None:
         os.close(descriptor)
 
 
-def test_a_signal_may_set_a_timer_while_the_timers_are_examined(loop: Loop, clock: Clock) -> None:
+def test_signal_handler_can_set_timer_during_timer_scan(loop: Loop, clock: Clock) -> None:
     by_signals: list[Timer] = []
 
     def handle_signal() -> None:

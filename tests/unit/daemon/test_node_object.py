@@ -149,7 +149,7 @@ def test_not_ready_node_is_polled_until_ready(desk: NodeDesk) -> None:
     assert desk.later(2 * HOUR) == 1
 
 
-def test_a_desired_state_of_another_boot_is_not_delivered(desk: NodeDesk) -> None:
+def test_desired_state_from_another_boot_is_not_delivered(desk: NodeDesk) -> None:
     store.save_desired_state(desk.host, replace(FREE, boot="a"))
     desk.node.start()
     assert desk.later(2 * DAILY) == 0

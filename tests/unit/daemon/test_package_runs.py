@@ -204,7 +204,7 @@ def test_oversized_journal_is_moved_aside(place: Place) -> None:
     assert not path.exists()
 
 
-def test_a_journal_that_cannot_be_read_is_set_aside(place: Place) -> None:
+def test_unreadable_journal_is_moved_aside(place: Place) -> None:
     place.write(JOURNAL, json.dumps({"format": 9}))
     runs = place.runs()
     assert runs.journal == ()

@@ -235,7 +235,7 @@ def test_generated_cases_cover_every_action() -> None:
     assert {type(action) for case in CASES for action in case.todo} == set(get_args(Action))
 
 
-def test_generated_cases_cover_every_acting_event_and_every_phase() -> None:
+def test_generated_cases_cover_all_phases_and_action_triggering_events() -> None:
     assert {type(case.event) for case in CASES} == {
         *(Booted, BootPartitionFull, Damaged, Judgement, Seen, KeepFailed)
     }
@@ -279,7 +279,7 @@ def test_repeated_power_cuts_at_any_step_give_same_final_state(case: Case) -> No
 
 
 @pytest.mark.parametrize("power", [1, 2, 3, 4, 5])
-def test_roll_back_moves_the_default_although_a_power_cut_drops_its_reboot(power: int) -> None:
+def test_rollback_after_power_cut_sets_default_without_rebooting(power: int) -> None:
     blessed = Trial(
         boot=NOW, running=NEW, known_good=NEW.boot_set, previous=GOOD.boot_set, pinned=True
     )
@@ -373,7 +373,7 @@ def runs_or_ends_a_trial(case: Case) -> bool:
 
 
 @cases_where(lambda case: not runs_or_ends_a_trial(case))
-def test_decision_that_cannot_be_stored_is_not_performed(case: Case) -> None:
+def test_decision_is_not_performed_if_saving_fails(case: Case) -> None:
     world, before = case.world(), case.world()
     world.broken["save"] = StoreError("the disk is full")
     with pytest.raises(StoreError, match="full"):
@@ -430,7 +430,7 @@ def test_consumed_one_shot_is_not_set_again_if_disk_is_full() -> None:
     assert world.once == ""
 
 
-def test_event_that_changes_nothing_causes_no_disk_write() -> None:
+def test_no_op_event_causes_no_disk_write() -> None:
     trial = Trial(boot=NOW, running=GOOD, known_good=GOOD.boot_set, pinned=True)
     world = World(power=0)
     assert decide_and_perform(trial, Seen(at=AT, wanted=GOOD), ARMED, world) == Decision(

@@ -27,7 +27,7 @@ def test_worse_verdict_checks_the_known_good_then_notifies_then_reboots(start, c
     assert "rebooting into the known-good: verdict worse: because worse" in caplog.messages
 
 
-def test_cancelled_reboot_is_secured_and_requested_again(start) -> None:
+def test_cancelled_reboot_is_retried_after_rechecking_known_good(start) -> None:
     rig = start(LEAVING, *ROLLBACK)
     rig.runner.finish()
     assert (rig.later(), rig.stored.todo) == (["pin"], ROLLBACK)
@@ -38,14 +38,14 @@ def test_cancelled_reboot_is_secured_and_requested_again(start) -> None:
     assert rig.bus.reboots == [CHECK_LOCKS, CHECK_LOCKS]
 
 
-def test_foreign_shutdown_is_secured_but_needs_no_reboot(start) -> None:
+def test_external_shutdown_checks_known_good_but_requests_no_reboot(start) -> None:
     rig = start(LEAVING, *ROLLBACK)
     rig.bus.leaving = True
     rig.runner.finish()
     assert (rig.later(), rig.bus.reboots, rig.stored.todo) == (["pin"], [], ROLLBACK)
 
 
-def test_disarm_while_the_reboot_is_prepared_stops_it(start) -> None:
+def test_disarming_during_reboot_preparation_blocks_reboot(start) -> None:
     rig = start(LEAVING, *ROLLBACK)
     rig.observer.during_flush = lambda: rig.configure("observe")
     rig.runner.finish()
@@ -57,14 +57,14 @@ def test_disarm_while_the_reboot_is_prepared_stops_it(start) -> None:
     assert (rig.bus.reboots, rig.stored.todo) == ([], ())
 
 
-def test_reload_while_the_reboot_is_prepared_drops_it(start) -> None:
+def test_reload_to_observe_mode_during_preparation_cancels_reboot(start) -> None:
     rig = start(LEAVING, *ROLLBACK)
     rig.observer.during_flush = lambda: rig.switch_to("observe")
     rig.runner.finish()
     assert (rig.bus.reboots, rig.stored.todo) == ([], ())
 
 
-def test_sigterm_while_the_reboot_is_prepared_leaves_it_to_the_next_daemon(start) -> None:
+def test_sigterm_during_reboot_preparation_keeps_reboot_pending(start) -> None:
     rig = start(LEAVING, *ROLLBACK)
     rig.observer.during_flush = lambda: setattr(rig, "stopping", True)
     rig.runner.finish()
@@ -87,7 +87,7 @@ def test_broken_configuration_does_not_stop_a_rollback(start) -> None:
     assert rig.bus.reboots == [CHECK_LOCKS]
 
 
-def test_failed_secure_action_prevents_the_reboot(start) -> None:
+def test_failed_known_good_check_prevents_reboot(start) -> None:
     rig = start(LEAVING, *ROLLBACK)
     rig.pin_errors = [HostError("the default is another entry")]
     rig.runner.finish()
@@ -127,7 +127,7 @@ def test_package_run_with_unread_notes_delays_the_reboot(start) -> None:
     assert "a package run is under way (apt)" in rig.troubles["decision"]
 
 
-def test_package_run_that_begins_while_the_reboot_is_prepared_delays_it(start) -> None:
+def test_package_run_started_during_preparation_delays_reboot(start) -> None:
     rig = start(LEAVING, *ROLLBACK)
     rig.observer.during_flush = rig.begin_package_run
     rig.runner.finish()

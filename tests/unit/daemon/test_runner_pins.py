@@ -53,13 +53,13 @@ def test_decision_is_stored_before_the_pin_worker_runs_and_published_after(start
     assert caplog.messages == [rig.trial.story[-1].text]
 
 
-def test_event_that_changes_nothing_is_accepted_silently(start, caplog) -> None:
+def test_no_op_event_starts_no_worker_and_logs_nothing(start, caplog) -> None:
     rig = start(STEADY)
     assert rig.runner.advance(seen(GOOD))
     assert (rig.later(), caplog.messages) == ([], [])
 
 
-def test_changed_trial_relabels_the_node(start) -> None:
+def test_trial_state_change_schedules_node_label_update(start) -> None:
     rig = start(STEADY)
     rig.runner.advance(judged(SOUND))
     rig.later()
@@ -74,19 +74,19 @@ def test_stored_one_shot_is_not_set_in_observe_mode(start, caplog) -> None:
     assert "not pinning, because the operator chose to observe meanwhile" in caplog.messages
 
 
-def test_end_of_a_guard_still_deletes_its_one_shot_in_observe_mode(start) -> None:
+def test_guard_one_shot_is_still_deleted_in_observe_mode(start) -> None:
     rig = start(STEADY, ForgetOnce(), PinKnownGood(GOOD.boot_set), mode="observe")
     rig.runner.finish()
     assert (rig.pinned, rig.stored.todo) == (["ForgetOnce"], ())
 
 
-def test_loader_is_given_back_in_observe_mode(start) -> None:
+def test_loader_is_unpinned_in_observe_mode(start) -> None:
     rig = start(STEADY, *GIVE_BACK, mode="observe")
     rig.runner.finish()
     assert (rig.pinned, rig.stored.trial.pinned) == (["ForgetOnce, Unpin"], False)
 
 
-def test_nothing_is_armed_with_a_loader_that_is_only_read(start) -> None:
+def test_nothing_is_armed_with_uncontrolled_boot_loader(start) -> None:
     rig = start(STEADY)
     rig.runner.outlook = outlook_of(GOOD, NEW, controlled=False)
     rig.runner.advance(seen(NEW))
@@ -94,7 +94,7 @@ def test_nothing_is_armed_with_a_loader_that_is_only_read(start) -> None:
 
 
 @pytest.mark.parametrize(("todo", "masked"), [(ARMING, {"kexec"}), ((ForgetOnce(),), set())])
-def test_only_a_one_shot_masks_the_kexec_script(start, todo, masked) -> None:
+def test_kexec_script_is_masked_only_when_setting_one_shot(start, todo, masked) -> None:
     rig = start(WAITING, *todo)
     write(rig.root, "/etc/init.d/kexec")
     rig.runner.finish()
@@ -144,7 +144,7 @@ def test_unfinished_decision_is_completed_before_a_new_event(start) -> None:
     assert (rig.pinned, rig.stored.trial.forgiven_at) == ([PIN_AND_TRY], AT)
 
 
-def test_event_is_dropped_while_the_last_decision_cannot_be_finished(start) -> None:
+def test_event_is_dropped_while_previous_decision_is_stuck(start) -> None:
     rig = start(WAITING, *ARMING)
     rig.pin_errors = [REFUSED]
     assert rig.runner.advance(HOLD) is False
@@ -159,7 +159,7 @@ def test_booted_candidate_preempts_its_unfinished_arming(start) -> None:
     assert rig.pinned == [PIN_AND_TRY, "ForgetOnce, cordon"]
 
 
-def test_nothing_is_armed_until_it_can_be_stored(start) -> None:
+def test_arming_waits_until_decision_can_be_stored(start) -> None:
     rig = start(STEADY)
     rig.break_disk()
     assert rig.runner.advance(seen(NEW)) is False
@@ -169,14 +169,14 @@ def test_nothing_is_armed_until_it_can_be_stored(start) -> None:
     assert (rig.pinned, rig.troubles) == ([PIN_AND_TRY], {})
 
 
-def test_event_that_changes_nothing_needs_no_disk(start) -> None:
+def test_no_op_event_succeeds_on_broken_disk(start) -> None:
     rig = start(STEADY)
     rig.break_disk()
     assert (rig.runner.advance(seen(GOOD)), rig.troubles) == (True, {})
 
 
 @pytest.mark.parametrize(("todo", "runs"), [(ARMING, 0), ((ForgetOnce(),), 1)])
-def test_broken_disk_stops_a_stored_one_shot_but_not_its_deletion(start, todo, runs) -> None:
+def test_broken_disk_blocks_setting_one_shot_but_not_deleting(start, todo, runs) -> None:
     rig = start(WAITING, *todo)
     rig.break_disk()
     rig.runner.finish()
@@ -186,7 +186,7 @@ def test_broken_disk_stops_a_stored_one_shot_but_not_its_deletion(start, todo, r
 # --- the vault
 
 
-def test_candidate_that_cannot_be_kept_is_withdrawn(start) -> None:
+def test_candidate_is_withdrawn_if_vault_copy_fails(start) -> None:
     rig = start(WAITING, *ARMING)
     rig.pin_errors = [VaultError("its initrd has changed")]
     rig.runner.finish()
@@ -199,7 +199,7 @@ def test_candidate_that_cannot_be_kept_is_withdrawn(start) -> None:
 
 
 @pytest.mark.parametrize("mode", ["armed", "observe"])
-def test_vault_trouble_of_an_unpinned_host_stays_while_it_is_armed(start, mode) -> None:
+def test_vault_trouble_on_unpinned_host_persists_only_in_armed_mode(start, mode) -> None:
     rig = start(FRESH)
     rig.pin_errors = [VaultError("its initrd has changed")]
     rig.runner.advance(judged(SOUND))
@@ -208,7 +208,7 @@ def test_vault_trouble_of_an_unpinned_host_stays_while_it_is_armed(start, mode) 
     assert ("vault" in rig.troubles) is (mode == "armed")
 
 
-def test_full_vault_records_the_space_that_is_needed(start) -> None:
+def test_full_vault_records_required_space(start) -> None:
     rig, lacks = start(WAITING, *ARMING), 1 << 60
     rig.pin_errors = [VaultRoomError("no room", "/boot", lacks)]
     rig.runner.finish()
@@ -222,7 +222,7 @@ def test_vault_at_its_size_limit_records_no_lack_of_space(start) -> None:
     assert (rig.trial.phase, rig.trial.lack) == (Phase.STEADY, None)
 
 
-def test_failed_withdrawal_is_retried(start) -> None:
+def test_failed_candidate_withdrawal_is_retried(start) -> None:
     rig = start(WAITING, *ARMING)
     rig.pin_errors = [VaultError("its initrd has changed"), REFUSED]
     rig.runner.finish()
@@ -230,14 +230,14 @@ def test_failed_withdrawal_is_retried(start) -> None:
     assert rig.starts_after(TRY_AGAIN, "pin")
 
 
-def test_vault_error_of_a_one_shot_alone_is_retried(start) -> None:
+def test_vault_error_while_only_setting_one_shot_is_retried(start) -> None:
     rig = start(WAITING, BootOnce(NEW.entry))
     rig.pin_errors = [VaultError("it cannot be tidied")]
     rig.runner.finish()
     assert (rig.trial.phase, set(rig.troubles)) == (Phase.ARMED, {"decision"})
 
 
-def test_failed_repair_is_reported_and_delays_nothing(start) -> None:
+def test_failed_repair_is_reported_and_leaves_no_pending_action(start) -> None:
     rig = start(STEADY)
     rig.pin_errors = [VaultError("no copy is left")]
     rig.runner.advance(Damaged(at=AT, why=("its kernel is gone",)))
@@ -258,7 +258,7 @@ def test_failed_repair_is_reported_and_delays_nothing(start) -> None:
         ("observe", True, NotGivenBackError("update-grub fails"), True),
     ],
 )
-def test_failed_give_back_is_postponed_or_blocks(
+def test_failed_unpin_is_postponed_unless_one_shot_would_be_orphaned(
     start, mode, once_pending, error, is_postponed
 ) -> None:
     rig = start(STEADY, *GIVE_BACK, mode=mode)
@@ -279,11 +279,11 @@ def postponed_give_back(start, mode):
     return rig
 
 
-def test_postponed_give_back_is_retried_by_a_snapshot(start) -> None:
+def test_postponed_unpin_schedules_snapshot_for_retry(start) -> None:
     assert postponed_give_back(start, "observe").starts_after(GIVE_BACK_AGAIN, "snapshot")
 
 
-def test_successful_give_back_ends_trouble_and_retries(start) -> None:
+def test_successful_unpin_clears_trouble_and_retry_timer(start) -> None:
     rig = postponed_give_back(start, "observe")
     rig.runner.advance(seen(GOOD))
     assert (rig.troubles, rig.later(GIVE_BACK_AGAIN)) == ({}, ["pin"])
@@ -293,9 +293,7 @@ def test_successful_give_back_ends_trouble_and_retries(start) -> None:
     ("mode", "wanted", "stays"),
     [("armed", GOOD, False), ("armed", BLIND, True), ("observe", GOOD, True)],
 )
-def test_give_back_trouble_ends_once_an_armed_host_knows_its_next_boot(
-    start, mode, wanted, stays
-) -> None:
+def test_unpin_trouble_clears_when_armed_host_knows_next_boot(start, mode, wanted, stays) -> None:
     rig = postponed_give_back(start, mode)
     rig.pin_errors = [NotGivenBackError("update-grub fails")]
     rig.runner.handle_wanted_boot_set(outlook_of(GOOD, wanted))

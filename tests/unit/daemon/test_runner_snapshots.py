@@ -61,7 +61,7 @@ def test_booted_candidate_begins_its_trial(start) -> None:
     assert (rig.stored.trial.phase, rig.runner.is_running_boot_set_known) == (Phase.TRIAL, True)
 
 
-def test_snapshot_from_before_a_late_one_shot_is_repeated(start) -> None:
+def test_snapshot_is_retaken_if_one_shot_was_set_after_boot(start) -> None:
     rig = start(of_last_boot(WAITING), BootOnce(NEW.entry))
     rig.runner.finish()
     rig.later()
@@ -87,14 +87,14 @@ def test_desired_state_is_renewed_once_the_running_boot_set_is_known(start, runn
     assert store.load_desired_state(rig.host).boot == boot
 
 
-def test_record_that_has_become_readable_replaces_its_placeholder(start) -> None:
+def test_placeholder_is_replaced_once_record_becomes_readable(start) -> None:
     rig = start(Trial(report_only="the record cannot be read"))
     store.save_decision(rig.host, Decision(trial=STEADY))
     rig.runner.handle_running_boot_set(UNCHANGED)
     assert rig.trial == STEADY
 
 
-def test_record_that_is_damaged_later_does_not_replace_the_trial(start) -> None:
+def test_record_corrupted_after_startup_leaves_trial_unchanged(start) -> None:
     rig = start(STEADY)
     for file in rig.host.path(store.STATE).rglob("decision.json"):
         file.write_text("{")
@@ -102,7 +102,7 @@ def test_record_that_is_damaged_later_does_not_replace_the_trial(start) -> None:
     assert rig.trial == STEADY
 
 
-def test_crash_of_the_last_boot_counts_for_the_probation(start) -> None:
+def test_crash_of_previous_boot_counts_against_probation(start) -> None:
     rig = start(of_last_boot(ON_PROBATION))
     end = BootEnd(boot=LATER, found_in=HERE, at=AT, release="6.1-new", how=Ending.PANIC)
     store.ENDS.save(rig.host, Ends(boot=HERE, ends=(end,)))
@@ -111,7 +111,7 @@ def test_crash_of_the_last_boot_counts_for_the_probation(start) -> None:
     assert rig.runner.probation_seconds == 7 * 86400
 
 
-def test_boot_that_obeyed_a_drill_is_cut_off(start) -> None:
+def test_network_drill_boot_is_recorded_as_cut_off(start) -> None:
     wanted = Drill(failure=Failure.NETWORK, at=AT, boot=LATER, entry=GOOD.entry)
     rig = start(of_last_boot(replace(STEADY, drill=wanted)))
     drill.ORDER.save(rig.host, Order(at=AT, boot=LATER, failed_at=AT, failed=HERE))
@@ -122,7 +122,7 @@ def test_boot_that_obeyed_a_drill_is_cut_off(start) -> None:
 # --- what would boot next
 
 
-def test_change_is_armed(start) -> None:
+def test_changed_wanted_boot_set_is_armed(start) -> None:
     rig = start(STEADY)
     rig.runner.handle_wanted_boot_set(outlook_of(GOOD, NEW))
     assert (rig.pinned, rig.troubles) == ([PIN_AND_TRY], {})
@@ -136,7 +136,7 @@ def test_snapshot_retries_an_unfinished_decision_once(start) -> None:
     assert (rig.pinned, rig.trial) == (["ForgetOnce"], STEADY)
 
 
-def test_nothing_is_armed_before_this_boot_is_stored(start) -> None:
+def test_nothing_is_armed_until_current_boot_is_recorded(start) -> None:
     rig = start(of_last_boot(STEADY))
     rig.runner.handle_wanted_boot_set(outlook_of(GOOD, NEW))
     assert rig.pinned == []
@@ -162,7 +162,7 @@ def test_repair_is_checked_by_one_more_snapshot(start) -> None:
     assert rig.troubles == {}
 
 
-def test_repair_that_was_not_decided_needs_no_snapshot(start) -> None:
+def test_no_follow_up_snapshot_if_repair_decision_cannot_be_stored(start) -> None:
     rig = start(STEADY)
     rig.break_disk()
     rig.runner.handle_wanted_boot_set(DAMAGED)
@@ -172,20 +172,20 @@ def test_repair_that_was_not_decided_needs_no_snapshot(start) -> None:
 @pytest.mark.parametrize(
     ("outlook", "done"), [(UNCHANGED, "GiveUp other"), (DAMAGED, "Repair good")]
 )
-def test_room_is_made_only_while_the_known_good_is_intact(start, outlook, done) -> None:
+def test_boot_partition_space_is_freed_only_if_known_good_is_intact(start, outlook, done) -> None:
     rig = start(replace(STEADY, previous=OTHER.boot_set))
     crowded = BootPartitionFull(at=AT, fingerprint=OTHER.boot_set.fingerprint, why="3 MiB free")
     rig.runner.handle_wanted_boot_set(replace(outlook, crowded=crowded))
     assert rig.pinned == [done]
 
 
-def test_failed_boot_set_with_accepted_programs_is_rearmed_by_the_same_snapshot(start) -> None:
+def test_failed_boot_set_is_rearmed_at_once_if_new_cni_programs_load(start) -> None:
     rig = start(replace(RECOVERED, condemned=(replace(condemned(NEW), programs=("cilium 1",)),)))
     rig.runner.handle_wanted_boot_set(outlook_of(GOOD, NEW, taken_with="cilium 2"))
     assert rig.pinned == [PIN_AND_TRY]
 
 
-def test_change_that_ends_a_guard_is_armed_by_the_same_snapshot(start) -> None:
+def test_new_change_ends_guard_and_is_armed_in_same_snapshot(start) -> None:
     guarded = replace(ON_PROBATION.probation, guard=NEW.entry)
     rig = start(replace(ON_PROBATION, probation=guarded))
     rig.runner.handle_wanted_boot_set(outlook_of(NEW, OTHER, once=NEW))
@@ -195,7 +195,7 @@ def test_change_that_ends_a_guard_is_armed_by_the_same_snapshot(start) -> None:
     ]
 
 
-def test_loader_is_given_back_after_a_day_without_a_known_next_boot(start) -> None:
+def test_loader_is_unpinned_after_one_day_of_unknown_next_boot(start) -> None:
     rig = start(STEADY)
     rig.runner.handle_wanted_boot_set(UNKNOWN)
     assert rig.starts_after(MAX_UNKNOWN_SECONDS, "snapshot")
@@ -204,7 +204,7 @@ def test_loader_is_given_back_after_a_day_without_a_known_next_boot(start) -> No
     assert not rig.trial.pinned
 
 
-def test_known_next_boot_resets_the_give_back_timer(start) -> None:
+def test_known_next_boot_resets_unpin_timer(start) -> None:
     rig = start(STEADY)
     rig.runner.handle_wanted_boot_set(UNKNOWN)
     rig.runner.handle_wanted_boot_set(UNCHANGED)
@@ -217,7 +217,7 @@ def held_until(time: str) -> Trial:
     return replace(STEADY, hold=Hold(at=AT, why="freeze", until=time))
 
 
-def test_end_of_a_hold_takes_a_snapshot(start) -> None:
+def test_snapshot_is_scheduled_for_hold_expiry(start) -> None:
     rig = start(held_until("2026-01-01T01:00:00Z"))
     rig.runner.handle_wanted_boot_set(UNCHANGED)
     assert rig.troubles == {}
@@ -225,7 +225,7 @@ def test_end_of_a_hold_takes_a_snapshot(start) -> None:
 
 
 @pytest.mark.parametrize("is_synchronised", [True, False])
-def test_only_a_synchronised_clock_ends_a_hold(start, is_synchronised) -> None:
+def test_hold_expires_only_with_synchronised_clock(start, is_synchronised) -> None:
     rig = start(held_until("2025-01-01T00:00:00Z"))
     rig.bus.is_synchronised = is_synchronised
     rig.runner.handle_wanted_boot_set(UNCHANGED)
@@ -252,7 +252,9 @@ def test_only_a_drill_is_refused_during_a_package_run(start) -> None:
     ("trial", "recalled", "changes"),
     [(BLESSED, NEW, True), (BLESSED, OTHER, False), (of_last_boot(BLESSED), NEW, False)],
 )
-def test_recall_applies_to_the_known_good_of_a_known_boot(start, trial, recalled, changes) -> None:
+def test_recall_applies_only_to_known_good_once_current_boot_is_known(
+    start, trial, recalled, changes
+) -> None:
     rig = start(trial)
     assert rig.runner.recall(recalled.boot_set.fingerprint, "it leaks") is changes
     assert rig.later() == (["pin", "snapshot"] if changes else [])
@@ -265,7 +267,7 @@ def test_retry_request_on_the_node_clears_the_failure_and_takes_a_snapshot(start
     assert (rig.trial.condemned, rig.snapshots.stale, rig.later()) == ((), True, ["snapshot"])
 
 
-def test_end_of_the_node_worker_is_reported_and_recorded(start) -> None:
+def test_node_worker_failure_is_reported_and_observer_is_notified(start) -> None:
     rig = start(RECOVERED)
     rig.leave_trouble("node", HostError("no route"))
     rig.runner.on_node_worker_ended("failed")

@@ -19,7 +19,7 @@ def test_message_is_sent_as_one_line(monkeypatch: pytest.MonkeyPatch) -> None:
     assert line.startswith("STATUS=«held»")
 
 
-def test_failed_message_is_ignored(
+def test_send_failure_is_silently_ignored(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     monkeypatch.setenv("NOTIFY_SOCKET", f"@trialboot-test-{os.getpid()}-nobody")

@@ -41,12 +41,14 @@ def test_config_error_stops_the_daemon_of_an_unpinned_host(start) -> None:
         (FRESH, "observe", Mode.OBSERVE),
     ],
 )
-def test_daemon_starts_despite_a_config_error(start, tmp_path, trial, mode, in_force) -> None:
+def test_daemon_starts_despite_config_error_if_pinned_or_observing(
+    start, tmp_path, trial, mode, in_force
+) -> None:
     write(tmp_path, f"{DROP_INS}/site.toml", "" if mode == "neither" else _with_mistake(mode))
     assert start(trial, mode=mode).runner.mode is in_force
 
 
-def test_unreadable_file_is_retried_and_arms_nothing(start, tmp_path) -> None:
+def test_unreadable_config_file_fails_read_and_keeps_observe_mode(start, tmp_path) -> None:
     (tmp_path / DROP_INS.lstrip("/") / "site.toml").mkdir(parents=True)
     rig = start(FRESH)
     assert rig.settings.read(rig.trial) is False
@@ -68,7 +70,7 @@ def test_invalid_config_can_disarm_but_not_arm(start, before, mode) -> None:
 @pytest.mark.parametrize(
     ("trial", "mode", "troubles"), [(STEADY, Mode.ARMED, {"mode"}), (FRESH, Mode.OBSERVE, set())]
 )
-def test_file_without_a_mode_does_not_disarm_a_pinned_host(start, trial, mode, troubles) -> None:
+def test_config_without_mode_does_not_disarm_pinned_host(start, trial, mode, troubles) -> None:
     rig = start(trial)
     write(rig.root, PATH, "")
     assert rig.settings.read(rig.trial)
@@ -77,7 +79,7 @@ def test_file_without_a_mode_does_not_disarm_a_pinned_host(start, trial, mode, t
 
 @pytest.mark.parametrize("trial", [FRESH, STEADY])
 @pytest.mark.parametrize("mode", Mode)
-def test_file_that_cannot_be_parsed_leaves_the_mode_unchanged(start, trial, mode) -> None:
+def test_unparsable_config_leaves_mode_unchanged(start, trial, mode) -> None:
     rig = start(trial, mode=mode)
     write(rig.root, PATH, 'mode = "')
     assert rig.settings.read(rig.trial)

@@ -5,7 +5,7 @@ import shutil
 from tests.unit.core.trial.samples import STEADY
 
 
-def test_snapshot_that_overlaps_a_package_run_stays_disturbed_until_it_is_repeated(start) -> None:
+def test_snapshot_overlapping_package_run_is_disturbed_until_retaken(start) -> None:
     rig = start(STEADY)
     snapshots = rig.snapshots
     snapshots.start()

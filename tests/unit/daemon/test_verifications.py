@@ -146,7 +146,7 @@ def test_burst_of_service_restarts_causes_one_verification_when_quiet(desk: Veri
     assert len(desk.starts) == 1
 
 
-def test_started_verification_covers_earlier_service_restarts(desk: VerifyDesk) -> None:
+def test_starting_verification_clears_pending_service_restart_trigger(desk: VerifyDesk) -> None:
     desk.hear(NETWORKD)
     desk.verifications.start()
     desk.verifications.record_end(PAUSE)

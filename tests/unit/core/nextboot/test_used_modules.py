@@ -55,7 +55,7 @@ def test_only_workload_relevant_modules_count_as_in_use(path: str, *, counts: bo
     assert bool(module_names_in_use([replace(NVME, path=path)])) is counts
 
 
-def test_an_idle_module_a_library_and_a_live_patch_are_not_in_use() -> None:
+def test_idle_library_and_live_patch_modules_do_not_count_as_in_use() -> None:
     library = replace(NVME, references=1, users=("other",))
     assert not module_names_in_use([IDLE, library, replace(NVME, is_live_patch=True)])
     assert module_names_in_use([replace(library, references=2)]) == {"nvme_tcp"}

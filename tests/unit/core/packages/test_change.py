@@ -54,7 +54,7 @@ def test_each_coinstalled_kernel_version_is_separate_change() -> None:
 
 
 @given(_PACKAGES, _PACKAGES, _PACKAGES)
-def test_consecutive_differences_combine_to_overall_difference(
+def test_merged_consecutive_diffs_equal_first_to_last_diff(
     first: tuple[Package, ...], second: tuple[Package, ...], third: tuple[Package, ...]
 ) -> None:
     over = merge_package_changes(diff_packages(first, second), diff_packages(second, third))
@@ -64,7 +64,7 @@ def test_consecutive_differences_combine_to_overall_difference(
     assert merge_package_changes(once, once) == once, "the same difference twice is one"
 
 
-def test_combining_with_unknown_gives_unknown() -> None:
+def test_merging_with_unknown_changes_gives_unknown() -> None:
     why = Unknown("no list")
     assert merge_package_changes((change("a"),), why) == why
     assert merge_package_changes(why, (change("a"),)) == why

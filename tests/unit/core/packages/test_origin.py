@@ -43,13 +43,13 @@ def advised(release: str, *rows: PackageChange, new_kernel: bool = True) -> tupl
     return found.advice, found.undo, found.hold
 
 
-def test_new_kernel_is_traced_to_the_run_that_installed_it() -> None:
+def test_new_kernel_is_traced_to_its_package_run() -> None:
     found = find_boot_set_origin((KERNEL, MICROCODE, EDITOR, REMOVED), NEW, "5", new_kernel=True)
     assert found
     assert found.run == KERNEL
 
 
-def test_other_change_is_traced_to_the_last_run_that_changed_what_boots() -> None:
+def test_non_kernel_change_is_traced_to_last_boot_related_package_run() -> None:
     found = find_boot_set_origin((KERNEL, MICROCODE, EDITOR), "6.1.0", "5", new_kernel=False)
     assert found
     assert found.run == MICROCODE
@@ -136,7 +136,7 @@ def test_undo_command_reverts_non_kernel_boot_packages(
     assert advised("6.1", *rows, new_kernel=False) == (advice, undo, hold)
 
 
-def test_no_downgrade_is_advised_if_a_kernel_of_the_same_run_may_need_the_update() -> None:
+def test_no_downgrade_is_advised_if_same_run_installed_a_kernel() -> None:
     rows = BY_HAND, row("linux-image-amd64", "1", "2"), row("initramfs-tools", "1", "2")
     assert advised("6.1", *rows, new_kernel=False) == (
         "install a newer version of what failed",
@@ -151,16 +151,16 @@ def test_origin_is_none_without_matching_package_run() -> None:
     assert find_boot_set_origin((KERNEL,), NEW, "1", new_kernel=True) is None
 
 
-def test_other_changes_exclude_boot_packages_and_list_node_packages_first() -> None:
+def test_non_boot_changes_list_node_related_packages_first() -> None:
     iptables, headers = row("iptables", "1.8.7", "1.8.8"), row("linux-headers-amd64", "1", "2")
     journal = (run("1", row("runc", "1", "2")), KERNEL, run("3", iptables, headers), EDITOR)
     assert non_boot_package_changes(journal, "2", "3") == (iptables, row("curl", "7", "8"))
 
 
-def test_reverted_package_is_omitted_from_other_changes() -> None:
+def test_reverted_package_is_omitted_from_non_boot_changes() -> None:
     assert non_boot_package_changes((EDITOR, run("5", row("vim", "2", "1"))), "", "9") == ()
 
 
-def test_other_changes_are_unknown_if_any_run_is_unreadable() -> None:
+def test_non_boot_changes_are_unknown_if_any_run_is_unreadable() -> None:
     unread = replace(EDITOR, changes=Unknown("unread"))
     assert non_boot_package_changes((unread, KERNEL), "", "9") == Unknown("unread")

@@ -505,7 +505,7 @@ CONDITIONS: dict[str, tuple[Condition, State, str]] = {
 
 
 @pytest.mark.parametrize(("condition", "state", "why"), CONDITIONS.values(), ids=CONDITIONS)
-def test_package_database_condition_determines_final_state(
+def test_package_database_health_determines_final_transaction_state(
     condition: Condition, state: State, why: str
 ) -> None:
     (one,) = settled(taken(*RUN), (), condition)
@@ -577,7 +577,7 @@ def test_row_limit_drops_rows_of_all_older_transactions() -> None:
 
 @given(st.lists(st.integers(0, 3000), min_size=1, max_size=8))
 @settings(deadline=None, max_examples=20)
-def test_the_rows_of_a_journal_are_bounded_and_the_counts_exact(sizes: list[int]) -> None:
+def test_journal_rows_are_capped_but_change_counts_stay_exact(sizes: list[int]) -> None:
     journal = runs_of(sizes)
     assert rows(journal) <= ROWS
     assert [count_changed_packages(each) for each in journal] == sizes

@@ -36,7 +36,7 @@ def test_restore_after_reboot_ends_trial_but_keeps_other_state(phase: Phase) -> 
     assert trial.story[-1].text == "restored the record that an older release could not read"
 
 
-def test_candidate_with_unobserved_trial_is_rearmed_not_failed() -> None:
+def test_candidate_is_rearmed_not_failed_if_trial_result_was_lost() -> None:
     trial = restore_set_aside_decision(Decision(trial=ARMED), AT, LATER).trial
     trial = step(trial, trials.booted(GOOD), trials.ARMED).trial
     trial = on_snapshot(trial, trials.seen(NEW, None), trials.ARMED).trial
@@ -51,7 +51,7 @@ def test_candidate_with_unobserved_trial_is_rearmed_not_failed() -> None:
         (replace(ARMED, report_only="unreadable"), False),
     ],
 )
-def test_record_is_report_only_if_flagged_and_without_known_good(
+def test_record_is_placeholder_only_if_report_only_without_known_good(
     trial: Trial, *, expected: bool
 ) -> None:
     assert is_placeholder_record(trial) is expected

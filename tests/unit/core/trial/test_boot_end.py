@@ -41,7 +41,7 @@ def test_abrupt_end_without_evidence_is_not_counted_as_crash() -> None:
     assert (hows(ends), ends.crashes) == (["down orderly", "cut unknown"], ())
 
 
-def test_dumps_of_one_panic_count_once_and_never_again() -> None:
+def test_multiple_dumps_of_one_panic_are_counted_once() -> None:
     evidence = {"boots": (CUT, DOWN), "dumps": (DUMP, Dump(identity="e", release="", lines=()))}
     ends = found(**evidence)
     assert hows(ends) == ["cut panic", "down orderly"]
@@ -58,7 +58,7 @@ def test_panic_dump_matching_no_known_boot_is_recorded_separately() -> None:
     assert (hows(ends), ends.ends[1].release) == (["cut unknown", " panic"], "7.1")
 
 
-def test_watchdog_status_counts_only_without_a_shutdown() -> None:
+def test_watchdog_reset_flag_is_ignored_after_orderly_shutdown() -> None:
     assert hows(found(boots=(CUT,), by_watchdog=True)) == ["cut watchdog"]
     assert hows(found(boots=(DOWN,), by_watchdog=True)) == ["down orderly"]
 

@@ -96,7 +96,7 @@ def test_crash_or_unsure_verdict_is_not_treated_as_shared_fault(failure: tuple[S
 @pytest.mark.parametrize(
     ("story", "control"), [(CUT_OFF_ON_BOTH, Control.OVER), (BROKEN_ON_BOTH, Control.NODE)]
 )
-def test_a_later_sound_verdict_does_not_blame_the_change(
+def test_sound_verdict_after_shared_fault_recovers_without_blaming_change(
     story: tuple[Step, ...], control: Control
 ) -> None:
     node = play(*story, SOUND)

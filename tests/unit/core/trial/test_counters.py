@@ -61,6 +61,6 @@ def test_failed_trial_and_recovery_or_stranding_are_counted() -> None:
         )
 
 
-def test_a_decision_without_a_candidate_counts_nothing() -> None:
+def test_decision_without_candidate_increments_no_counter() -> None:
     before = Decision(trial=replace(TRYING, candidate=None))
     assert counter_to_increment(before, before) == ""

@@ -29,7 +29,7 @@ def test_downtime_lasts_from_cordon_request_to_uncordon():
     assert after(away, PROVEN, 2) == replace(AWAY, boot="new", seconds=150.0)
 
 
-def test_downtime_includes_rollback():
+def test_downtime_includes_time_spent_rolling_back():
     back = replace(PROVEN, boot="back", reason="Recovered")
     failed = after(AWAY, replace(TRIAL, reason="TrialFailed"), 5)
     assert after(failed, back, 9) == replace(AWAY, boot="back", seconds=570.0)

@@ -107,7 +107,7 @@ def test_next_boot_ends_drill_and_records_outcome(
     assert decided(decision.trial, back(running, failed_at))[1] == ""
 
 
-def test_drill_stays_pending_during_boot_that_requested_it() -> None:
+def test_drill_stays_pending_until_next_boot() -> None:
     unknown = replace(READY, running=None)
     decision, todo = decided(unknown, booted(GOOD, HERE))
     assert (decision.trial.drill, todo) == (READY.drill, "")
@@ -227,7 +227,9 @@ def test_rollback_cancels_pending_drill() -> None:
         (replace(RESTING, judged=None), ARMED, "this boot has no sound verdict"),
     ],
 )
-def test_a_drill_is_refused_with_the_reason(trial: Trial, policy: Policy, why: str) -> None:
+def test_refused_drill_request_gives_reason_and_starts_no_drill(
+    trial: Trial, policy: Policy, why: str
+) -> None:
     assert why_request_refused(trial, PANIC, policy).startswith(why)
     assert bool(why) == bool(why_request_refused(trial, PANIC, policy))
     assert (step(trial, PANIC, policy).trial.drill is None) == bool(why)

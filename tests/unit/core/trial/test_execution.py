@@ -72,7 +72,7 @@ FAILED, FULL = HostError("refused"), StoreError("the disk is full")
         ((REPAIR, SECURE, PAST_REBOOT), Batch(size=3, pins=(REPAIR, SECURE))),
     ],
 )
-def test_next_batch(todo, batch) -> None:
+def test_next_batch_is_one_action_or_all_consecutive_pin_actions(todo, batch) -> None:
     assert next_action_batch(todo, HERE) == batch
 
 
@@ -87,12 +87,12 @@ def test_next_batch(todo, batch) -> None:
         (STEADY, (FORGET, TELL), False),
     ],
 )
-def test_only_decisions_that_run_or_end_a_trial_may_proceed_unsaved(trial, todo, expected) -> None:
+def test_only_trial_and_rollback_decisions_may_proceed_unsaved(trial, todo, expected) -> None:
     assert may_execute_unsaved_decision(Decision(trial=trial, todo=todo)) is expected
 
 
 @pytest.mark.parametrize(("todo", "expected"), [((PIN, ONCE), True), ((PIN, FORGET), False)])
-def test_pending_one_shot_is_stored_again(todo, expected) -> None:
+def test_decision_with_pending_one_shot_must_be_stored_again(todo, expected) -> None:
     assert must_store_decision_again(Decision(trial=WAITING, todo=todo)) is expected
 
 
@@ -108,7 +108,7 @@ def test_pending_one_shot_is_stored_again(todo, expected) -> None:
         (TRYING, booted(NEW), None),
     ],
 )
-def test_only_the_booted_candidate_preempts_unfinished_arming(trial, event, expected) -> None:
+def test_only_boot_of_candidate_preempts_unfinished_arming(trial, event, expected) -> None:
     assert event_if_preempting(Decision(trial=trial, todo=(ONCE,)), event, ARMED) == expected
 
 
@@ -130,7 +130,7 @@ def test_only_cancellation_preempts_an_unprepared_drill() -> None:
         ((FORGET,), True, False, False),
     ],
 )
-def test_give_back_is_postponed_unless_a_one_shot_would_be_orphaned(
+def test_failed_unpin_is_postponed_unless_one_shot_would_be_orphaned(
     pins, armed, once_pending, expected
 ) -> None:
     assert is_failed_unpin_postponed(pins, armed=armed, once_pending=once_pending) is expected
@@ -146,7 +146,7 @@ def test_give_back_is_postponed_unless_a_one_shot_would_be_orphaned(
         ((KEEP, ONCE), FAILED, False),
     ],
 )
-def test_keep_failure_needs_a_vault_error_and_a_kept_boot_set(todo, error, expected) -> None:
+def test_only_vault_error_while_storing_boot_set_is_keep_failure(todo, error, expected) -> None:
     assert is_keep_failure(Decision(trial=WAITING, todo=todo), error) is expected
 
 
@@ -166,6 +166,6 @@ def test_keep_failure_needs_a_vault_error_and_a_kept_boot_set(todo, error, expec
         (WAITING, (PIN, KEEP, ONCE), FAILED, None),
     ],
 )
-def test_only_an_optional_action_is_skipped_when_it_fails(trial, todo, error, rest) -> None:
+def test_failed_action_is_skipped_only_if_optional(trial, todo, error, rest) -> None:
     expected = None if rest is None else Decision(trial=trial, todo=rest)
     assert skip_failed_action(Decision(trial=trial, todo=todo), error) == expected

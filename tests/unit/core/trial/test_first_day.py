@@ -28,5 +28,5 @@ def test_running_boot_set_is_final_once_a_known_good_is_pinned() -> None:
     assert running_after(replace(FIRST, known_good=RAN.boot_set, pinned=True), PRESENT) == RAN
 
 
-def test_running_boot_set_is_not_forgotten_when_it_cannot_be_read() -> None:
+def test_running_boot_set_is_kept_if_later_read_fails() -> None:
     assert running_after(FIRST, Unknown("no menu")) == RAN

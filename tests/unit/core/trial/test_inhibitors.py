@@ -23,13 +23,13 @@ def test_inhibitor_lock_delays_rollback_until_timeout() -> None:
     "who",
     ["APT", "RPM", "PackageKit Daemon", "dnf5", "libzypp", "fwupd", "/usr/bin/apt-get -y upgrade"],
 )
-def test_updater_lock_delays_rollback_beyond_timeout(who: str) -> None:
+def test_updater_inhibitor_lock_delays_rollback_beyond_timeout(who: str) -> None:
     assert who in why_reboot_inhibited([lock(who), lock("backup")], "", 10 * PATIENCE)
     assert "backup" not in why_reboot_inhibited([lock(who), lock("backup")], "", 10 * PATIENCE)
 
 
 @pytest.mark.parametrize("who", ["rsync -a /srv/apt-mirror /mnt", "screen capture", "laptop-mode"])
-def test_lock_with_updater_name_only_as_substring_times_out(who: str) -> None:
+def test_lock_with_partial_updater_name_match_still_times_out(who: str) -> None:
     assert who in why_reboot_inhibited([lock(who)], "", PATIENCE - 1)
     assert why_reboot_inhibited([lock(who)], "", PATIENCE) == ""
 

@@ -41,7 +41,7 @@ CUT_OFF = replace(STEADY, drill=Drill(failure=Failure.NETWORK, at=AT, boot=LATER
     ("trial", "boot", "expected"),
     [(STEADY, HERE, True), (STEADY, LATER, False), (replace(STEADY, running=None), HERE, False)],
 )
-def test_running_boot_set_is_known_only_for_its_own_boot(trial, boot, expected) -> None:
+def test_running_boot_set_is_known_only_if_recorded_in_current_boot(trial, boot, expected) -> None:
     assert is_running_boot_set_known(trial, boot) is expected
 
 
@@ -54,7 +54,7 @@ def test_running_boot_set_is_known_only_for_its_own_boot(trial, boot, expected) 
         (replace(TRYING, judged=UNSURE), HERE, False),
     ],
 )
-def test_only_a_repeated_verdict_at_rest_can_wait(trial, boot, expected) -> None:
+def test_only_reverification_at_rest_may_be_postponed(trial, boot, expected) -> None:
     assert verdict_can_wait(trial, boot) is expected
 
 
@@ -74,7 +74,9 @@ def test_only_a_sound_verdict_counts_during_a_shutdown() -> None:
         (STEADY, True, False),
     ],
 )
-def test_verification_that_missed_the_trial_is_repeated(trial, began_unknown, expected) -> None:
+def test_verification_started_before_trial_counts_as_too_early(
+    trial, began_unknown, expected
+) -> None:
     assert verification_began_too_early(trial, HERE, began_unknown=began_unknown) is expected
 
 
@@ -91,14 +93,16 @@ def test_verification_that_missed_the_trial_is_repeated(trial, began_unknown, ex
         (TRYING, 2, 100.0, False),
     ],
 )
-def test_is_failure_excused(trial, cancellations, seconds_left, expected) -> None:
+def test_missing_verdict_is_excused_on_first_cancel_or_before_deadline(
+    trial, cancellations, seconds_left, expected
+) -> None:
     excused = is_worker_failure_excused(
         trial, cancellations=cancellations, seconds_left=seconds_left
     )
     assert excused is expected
 
 
-def test_missing_verdict_is_unsure_and_has_the_reason() -> None:
+def test_failed_verify_worker_gives_unsure_verdict_with_reason() -> None:
     found = failed_worker_judgement(HERE, AT, "it was killed")
     assert (found.boot, found.at, found.verdict.outcome) == (HERE, AT, Outcome.UNSURE)
     assert found.verdict.reasons == ("this boot was not judged: it was killed",)
@@ -120,5 +124,5 @@ def test_only_an_unsound_verdict_is_rechecked_when_the_api_server_returns() -> N
         (Unlearned(why="young", seconds=900), 600),
     ],
 )
-def test_next_verification_is_sooner_if_a_contract_is_due(unlearned, seconds) -> None:
+def test_next_verification_is_sooner_if_contract_learning_is_due(unlearned, seconds) -> None:
     assert seconds_to_next_verification(600, unlearned) == seconds

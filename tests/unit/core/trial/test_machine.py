@@ -469,7 +469,7 @@ def test_obstacle_is_logged_once_and_not_overridden_by_allow() -> None:
     assert outcome(still.trial, seen(NEW)) == f"armed: {PIN_AND_TRY}"
 
 
-def test_in_observe_mode_a_refusal_is_remembered_too_and_can_be_allowed() -> None:
+def test_observe_mode_records_pre_check_refusal_and_accepts_allow() -> None:
     seen_lacking = step(FRESH, seen(LACKING), OBSERVE)
     assert (seen_lacking.trial.refused, seen_lacking.todo) == (REFUSED, ())
     assert step(seen_lacking.trial, seen(LACKING), OBSERVE) == Decision(trial=seen_lacking.trial)
@@ -573,7 +573,7 @@ def test_foreign_one_shot_disarms_candidate_without_failing_it() -> None:
     assert step(waiting, seen(NEW, None), ARMED).trial.phase is Phase.ARMED
 
 
-def test_damage_is_logged_once_and_repaired_each_time() -> None:
+def test_known_good_damage_is_logged_once_and_repaired_each_time() -> None:
     once = step(STEADY, DAMAGED, ARMED)
     assert last_line(once) == (
         "the known-good is damaged, and is being repaired: /lib/modules/6.1-good is gone"
@@ -586,7 +586,7 @@ def test_a_verdict_is_remembered_even_in_observe_mode() -> None:
     assert step(STEADY, judged(WORSE, LATER), ARMED).trial.judged is None
 
 
-def test_a_new_boot_has_no_verdict_yet() -> None:
+def test_new_boot_clears_previous_verdict() -> None:
     told = step(replace(STEADY, judged=SOUND), booted(GOOD), ARMED).trial
     assert (told.judged, told.boot, told.running) == (None, LATER, GOOD)
     blind = step(replace(STEADY, judged=SOUND), booted(BLIND), ARMED).trial
@@ -668,7 +668,7 @@ NEEDED = {
 
 
 @pytest.mark.parametrize("trial", NEEDED.values(), ids=NEEDED)
-def test_boot_set_still_needed_is_kept_when_boot_partition_is_full(trial: Trial) -> None:
+def test_needed_boot_set_is_kept_when_boot_partition_is_full(trial: Trial) -> None:
     assert step(trial, CROWDED, ARMED) == Decision(trial=trial)
 
 
@@ -858,7 +858,7 @@ def test_each_outcome_sets_expected_node_condition_message(message: str) -> None
     assert (desired.message, desired.reason) == (message, reason)
 
 
-def test_observe_mode_reports_release_of_loader_and_cordon() -> None:
+def test_observe_mode_reports_loader_and_cordon_returned_to_host() -> None:
     desired = wish_of(step(replace(FRESH, cordon=True), seen(NEW), OBSERVE))
     assert desired.message == "observe mode: boot loader and cordon are the host's own again"
 

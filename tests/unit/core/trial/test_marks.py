@@ -64,7 +64,7 @@ def test_known_good_mark_with_same_kernel_is_not_mistaken_for_candidate() -> Non
     assert has_candidate_booted((inherited,), NEW)
 
 
-def test_needed_by_returns_first_maintenance_reason() -> None:
+def test_first_maintenance_reason_in_boot_marks_is_returned() -> None:
     update = replace(RAN, needed_by="an offline update")
     assert find_other_work_that_used_boot(
         (RAN, update, replace(RAN, needed_by="an SELinux relabelling"))

@@ -58,11 +58,11 @@ def test_reboot_is_refused_when_on_trial_failed_or_stranded(phase: Phase, word: 
         (Trial(running=NEW), "no proven boot set is left"),
     ],
 )
-def test_stranded_node_says_whether_known_good_has_booted(trial: Trial, meaning: str) -> None:
+def test_stranded_reason_says_whether_known_good_has_booted(trial: Trial, meaning: str) -> None:
     assert f"{meaning}: this node needs a human" in reasons(replace(trial, phase=Phase.STRANDED))
 
 
-def test_failed_phase_is_only_reason_during_rollback() -> None:
+def test_rollback_in_progress_hides_other_reboot_obstacles() -> None:
     trial = replace(PINNED, phase=Phase.CONDEMNED, hold=Hold(at="", why="no"))
     (why,) = reasons(trial, replace(OUTLOOK, changes=(NOTED,)))
     assert "failed" in why
@@ -96,7 +96,7 @@ def test_provisional_known_good_allows_a_reboot_only_for_a_trial() -> None:
     assert reasons(replace(PINNED, phase=Phase.ARMED, candidate=NEW), outlook, armed=True) == ()
 
 
-def test_unknown_next_boot_is_the_only_reason_before_the_first_known_good() -> None:
+def test_unknown_next_boot_gives_same_reasons_armed_or_not_if_unpinned() -> None:
     assert reasons(Trial(), BLIND, armed=True) == reasons(Trial(), BLIND)
     assert reasons(Trial(), None, armed=True) == reasons(Trial(), None)
 
@@ -114,7 +114,7 @@ FIRST = "worker-1 tries it first"
         (FAILED, "", "6.1-new has failed here and is not booted again"),
     ],
 )
-def test_held_back_change_gives_exactly_one_reason(
+def test_held_back_change_gives_exactly_one_reboot_obstacle(
     made: Trial, no_permission: str, why: str
 ) -> None:
     pinned = replace(made, pinned=True, known_good=GOOD.boot_set)
@@ -159,7 +159,7 @@ def test_without_change_option_waives_only_held_or_failed_change(
     assert found == (() if is_waived else (why,))
 
 
-def test_without_change_option_keeps_other_reasons() -> None:
+def test_without_change_option_keeps_other_reboot_obstacles() -> None:
     damaged = replace(CHANGED, damage=("/lib is gone",))
     assert reasons(HELD, damaged, without_change=True) == (
         "the known-good is not whole: /lib is gone",

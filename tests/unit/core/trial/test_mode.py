@@ -40,7 +40,7 @@ READ_ONLY = replace(OUTLOOK, controlled=False)
         (None, True, True, False),
     ],
 )
-def test_config_error_stops_the_daemon_only_if_it_protects_nothing(
+def test_config_error_blocks_startup_only_if_host_is_unprotected(
     stored, is_readable, says_observe, expected
 ) -> None:
     assert (
@@ -61,7 +61,9 @@ def test_config_error_stops_the_daemon_only_if_it_protects_nothing(
         (FRESH, OUTLOOK, False, False, False),
     ],
 )
-def test_may_act(trial, outlook, says_armed, has_mode, expected) -> None:
+def test_acting_needs_controlled_loader_and_armed_or_lost_mode(
+    trial, outlook, says_armed, has_mode, expected
+) -> None:
     assert may_act(trial, outlook, says_armed=says_armed, has_mode=has_mode) is expected
 
 
@@ -78,7 +80,7 @@ def test_observe_mode_pins_nothing(action) -> None:
     assert not may_run_pin_worker((ForgetOnce(), action), armed=False)
 
 
-def test_observe_mode_undoes_one_shot_and_pin() -> None:
+def test_observe_mode_allows_one_shot_deletion_and_unpin() -> None:
     assert may_run_pin_worker((ForgetOnce(), Unpin()), armed=False)
 
 
@@ -94,11 +96,13 @@ def test_observe_mode_undoes_one_shot_and_pin() -> None:
         (True, False, False, RebootGate.STOPPING),
     ],
 )
-def test_reboot_gate(stopping, armed, on_disk, gate) -> None:
+def test_reboot_gate_closes_if_daemon_is_stopping_or_disarmed(
+    stopping, armed, on_disk, gate
+) -> None:
     assert decide_reboot_gate(stopping=stopping, armed=armed, armed_on_disk=on_disk) is gate
 
 
-def test_of_skipped_actions_only_the_deletion_of_a_one_shot_stays() -> None:
+def test_skipping_actions_keeps_only_one_shot_deletion() -> None:
     pin = PinKnownGood(GOOD.boot_set)
     decision = Decision(trial=STEADY, todo=(pin, ForgetOnce(), Unpin()))
     assert reduce_to_one_shot_deletion(decision, 1) is None

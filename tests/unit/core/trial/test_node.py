@@ -18,7 +18,7 @@ CORDON = DesiredState(
 FREE = replace(CORDON, cordoned=False, reason="BootProven", at="11:00")
 
 
-def test_a_trial_begins_with_a_cordon() -> None:
+def test_node_state_at_trial_start_is_cordoned() -> None:
     assert NODE_STATES[TRIAL_BEGINS][0]
 
 

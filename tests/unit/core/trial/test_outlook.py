@@ -29,7 +29,7 @@ def test_booted_event_copies_all_boot_fields_from_outlook() -> None:
     assert to_booted_event(plain) == booted(GOOD, HERE, pending=True)
 
 
-def test_failed_boot_set_is_retried_only_if_its_kernel_accepts_the_new_programs() -> None:
+def test_failed_boot_set_is_retried_only_if_new_cni_programs_load() -> None:
     accepted = replace(SEEN, taken_with="cilium 2")
     cured = Cured(at=AT, fingerprint=NEW.boot_set.fingerprint, programs="cilium 2")
     assert event_if_programs_accepted(accepted, RECOVERED) == cured

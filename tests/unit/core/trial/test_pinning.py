@@ -45,19 +45,19 @@ NEEDS_FILES = (LoaderError, "no /boot: the boot loader's files are there")
         ((REBOOT, Unpin()), ()),
     ],
 )
-def test_pin_actions_end_at_the_first_action_for_the_daemon(todo, performed):
+def test_pin_actions_stop_at_first_non_pin_action(todo, performed):
     assert pinning.leading_pin_worker_actions(Decision(trial=TRIAL, todo=todo)) == performed
 
 
 @pytest.mark.parametrize(
     ("actions", "found"), [((), False), ((ForgetOnce(),), False), ((ForgetOnce(), Unpin()), True)]
 )
-def test_unpin_is_found_among_other_actions(actions, found):
+def test_has_unpin_detects_unpin_among_other_actions(actions, found):
     assert pinning.has_unpin_action(actions) is found
 
 
 @pytest.mark.parametrize("record", [None, Unknown("not JSON"), Decision(trial=Trial())])
-def test_only_a_readable_record_shows_a_pinned_loader(record):
+def test_decision_is_returned_only_if_record_is_readable_and_pinned(record):
     assert pinning.decision_if_pinned(record) is None
     assert pinning.decision_if_pinned(Decision(trial=STEADY)) == Decision(trial=STEADY)
 
@@ -65,14 +65,14 @@ def test_only_a_readable_record_shows_a_pinned_loader(record):
 @pytest.mark.parametrize(
     ("menu", "empty"), [(MENU, False), (replace(MENU, entries=()), True), (Unknown("odd"), False)]
 )
-def test_menu_that_is_not_understood_is_not_empty(menu, empty):
+def test_unparsable_menu_does_not_count_as_empty(menu, empty):
     assert pinning.is_menu_empty(menu) is empty
 
 
 @pytest.mark.parametrize(
     ("menu", "entry"), [(MENU, OWN), (OTHER_DEFAULT, None), (ONCE_NEW, None), (ONCE_UNKNOWN, None)]
 )
-def test_our_entry_is_next_only_if_that_is_certain(menu, entry):
+def test_known_good_entry_is_reported_as_next_only_if_certain(menu, entry):
     assert pinning.known_good_entry_if_next(menu) == entry
 
 
@@ -92,7 +92,7 @@ def test_vault_keeps_known_good_previous_and_candidate(trial, needed):
 @pytest.mark.parametrize(
     ("trial", "order"), [(STEADY, [GOOD, NEW, THIRD]), (Trial(), [NEW, GOOD, THIRD])]
 )
-def test_known_good_gets_space_first(trial, order):
+def test_known_good_is_sorted_first_among_kept_boot_sets(trial, order):
     kept = [each.fingerprint for each in (NEW, GOOD, THIRD)]
     assert pinning.sort_known_good_first(kept, trial) == [each.fingerprint for each in order]
 
@@ -100,7 +100,7 @@ def test_known_good_gets_space_first(trial, order):
 @pytest.mark.parametrize(
     ("kept", "evicted"), [([], None), ([GOOD, NEW], None), ([GOOD, NEW, THIRD], THIRD.fingerprint)]
 )
-def test_boot_set_of_our_entry_and_the_one_being_kept_are_never_evicted(kept, evicted):
+def test_eviction_spares_pinned_and_incoming_boot_sets(kept, evicted):
     menu = replace(MENU, known_good=GOOD.fingerprint)
     fingerprints = [each.fingerprint for each in kept]
     assert pinning.boot_set_to_evict(fingerprints, NEW.fingerprint, menu) == evicted
@@ -119,7 +119,7 @@ def test_boot_set_of_our_entry_and_the_one_being_kept_are_never_evicted(kept, ev
         (Unpin(), NEEDS_FILES),
     ],
 )
-def test_only_a_rollback_works_without_the_boot_partition(action, refusal):
+def test_unmounted_boot_partition_allows_only_rollback_actions(action, refusal):
     error = pinning.unmounted_partition_error(action, "no /boot")
     assert (error and (type(error), str(error))) == refusal
 
@@ -134,10 +134,10 @@ def test_only_a_rollback_works_without_the_boot_partition(action, refusal):
         *((replace(STEADY, phase=p), Repair(GOOD), False) for p in Phase if p is not Phase.STEADY),
     ],
 )
-def test_default_is_given_back_only_after_a_failed_repair_at_rest(trial, failed, may):
+def test_default_returns_to_host_only_after_failed_repair_at_rest(trial, failed, may):
     assert pinning.may_restore_host_default(trial, failed) is may
 
 
 @pytest.mark.parametrize(("trial", "spent"), [(STEADY, True), (DRILLING, False)])
-def test_giving_back_deletes_a_pending_one_shot_only_in_a_drill(trial, spent):
+def test_returning_default_to_host_deletes_one_shot_only_in_drill(trial, spent):
     assert pinning.one_shot_cleanup_before_unpin(trial) == ForgetOnce(spent=spent)

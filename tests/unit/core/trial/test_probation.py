@@ -90,7 +90,7 @@ def old_panic(at: Timestamp = EARLIER, release: str = OLD.boot_set.release) -> B
 # --- the guard
 
 
-def test_blessing_begins_a_probation_unless_it_is_turned_off() -> None:
+def test_blessing_starts_probation_unless_probation_is_disabled() -> None:
     trial = Trial(phase=Phase.TRIAL, boot=BOOT, running=NEW, candidate=NEW, pinned=True)
     sound = events.Judgement(
         boot=BOOT, at=AT, verdict=Verdict(outcome=Outcome.SOUND, reasons=("fine",))
@@ -99,7 +99,7 @@ def test_blessing_begins_a_probation_unless_it_is_turned_off() -> None:
     assert step(trial, sound, Policy(armed=True)).trial.probation is None
 
 
-def test_guard_sets_the_one_shot_before_it_moves_the_default() -> None:
+def test_guard_sets_one_shot_before_changing_default() -> None:
     todo = (BootOnce(NEW.entry), PinKnownGood(OLD.boot_set))
     assert step(BLESSED, seen(once=None), POLICY) == Decision(trial=GUARDED, todo=todo)
     assert (pinned_boot_set(BLESSED), pinned_boot_set(GUARDED)) == (NEW.boot_set, OLD.boot_set)
@@ -128,7 +128,7 @@ def test_guard_ends_when_no_one_shot_can_boot_the_known_good(event: events.Seen)
     assert guard_one_shot(step(BLESSED, replace(event, once=None), POLICY).trial) is None
 
 
-def test_foreign_one_shot_ends_guard_and_is_kept() -> None:
+def test_foreign_one_shot_is_kept_and_ends_guard() -> None:
     event = seen(once=NEXT)
     assert step(GUARDED, event, POLICY).todo == (PinKnownGood(NEW.boot_set),)
     assert snapshot_after_guard_end(GUARDED, BLESSED, event) == event
@@ -141,7 +141,7 @@ def test_drill_ends_the_guard_and_its_panic_is_not_counted() -> None:
     assert step(trial, UNKEPT, POLICY).trial.known_good == OLD.boot_set
 
 
-def test_boot_set_that_did_not_come_up_never_becomes_the_default() -> None:
+def test_previous_stays_default_if_guarded_boot_set_fails_to_boot() -> None:
     decision = step(DISPLACED, seen(NEXT), POLICY)
     assert (decision.trial.known_good, decision.trial.condemned) == (OLD.boot_set, ())
     assert decision.todo == (ForgetOnce(),)
@@ -204,7 +204,7 @@ def test_second_crash_rolls_back_exactly_once() -> None:
     assert "Reboot" not in kinds(ended(decision.trial, Ending.PANIC))
 
 
-def test_two_power_cuts_are_tolerated_and_third_fails_change() -> None:
+def test_probation_tolerates_two_power_cuts_and_fails_on_third() -> None:
     trial = after(GUARDED, Ending.ORDERLY, Ending.UNKNOWN, Ending.UNKNOWN)
     assert (trial.phase, why_crashes_block_fleet(trial), trial.wants_reboot) == (
         Phase.STEADY,
@@ -337,7 +337,9 @@ def test_reboot_after_a_recall_is_not_held_back() -> None:
 
 
 @pytest.mark.parametrize("change", [{"previous": None}, {"phase": Phase.TRIAL}, {"pinned": False}])
-def test_recall_is_ignored_on_trial_unpinned_or_without_previous(change: dict[str, Any]) -> None:
+def test_recall_is_ignored_during_trial_if_unpinned_or_without_previous(
+    change: dict[str, Any],
+) -> None:
     trial = replace(BLESSED, probation=None, **change)
     assert why_cannot_recall_now(trial, RECALL.fingerprint)
     assert step(trial, RECALL, POLICY) == Decision(trial=trial)

@@ -72,7 +72,7 @@ def test_missing_outlook_or_unknown_wanted_is_reported_as_unknown() -> None:
     assert next_boot_differs(Trial(), blind) is None
 
 
-def test_an_armed_candidate_without_permission_waits_and_the_known_good_boots() -> None:
+def test_armed_candidate_without_permission_is_held_back() -> None:
     first = "worker-1 tries it first"
     assert why_held_back(WAITING, OUTLOOK, no_permission=first) == first
     assert next_boot_differs(WAITING, OUTLOOK, no_permission=first) is False
@@ -83,7 +83,7 @@ def test_an_armed_candidate_without_permission_waits_and_the_known_good_boots() 
     assert next_boot_differs(picked, OUTLOOK, no_permission=first) is True
 
 
-def test_after_a_failed_trial_nothing_new_is_tried_before_the_known_good_is_proven() -> None:
+def test_new_change_is_held_back_until_known_good_is_sound_after_rollback() -> None:
     newer = replace(OUTLOOK, wanted=OTHER)
     assert why_held_back(BACK, newer) == "the known-good has to prove itself first"
     assert next_boot_differs(BACK, newer) is False

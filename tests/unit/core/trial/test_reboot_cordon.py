@@ -59,7 +59,7 @@ def test_cancelled_reboot_uncordons_node():
     assert not desired_state_after_boot(HERE_AT_REST, ahead, AT).cordoned
 
 
-def test_a_cordon_for_a_worse_network_lasts_until_the_next_verdict():
+def test_network_worse_cordon_is_kept_across_reboot():
     worse = replace(PROVEN, cordoned=True, reason="NetworkWorse", condition="False")
     assert desired_state_after_boot(replace(HERE_AT_REST, cordon=True), worse, AT).cordoned
 

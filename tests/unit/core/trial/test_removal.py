@@ -46,12 +46,12 @@ UNREAD = Unknown("not understood")
         (UNREAD, TRIAL, (), False),
     ],
 )
-def test_one_shot_is_foreign_if_the_record_does_not_explain_it(menu, trial, todo, foreign):
+def test_one_shot_missing_from_record_is_foreign(menu, trial, todo, foreign):
     assert is_foreign_one_shot(menu, Decision(trial=trial, todo=todo)) is foreign
 
 
 @pytest.mark.parametrize("record", [None, UNREAD])
-def test_without_a_record_the_one_shot_may_be_ours(record):
+def test_one_shot_is_not_foreign_if_record_is_unavailable(record):
     assert is_foreign_one_shot(ONCE_OLD, record) is False
 
 
@@ -71,7 +71,7 @@ def test_reinstall_repairs_the_default_before_other_actions(trial):
         Decision(trial=STEADY, todo=(Repair(GOOD),)),
     ],
 )
-def test_record_stays_if_nothing_is_pinned_or_the_repair_is_stored(record):
+def test_reinstall_adds_no_repair_if_unpinned_or_already_pending(record):
     assert decision_for_reinstall(record) is None
 
 
@@ -84,5 +84,5 @@ def test_record_stays_if_nothing_is_pinned_or_the_repair_is_stored(record):
         (UNREAD, True),
     ],
 )
-def test_host_may_have_been_pinned_unless_the_record_rules_it_out(record, may):
+def test_host_counts_as_possibly_pinned_unless_record_shows_unpinned(record, may):
     assert may_have_pinned(record) is may

@@ -20,7 +20,7 @@ IN_DOUBT = "a restart may not end on the known-good: "
         (Unknown("no /proc"), "the reboot into the known-good waits: no /proc"),
     ],
 )
-def test_rollback_waits_for_other_work_and_in_doubt(work, why):
+def test_rollback_waits_if_other_work_is_running_or_unknown(work, why):
     assert why_rollback_waits(work) == why
 
 
@@ -40,5 +40,5 @@ def test_rollback_waits_for_other_work_and_in_doubt(work, why):
         ),
     ],
 )
-def test_rollback_needs_our_unchanged_entry_with_this_boot_set(change, faults, why):
+def test_rollback_requires_intact_known_good_entry_as_next_boot(change, faults, why):
     assert why_restart_may_miss_boot_set(replace(PINNED, **change), GOOD, faults) == why

@@ -41,7 +41,7 @@ def test_stalled_trial_is_rolled_back(phase: Phase) -> None:
     assert why_not_reboot_stalled_boot(replace(NOW, trial=replace(TRIAL, phase=phase))) == ""
 
 
-def test_systemd_unit_argument_also_in_known_good_does_not_block_rollback() -> None:
+def test_systemd_unit_argument_shared_with_known_good_allows_rollback() -> None:
     good = replace(GOOD, command_line="ro systemd.unit=node.target")
     own = replace(OWN, arguments=f"ro trialboot.boot={good.fingerprint}")
     now = replace(
@@ -164,7 +164,7 @@ def test_candidate_with_trialboot_kexec_argument_is_rolled_back() -> None:
     )
 
 
-def test_candidate_is_recognized_after_identical_menu_entry() -> None:
+def test_candidate_is_recognized_despite_earlier_duplicate_menu_entry() -> None:
     simple = replace(OTHER, id=EntryId("simple"), place=(3,))
     assert (
         why_not_reboot_stalled_boot(replace(NOW, menu=replace(MENU, entries=(OWN, simple, OTHER))))

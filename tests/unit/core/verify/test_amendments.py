@@ -149,7 +149,7 @@ def test_program_attached_twice_to_one_pod_is_counted_once() -> None:
     assert promise(doubled).pod_roles == promise(CILIUM).pod_roles
 
 
-def test_each_pod_interface_class_is_renewed_independently() -> None:
+def test_contract_renewal_keeps_absent_pod_interface_classes() -> None:
     kept = renew_contract(promise(CILIUM), promise(CALICO_EBPF))
     assert kept.pods == (("cali*", 2), ("lxc*", 3))
     assert {role.pods for role in kept.pod_roles} == {"cali*", "lxc*"}
@@ -307,7 +307,7 @@ PARSED: list[tuple[str, Promise]] = [
 
 
 @pytest.mark.parametrize(("line", "item"), PARSED)
-def test_valid_line_to_add_is_parsed(line: str, item: Promise) -> None:
+def test_valid_added_contract_line_is_parsed(line: str, item: Promise) -> None:
     assert parse_promise_line(line) == item
 
 

@@ -41,7 +41,7 @@ def answers(verdict: Verdict) -> dict[str, CheckAnswer]:
     }
 
 
-def test_check_with_nothing_in_contract_is_idle_not_passed() -> None:
+def test_check_without_contract_lines_is_idle_not_passed() -> None:
     verdict = judged(NETWORK)
     passed, idle = verdict.reasons
     assert passed == f"{len(verdict.checks) - len(answers(verdict))} checks passed, none failed"
@@ -96,7 +96,7 @@ def test_verdict_without_idle_checks_keeps_all_passed_reason() -> None:
     assert mark_untested_checks(sound) == replace(sound, notes=("n", "n"))
 
 
-def test_a_verdict_that_is_not_sound_keeps_its_reasons() -> None:
+def test_marking_untested_checks_keeps_reasons_of_worse_verdict() -> None:
     off = Check(name="proof", answer=CheckAnswer.PASS, idle="it is off")
     fails = Check(name="load", answer=CheckAnswer.FAIL, reasons=("r",), untried=("x",))
     worse = Verdict(outcome=Outcome.WORSE, reasons=("refused",), checks=(off, fails))

@@ -104,7 +104,7 @@ def test_unrecognized_programs_are_judged_only_without_known_cni(
 
 
 @pytest.mark.parametrize("profile", PROFILES, ids=lambda p: p.name)
-def test_a_profile_is_found_by_its_plugin(profile: CniProfile) -> None:
+def test_cni_profile_is_detected_by_plugin_name(profile: CniProfile) -> None:
     assert detect_cni_profiles(("portmap", *profile.plugins), profile.agents[:1]) == (profile,)
     assert set(profile.agents) <= set(AGENTS)
     assert all(len(name) <= KERNEL_KEEPS for name in profile.agents)

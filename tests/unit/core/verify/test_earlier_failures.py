@@ -173,7 +173,7 @@ def test_wrong_sysctl_is_not_cleared_by_disappearing() -> None:
     assert watch(wrong, wrong, right, learned=right)[0].outcome is Outcome.SOUND
 
 
-def test_failure_of_routes_to_other_nodes_clears_when_they_return() -> None:
+def test_lost_remote_route_failure_clears_when_routes_return() -> None:
     many = tuple(route(f"10.{n}.0.0/24", protocol=BIRD) for n in range(3))
     learned = replace(NETWORK, routes=(DEFAULT, *many))
     lost = replace(NETWORK, routes=(DEFAULT,))

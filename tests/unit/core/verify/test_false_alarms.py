@@ -1471,5 +1471,5 @@ STORIES = {**HARMLESS, **OPEN, **WORSE_STILL}
 
 
 @pytest.mark.parametrize("story", STORIES.values(), ids=STORIES)
-def test_harmless_changes_pass_and_similar_real_faults_do_not(story: Story) -> None:
+def test_harmless_changes_pass_but_similar_real_faults_are_detected(story: Story) -> None:
     assert told(story) == expected(story)

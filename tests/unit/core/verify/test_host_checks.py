@@ -340,7 +340,7 @@ BROKEN = replace(SERVER, devices=(card(""), gpu()), mounts=(ROOT,), raids=(), ke
 SUBJECTS = ["device: network 8086:1572", "mount: /data", f"raid: {UUID}", "kernel: no oops"]
 
 
-def test_contract_of_an_earlier_release_leaves_the_checks_idle() -> None:
+def test_host_checks_are_idle_with_contract_from_older_release() -> None:
     checks = build_host_checks(EMPTY, BROKEN, on_trial=True, pinned=())
     assert [check.name for check in checks] == ["devices", "mounts", "raids", "kernel"]
     assert {(check.answer, check.idle) for check in checks} == {

@@ -76,7 +76,7 @@ def test_contract_items_ignore_unknown_keys_from_later_release() -> None:
         (learn_kernel_health_promises, "kernel"),
     ],
 )
-def test_unreadable_part_gives_unknown(derive: Derive, part: str) -> None:
+def test_unreadable_host_state_makes_its_contract_lines_unknown(derive: Derive, part: str) -> None:
     unread: dict[str, Any] = {part: Unknown("denied")}
     assert derive(replace(SERVER, **unread)) == Unknown("denied")
 
@@ -133,7 +133,7 @@ def test_irrelevant_driverless_or_passthrough_device_is_not_in_contract(device: 
     assert learn_device_promises(HostState(devices=(device,))) == ()
 
 
-def test_devices_of_one_model_share_a_line() -> None:
+def test_devices_of_same_model_share_one_contract_line() -> None:
     state = HostState(devices=(gpu(), gpu("nouveau"), gpu("vfio-pci")))
     assert lines(learn_device_promises, state) == [
         "device: gpu 10de:20b5: 2 with nouveau or nvidia"

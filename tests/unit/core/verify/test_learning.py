@@ -68,7 +68,7 @@ def test_pod_network_is_expected_if_cni_config_or_kubelet_exists(
         ),
     ],
 )
-def test_time_until_agents_are_old_enough_to_learn_is_reported(
+def test_unlearned_contract_reports_remaining_wait_for_young_agents(
     agents: tuple[object, ...], expected: Unlearned
 ) -> None:
     assert (

@@ -63,7 +63,7 @@ LOSSES: Final = {
 
 
 @pytest.mark.parametrize("name", list(HOLDERS))
-def test_node_that_held_a_virtual_address_is_sound_without_it(name: str) -> None:
+def test_losing_virtual_ip_address_gives_sound_verdict(name: str) -> None:
     assert verdict(HOLDERS[name], NODE) is SOUND
 
 

@@ -104,7 +104,7 @@ WANTED_UNCLEAR = ended(None, b"", "wanted.d/20-f", WANTED)
         ),
     ],
 )
-def test_required_checks_decide_and_wanted_checks_only_add_notes(
+def test_required_checks_set_result_and_optional_checks_only_add_notes(
     results: tuple[OperatorCheck, ...],
     answer: CheckAnswer,
     reasons: tuple[str, ...],

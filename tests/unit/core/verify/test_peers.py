@@ -89,7 +89,7 @@ def test_unrelated_routes_add_no_peer_node(destination: str, gateway: str) -> No
     assert remote_bridge_addresses(more, ()) == BRIDGES
 
 
-def test_node_without_bridge_keeps_known_peers_that_still_have_route() -> None:
+def test_node_without_bridge_keeps_known_peers_with_routes() -> None:
     own = tuple(one for one in empty_if_unknown(HOST_GW.addresses) if one.link != "cni0")
     drained = replace(HOST_GW, addresses=own)
     assert remote_bridge_addresses(drained, ()) == ()
@@ -98,7 +98,7 @@ def test_node_without_bridge_keeps_known_peers_that_still_have_route() -> None:
     )
 
 
-def test_a_bridge_that_is_the_uplink_is_not_the_pod_network() -> None:
+def test_uplink_bridge_does_not_count_as_pod_network() -> None:
     bridged = with_routes(HOST_GW, route("default", gateway="10.244.44.9", device="cni0"))
     assert pod_network_addresses(bridged) == ()
 
@@ -158,7 +158,7 @@ def test_mtu_lookup_uses_only_unicast_routes_of_main_table() -> None:
         ("cni0", "", 253, False),
     ],
 )
-def test_a_link_is_in_the_pod_network_by_its_name_or_by_its_pods(
+def test_pod_network_link_is_recognized_by_name_or_attached_pods(
     name: str, port: str, scope: int, counts: bool
 ) -> None:
     links = (replace(link(port, "veth"), master=name),) if port else ()

@@ -80,7 +80,7 @@ def test_only_services_with_cluster_ip_and_backends_are_pinged() -> None:
     )
 
 
-def test_a_known_service_that_cannot_be_tried_is_reported() -> None:
+def test_unpingable_known_service_is_reported_as_untried() -> None:
     before, now = update_ping_baseline(send(ORDER, FLANNEL), ()), send(PingOrder(), FLANNEL)
     moving = replace(CLUSTER, dns_service=replace(DNS, backends=()))
     assert list(describe_untried_groups(now, moving, before, ())) == [
@@ -94,7 +94,7 @@ def test_a_known_service_that_cannot_be_tried_is_reported() -> None:
         assert list(describe_untried_groups(now, cluster, before, ())) == []
 
 
-def test_dns_is_awaited_only_while_its_pods_may_be_starting_here() -> None:
+def test_dns_is_awaited_only_while_local_dns_pods_may_be_starting() -> None:
     before = ("ping dns IPv4 from any pod",)
     pod = NodePod(uid="1", name="kube-system/coredns-1")
     starting = replace(CLUSTER, dns_service=replace(DNS, backends=()), pods=(pod,))
@@ -211,7 +211,7 @@ def test_unreachable_node_is_excluded_from_mtu_result() -> None:
     assert names(pings, Group.FULL_SIZE) == ["10.244.77.0 at 1450"]
 
 
-def test_a_node_without_a_route_gets_no_full_size_packet() -> None:
+def test_unrouted_peer_gets_no_full_size_ping() -> None:
     unrouted = replace(CILIUM, network=replace(CILIUM.network, routes=()))
     assert names(send(PingOrder(), unrouted), Group.FULL_SIZE) == []
 
@@ -266,7 +266,7 @@ def test_egress_falls_back_to_remote_api_server_if_gateway_ignores_pings() -> No
     assert targets(PingOrder(api=replace(API, backends=(Backend(address="10.0.0.11"),)))) == []
 
 
-def test_only_host_and_cni_health_endpoint_send_and_endpoint_may_vanish() -> None:
+def test_pings_come_from_host_and_optional_cni_health_endpoint_only() -> None:
     assert set(probes_by_sender(plan_pings(ORDER, FLANNEL))) == {""}
     plan = plan_pings(PingOrder(), CILIUM)
     ways = probes_by_sender(plan)
@@ -275,7 +275,7 @@ def test_only_host_and_cni_health_endpoint_send_and_endpoint_may_vanish() -> Non
     assert names(pings, Group.EGRESS) == ["from cilium_host to the gateway"]
 
 
-def test_each_source_sends_to_one_target_of_its_own_family() -> None:
+def test_each_source_pings_one_target_of_same_address_family() -> None:
     more = (route("default", gateway=gateway) for gateway in ("fd00::1", "172.31.7.9"))
     network = replace(CILIUM.network, routes=(*empty_if_unknown(CILIUM.network.routes), *more))
     servers = (Backend(address="10.0.0.2"), Backend(address="10.0.0.3"))

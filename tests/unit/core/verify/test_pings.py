@@ -86,7 +86,7 @@ DNS, WEB, VPN = pod("coredns"), pod("nginx"), mute("openvpn")
         ),
     ],
 )
-def test_group_fails_only_if_all_are_silent_and_some_answered_before(
+def test_ping_group_fails_only_if_all_silent_and_some_answered_before(
     before: tuple[Ping, ...], now: tuple[Ping, ...], failed: list[str]
 ) -> None:
     assert lost(before, now) == failed
@@ -173,7 +173,7 @@ def test_single_known_target_can_fail_group_and_its_error_is_quoted(group: Group
     assert lost((now,), (now,)) == []
 
 
-def test_each_group_that_answered_is_a_line_of_the_contract() -> None:
+def test_each_answering_ping_group_becomes_a_contract_line() -> None:
     stored = (
         "gateway",
         "ping api IPv4 connects",
@@ -212,7 +212,7 @@ def test_only_dns_and_mtu_failures_count_as_possibly_external(
     assert may_have_external_cause(subject) is elsewhere
 
 
-def test_new_results_replace_only_lines_of_their_own_group() -> None:
+def test_new_ping_results_replace_baseline_only_for_their_group() -> None:
     before = ("gateway", "ping api IPv4 connects", "ping nodes IPv4 n9", "ping pods IPv4 java")
     assert update_ping_baseline((DNS, node("n2")), before) == (
         "ping api IPv4 connects",

@@ -295,7 +295,7 @@ FAILS = Check(name="links", answer=CheckAnswer.FAIL)
         (replace(LOST, name="operator"), (PASSES,), ()),
     ],
 )
-def test_packet_loss_is_clear_cause_only_if_no_other_check_fails(
+def test_packet_loss_is_clear_failure_only_if_no_other_check_fails(
     slow: Check, others: tuple[Check, ...], clear: tuple[str, ...]
 ) -> None:
     assert mark_packet_loss_as_certain((slow,), others) == (replace(slow, clear=clear),)

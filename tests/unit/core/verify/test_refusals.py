@@ -52,7 +52,7 @@ def test_quotes_are_deduplicated_with_decisive_quotes_first() -> None:
     assert select_refusal_quotes([LOAD, "load program:"]) == (LOAD,)
 
 
-def test_a_streak_ends_at_the_first_long_pause() -> None:
+def test_refusal_streak_ends_at_first_long_pause() -> None:
     logged = [(ago, f"{LOAD} {ago}") for ago in (200, 5, 65, 100, 161)]
     assert find_refusal_streaks([*logged, (1, "failed to probe")]) == (
         RefusalStreak(kind=refusal_kind(LOAD), quote=f"{LOAD} 5", ago=5, lasted=95),

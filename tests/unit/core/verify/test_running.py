@@ -87,7 +87,7 @@ UNITS: dict[str, tuple[tuple[Unit, ...] | Unknown, tuple[str, ...], Found]] = {
 
 
 @pytest.mark.parametrize(("units", "refusals", "found"), UNITS.values(), ids=UNITS)
-def test_inactive_service_fails_and_is_conclusive_if_kernel_refused_it(
+def test_inactive_service_fails_conclusively_only_with_kernel_refusal(
     units: tuple[Unit, ...] | Unknown, refusals: tuple[str, ...], found: Found
 ) -> None:
     check = check_units_running(units, refusals)
@@ -260,7 +260,7 @@ def test_new_kernel_refusal_fails_agent_check_only_while_it_repeats(name: str) -
     assert check_cni_agents(promise, cni) == check
 
 
-def test_refusal_seen_in_last_sound_boot_leaves_crash_loop_inconclusive() -> None:
+def test_previously_seen_refusal_leaves_crash_loop_inconclusive() -> None:
     looping = refused(0, age=5.0, restarts=3)
     new, usual = check_cni_agents(CLEAN, looping), check_cni_agents(USUAL, looping)
     assert (new.answer, new.conclusive) == (CheckAnswer.FAIL, True)

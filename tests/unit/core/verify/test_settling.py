@@ -102,6 +102,6 @@ def crashing(first: float, runs: float) -> Start:
 
 @pytest.mark.parametrize("runs", [5, 20, 25, 29])
 @pytest.mark.parametrize("first", [6, 15, 18, 27])
-def test_an_agent_that_crashes_within_30_seconds_is_never_sound(first: int, runs: int) -> None:
+def test_agent_crash_within_30_seconds_prevents_sound_verdict(first: int, runs: int) -> None:
     _, verdict = judged(CILIUM, crashing(first, runs))
     assert verdict.outcome is not SOUND

@@ -99,7 +99,7 @@ REFUSED = ("the kernel refused cilium-agent: program cil_from_netdev",)
         ({30, 50}, None),
     ],
 )
-def test_refused_program_missing_for_settle_time_is_worse_before_deadline(
+def test_persistent_program_refusal_gives_worse_verdict_before_deadline(
     refused: set[int], outcome: Outcome | None
 ) -> None:
     story = [
@@ -174,7 +174,7 @@ def test_verdict_is_never_before_minimum_and_always_due_at_deadline(story: list[
 
 
 @given(stories())
-def test_sound_needs_passing_and_worse_needs_failing_last_sample(
+def test_sound_or_worse_verdict_always_agrees_with_last_sample(
     story: list[Sample],
 ) -> None:
     verdict = judge_samples(story, PATIENCE)

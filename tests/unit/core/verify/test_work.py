@@ -359,7 +359,7 @@ def test_contract_lists_readiness_workloads_containers_and_resources() -> None:
     ]
 
 
-def test_contract_of_node_without_gpus_or_pods_adds_only_ready() -> None:
+def test_node_without_gpus_or_pods_adds_only_ready_line_to_contract() -> None:
     assert new_lines(promise(node(view()))) == ["node: Ready"]
 
 
@@ -383,7 +383,7 @@ def test_checks_without_contract_lines_are_idle() -> None:
         ] * 3
 
 
-def test_checks_that_compared_something_are_not_idle() -> None:
+def test_cluster_checks_with_contract_lines_are_not_idle() -> None:
     for learned in (node(), node(pods=(APP,)), node(pods=(ETCD,))):
         checks = build_cluster_checks(promise(learned), HEALTHY, on_trial=True)
         assert [check.idle for check in checks] == [""] * 3

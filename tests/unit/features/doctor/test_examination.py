@@ -91,7 +91,7 @@ def test_missing_entry_and_changed_files_of_known_good_are_detected(tmp_path: Pa
     assert "vmlinuz has changed since it was kept" in kept.damage[0]
 
 
-def test_known_good_that_cannot_be_checked_has_unknown_damage(tmp_path: Path) -> None:
+def test_known_good_damage_is_unknown_if_check_cannot_run(tmp_path: Path) -> None:
     host = debian(tmp_path)
     keep_what_runs(host, pinned=True)
     (tmp_path / "proc/version").unlink()
@@ -200,7 +200,7 @@ def test_board_is_skipped_if_disabled_replaced_or_config_is_invalid(
     assert read_host_facts(node.host).board is None
 
 
-def test_board_is_found_as_soon_as_it_is_applied(node: Debian, server: ApiServer) -> None:
+def test_board_is_detected_as_soon_as_configmap_exists(node: Debian, server: ApiServer) -> None:
     assert look(node).board == BoardStatus(seen=False)
     server.add_board()
     assert look(node).board == BoardStatus(seen=True, has_policies=True)
@@ -244,13 +244,13 @@ def test_lost_read_access_to_known_board_is_reported(node: Debian) -> None:
     assert "nodes have no right to read" in board.trouble
 
 
-def test_unreadable_record_does_not_count_as_no_board(node: Debian) -> None:
+def test_corrupt_membership_record_makes_board_status_unknown(node: Debian) -> None:
     for path in (store.MEMBERSHIP, f"{store.STATE}/copies/fleet.json"):
         node.write(path, "garbage")
     assert isinstance(look(node).board, Unknown)
 
 
-def test_arm_shows_the_board_and_has_the_daemon_poll_it(
+def test_arm_reports_board_and_triggers_daemon_poll(
     tmp_path: Path, keys: pki.PKI, server: ApiServer
 ) -> None:
     shell = Shell(protected(tmp_path))

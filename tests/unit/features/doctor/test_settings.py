@@ -238,7 +238,7 @@ class Socket(Shell):
         return ""
 
 
-def test_metrics_socket_is_restarted_only_if_that_changes_something(tmp_path: Path) -> None:
+def test_metrics_socket_is_restarted_only_if_setting_changed(tmp_path: Path) -> None:
     host, restart = Socket(tmp_path), ["daemon-reload", "stop", "start"]
     assert host.run("doctor", "--set", "metrics") == 0
     assert host.host.read_text(METRICS).endswith("ListenStream=\nListenStream=9477\n")

@@ -95,7 +95,7 @@ def test_earlier_failure_of_this_node_stays_on_board(down, server):
     assert failed in said(server).all
 
 
-def test_the_second_node_waits_and_writes_nothing(down, server):
+def test_second_node_waits_and_writes_no_board_entry(down, server):
     server.add_board({"node.worker-1": serialize_entry(says("worker-1", Said.TRYING))})
     asked = down.asks()
     assert asked.permission.answer is Answer.WAIT

@@ -94,7 +94,7 @@ def test_unrelated_404_does_not_count_as_missing_board(
 # Writing
 
 
-def test_a_node_writes_changes_and_removes_its_entry(api: Api, server: ApiServer) -> None:
+def test_node_can_create_update_and_remove_its_entry(api: Api, server: ApiServer) -> None:
     server.add_board({"gate": "asks"})
     board = write_entry(api, read(api), "node-a", entry())
     assert board.entry_of("node-a") == entry()
@@ -173,7 +173,7 @@ def test_timed_out_write_that_was_applied_is_not_repeated(
     assert len(server.writes) == 1
 
 
-def test_a_write_that_timed_out_and_was_lost_is_repeated_once(api: Api, server: ApiServer) -> None:
+def test_timed_out_unapplied_write_is_retried_once(api: Api, server: ApiServer) -> None:
     server.add_board()
     board = read(api)
     server.fail_next(504, method="PATCH")
@@ -184,9 +184,7 @@ def test_a_write_that_timed_out_and_was_lost_is_repeated_once(api: Api, server: 
     assert MINE in server.board
 
 
-def test_a_lost_write_on_a_board_that_has_changed_is_not_repeated(
-    api: Api, server: ApiServer
-) -> None:
+def test_timed_out_write_is_not_retried_if_board_changed(api: Api, server: ApiServer) -> None:
     server.add_board()
     stale = read(api)
     server.change_board({"gate": "closed"})

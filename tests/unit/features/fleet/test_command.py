@@ -29,7 +29,7 @@ def test_fleet_command_shows_last_answer_and_its_age(shell: Shell) -> None:
     assert [call[-1] for call in shell.calls] == ["LookAtBoard"]
 
 
-def test_board_is_read_although_the_last_answer_is_fresh(shell: Shell) -> None:
+def test_fleet_command_rereads_board_even_if_last_answer_is_fresh(shell: Shell) -> None:
     armed = trial(Phase.ARMED, candidate=NEW)
     go = Permission(answer=Answer.GO, why="this node tries it first")
     shell.knows(state(armed, asked=replace(ASKED, at="2026-01-01T11:59:50Z", permission=go)))
@@ -39,7 +39,7 @@ def test_board_is_read_although_the_last_answer_is_fresh(shell: Shell) -> None:
     assert shell.clock.seconds < 1
 
 
-def test_board_that_was_just_applied_is_found(shell: Shell) -> None:
+def test_fleet_command_detects_newly_created_board(shell: Shell) -> None:
     steady, asked = trial(Phase.STEADY), replace(ASKED, at=NOW, fingerprint=None)
     shell.knows(state(steady))
     store.save(shell.host, store.ASKED, asked)  # the daemon has not published it yet

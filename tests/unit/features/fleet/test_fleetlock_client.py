@@ -26,7 +26,7 @@ def server():
         yield running
 
 
-def test_slot_blocks_other_nodes_until_its_holder_releases_it(server):
+def test_slot_blocks_other_nodes_until_released(server):
     yes = Permission(answer=Answer.GO, why="the FleetLock server gave this node a slot")
     no = Permission(
         answer=Answer.WAIT,
@@ -106,7 +106,7 @@ def test_tls_requires_system_ca_and_matching_hostname(
         assert "Hostname mismatch" in permission.why
 
 
-def test_the_id_of_a_node_is_made_from_its_machine_id(tmp_path: Path):
+def test_node_id_is_derived_from_machine_id(tmp_path: Path):
     host = Host(root=tmp_path)
     assert read_node_id(host) == Unknown("/etc/machine-id: No such file or directory")
     write(tmp_path, "/etc/machine-id", "0123456789abcdef0123456789abcdef\n")

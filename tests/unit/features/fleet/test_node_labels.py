@@ -59,7 +59,7 @@ def test_waiting_release_label_becomes_known_good_label_after_bless(
 
 
 @pytest.mark.parametrize("release", ["6.12.57+deb13-cloud-amd64", "6.1.0+", "6.8~rc1." + "x" * 55])
-def test_api_server_accepts_the_label_of_any_release(
+def test_api_server_accepts_label_for_any_kernel_release(
     host: Host, server: ApiServer, release: str
 ) -> None:
     deliver(host, replace(BLESSED, known_good=replace(BLESSED.known_good, release=release)))
@@ -125,7 +125,7 @@ def test_label_patch_403_is_only_logged_and_503_is_retried(
     assert metadata(server)["labels"]["trialboot.io/phase"] == "armed"
 
 
-def test_request_for_a_retry_applies_only_to_the_failure_that_it_names(
+def test_retry_annotation_applies_only_to_matching_failure_token(
     host: Host, server: ApiServer
 ) -> None:
     deliver(host, RECOVERED)

@@ -118,7 +118,7 @@ def test_armed_node_polls_immediately_and_then_every_ten_minutes(desk: FleetDesk
 
 
 @pytest.mark.parametrize("seen", [True, False], ids=["member", "no board so far"])
-def test_each_request_of_the_operator_reads_the_board(desk: FleetDesk, *, seen: bool) -> None:
+def test_each_operator_request_triggers_a_poll(desk: FleetDesk, *, seen: bool) -> None:
     desk.seen = seen
     desk.later(DAY)
     for _ in range(2):
@@ -192,7 +192,7 @@ def test_unreachable_api_server_is_not_reported_if_no_board_was_seen(desk: Fleet
     assert desk.publisher.trouble == ()
 
 
-def test_poll_that_does_not_start_or_finish_is_retried(desk: FleetDesk) -> None:
+def test_unstarted_or_hung_poll_is_retried(desk: FleetDesk) -> None:
     desk.arms()
     desk.refuses_jobs = True
     assert desk.later(HOUR)[:2] == [10, 10 + SOON]
@@ -299,7 +299,7 @@ def test_invalid_board_setting_is_reported_until_corrected(desk: FleetDesk) -> N
     assert not desk.publisher.trouble
 
 
-def test_recall_is_passed_to_the_trial_or_reported_as_impossible(desk: FleetDesk) -> None:
+def test_recall_is_applied_or_reported_as_impossible(desk: FleetDesk) -> None:
     desk.more = {"recall": Recall(fingerprint=CLAIM.fingerprint, part="kernel 2")}
     desk.decision = Decision(trial=replace(BLESSED, previous=None))
     desk.later(20)
@@ -322,7 +322,7 @@ def test_recalled_node_sets_reboot_required_only_in_its_turn(
     assert desk.host.exists(reboot_flag.FLAG) is is_raised
 
 
-def test_node_that_goes_alone_needs_no_reservation(desk: FleetDesk) -> None:
+def test_go_alone_node_needs_no_reservation(desk: FleetDesk) -> None:
     desk.arms()
     desk.more = {"must_reserve": True}
     desk.later(20)

@@ -68,7 +68,7 @@ def test_large_fleet_lists_failures_first_and_counts_the_rest() -> None:
         ({"is_member": True, "asked": replace(ASKED, fingerprint="f" * 64)}, NOT_KNOWN),
     ],
 )
-def test_missing_or_stale_answer_shows_no_board_or_not_known(view: Any, said: str) -> None:
+def test_missing_or_stale_answer_shows_no_board_or_unknown_status(view: Any, said: str) -> None:
     assert lines(**view)[0] == said
 
 
@@ -96,7 +96,7 @@ def test_idle_screen_shows_last_tried_candidate() -> None:
     assert lines(Phase.STEADY, asked=asked, is_member=True)[2:] == ["  asked  4 minutes ago"]
 
 
-def test_node_waiting_to_roll_back_shows_which_node_goes_first() -> None:
+def test_recalled_node_shows_name_of_node_ahead() -> None:
     asked = replace(ASKED, return_turn=Permission(answer=Answer.WAIT, why="a goes first"))
     found = lines(Phase.RECOVERED, asked=asked, is_member=True)
     assert found[0] == "WAITING: this node needs a reboot, but a goes first"

@@ -98,7 +98,7 @@ def test_shutdown_uses_reserved_slot_if_lock_server_is_down(node: Node) -> None:
     assert node.shut_down() is Answer.AWAY
 
 
-def test_unused_slot_is_given_back_after_an_hour(node: Node) -> None:
+def test_unused_slot_is_released_after_an_hour(node: Node) -> None:
     node.may_reboot()
     node.minute = 59
     assert node.poll().reserved_at

@@ -107,7 +107,7 @@ def test_lost_gpu_blocks_soak_even_after_contract_is_relearned(soaking: Node) ->
     assert why_unconfirmed(soaking.poll(31)) is None
 
 
-def test_pod_is_parsed_with_its_application_its_volumes_and_its_start() -> None:
+def test_pod_application_volumes_and_start_time_are_parsed() -> None:
     metadata = {
         "namespace": "ns",
         "name": "db-5d8f-x7k2p",
@@ -145,7 +145,7 @@ def test_control_plane_reserves_no_turn_without_may_reboot(control_plane: Node) 
 
 
 @pytest.mark.parametrize(("minute", "answer"), [(59, Answer.GO), (60, Answer.AWAY)])
-def test_shutdown_without_an_answer_relies_on_the_reservation(
+def test_shutdown_uses_reservation_if_api_server_is_down(
     control_plane: Node, minute: int, answer: Answer
 ) -> None:
     entry = reserve(control_plane, 0)

@@ -431,7 +431,7 @@ def test_storage_where_grub_cannot_write_grubenv_is_reported(
         (dogs(runtime=WHY), "hang", "unknown", "RuntimeWatchdogSec of systemd is not known"),
     ],
 )
-def test_missing_safeguard_lowers_recovery_of_one_failure_and_suggests_fix(
+def test_missing_safeguard_marks_affected_failure_and_suggests_fix(
     other: dict[str, Any], failure: str, answer: str, next_step: str
 ) -> None:
     rows = diagnose(replace(WELL, **other)).rows

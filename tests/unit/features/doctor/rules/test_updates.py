@@ -92,7 +92,7 @@ def test_custom_and_third_party_kernels_cause_no_warning(found: AptKernels | Dnf
     assert judged(found) is None
 
 
-def test_excluded_kernel_is_a_warning_with_dnf() -> None:
+def test_kernel_excluded_in_dnf_config_causes_warning() -> None:
     row = judged(DnfKernels(running="5.14.0-503.14.1.el9_5.x86_64", excluded=("kube*", "kernel*")))
     assert row
     assert (row.is_warning, row.found) == (True, "none will come: dnf excludes kernel*")

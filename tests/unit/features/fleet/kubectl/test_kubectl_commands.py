@@ -8,7 +8,7 @@ from trialboot.features.fleet.kubectl import commands
 from trialboot.features.fleet.rules.summary import RETRY
 
 
-def test_pause_and_resume_change_only_the_gate() -> None:
+def test_pause_closes_gate_and_resume_sets_gate_to_asks() -> None:
     laptop, before = Laptop("soak"), SAMPLES["soak"].board
     assert (laptop.type("pause"), laptop.board) == (0, {**before, "gate": "closed"})
     assert (laptop.type("resume"), laptop.board) == (0, {**before, "gate": "asks"})
@@ -32,7 +32,7 @@ def test_retry_of_a_deleted_node_removes_its_entry() -> None:
     assert (laptop.type("retry w1 --yes"), laptop.board) == (0, {})
 
 
-def test_recalls_are_added_once_and_cancelled_one_by_one() -> None:
+def test_recalls_are_deduplicated_and_cancelled_individually() -> None:
     laptop = Laptop("recalled")
     for _ in range(2):
         assert laptop.type("recall argument iommu=pt,strict --yes") == 0

@@ -104,7 +104,7 @@ def test_success_counts_only_if_it_covers_all_parts_of_candidate() -> None:
     )
 
 
-def test_cohort_can_start_although_its_candidate_has_an_extra_part() -> None:
+def test_cohort_starts_trial_even_if_candidate_has_extra_part() -> None:
     busy = [says(f"busy-{n}", Said.TRYING, like="mlx5") for n in range(3)]
     assert answer(*proofs(4, like="mlx5"), *busy, candidate=BOTH).claims
 
@@ -150,7 +150,7 @@ def test_failed_rehearsal_blocks_until_own_cohort_has_a_success() -> None:
     assert answer(*proofs(1), refused).claims
 
 
-def test_node_does_not_retry_the_change_that_failed_on_it() -> None:
+def test_node_does_not_retry_its_own_failed_change() -> None:
     bad = replace(says("me", Said.WORSE), why="no route")
     assert answer(bad) == failed("it failed on this node: no route; «trialboot retry» forgives it")
     assert answer(bad, candidate=BOTH).claims
@@ -179,7 +179,7 @@ def late(*entries: Entry, since: str = "") -> Permission:
     return decide_permission(board(*entries), "me", NEW, now=at(600), late=3600.0, since=since)
 
 
-def test_late_node_waits_until_a_success_is_old_enough() -> None:
+def test_delayed_node_waits_until_a_success_is_old_enough() -> None:
     follows = wait("this node follows others (fleet.late_seconds), and no success is old enough")
     assert late() == follows
     assert late(*proofs(ENOUGH, 541)) == follows
@@ -189,7 +189,7 @@ def test_late_node_waits_until_a_success_is_old_enough() -> None:
     )
 
 
-def test_late_node_goes_first_after_delay_if_no_other_node_has_change() -> None:
+def test_delayed_node_goes_first_after_delay_if_no_other_node_has_change() -> None:
     assert late(since=at(541)).answer is Answer.WAIT
     assert late(since=at(540)) == turn("this node tries it first")
     assert decide_permission(board(), "me", NEW, now=at(600), since=at(601)).claims, (
@@ -225,7 +225,7 @@ def test_operator_override_turns_denial_into_claimed_turn(answer: Answer) -> Non
 
 
 @pytest.mark.parametrize("answer", [Answer.GO, Answer.OFF])
-def test_operator_override_leaves_given_permission_unchanged(answer: Answer) -> None:
+def test_operator_override_leaves_granted_permission_unchanged(answer: Answer) -> None:
     permission = Permission(answer=answer, why="w")
     assert grant_by_operator_override(permission) is permission
 

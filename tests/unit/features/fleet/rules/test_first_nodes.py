@@ -18,7 +18,7 @@ OFFER = replace(says("worker", Said.NEXT), volunteers=True)
 NAMED = Rules(first=("canary-*", "master"))
 
 
-def test_control_plane_waits_for_a_worker_that_has_the_same_change() -> None:
+def test_control_plane_waits_for_worker_with_same_change() -> None:
     assert decide_entry_and_permission(board(), MASTER, now=at(0)).permission.is_granted
     assert decide_entry_and_permission(board(), MASTER, now=at(0)).entry is None
     assert decide_entry_and_permission(board(), WORKER, now=at(0)).entry == OFFER
@@ -69,7 +69,7 @@ def test_worker_does_not_yield_to_a_reboot_request_of_the_control_plane() -> Non
     assert decide_entry_and_permission(read, replace(WORKER, must_call=True), now=at(1)).calls
 
 
-def test_named_nodes_go_first_even_in_the_control_plane() -> None:
+def test_configured_first_nodes_go_first_even_if_control_plane() -> None:
     assert (
         "names canary-*, master"
         in decide_permission(board(rules=NAMED), "worker", NEW, now=at(0)).why

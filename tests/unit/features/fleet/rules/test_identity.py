@@ -146,7 +146,7 @@ def test_overlong_kernel_argument_is_replaced_by_summary() -> None:
     assert part.startswith("argument isolcpus=")
 
 
-def test_initrd_is_identified_by_packages_it_is_built_from() -> None:
+def test_initrd_is_identified_by_its_source_packages() -> None:
     kmod, editor = (Package(name=n, architecture="amd64", version="1") for n in ("kmod", "vim"))
     newer = replace(kmod, version="2")
     (part,) = parts(INITRD, BEFORE, kmod, editor)

@@ -74,11 +74,11 @@ def test_each_sample_rollout_gives_expected_node_stages(name: str, stages: str) 
     ("name", "until"),
     [("soak", at(72)), *((name, "") for name in ("first_trial", "silent", "stalled", "paused"))],
 )
-def test_wait_has_an_end_time_only_if_it_depends_on_time_alone(name: str, until: str) -> None:
+def test_waiting_node_shows_end_time_only_for_time_based_waits(name: str, until: str) -> None:
     assert read(SAMPLES[name])[0][1].until == until
 
 
-def test_late_node_waits_until_a_success_is_old_enough() -> None:
+def test_delayed_node_shows_end_time_of_its_delay() -> None:
     late = node("w2", replace(ARMED, late=7200, since=at(30)))
     assert standing(late, report("w1", Said.SOUND, 10)).until == at(130)
     assert standing(late).until == at(150)
@@ -105,7 +105,7 @@ def test_reserved_turn_counts_as_trying() -> None:
     assert (found.stage, found.why) == ("trying", "it has its turn")
 
 
-def test_failure_is_shown_before_the_board_has_it() -> None:
+def test_node_failure_is_shown_even_if_board_still_says_trying() -> None:
     assert standing(node("w1", RECOVERED), report("w1", Said.TRYING, 55)).stage == "failed"
 
 

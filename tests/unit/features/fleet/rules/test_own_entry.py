@@ -154,7 +154,7 @@ def test_failure_is_not_written_if_cohort_has_enough_failures() -> None:
     assert say(trials.BACK, *bad[1:], mine(Said.WORSE, 0, FIRMWARE, KERNEL)) == BAD
 
 
-def test_failure_of_files_changed_after_permission_counts_for_the_claim() -> None:
+def test_failure_is_reported_for_claimed_change_even_if_files_changed() -> None:
     failed = replace(trials.condemned(trials.OTHER), at=at(10))
     trial = replace(trials.BACK, candidate=trials.OTHER, condemned=(failed,))
     booted = short_fingerprint(trials.OTHER.boot_set.fingerprint)
@@ -183,7 +183,7 @@ def test_failure_entry_is_kept_if_new_candidate_has_same_parts() -> None:
     assert say(REARMED, BAD, wanted=NEW) == BAD
 
 
-def test_failure_does_not_block_nodes_that_add_the_same_possible_fix() -> None:
+def test_failure_does_not_block_nodes_with_same_possible_fix() -> None:
     told = say(REARMED, BAD, wanted=BOTH.candidate)
     assert told == replace(BAD, unless=(FIRMWARE,))
     assert decide_permission(board(told), "other", BOTH.candidate, now=at(30)).claims
@@ -195,7 +195,7 @@ def test_failure_does_not_block_nodes_that_add_the_same_possible_fix() -> None:
 # --- next ---------------------------------------------------------------------------------------
 
 
-def test_next_entry_is_kept_for_two_days_while_candidate_waits() -> None:
+def test_reboot_request_entry_is_kept_two_days_while_candidate_waits() -> None:
     called = says("me", Said.NEXT, 21)
     assert say(trials.WAITING, called, claim=None) == called
     assert say(trials.WAITING, called, claim=None, minute=10) == called
@@ -296,7 +296,7 @@ def test_retry_removes_all_earlier_entries_of_the_node(said: Said) -> None:
     assert later(trial, entry) == ()
 
 
-def test_soak_failure_is_kept_until_that_boot_set_is_sound_again() -> None:
+def test_soak_failure_is_kept_until_failed_boot_set_is_sound_again() -> None:
     broke = replace(mine(Said.WORSE, 30), why="because worse")
     trial = replace(BROKEN, phase=trials.WAITING.phase, candidate=trials.OTHER)
     entry = goes(trial, broke)

@@ -97,14 +97,14 @@ def test_node_with_corrupt_record_leaves_its_entry_unchanged() -> None:
 # --- calling for the reboot ---------------------------------------------------------------------
 
 
-def test_node_needing_reboot_writes_next_entry_and_requests_reboot() -> None:
+def test_node_needing_reboot_announces_turn_and_requests_reboot() -> None:
     finding = look(CALLING)
     assert (finding.entry, finding.calls) == (NEXT, True)
     again = look(CALLING, NEXT, minute=90)
     assert (again.entry, again.calls) == (NEXT, True)
 
 
-def test_other_node_being_next_blocks_reboot_request_but_not_permission() -> None:
+def test_other_nodes_reboot_request_blocks_own_request_not_permission() -> None:
     finding = look(CALLING, says("worker-1", Said.NEXT, 50))
     assert finding.permission.is_granted
     assert (finding.entry, finding.calls) == (None, False)
@@ -127,7 +127,7 @@ def test_expired_reboot_request_is_withdrawn_before_being_renewed() -> None:
     assert decide_entry_and_permission(board(), CALLING, now=now).calls
 
 
-def test_next_entry_is_updated_to_currently_armed_candidate() -> None:
+def test_reboot_request_entry_is_updated_to_armed_candidate() -> None:
     before = says("me", Said.NEXT, 50, FIRMWARE)
     finding = look(CALLING, before)
     assert finding.entry == says("me", Said.NEXT, 50, KERNEL)

@@ -35,7 +35,7 @@ FAILED = replace(NO, permission=Permission(answer=Answer.FAILED, why="it failed 
 MINUTE = 60.0
 
 
-def test_idle_node_polls_daily_at_its_own_time() -> None:
+def test_idle_node_polls_daily_at_node_specific_time() -> None:
     midnight = datetime(2026, 1, 1, tzinfo=timezone.utc)
     known, now, looks = IDLE, midnight + timedelta(hours=1), []
     for _ in range(5):

@@ -77,7 +77,7 @@ def test_recall_rollback_is_refused_if_previous_has_same_kernel() -> None:
     assert "same kernel" in why_recall_impossible(replace(BLESSED, previous=same), recall)
 
 
-def test_second_node_waits_until_the_first_is_back_and_sound() -> None:
+def test_second_recalled_node_waits_until_first_is_rolled_back_and_sound() -> None:
     first = going("a")
     assert [each.said for each in first.all] == [Said.NEXT]
     assert may_go(poll("a", first))
@@ -89,13 +89,13 @@ def test_second_node_waits_until_the_first_is_back_and_sound() -> None:
     assert poll("a", back, trial=BACK, now="2026-01-09T00:00:00Z").entry is None
 
 
-def test_nodes_with_different_earlier_kernels_take_turns_too() -> None:
+def test_recalled_nodes_take_turns_even_with_different_previous_kernels() -> None:
     other = replace(RECALLED, known_good=trials.OTHER.boot_set)
     assert not may_go(poll("b", going("a"), trial=other))
     assert not may_go(poll("b", going("a"), *returned(2), trial=other))
 
 
-def test_concurrent_rollbacks_are_limited_to_number_completed() -> None:
+def test_concurrent_rollbacks_are_limited_to_completed_rollback_count() -> None:
     assert may_go(poll("c", going("a"), *returned(2)))
     assert not may_go(poll("c", going("a"), going("b"), *returned(2)))
     last = poll("c", *returned(ENOUGH))
@@ -104,7 +104,7 @@ def test_concurrent_rollbacks_are_limited_to_number_completed() -> None:
     assert may_go(decide_entry_and_permission(hurry, this_node(RECALLED), now=at(60)))
 
 
-def test_turn_passes_on_if_nobody_reboots_the_node() -> None:
+def test_recall_turn_expires_if_node_is_not_rebooted() -> None:
     later = "2026-01-03T00:00:00Z"
     own = poll("a", going("a"), now=later)
     assert (may_go(own), own.entry) == (False, None)
@@ -122,7 +122,7 @@ def test_may_reboot_refuses_until_recalled_node_has_its_turn() -> None:
     assert not why_no_permission(RECALLED, None, seen=False)
 
 
-def test_node_that_wants_a_reboot_polls_at_once_and_then_often() -> None:
+def test_recalled_node_polls_immediately_and_then_frequently() -> None:
     membership = Membership(seen=True, looked_at=at(60))
     known = LocalFleetState(
         trial=RECALLED, wanted=None, membership=membership, asked=None, last=None, share=0.5

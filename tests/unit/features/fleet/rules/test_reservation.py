@@ -47,7 +47,7 @@ def test_reservation_ends_with_bless_new_candidate_or_retry() -> None:
     ]
 
 
-def test_others_wait_for_a_reserved_turn_until_it_ends() -> None:
+def test_other_nodes_wait_until_reserved_turn_ends() -> None:
     entry = decide_entry_and_permission(board(), replace(RESERVED, claim=CLAIM), now=at(10)).entry
     assert entry is not None
     assert [each.said for each in entry.all] == [Said.TRYING]
@@ -55,7 +55,7 @@ def test_others_wait_for_a_reserved_turn_until_it_ends() -> None:
     assert decide_entry_and_permission(board(entry), waiting_node(), now=at(71)).entry is None
 
 
-def test_only_a_failure_or_the_operator_ends_a_reserved_turn() -> None:
+def test_reserved_turn_is_revoked_only_by_failure_or_closed_gate() -> None:
     boards = (
         board(says("a", Said.TRYING)),
         board(says("a", Said.WORSE)),
@@ -93,7 +93,7 @@ def test_reboot_flag_is_withheld_after_unanswered_shutdown_requests() -> None:
         assert found == expected
 
 
-def test_candidate_is_overdue_if_it_was_armed_before_this_boot() -> None:
+def test_candidate_armed_before_current_boot_is_overdue() -> None:
     armed = replace(WAITING, story=(Moment(at=at(0), boot=WAITING.boot, text="armed"),))
     assert [has_reboot_missed_candidate(armed, at(10), uptime) for uptime in (599, 600)] == [
         True,

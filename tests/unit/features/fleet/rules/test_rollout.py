@@ -150,18 +150,18 @@ STUCK = {
 
 
 @pytest.mark.parametrize("name", BAD_TWICE.values(), ids=BAD_TWICE)
-def test_mutant_that_boots_bad_candidate_twice_is_detected(name: str) -> None:
+def test_model_detects_mutant_booting_bad_candidate_twice(name: str) -> None:
     with MUTANTS[name].alive():
         assert _booted_twice(Rollout("aa", bad="a", newer="a"))
 
 
 @pytest.mark.parametrize("name", STUCK.values(), ids=STUCK)
-def test_mutant_that_stalls_good_candidate_is_detected(name: str) -> None:
+def test_model_detects_mutant_stalling_good_candidate(name: str) -> None:
     with MUTANTS[name].alive():
         assert _stuck(Rollout("aB"))
 
 
-def test_mutant_that_deadlocks_failed_nodes_is_detected() -> None:
+def test_model_detects_mutant_deadlocking_failed_nodes() -> None:
     rule = "entry.unless and {*entry.unless} <= {*candidate.parts}"
     with MUTANTS[f"decision._is_blocking_failure: {rule} -> False"].alive():
         assert _stuck(Rollout("aa", worse="a", newer="a", next=MORE))

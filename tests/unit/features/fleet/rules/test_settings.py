@@ -30,7 +30,7 @@ def test_unknown_setting_is_reported_but_does_not_block_trials() -> None:
     assert decide_permission(board, "me", NEW, now=at(0)).is_granted
 
 
-def test_lists_are_split_at_commas_and_lines() -> None:
+def test_list_settings_are_split_at_commas_and_newlines() -> None:
     data = {"first": "a, b\ncanary-*", "recall": "6.12.9-amd64, argument console=tty0,9600\n \n"}
     rules = parse_board(data, "1").rules
     assert rules.first == ("a", "b", "canary-*")

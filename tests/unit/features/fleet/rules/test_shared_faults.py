@@ -91,7 +91,7 @@ def test_external_fault_is_never_written_as_failure_and_leaves_no_entry() -> Non
 
 
 @pytest.mark.parametrize("story", [CUT_OFF_ON_BOTH, BROKEN_ON_BOTH, (*CUT_OFF_ON_BOTH, SOUND)])
-def test_result_of_boot_comparison_is_published_promptly_and_only_once(
+def test_known_good_comparison_result_is_published_promptly_and_once(
     story: tuple[Step, ...],
 ) -> None:
     for polled, is_news in ((story[:-1], True), (story, False)):

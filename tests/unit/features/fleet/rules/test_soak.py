@@ -62,13 +62,13 @@ BEGUN = poll(None, 20)
 CONFIRMED = poll(BEGUN, 50)
 
 
-def test_next_node_follows_once_the_soak_is_confirmed() -> None:
+def test_next_node_gets_permission_once_soak_is_confirmed() -> None:
     assert poll(BEGUN, 49) == BEGUN
     assert next_node(BEGUN, 52).why == "me has just proven it, and its soak time has not passed"
     assert next_node(CONFIRMED, 50).is_granted
 
 
-def test_node_that_never_confirms_soak_blocks_fleet_and_is_named() -> None:
+def test_unconfirmed_soak_blocks_fleet_and_names_silent_node() -> None:
     answer = next_node(BEGUN, 1400)
     assert (answer.answer, answer.why[:13]) == (Answer.WAIT, "me is silent:")
     assert poll(BEGUN, 60, seen=None) == BEGUN
@@ -82,7 +82,7 @@ def test_soak_is_serialized_as_trying_then_sound_for_older_releases() -> None:
     assert (written["is"], written["at"]) == ("sound", at(20))
 
 
-def test_success_of_an_older_release_counts_by_its_age() -> None:
+def test_success_from_older_release_counts_once_soak_time_has_passed() -> None:
     old = says("old", Said.SOUND, 20)
     assert [next_node(old, minute).is_granted for minute in (49, 50)] == [False, True]
 
@@ -101,7 +101,9 @@ def test_reboot_starts_the_soak_again() -> None:
         (WELL, replace(BLESSED, running=trials.OTHER), "it does not run the change now"),
     ],
 )
-def test_time_out_of_service_does_not_count(seen: SoakObservation, trial: Trial, why: str) -> None:
+def test_time_out_of_service_does_not_count_towards_soak(
+    seen: SoakObservation, trial: Trial, why: str
+) -> None:
     paused = poll(BEGUN, 40, seen, trial)
     assert poll(paused, 100, seen, trial) == paused
     assert next_node(paused, 100).why == f"me cannot confirm its soak: {why}"
@@ -118,7 +120,7 @@ def test_pod_problems_or_unsure_verdict_delay_soak_confirmation(
     assert poll(held, 600) == CONFIRMED
 
 
-def test_worse_verdict_counts_for_as_long_as_the_soak_is_not_confirmed() -> None:
+def test_worse_verdict_is_reported_only_until_soak_is_confirmed() -> None:
     broken = replace(BLESSED, judged=trials.WORSE)
     assert poll(BEGUN, 600, trial=broken).said is Said.WORSE
     assert poll(CONFIRMED, 600, STUCK, broken) == CONFIRMED

@@ -104,7 +104,7 @@ def test_empty_history_is_backfilled_from_trial_record() -> None:
     assert trial.changes == OUTLOOK.changes
 
 
-def test_failure_missing_from_trial_log_gets_minimal_entry() -> None:
+def test_failure_missing_from_timeline_gets_minimal_entry() -> None:
     node = Node()
     node.trial = replace(TRIAL, story=())
     node.remember("2026-12-21T05:00:00Z")
