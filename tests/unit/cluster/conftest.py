@@ -1,5 +1,5 @@
 """Gives the tests here an API server, and a host with a kubelet's credential for it."""
 
-from tests.unit.cluster.fixtures import api, compared, host, keys, real, server, stranger
+from tests.unit.cluster.fixtures import api, compared, host, server
 
-__all__ = ["api", "compared", "host", "keys", "real", "server", "stranger"]
+__all__ = ["api", "compared", "host", "server"]
