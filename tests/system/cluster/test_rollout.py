@@ -2,6 +2,7 @@
 
 import json
 import re
+import time
 
 import pytest
 
@@ -62,6 +63,8 @@ def test_second_node_waits_while_first_node_tries_good_update(cluster: Cluster) 
     cluster.wait("n2 is labelled", lambda: labels(cluster, "n2") == ["armed", old, release])
     cluster.reboot_by_kured("n1")
     cluster.wait("the trial runs", lambda: cluster.condition("n1") == ON_TRIAL)
+    # Not --boot: in a container, journald may record the boot id of the host.
+    since = f"--since=@{time.time():.0f}"
     status = show(cluster)
     assert row(status, "n1").startswith("trying ")
     assert row(status, "n2") == f"waiting {old} {release} n1 tries it first"
@@ -75,7 +78,7 @@ def test_second_node_waits_while_first_node_tries_good_update(cluster: Cluster) 
     assert state["known_good"]["release"] == release
     assert state["verdict"]["undecided"] == {}
     assert state["verdict"]["checks"]["proof"] == "pass"
-    log = first.machine.run(("journalctl", "--boot", "--unit=trialboot-reach@*"))
+    log = first.machine.run(("journalctl", since, "--unit=trialboot-reach@*"))
     assert "Finished trialboot-reach@" in log
     assert "Failed" not in log
     cluster.start_kured("n1")
