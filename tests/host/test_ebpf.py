@@ -263,6 +263,7 @@ def test_host_without_attachments_gives_empty_result_not_unknown(inside: Inside)
 
 def test_attachments_are_unknown_without_capabilities(inside: Inside) -> None:
     def read() -> tuple[Attachment, ...] | Unknown:
+        _read()  # imports pyroute2 while its files can still be read
         os.setresuid(65534, 65534, 65534)
         return read_attachments(_HOST)
 
