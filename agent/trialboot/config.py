@@ -254,7 +254,7 @@ def read_config_files(host: Host) -> dict[str, bytes]:
 
 
 def _list_config_paths(host: Host) -> list[str]:
-    found = list_drop_ins(host)  # first, so that a permission error names their folder
+    found = list_drop_in_files(host)  # first, so that a permission error names their folder
     with reraise_oserror_as(ConfigError, PATH):
         return [PATH, *found] if host.exists(PATH) else found
 
@@ -264,7 +264,7 @@ def _read_file(host: Host, path: str) -> bytes:
         return host.path(path).read_bytes()
 
 
-def list_drop_ins(host: Host) -> list[str]:
+def list_drop_in_files(host: Host) -> list[str]:
     """Return the paths of the drop-ins by name, and `DISARMED` last. Raises `ConfigError`."""
     folder = host.path(DROP_INS)
     with reraise_oserror_as(ConfigError, DROP_INS):
@@ -303,7 +303,7 @@ def parse_and_validate_settings(document: Document) -> tuple[dict[str, Any], lis
     for key, value in tuple(values.items()):
         place = tuple(key.split("."))
         for item, why in _iter_value_errors(key, value):
-            mistakes.append(Mistake(document.line_of(place, item), why))
+            mistakes.append(Mistake(document.find_line_number(place, item), why))
             values.pop(key, None)
     for key in _NAME_LIST_KEYS & values.keys():
         values[key] = tuple(filter(None, values[key]))  # ignore empty names: 0.1.0 accepted them

@@ -20,12 +20,13 @@ from tests.host.bpf_loader import Attach, ProgType, TcParent
 from tests.host.conftest import own_sysfs, run_inside, sh
 
 _ROUNDS: Final = 5
-_IMPORT: Final = (
-    "from trialboot.host.door import Host\nfrom trialboot.verify.sample import sample_network\n"
-)
+_IMPORT: Final = """\
+from trialboot.host.door import Host
+from trialboot.verify.sample import take_network_sample
+"""
 # VmHWM: ru_maxrss is handed down by whoever started the process.
 _SAMPLE: Final = f"""{_IMPORT}
-network = sample_network(Host())
+network = take_network_sample(Host())
 held = next(line for line in open("/proc/self/status") if line.startswith("VmHWM"))
 print(len(network.attachments), len(network.routes), held.split()[1])
 """

@@ -92,7 +92,7 @@ def _seconds(host: Host, made: tuple[BootSet, dict[str, str]], *, modules: bool)
     )
     boot_sets.delete_boot_set(host, boot_set.fingerprint, cache)
     before = time.monotonic()
-    boot_sets.keep_boot_set(host, boot_set, sources, cache)
+    boot_sets.store_boot_set_in_vault(host, boot_set, sources, cache)
     return time.monotonic() - before
 
 
@@ -117,7 +117,7 @@ def _linked(host: Host, tree: str) -> float:
 def _space(host: Host) -> dict[str, Any]:
     """Tell what is on disk beyond the packages' own files; the peer is what a copy would add."""
     kept = [*host.path(BOOT_SETS).rglob("*"), *host.path(KEPT_FIRMWARE).rglob("*")]
-    own = room.vault_exclusive_bytes(host) + sum(
+    own = room.count_bytes_used_only_by_vault(host) + sum(
         _allocated(path) for path in kept if path.is_dir()
     )
     copied = sum(_allocated(path) for path in host.path("lib").rglob("*"))

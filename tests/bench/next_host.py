@@ -176,7 +176,7 @@ def _make_known_good(root: Path) -> None:
         firmware="/lib/firmware",
         modules=f"/lib/modules/{good.release}",
     )
-    boot_sets.keep_boot_set(host, good, sources, cache)
+    boot_sets.store_boot_set_in_vault(host, good, sources, cache)
     Grub(host).install(parts.boot_files(host, good.fingerprint))
     hash_cache.save(host, cache)
     trial = Trial(known_good=good, pinned=True, running=outlook.running)

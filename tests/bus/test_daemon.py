@@ -178,7 +178,7 @@ def apt_runs(machine: Machine, *plan: str) -> None:
     note(machine, 301, "end")
 
 
-def test_boot_change_from_package_run_is_armed(machine: Machine) -> None:
+def test_boot_set_changed_by_package_run_is_armed(machine: Machine) -> None:
     machine.runs()
     machine.script(snapshot=[outlook(GOOD, NEW)])
     note(machine, 300, "end")
@@ -228,7 +228,7 @@ def test_killed_package_run_still_triggers_snapshot(machine: Machine) -> None:
     assert (run["state"], run["manager"]) == ("interrupted", "apt")
 
 
-def test_kernel_package_run_triggers_immediate_notice_before_arming(
+def test_kernel_install_writes_notice_file_before_change_is_armed(
     machine: Machine,
 ) -> None:
     machine.runs()
@@ -280,7 +280,7 @@ def test_snapshot_taken_during_package_run_is_ignored(machine: Machine) -> None:
     wait_for("the arming", lambda: machine.state()["phase"] == "armed")
 
 
-def test_change_is_armed_even_if_snapshot_for_apt_notice_fails_to_start(machine: Machine) -> None:
+def test_change_is_armed_even_if_snapshot_unit_first_fails_to_start(machine: Machine) -> None:
     machine.runs()
     machine.script(snapshot=[{"refuse": "no"}])
     apt_runs(machine, "linux-image-6.2 - - none < 6.2 amd64 none /a.deb")
@@ -362,7 +362,7 @@ def test_verification_is_repeated_when_contract_becomes_learnable(
 
 
 @pytest.mark.parametrize(("unit", "verifications"), [("frr.service", 2), ("cron.service", 1)])
-def test_restart_of_configured_unit_triggers_verification_but_cron_does_not(
+def test_unit_restart_triggers_verification_only_if_unit_is_configured(
     machine: Machine, unit: str, verifications: int
 ) -> None:
     machine.configure(f'{ARMED}verify.units = ["frr.service"]\n')
@@ -373,7 +373,7 @@ def test_restart_of_configured_unit_triggers_verification_but_cron_does_not(
     assert len(machine.starts(VERIFY)) == verifications
 
 
-def test_state_shows_verifying_flag_and_previous_verdict_during_verification(
+def test_state_keeps_previous_verdict_while_verification_is_running(
     machine: Machine,
 ) -> None:
     settled(machine)
@@ -419,7 +419,7 @@ def test_trial_is_verified_even_during_package_run(machine: Machine) -> None:
 
 
 @pytest.mark.parametrize("cordons", [True, False])
-def test_worse_verdict_outside_trial_cordons_if_configured_and_never_reboots(
+def test_worse_verdict_at_rest_cordons_if_configured_but_does_not_reboot(
     machine: Machine, *, cordons: bool
 ) -> None:
     machine.configure(f"{ARMED}verify.cordon_at_rest = {str(cordons).lower()}\n")
@@ -443,7 +443,7 @@ def test_worse_verdict_outside_trial_cordons_if_configured_and_never_reboots(
 LACKING = replace(NEW, objections=("ice is missing from the next kernel",))
 
 
-def test_change_failing_pre_check_is_not_armed_until_allowed(
+def test_change_with_objection_is_armed_only_after_allow_command(
     machine: Machine,
 ) -> None:
     machine.script(snapshot=[outlook(), outlook(), outlook(GOOD, LACKING)])
@@ -505,13 +505,13 @@ def test_previous_known_good_is_kept_while_current_is_damaged(machine: Machine) 
     assert machine.decision().trial.previous == OLDER.boot_set
 
 
-def test_package_hook_notes_written_before_daemon_start_are_processed(machine: Machine) -> None:
+def test_package_hook_events_from_before_daemon_start_are_processed(machine: Machine) -> None:
     machine.write("/var/lib/trialboot/spool/1.ev", "event=end\nend\n")
     machine.runs()
     assert machine.state()["counters"]["transactions"] == 1
 
 
-def test_metrics_rendering_is_coalesced_for_burst_of_changes(machine: Machine) -> None:
+def test_burst_of_state_changes_renders_metrics_at_most_twice(machine: Machine) -> None:
     machine.runs()
     machine.later(3)
     wait_for("the page", lambda: machine.starts(RENDER))
@@ -590,7 +590,7 @@ def test_verify_worker_error_before_deadline_is_retried_within_trial(machine: Ma
 @pytest.mark.parametrize(
     "ends", [{"result": "canceled"}, judgement(Outcome.WORSE)], ids=["canceled", "worse"]
 )
-def test_canceled_or_worse_verification_during_shutdown_is_discarded(
+def test_verification_during_shutdown_is_discarded_if_canceled_or_worse(
     machine: Machine, ends: dict[str, Any], units: dict[str, list[str]]
 ) -> None:
     machine.configure(f'{ARMED}verify.unsure = "roll-back"\n')
@@ -616,7 +616,7 @@ OFTEN_ENOUGH = "verify.repeat_seconds = 86400\n"
     [failing("snapshot", "timed out"), outlook(Unknown("no /boot yet"), NEW)],
     ids=["failed", "unknown"],
 )
-def test_trial_missed_by_first_snapshot_is_still_rolled_back_if_worse(
+def test_worse_trial_is_rolled_back_even_if_first_snapshot_is_unusable(
     machine: Machine, first: dict[str, Any]
 ) -> None:
     machine.configure(f"{ARMED}{OFTEN_ENOUGH}")
@@ -630,7 +630,7 @@ def test_trial_missed_by_first_snapshot_is_still_rolled_back_if_worse(
     assert phase(reboot) == "condemned"
 
 
-def test_verification_predating_trial_detection_does_not_bless(machine: Machine) -> None:
+def test_verification_started_before_trial_is_detected_does_not_bless(machine: Machine) -> None:
     """It began with the terms of a host at rest, and may have taken no contract for none."""
     on_trial(machine, Outcome.SOUND)
     machine.script(
@@ -671,7 +671,7 @@ def test_hanging_package_run_delays_rollback_but_not_trial_verdict(machine: Mach
         assert machine.reboots() == []
 
 
-def test_pin_job_of_previous_daemon_is_not_mistaken_for_new_request(
+def test_restarted_daemon_still_unpins_if_earlier_pin_job_is_running(
     machine: Machine,
 ) -> None:
     """To systemd a start of what is starting is that same job."""
@@ -727,7 +727,7 @@ def _is_starting(machine: Machine) -> None:
     machine.rests()
 
 
-def test_sound_verdict_during_shutdown_still_blesses(machine: Machine) -> None:
+def test_candidate_is_blessed_if_sound_verdict_arrives_during_shutdown(machine: Machine) -> None:
     """Else the reboot would condemn it as one that went down before it was proven."""
     on_trial(machine, Outcome.SOUND)
     machine.write("/units.json", json.dumps({"starting": ["logind"]}))
@@ -807,7 +807,7 @@ def test_observe_mode_gives_verdict_without_pin_reboot_or_cordon(
     assert store.load_desired_state(machine.host) is None
 
 
-def test_failing_trial_is_not_rolled_back_after_switch_to_observe_mode(machine: Machine) -> None:
+def test_failing_trial_is_not_rolled_back_in_observe_mode(machine: Machine) -> None:
     on_trial(machine, Outcome.WORSE)
     machine.configure(OBSERVE)
     machine.runs()
@@ -817,7 +817,7 @@ def test_failing_trial_is_not_rolled_back_after_switch_to_observe_mode(machine: 
 
 
 @pytest.mark.parametrize("text", ["", "# cut off\n"])
-def test_config_without_mode_keeps_armed_host_armed(machine: Machine, text: str) -> None:
+def test_host_stays_armed_if_config_lacks_mode_setting(machine: Machine, text: str) -> None:
     machine.remembers(Decision(trial=EARNED))
     machine.configure(text)
     machine.script(snapshot=[outlook(GOOD, GOOD)])
@@ -828,7 +828,7 @@ def test_config_without_mode_keeps_armed_host_armed(machine: Machine, text: str)
     assert machine.starts(PIN) == []
 
 
-def test_known_good_is_unpinned_after_next_boot_is_unknown_for_a_day(machine: Machine) -> None:
+def test_known_good_is_unpinned_if_next_boot_stays_unknown_for_a_day(machine: Machine) -> None:
     machine.remembers(Decision(trial=EARNED))
     machine.script(snapshot=[outlook(GOOD, Unknown("GRUB_DEFAULT is odd"))])
     machine.runs()
@@ -874,7 +874,7 @@ def test_failed_unpin_is_reported_and_retried_without_blocking_verdict(
     assert machine.state()["trouble"] == []
 
 
-def test_corrupt_decision_record_without_backup_forces_report_only(machine: Machine) -> None:
+def test_daemon_takes_no_action_if_decision_is_corrupt_and_has_no_backup(machine: Machine) -> None:
     machine.write("/var/lib/trialboot/decision.json", "{")
     machine.script(snapshot=[outlook(GOOD, NEW)], verify=[judgement(Outcome.WORSE)])
     machine.runs()
@@ -915,7 +915,7 @@ def test_failed_pin_is_reported_and_retried(machine: Machine) -> None:
     assert machine.state()["pinned"] is True
 
 
-def test_stale_snapshot_does_not_fail_candidate_after_late_one_shot(
+def test_candidate_stays_armed_if_one_shot_is_set_only_after_reboot(
     machine: Machine,
 ) -> None:
     """The one-shot could not be set; the known-good was booted; now it can be set."""
@@ -960,7 +960,7 @@ def test_rollback_reports_inhibitor_lock_and_overrides_it_after_timeout(machine:
     assert machine.reboots()[0]["flags"] == 16, "past the locks"
 
 
-def test_last_minute_apt_inhibitor_lock_blocks_rollback_reboot(
+def test_rollback_reboot_is_blocked_if_apt_takes_inhibitor_lock_late(
     machine: Machine,
 ) -> None:
     on_trial(machine, Outcome.WORSE)
@@ -1128,7 +1128,7 @@ def test_full_run_filesystem_does_not_prevent_rollback(machine: Machine) -> None
     assert machine.decision().trial.phase is Phase.CONDEMNED
 
 
-def test_unstarted_pin_job_does_not_report_stale_error(
+def test_pin_job_start_failure_is_reported_instead_of_old_worker_error(
     machine: Machine,
 ) -> None:
     """As where /boot cannot be mounted: the worker does not get as far as to forget it."""
@@ -1219,7 +1219,7 @@ def test_retry_command_during_pin_job_is_applied_after_job_ends(
     assert machine.state()["trouble"] == []
 
 
-def test_invalid_config_on_reload_is_reported_and_previous_config_kept(
+def test_reload_reports_invalid_config_and_keeps_previous_config(
     machine: Machine,
 ) -> None:
     machine.runs()
@@ -1357,7 +1357,7 @@ def test_unreachable_api_server_delays_rollback_only_briefly(machine: Machine) -
     assert len(machine.reboots()) == 1
 
 
-def test_full_vault_unarms_candidate_and_records_missing_space(
+def test_full_vault_cancels_arming_and_records_required_space(
     machine: Machine,
 ) -> None:
     machine.remembers(Decision(trial=EARNED))

@@ -46,7 +46,7 @@ def test_disarming_during_pre_reboot_notifications_cancels_reboot(machine: Machi
     [Keep(NEW.boot_set, NEW.entry), PinKnownGood(GOOD.boot_set), BootOnce(NEW.entry)],
     ids=lambda action: type(action).__name__,
 )
-def test_stored_pin_action_is_not_performed_in_observe_mode(
+def test_pending_boot_loader_action_is_not_performed_in_observe_mode(
     machine: Machine, action: Action
 ) -> None:
     """The host was disarmed while no daemon ran, and the last one had left this action undone."""

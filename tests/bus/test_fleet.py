@@ -34,7 +34,7 @@ def member(machine: Machine) -> Machine:
     return machine
 
 
-def test_fleet_wait_answer_blocks_may_reboot(
+def test_may_reboot_is_denied_while_fleet_withholds_permission(
     member: Machine,
 ) -> None:
     member.script(fleet=[answers(Permission(answer=Answer.WAIT, why="worker-1 tries it first"))])
@@ -48,7 +48,7 @@ def test_fleet_wait_answer_blocks_may_reboot(
     assert units.count(FLEET) == 1
 
 
-def test_go_alone_command_overrides_fleet_wait(member: Machine) -> None:
+def test_go_alone_command_permits_reboot_without_fleet_approval(member: Machine) -> None:
     member.script(fleet=[answers(Permission(answer=Answer.WAIT, why="worker-1 tries it first"))])
     member.runs()
     wait_for("the answer", lambda: member.state()["fleet"]["answer"])

@@ -13,7 +13,7 @@ pytestmark = pytest.mark.bus
 REFUSED = replace(NEW, objections=("its kernel refused a program of the CNI",))
 
 
-def test_change_is_rehearsed_after_one_minute_and_unarmed_on_refusal(
+def test_armed_change_is_withdrawn_if_rehearsal_refuses_it(
     machine: Machine,
 ) -> None:
     armed, refused = outlook(GOOD, NEW, unrehearsed=True), outlook(GOOD, REFUSED)

@@ -17,7 +17,7 @@ from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import TrialbootError
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.gate.armed import (
-    armed_since,
+    candidate_armed_time,
     candidate_if_armed,
     has_fleet_answer_for_candidate,
 )
@@ -193,7 +193,11 @@ class Looks:
         member = self._member(known, now)
         found = decide_entry_and_permission(board, member, now=now)
         after = build_poll_record(board, member, found, boot=self._boot, now=now)
-        if after != known.last or found.entry != board.entry_of(self._node) or not membership.seen:
+        if (
+            after != known.last
+            or found.entry != board.entry_for_node(self._node)
+            or not membership.seen
+        ):
             return _Quiet()
         if found.permission != asked.permission:
             asked = replace(asked, at=now, permission=found.permission)
@@ -207,7 +211,7 @@ class Looks:
         )
 
     def _member(self, known: LocalFleetState, now: str) -> ThisNode:
-        since, uptime = armed_since(known.trial), self._agenda.seconds - self._started
+        since, uptime = candidate_armed_time(known.trial), self._agenda.seconds - self._started
         is_overdue = bool(since) and seconds_between(since, now) > uptime
         return ThisNode(
             node=self._node,

@@ -32,7 +32,7 @@ from trialboot.core.trial.events import Booted, Event, Judgement, Recalled, Seen
 from trialboot.core.trial.may_reboot import reboot_obstacles
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.reboot import next_boot_differs, why_held_back
+from trialboot.core.trial.reboot import why_change_held_back, will_next_boot_set_differ
 from trialboot.core.trial.values import Choice, Decision, Phase, pinned_boot_set
 from trialboot.core.verify.verdict import Outcome, Verdict
 from trialboot.daemon import performing
@@ -102,7 +102,7 @@ class Machine:
         shutil.rmtree(self.host.path("/run"), ignore_errors=True)
         write(self.host.root, "/proc/sys/kernel/random/boot_id", f"{self.boot}\n")
         write(self.host.root, "/proc/uptime", "0.00 0.00\n")
-        self.decision = store.load_decision(self.host)
+        self.decision = store.load_or_recover_decision(self.host)
         self.outlook: Outlook | None = None
         self._looks = Looks(
             self.host,
@@ -213,7 +213,9 @@ class Machine:
     def has_ended_trial(self) -> bool:
         """Answer what kured waits for after a reboot: another one is safe, if it tries nothing."""
         permission = self._looks.why_no_permission
-        held_back = why_held_back(self.decision.trial, self.outlook, no_permission=permission)
+        held_back = why_change_held_back(
+            self.decision.trial, self.outlook, no_permission=permission
+        )
         return set(self._against_reboot()) <= {held_back}
 
     def _against_reboot(self) -> tuple[str, ...]:
@@ -230,7 +232,8 @@ class Machine:
         """Answer «trialboot next --exit-code»."""
         permission = self._looks.why_no_permission
         return (
-            next_boot_differs(self.decision.trial, self.outlook, no_permission=permission) is True
+            will_next_boot_set_differ(self.decision.trial, self.outlook, no_permission=permission)
+            is True
         )
 
     def is_reboot_required(self) -> bool:
@@ -290,15 +293,15 @@ class Machine:
 
     # --- what decisions do to the host: called by `performing` ----------------------------------
 
-    def save(self, decision: Decision) -> None:
+    def persist_decision(self, decision: Decision) -> None:
         store.save_decision(self.host, decision)
         self.decision = decision
 
-    def save_for_this_boot(self, decision: Decision) -> None:
+    def persist_decision_for_this_boot(self, decision: Decision) -> None:
         store.save_volatile_decision(self.host, decision)
         self.decision = decision
 
-    def pin(self, actions: Sequence[Action]) -> None:
+    def perform_pin_actions(self, actions: Sequence[Action]) -> None:
         """Do what the pin worker does with a one-shot."""
         trial = self.decision.trial
         if trial.phase is not Phase.ARMED:

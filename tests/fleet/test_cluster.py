@@ -56,11 +56,11 @@ def test_recall_rolls_back_all_nodes(keys, tmp_path):
     assert (result.proven, result.running, result.idle) == (NODES, 0, 1)
 
 
-def test_missing_trial_report_blocks_rollout(keys, tmp_path):
+def test_rollout_stops_if_first_node_never_reports_its_trial(keys, tmp_path):
     assert play(replace(BAD, is_silent=True), keys, tmp_path).tried == 1
 
 
-def test_one_false_success_report_does_not_spread_bad_update(keys, tmp_path):
+def test_bad_update_does_not_spread_if_one_node_falsely_reports_success(keys, tmp_path):
     assert play(replace(BAD, liars=1), keys, tmp_path).tried == 1
 
 
@@ -75,7 +75,7 @@ def test_skipping_redundant_polls_does_not_change_simulation_result(keys, tmp_pa
     assert play(story, keys, tmp_path / "spared") == sent
 
 
-def test_only_one_of_simultaneously_rebooting_nodes_tries_update(keys, tmp_path):
+def test_only_one_node_tries_update_when_all_reboot_at_once(keys, tmp_path):
     with ApiServer(keys) as server:
         server.add_board()
         cluster = Cluster(replace(GOOD, nodes=12), keys, server, tmp_path)
@@ -90,5 +90,7 @@ def test_only_one_of_simultaneously_rebooting_nodes_tries_update(keys, tmp_path)
 
 def test_simulation_detects_injected_concurrent_trials_bug(keys, tmp_path):
     mutants = {mutant.name: mutant for mutant in mutants_of(decision)}
-    with mutants["decision._entry_holds_turn: return entry.is_under_way -> return ()"].alive():
+    with mutants[
+        "decision._does_entry_hold_rollout_turn: return entry.is_under_way -> return ()"
+    ].alive():
         assert play(replace(BAD, rebooter=Rebooter.NIGHTLY, days=2), keys, tmp_path).tried > 1

@@ -18,7 +18,7 @@ from tests.host.conftest import sh
 from tests.host.net_processes import machine, within
 from trialboot.core.verify.cluster_view import Backend, ClusterView, Service
 from trialboot.host.door import Host
-from trialboot.host.netns import enter_namespace, read_process_namespace
+from trialboot.host.netns import enter_namespace, read_process_network_namespace
 
 Routing = Literal["flannel", "routes", "cilium"]
 """A tunnel whose ends the routes name, plain routes, or a tunnel whose ends only a file names."""
@@ -52,7 +52,7 @@ class Cluster:
             ip link set lan up
             """,
         )
-        with enter_namespace(Host(), read_process_namespace(Host(), self.router)):
+        with enter_namespace(Host(), read_process_network_namespace(Host(), self.router)):
             self.stack.enter_context(socket.create_server(("10.0.0.1", 6443), backlog=128))
         for number in (1, *OTHERS):
             self._start_node(number)
@@ -156,7 +156,7 @@ class Cluster:
 
     def _serve_dns(self, pid: int) -> None:
         number = next((n for n, other in self.nodes.items() if other == pid), 1)
-        with enter_namespace(Host(), read_process_namespace(Host(), pid)):
+        with enter_namespace(Host(), read_process_network_namespace(Host(), pid)):
             server = self.stack.enter_context(socket.socket(type=socket.SOCK_DGRAM))
         server.bind((f"10.244.{number}.2", 53))
         threading.Thread(target=_answer_queries, args=(server,), daemon=True).start()

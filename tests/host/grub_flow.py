@@ -126,7 +126,7 @@ def arm(grub: Grub, work: Path) -> dict[str, object]:
         command_line='root=UUID=x ro "dyndbg=file x.c +p" quiet a;b panic=10',
     )
     sources = boot_sets.BootSetSources(kernel=kernel, initrds=(initrd,), firmware=str(firmware))
-    boot_sets.keep_boot_set(grub.host, boot_set, sources)
+    boot_sets.store_boot_set_in_vault(grub.host, boot_set, sources)
     grub.install(parts.boot_files(grub.host, boot_set.fingerprint))
     candidate = EntryId(told(grub.state())[1])
     grub.make_default(KNOWN_GOOD)

@@ -22,7 +22,7 @@ import pytest
 from tests.host.conftest import own_sysfs, sh
 from trialboot.core.verify.facts import Network
 from trialboot.host.door import Host
-from trialboot.verify.sample import sample_network
+from trialboot.verify.sample import take_network_sample
 
 PLUGINS = Path("/usr/lib/cni")
 OTHER_NODES = (2, 3)
@@ -63,7 +63,7 @@ def boot(pods: Sequence[Pod], block: int = 1, fault: str = "") -> Boot:
     sh(fault)
     _settle()
     unreached = _unreached(pods, addresses)  # first: a sample shows who answered such traffic
-    return Boot(network=sample_network(Host()), unreached=unreached)
+    return Boot(network=take_network_sample(Host()), unreached=unreached)
 
 
 # --- what this machine must have -----------------------------------------------------------------

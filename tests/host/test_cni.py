@@ -9,7 +9,7 @@ from tests.host.conftest import Inside, sh
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.facts import Cni
 from trialboot.host.door import Host
-from trialboot.host.processes import find_live_processes
+from trialboot.host.processes import find_live_processes_by_name
 from trialboot.readers.cni.inventory import read_cni_inventory
 from trialboot.readers.network_sysctls_and_modules import read_sysctls
 
@@ -30,7 +30,7 @@ def _read() -> tuple[dict[str, str], Cni, list[int]]:
     name = Path("/proc/self/comm").read_text(encoding="utf-8").strip()
     ours = [
         p.pid
-        for p in find_live_processes(Host(), (name,))
+        for p in find_live_processes_by_name(Host(), (name,))
         if p.pid == os.getpid() and p.age < 3600
     ]
     return (
@@ -40,7 +40,7 @@ def _read() -> tuple[dict[str, str], Cni, list[int]]:
     )
 
 
-def test_sysctls_and_own_process_are_read_from_real_proc(inside: Inside) -> None:
+def test_sysctls_and_test_process_are_read_from_real_procfs(inside: Inside) -> None:
     settings, cni, ours = inside(_read)
 
     assert settings["net.ipv4.conf.lxc1.rp_filter"] == "2"

@@ -15,7 +15,7 @@ from tests.host.conftest import Inside, own_sysfs, sh
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.facts import Attachment, BpfObjects
 from trialboot.host.door import Host
-from trialboot.readers.ebpf import parse_cgroup_root, read_attachments
+from trialboot.readers.ebpf import parse_cgroup_root, read_bpf_attachments
 from trialboot.readers.ebpf_objects import read_bpf_objects
 
 pytestmark = pytest.mark.host
@@ -30,7 +30,7 @@ ip link set eth1 up
 
 
 def _read(cgroup: Path | None = None) -> list[Attachment]:
-    read = read_attachments(_HOST, cgroup=str(cgroup) if cgroup else None)
+    read = read_bpf_attachments(_HOST, cgroup=str(cgroup) if cgroup else None)
     assert not isinstance(read, Unknown), read.why
     # Of the machine that the tests run on: its root cgroup, and its sockmaps and netfilter links.
     ours = ("map:trialboot", "dev:", "netns:self", "cgroup:root" if cgroup else "dev:")
@@ -163,7 +163,7 @@ def test_cgroup_programs_attached_directly_or_by_link_are_read_back(inside: Insi
 
 def test_attachments_are_readable_from_real_cgroup_root(inside: Inside) -> None:
     def read() -> tuple[Attachment, ...] | Unknown:
-        return read_attachments(_HOST)
+        return read_bpf_attachments(_HOST)
 
     assert isinstance(inside(read), tuple)
 
@@ -265,7 +265,7 @@ def test_attachments_are_unknown_without_capabilities(inside: Inside) -> None:
     def read() -> tuple[Attachment, ...] | Unknown:
         _read()  # imports pyroute2 while its files can still be read
         os.setresuid(65534, 65534, 65534)
-        return read_attachments(_HOST)
+        return read_bpf_attachments(_HOST)
 
     found = inside(read)
     assert isinstance(found, Unknown)

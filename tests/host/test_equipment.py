@@ -43,7 +43,7 @@ def test_driver_of_real_interface_is_read(inside: Inside, kind: str) -> None:
     assert found["lo"] == Interface(name="lo", driver="")
 
 
-def test_bridge_ports_are_marked_as_carrying_default_route(inside: Inside) -> None:
+def test_ports_of_default_route_bridge_are_marked_as_default_route_links(inside: Inside) -> None:
     def read() -> dict[str, Interface]:
         sh(
             """

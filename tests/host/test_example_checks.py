@@ -166,7 +166,7 @@ def test_pod_dns_check_queries_from_pod_network_namespace(inside, route, code):
 
 
 @pytest.mark.parametrize(("state", "code"), [("LOGGED_IN", 0), ("FAILED", 2), ("", 2)])
-def test_volumes_check_requires_session_for_each_automatic_iscsi_target(inside, state, code):
+def test_volumes_check_fails_if_automatic_iscsi_target_has_no_session(inside, state, code):
     def node():
         empty_node("/etc", "/var/lib", "/sys")
         folder = "/etc/iscsi/nodes/iqn.2026-01.org.example:disk/10.0.0.9,3260,1"

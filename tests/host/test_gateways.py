@@ -8,7 +8,7 @@ from tests.host.conftest import Inside, sh
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.facts import Gateway
 from trialboot.host.door import Host
-from trialboot.readers.network import read_network, trigger_gateway_resolution
+from trialboot.readers.network import read_network, trigger_gateway_mac_resolution
 
 pytestmark = pytest.mark.host
 
@@ -39,7 +39,7 @@ def _gateways() -> tuple[Gateway, ...]:
 def _ask(commands: str) -> list[tuple[Gateway, ...]]:
     sh(commands)
     before = _gateways()
-    trigger_gateway_resolution(read_network(Host(), Unknown("not asked")))
+    trigger_gateway_mac_resolution(read_network(Host(), Unknown("not asked")))
     until = time.monotonic() + 5
     while time.monotonic() < until and not all(one.answers for one in _gateways()):
         time.sleep(0.05)

@@ -39,7 +39,7 @@ def seen(tmp_path: Path) -> dict[str, Any]:
     return found
 
 
-def test_pin_arm_and_removal_work_with_real_grub_tools(seen: dict[str, Any]) -> None:
+def test_pinning_arming_and_removal_work_with_real_grub_tools(seen: dict[str, Any]) -> None:
     assert "trialboot-known-good" not in seen["own"]
     assert "trialboot_host_default" not in seen["own"]
     assert seen["before"] == [OLD, OLD]
@@ -100,7 +100,7 @@ def run_on_ext4(tmp_path: Path, flow: str) -> Any:
     return json.loads(done.stdout)
 
 
-def test_checkpointed_write_is_visible_without_ext4_journal_replay(tmp_path: Path) -> None:
+def test_file_is_readable_without_ext4_journal_replay_after_checkpoint(tmp_path: Path) -> None:
     found = run_on_ext4(tmp_path, "checkpoint_flow.py")
     assert (found["note"], found["after"]) == ("", "new")
     assert found["before"] == "", (

@@ -177,7 +177,7 @@ def test_no_program_stays_loaded_after_load_test() -> None:
     assert not left
 
 
-def test_all_five_kernel_probes_run_and_tc_probe_is_accepted() -> None:
+def test_all_five_feature_probes_run_and_kernel_accepts_tc_program() -> None:
     found = {probe.name: probe.result for probe in run_feature_probes(Host())}
     assert isinstance(found["a tc program"], Accepted)
     if _release() < SET_RETVAL_REFUSED:
@@ -275,7 +275,7 @@ def test_only_selected_programs_of_object_are_loaded(name: str) -> None:
     assert [program.name for program in found.programs] == ["tail_second"]
 
 
-def test_unused_and_redundant_objects_of_cni_image_are_not_kept(
+def test_unused_and_duplicate_bpf_objects_in_cni_image_are_not_kept(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     host = _node(tmp_path, "6.12.1", {"bpf_sock.o": build("small_enough")})

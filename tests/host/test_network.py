@@ -155,7 +155,7 @@ def test_rules_are_read_back(read: Read) -> None:
     assert rules[10, 77].source == "fd00::/8"
 
 
-def test_extra_rule_selectors_are_read_back(read: Read) -> None:
+def test_routing_rules_with_uncommon_selectors_are_read_back(read: Read) -> None:
     network = read(
         """
         ip rule add not fwmark 0xca6c table 51820 pref 1
@@ -178,7 +178,7 @@ def test_extra_rule_selectors_are_read_back(read: Read) -> None:
     assert {rule.more for rule in network.rules if rule.family == 10} == {()}
 
 
-def test_extra_route_attributes_are_read_back(read: Read) -> None:
+def test_routes_with_uncommon_attributes_are_read_back(read: Read) -> None:
     network = read(
         """
         ip addr add fd00::1/64 dev eth0 nodad
@@ -231,7 +231,7 @@ def test_routes_through_nexthop_objects_are_read_back(read: Read, shown: int) ->
     ]
 
 
-def test_all_zero_address_does_not_break_address_dump(read: Read) -> None:
+def test_addresses_are_readable_if_link_has_all_zero_address(read: Read) -> None:
     network = read("ip addr add 0.0.0.0/8 dev eth0")
 
     assert isinstance(network.addresses, tuple), network.addresses

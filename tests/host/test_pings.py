@@ -15,8 +15,8 @@ from trialboot.core.verify.ping_plan import build_ping_request
 from trialboot.core.verify.pings import ping_subjects_and_lines
 from trialboot.core.verify.proof import (
     Proof,
-    answers_by_traffic_kind,
     check_active_proof,
+    judge_each_traffic_kind,
     update_reachability_baseline,
 )
 from trialboot.core.verify.verdict import CheckAnswer
@@ -63,7 +63,7 @@ def compare(
 def broken(before: tuple[str, ...], now: Proof) -> set[str]:
     failed = (
         k
-        for k, answer in answers_by_traffic_kind(now, before).items()
+        for k, answer in judge_each_traffic_kind(now, before).items()
         if answer is CheckAnswer.FAIL
     )
     return {kind.removeprefix("reach: ").removesuffix(" over IPv4") for kind in failed}
@@ -141,7 +141,7 @@ FAULTS = [
 
 @pytest.mark.parametrize("routing", get_args(Routing))
 @pytest.mark.parametrize(("fault", "subjects"), FAULTS, ids=[f.__name__ for f, _ in FAULTS])
-def test_network_fault_fails_only_affected_ping_kinds(
+def test_network_fault_fails_only_the_affected_pings(
     inside: Inside, routing: Routing, fault: Change, subjects: set[str]
 ) -> None:
     before, now, _ = compare(inside, routing, fault)
@@ -164,7 +164,7 @@ def drain_and_reboot(cluster: Cluster) -> None:
     cluster.move_dns()
 
 
-def test_drained_node_without_bridge_detects_unreachable_other_nodes(inside: Inside) -> None:
+def test_unreachable_peers_are_detected_on_drained_node_without_bridge(inside: Inside) -> None:
     def fault(cluster: Cluster) -> None:
         drain_and_reboot(cluster)
         drop_pod_traffic(cluster)
@@ -214,7 +214,7 @@ def test_harmless_cluster_change_does_not_fail_ping_check(
     assert check_active_proof(now, before).answer is CheckAnswer.PASS
 
 
-def test_policy_blocking_remote_dns_pods_does_not_fail_ping_check(inside: Inside) -> None:
+def test_ping_check_passes_if_network_policy_blocks_remote_dns_pods(inside: Inside) -> None:
     def add_policy(cluster: Cluster) -> None:
         for number in OTHERS:
             cluster.run(number, f"iptables -A INPUT -d 10.244.{number}.2 -j DROP")

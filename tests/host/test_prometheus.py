@@ -219,7 +219,7 @@ def test_every_dashboard_filter_has_label_values(prometheus: Prometheus) -> None
         assert prometheus.get(f"label/{found[2]}/values", **{"match[]": selector})
 
 
-def test_every_alert_rule_triggers_with_node_and_kernel_in_text(prometheus: Prometheus) -> None:
+def test_every_alert_rule_fires_and_names_node_and_kernel(prometheus: Prometheus) -> None:
     eventually(lambda: all(rule["alerts"] for rule in prometheus.rules()))
     rules = prometheus.rules()
     assert [(rule["name"], rule.get("lastError")) for rule in rules if not rule["alerts"]] == []

@@ -17,7 +17,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.verify.proof import Proof, check_active_proof, update_reachability_baseline
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.host.door import Host
-from trialboot.host.netns import Namespace, own_namespace_inode, read_process_namespace
+from trialboot.host.netns import Namespace, own_namespace_inode, read_process_network_namespace
 from trialboot.host.netns import enter_namespace as inside_namespace
 from trialboot.readers.pod_networks import read_pod_network_endpoints
 from trialboot.verify.proof import run_active_proof
@@ -58,7 +58,7 @@ class Node:
             ip route add 10.1.0.0/16 via 10.9.0.1
             """,
         )
-        with inside_namespace(Host(), read_process_namespace(Host(), self.other)):
+        with inside_namespace(Host(), read_process_network_namespace(Host(), self.other)):
             self.stack.enter_context(socket.create_server(("10.9.0.2", 7000)))
 
     def add_pod(
@@ -293,7 +293,7 @@ def test_ipv6_only_gateway_is_reached(on_node: OnNode) -> None:
     assert on_node(look) == {"gateway": ""}
 
 
-def test_up_to_three_pods_are_tried_starting_with_cilium_health_endpoint(on_node: OnNode) -> None:
+def test_proof_tries_at_most_three_pods_with_cilium_health_endpoint_first(on_node: OnNode) -> None:
     def look(made: Node) -> Proof:
         for number, link in enumerate(("lxc3a", "lxc1a", "lxc_health", "lxc2a")):
             made.add_pod(link, number)
@@ -321,7 +321,7 @@ def test_pod_of_nested_node_is_ignored_despite_matching_ifindex(on_node: OnNode)
     assert on_node(look) == (True,)
 
 
-def test_namespace_behind_non_pod_interface_is_not_entered(on_node: OnNode) -> None:
+def test_proof_skips_namespaces_of_non_pod_interfaces(on_node: OnNode) -> None:
     def look(made: Node) -> tuple[Any, Proof]:
         made.add_pod("docker7")
         return read_pod_network_endpoints(Host()), tried("gateway")
@@ -331,11 +331,11 @@ def test_namespace_behind_non_pod_interface_is_not_entered(on_node: OnNode) -> N
     assert proof.pods == ()
 
 
-def test_entering_exited_pod_fails_without_changing_namespace(inside: Inside) -> None:
+def test_entering_namespace_of_exited_pod_fails_without_side_effects(inside: Inside) -> None:
     def look() -> tuple[bool, list[str]]:
         before = own_namespace_inode(Host())
         with machine() as pid:
-            space = read_process_namespace(Host(), pid)
+            space = read_process_network_namespace(Host(), pid)
         told = [_refusal(gone) for gone in (space, Namespace(os.getpid(), space.inode))]
         return own_namespace_inode(Host()) == before, told
 
@@ -362,7 +362,7 @@ def test_unprivileged_process_can_list_but_not_enter_pods(on_node: OnNode) -> No
     assert (after, refusal) == (before, "PermissionError")
 
 
-def test_denied_pod_namespace_entry_raises_host_error(on_node: OnNode) -> None:
+def test_host_error_is_raised_if_entering_pod_namespace_is_denied(on_node: OnNode) -> None:
     """A target that was reached before would count as lost."""
 
     def look(made: Node) -> str:

@@ -58,7 +58,7 @@ def test_grub_boots_default_without_one_shot_file_system(tmp_path: Path) -> None
     assert "+default= once=" in boot(tmp_path, image)
 
 
-def test_grub_honors_one_shot_on_mirrored_esp_without_writing(tmp_path: Path) -> None:
+def test_grub_boots_one_shot_from_mirrored_esp_without_writing_to_disk(tmp_path: Path) -> None:
     """The other member would not have what it writes. Without BootNext it does not look there."""
     image = tmp_path / "disk"
     image.write_bytes(disk(build_small_fat_image(MEMBER)))

@@ -52,7 +52,7 @@ def objections(contract: Contract, now: Boot) -> dict[str, tuple[str, ...]]:
         pytest.param((SHOP, WEB, QUEUE), (CACHE, SHOP), 7, id="all at once"),
     ],
 )
-def test_healthy_reboot_passes_all_network_checks(
+def test_network_checks_pass_after_healthy_reboot_with_different_pods(
     before: tuple[Pod, ...], after: tuple[Pod, ...], block: int
 ) -> None:
     contract = promise(run_inside(lambda: boot(before)))

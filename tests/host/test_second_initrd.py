@@ -245,7 +245,7 @@ def test_kept_modules_are_available_after_tree_was_purged(inside: Inside, tmp_pa
         ("trialboot.modules= trialboot.firmware=relative", set()),
     ],
 )
-def test_missing_kept_tree_is_not_mounted_and_is_flagged_for_daemon(
+def test_missing_kept_tree_is_skipped_and_reported_in_flag_file(
     inside: Inside, tmp_path: Path, line: str, left: set[str]
 ) -> None:
     root = Root(tmp_path)
@@ -256,7 +256,9 @@ def test_missing_kept_tree_is_not_mounted_and_is_flagged_for_daemon(
     assert flags == {f"flag:kept-{kind}-left" for kind in left}
 
 
-def test_symlinked_firmware_folder_is_skipped_and_flagged(inside: Inside, tmp_path: Path) -> None:
+def test_symlinked_firmware_folder_is_skipped_and_reported_in_flag_file(
+    inside: Inside, tmp_path: Path
+) -> None:
     root = Root(tmp_path)
     (tmp_path / "lib/firmware").rename(tmp_path / "lib/elsewhere")
     (tmp_path / "lib/firmware").symlink_to("elsewhere")

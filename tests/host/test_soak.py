@@ -22,7 +22,7 @@ from trialboot.core.verify.contract import Contract, learn_contract
 from trialboot.core.verify.facts import Network
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.host.door import Host
-from trialboot.verify.sample import sample_network
+from trialboot.verify.sample import take_network_sample
 
 pytestmark = pytest.mark.host
 
@@ -136,9 +136,9 @@ def _failures(seed: int) -> list[str]:
     told = []
     with _living(seed) as cni:
         for _ in range(_PAIRS):
-            first = sample_network(_HOST)
+            first = take_network_sample(_HOST)
             cni.finish_step()
-            second = sample_network(_HOST)
+            second = take_network_sample(_HOST)
             promised = learn_contract(first, at="", boot="", kernel="")
             assert isinstance(promised, Contract), promised
             # One sample cannot tell a pod that is being made from one that the CNI failed at.

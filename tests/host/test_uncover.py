@@ -149,7 +149,7 @@ def script_of_release_0_2() -> str:
 
 @pytest.mark.parametrize("is_released", [False, True], ids=["today", "kept by 0.2.0"])
 @pytest.mark.parametrize("prefix", ["", "unshare --mount"], ids=["on the node", "from a pod"])
-def test_dpkg_writes_to_real_trees_not_kept_copies_after_unmount(
+def test_dpkg_writes_to_installed_files_after_kept_copies_are_unmounted(
     inside: Inside, node: Node, prefix: str, *, is_released: bool
 ) -> None:
     root, names = node.root, ("firmware/nic/fw.bin", f"modules/{RELEASE}/updates/own.ko")
@@ -217,7 +217,7 @@ def test_firmware_of_built_in_driver_is_loaded_from_kept_copy(inside: Inside, no
     assert node.boot(inside, lambda: node.loads("other.bin")) == b"good"
 
 
-def test_firmware_and_modprobe_paths_stay_unchanged_without_need(
+def test_firmware_and_modprobe_paths_are_untouched_if_kept_files_match(
     inside: Inside, node: Node
 ) -> None:
     node.install("lib/firmware/nic/fw.bin", b"good")
@@ -229,7 +229,7 @@ def test_firmware_and_modprobe_paths_stay_unchanged_without_need(
     assert (node.root / "modprobe_path").read_text() == f"{MODPROBE}\n"
 
 
-def test_foreign_firmware_search_path_is_preserved_and_reported(
+def test_custom_firmware_search_path_is_left_unchanged_and_reported(
     inside: Inside, node: Node
 ) -> None:
     node.install("lib/firmware/nic/fw.bin", b"good")

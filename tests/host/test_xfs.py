@@ -110,7 +110,7 @@ def test_xfs_root_is_not_frozen_but_grub_still_sees_grubenv_writes(
     assert "may miss a new kernel or entry" in note
 
 
-def test_file_system_frozen_by_someone_else_is_not_thawed(inside: Inside, disk: Disk) -> None:
+def test_file_system_frozen_by_another_process_is_not_thawed(inside: Inside, disk: Disk) -> None:
     def checkpoint(machine: Machine) -> tuple[str, bool]:
         sh(f"fsfreeze --freeze {disk.boot}")
         return journals.checkpoint_file_system_journal(machine.host, disk.boot), disk.thaw()

@@ -117,7 +117,7 @@ def test_reapplying_manifest_keeps_board_entries(host, kube):
         board = write_entry(api, read_board(api), "node-a", entry())
         kube.kubectl("apply", "--filename", MANIFEST)
         assert read_board(api) == board
-        assert board.entry_of("node-a") == entry()
+        assert board.entry_for_node("node-a") == entry()
 
 
 OWN, OTHER = "node.node-a", "node.node-b"

@@ -49,7 +49,7 @@ def test_boot_complete_target_waits_for_sound_verdict(machine: Machine) -> None:
     machine.wait_for(("systemctl", "show", "-PActiveState", "boot-complete.target"), "active\n")
 
 
-def test_boot_complete_target_is_reached_in_observe_mode_despite_worse_boot(
+def test_boot_complete_is_reached_in_observe_mode_despite_worse_verdict(
     machine: Machine,
 ) -> None:
     judge(machine, Outcome.WORSE)

@@ -36,7 +36,7 @@ def record(machine: Machine, worker: str, name: str) -> Any:
     return json.loads(machine.run(("cat", f"/run/trialboot/{name}.json")))["value"]
 
 
-def test_operator_check_sandbox_allows_ping_blocks_writes_and_kills_children(
+def test_operator_checks_can_ping_but_cannot_write_or_leave_processes(
     debian: Installed, machine: Machine
 ) -> None:
     debian.write(CONFIGURATION, "verify.check_seconds = 12\n")
@@ -61,7 +61,7 @@ def test_operator_check_sandbox_allows_ping_blocks_writes_and_kills_children(
     assert " sleep 700" not in machine.run(("ps", "-eo", "args"))
 
 
-def test_prove_service_probes_targets_from_pod_of_any_user(
+def test_prove_service_probes_targets_from_pod_running_as_any_user(
     debian: Installed, machine: Machine
 ) -> None:
     settings = f"enabled = true\nseconds = 1\ntargets = {json.dumps(TARGETS)}"
@@ -164,7 +164,7 @@ PROGRAMS = {
 }
 
 
-def test_notifier_sandbox_passes_event_allows_network_and_blocks_writes(
+def test_notifiers_receive_event_and_can_use_network_but_cannot_write(
     debian: Installed, machine: Machine
 ) -> None:
     for name, script in PROGRAMS.items():

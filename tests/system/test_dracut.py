@@ -40,7 +40,7 @@ def second_initrd(folder: Path) -> bytes:
     """Return what the vault writes beside a kept initrd."""
     node = make_node(folder)
     boot_set = node.boot_set()
-    boot_sets.keep_boot_set(node.host, boot_set, node.sources())
+    boot_sets.store_boot_set_in_vault(node.host, boot_set, node.sources())
     second = folder / "boot/trialboot" / boot_set.fingerprint / "firmware.cpio"
     return gzip.decompress(second.read_bytes())
 

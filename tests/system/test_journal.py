@@ -154,7 +154,7 @@ def test_unattended_upgrades_run_is_recorded_as_one_transaction(
     assert changes(one) == dict.fromkeys(load, "1.0→2.0")
 
 
-def test_failed_install_is_recorded_as_failed_and_repair_as_closed(debian: Installed) -> None:
+def test_install_error_is_recorded_as_failed_and_repair_as_completed(debian: Installed) -> None:
     daemon = Daemon(debian)
     debian.write(toys.FAIL, "")
     debian.try_run(*apt("install", "toy-fails"))
@@ -170,7 +170,7 @@ def test_failed_install_is_recorded_as_failed_and_repair_as_closed(debian: Insta
 
 
 @on_each_suite
-def test_killed_apt_is_recorded_as_interrupted_and_dpkg_repair_as_closed(
+def test_killed_apt_is_recorded_as_interrupted_and_repair_as_completed(
     debian: Installed,
 ) -> None:
     daemon = Daemon(debian)
@@ -191,7 +191,7 @@ def test_killed_apt_is_recorded_as_interrupted_and_dpkg_repair_as_closed(
 
 
 @on_each_suite
-def test_dpkg_killed_under_apt_marks_transaction_failed(debian: Installed) -> None:
+def test_transaction_is_marked_failed_if_dpkg_is_killed_during_apt_run(debian: Installed) -> None:
     daemon = Daemon(debian)
     with debian.at_terminal("apt-get -q -y install toy-sleeps; echo code=$?") as terminal:
         terminal.wait_for(toys.ASLEEP)
@@ -216,7 +216,7 @@ def test_killed_standalone_dpkg_is_recorded_as_interrupted(debian: Installed) ->
     assert daemon.events == ["dpkg-begin"]
 
 
-def test_apt_run_aborted_by_foreign_hook_is_recorded_as_interrupted(
+def test_apt_run_aborted_by_third_party_hook_is_recorded_as_interrupted(
     debian: Installed,
 ) -> None:
     daemon = Daemon(debian)

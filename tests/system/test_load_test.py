@@ -99,7 +99,7 @@ def comes_from_another_kernel(machine: Machine) -> None:
 
 
 @on_each_suite
-def test_bpf_objects_and_load_results_are_kept_only_after_sound_verdict(
+def test_bpf_objects_and_load_results_are_saved_only_after_sound_verdict(
     machine: Machine,
 ) -> None:
     compile_objects(machine)
@@ -124,7 +124,7 @@ def test_bpf_objects_and_load_results_are_kept_only_after_sound_verdict(
     assert isinstance(probes["MARK of ip6tables"], Accepted), probes["MARK of ip6tables"]
 
 
-def test_bpf_objects_are_kept_at_shutdown_only_if_next_boot_may_differ(
+def test_shutdown_saves_bpf_objects_only_if_next_boot_may_differ(
     machine: Machine,
 ) -> None:
     compile_objects(machine)

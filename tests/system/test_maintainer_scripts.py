@@ -71,7 +71,7 @@ def test_package_can_be_reinstalled_after_killed_removal(debian: Installed) -> N
 @pytest.mark.parametrize(
     "program", ["/usr/bin/py3clean", "/usr/sbin/grub-mkconfig"], ids=["before", "within"]
 )
-def test_removal_killed_during_boot_loader_restore_can_be_completed(
+def test_removal_can_be_completed_after_being_killed_while_restoring_grub(
     debian: Installed, program: str
 ) -> None:
     own = furnish(debian)
@@ -142,7 +142,7 @@ def test_removal_deletes_apt_autoremove_protection(debian: Installed) -> None:
     assert not debian.exists(apt_protection.FILE)
 
 
-def test_removal_deletes_drop_ins_from_doctor_but_keeps_foreign_files(debian: Installed) -> None:
+def test_removal_deletes_only_drop_ins_written_by_doctor(debian: Installed) -> None:
     own = furnish(debian)
     for drop_in in dropins.DROP_INS.values():
         debian.write(drop_in.path, f"{dropins.MARK} (doctor)\n{drop_in.lines}")
@@ -166,7 +166,7 @@ def test_removal_without_grub_mkconfig_warns_and_succeeds(debian: Installed) -> 
     assert environment(debian) == THEIRS
 
 
-def test_purge_deletes_only_restored_module_trees_of_removed_kernels(
+def test_purge_deletes_module_tree_only_if_restored_and_kernel_is_removed(
     debian: Installed,
 ) -> None:
     for name, release in (("aa", "1-gone"), ("bb", "2-installed"), ("cc", "3-never-restored")):

@@ -51,7 +51,7 @@ def arm(machine):
     store.save_decision(host, Decision(trial=trials.WAITING))
 
 
-def test_shutdown_queries_fleet_before_network_stops_then_sets_boot_entry(machine):
+def test_shutdown_asks_fleet_while_network_is_up_and_sets_one_shot_later(machine):
     machine.wait_for(("systemctl", "is-active", "trialbootd.service"), "active")
     arm(machine)
     machine.reboot()

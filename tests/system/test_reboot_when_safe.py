@@ -54,7 +54,7 @@ def machine(host, tmp_path):
         yield made
 
 
-def test_example_unit_reboots_only_if_changed_and_allowed(machine):
+def test_example_unit_reboots_only_if_next_boot_differs_and_reboot_is_safe(machine):
     machine.run(("systemctl", "enable", "--now", "reboot-when-safe.timer"))
     for following, may_reboot in ((0, 0), (2, 0), (74, 0), (1, 1), (1, 74)):
         write(machine.place, "srv/answers", f"next={following}\nmay={may_reboot}\n")

@@ -11,7 +11,7 @@ from tests.system.conftest import Lend, templates
 from tests.system.packages import SPOOL, STARTED_BY_BOOT, STARTED_BY_OTHERS, units
 from tests.system.rpms import FAIL, KILL, TRIGGERED, RpmHost, file_name
 from trialboot.core.facts import Package
-from trialboot.core.packages.half_installed import list_half_installed
+from trialboot.core.packages.half_installed import list_half_installed_packages
 from trialboot.core.packages.note import find_leader_process
 from trialboot.core.packages.transaction import Condition
 from trialboot.host.door import Host
@@ -112,7 +112,7 @@ def test_install_honors_operator_systemd_preset(bare: RpmHost, host: RpmHost) ->
 # --- dnf ----------------------------------------------------------------------------------------
 
 
-def test_dnf_install_writes_begin_note_with_plan_and_end_note(host: RpmHost) -> None:
+def test_dnf_install_spools_begin_event_with_plan_and_end_event(host: RpmHost) -> None:
     host.dnf("install", "toy-app-1.0")
     assert plan(host) == {
         *("toy-app install 0:1.0-1.noarch", "linux-firmware install 2:1.0-1.noarch"),
@@ -142,7 +142,7 @@ def test_dnf_plan_lists_kernel_removed_by_installonly_limit(host: RpmHost) -> No
     assert not host.exists("/boot/vmlinuz-1.0-toy")
 
 
-def test_dnf_run_without_changes_writes_no_notes(host: RpmHost) -> None:
+def test_dnf_run_without_changes_spools_no_events(host: RpmHost) -> None:
     host.dnf("install", "toy-plain")
     host.notes()
     host.dnf("install", "toy-plain")
@@ -152,7 +152,7 @@ def test_dnf_run_without_changes_writes_no_notes(host: RpmHost) -> None:
     assert host.notes() == []
 
 
-def test_dnf_installroot_writes_no_notes(host: RpmHost) -> None:
+def test_dnf_with_installroot_spools_no_events(host: RpmHost) -> None:
     host.dnf(
         "--installroot=/srv/image", "--setopt=reposdir=/etc/yum.repos.d", "install", "toy-app"
     )
@@ -176,7 +176,7 @@ def test_dnf_prints_notice_only_when_boot_packages_change(host: RpmHost) -> None
     assert told == {"toy-plain": False, "toy-app": True}
 
 
-def test_all_hook_notes_of_transaction_share_one_leader_process(host: RpmHost) -> None:
+def test_all_events_of_one_transaction_have_same_leader_process(host: RpmHost) -> None:
     host.dnf("install", "toy-app")
     leaders = {find_leader_process(note) for note in host.notes()}
     assert [leader.name for leader in leaders] == [rpms.DNF[host.suite]]
@@ -185,7 +185,7 @@ def test_all_hook_notes_of_transaction_share_one_leader_process(host: RpmHost) -
     assert [leader.name for leader in leaders] == ["rpm"]
 
 
-def test_failed_dnf_transaction_still_writes_end_note(host: RpmHost, bare: RpmHost) -> None:
+def test_failed_dnf_transaction_still_spools_end_event(host: RpmHost, bare: RpmHost) -> None:
     codes = {}
     for each in (host, bare):
         each.write(FAIL, "")
@@ -215,7 +215,7 @@ def test_killed_dnf_is_reported_unfinished_until_next_transaction(
     assert [note.event for note in host.notes()] == RUN
     # What the screens advise ends it, too.
     (bare.place / KILL[1:]).unlink()
-    (advice,) = list_half_installed(Condition(unfinished=told))
+    (advice,) = list_half_installed_packages(Condition(unfinished=told))
     bare.dnf(*advice.command.replace("PACKAGE", "toy-kills").split()[1:])
     assert read_unfinished_transactions(folder_host(bare.place)) == ()
 
@@ -248,7 +248,7 @@ def test_failing_hook_does_not_affect_dnf(host: RpmHost, trouble: str) -> None:
 
 
 @pytest.mark.parametrize("name", ["kernel-core", "linux-firmware", "kmod-toy"])
-def test_plain_rpm_writes_notes_via_file_triggers(host: RpmHost, name: str) -> None:
+def test_plain_rpm_spools_events_via_file_triggers(host: RpmHost, name: str) -> None:
     host.rpm("--install", file_name(name, "1.0"))
     assert host.events() == ["dpkg-end"]
     host.rpm("--upgrade", file_name(name, "2.0"))
@@ -258,7 +258,7 @@ def test_plain_rpm_writes_notes_via_file_triggers(host: RpmHost, name: str) -> N
     assert set(host.actions()) == {"rpm-trigger"}
 
 
-def test_rpm_firmware_install_in_known_good_boot_leaves_kept_copy_intact(host: RpmHost) -> None:
+def test_installing_firmware_rpm_does_not_modify_kept_firmware(host: RpmHost) -> None:
     kept = "/usr/lib/trialboot/kept/0123/firmware"
     host.write(f"{kept}/toy/nic.bin", "kept\n")
     script = f"""
@@ -277,7 +277,7 @@ def test_rpm_firmware_install_in_known_good_boot_leaves_kept_copy_intact(host: R
     assert host.read(f"{kept}/toy/nic.bin") == "kept\n"
 
 
-def test_plain_rpm_writes_no_notes_for_non_boot_packages(host: RpmHost) -> None:
+def test_plain_rpm_spools_no_events_for_non_boot_packages(host: RpmHost) -> None:
     host.rpm("--upgrade", file_name("toy-plain", "1.0"))
     host.rpm("--erase", "toy-plain")
     assert host.notes() == []

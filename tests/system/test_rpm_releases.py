@@ -70,7 +70,7 @@ def host(release: str, tmp_path: Path) -> Iterator[RpmHost]:
 
 
 @pytest.mark.parametrize("release", ["rhel-9-epel", "amazon-2023", "rhel-10"])
-def test_install_fails_without_trialboot_libs_if_distro_lacks_libraries(host: RpmHost) -> None:
+def test_install_requires_trialboot_libs_if_distro_lacks_python_libraries(host: RpmHost) -> None:
     code, said = host.try_dnf("install", "system-release", "trialboot")
     assert code == 1
     assert "trialboot-libs" in said

@@ -26,7 +26,7 @@ def machine(fresh: Installed, tmp_path: Path) -> Iterator[Machine]:
 
 
 @pytest.mark.parametrize("fresh", roots.EACH, indirect=True)
-def test_daemon_runs_after_install_and_reboot_and_purge_is_clean(machine: Machine) -> None:
+def test_daemon_runs_after_install_and_reboot_and_is_removed_by_purge(machine: Machine) -> None:
     said = machine.run(apt("install", PACKAGE))
     # A newer Python compiles our modules, too, without a word.
     assert "arning" not in said
@@ -45,7 +45,7 @@ def test_daemon_runs_after_install_and_reboot_and_purge_is_clean(machine: Machin
 
 
 @pytest.mark.parametrize("fresh", roots.EACH, indirect=True)
-def test_status_stays_correct_through_broken_package_arm_and_disarm(
+def test_status_reflects_broken_package_and_mode_changes(
     machine: Machine,
 ) -> None:
     observes = "trialboot only observes; next: trialboot doctor\n"
@@ -105,7 +105,7 @@ def rows(machine: Machine) -> dict[str, str]:
     return {row["subject"]: row["state"] for row in found["rows"]}
 
 
-def test_package_upgrade_keeps_daemon_running_and_config_edits(
+def test_daemon_and_config_edits_survive_package_upgrade(
     machine: Machine,
 ) -> None:
     machine.run(apt("install", OLDER))

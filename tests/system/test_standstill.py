@@ -18,7 +18,7 @@ from trialboot.core.command_line import normalize_command_line
 from trialboot.core.facts import BootId
 from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.menu import KNOWN_GOOD
-from trialboot.core.trial.marks import find_other_work_that_used_boot
+from trialboot.core.trial.marks import find_other_job_that_needed_boot
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
@@ -251,6 +251,6 @@ def test_offline_update_is_not_interrupted_or_counted_as_failed_trial(machine: M
     assert trial.phase is Phase.ARMED
     assert trial.condemned == ()
     assert (
-        find_other_work_that_used_boot(read_marks(folder_host(machine.place), NOBODY))
+        find_other_job_that_needed_boot(read_marks(folder_host(machine.place), NOBODY))
         == "an offline update"
     )

@@ -26,7 +26,7 @@ RUNS = {
 
 
 @on_each_suite
-def test_each_apt_run_writes_begin_note_with_plan_and_end_note(debian: Installed) -> None:
+def test_each_apt_run_spools_begin_event_with_plan_and_end_event(debian: Installed) -> None:
     for words, change in RUNS.items():
         debian.apt(*words.split())
         begin, end = debian.notes()
@@ -34,7 +34,7 @@ def test_each_apt_run_writes_begin_note_with_plan_and_end_note(debian: Installed
         assert steps(begin) == {"toy-a": change, "toy-b": change}
 
 
-def test_apt_run_without_changes_writes_no_notes(debian: Installed) -> None:
+def test_apt_run_without_changes_spools_no_events(debian: Installed) -> None:
     debian.apt("install", "toy-a")
     debian.notes()
     debian.apt("install", "toy-a")
@@ -55,7 +55,7 @@ def test_plain_dpkg_fires_file_trigger_for_firmware_and_modules(
     assert debian.events() == ["dpkg-begin", "dpkg-end", "dpkg-end"]
 
 
-def test_dpkg_with_root_option_writes_no_notes(debian: Installed) -> None:
+def test_dpkg_with_root_option_spools_no_events(debian: Installed) -> None:
     debian.run("mkdir", "-p", "/target/var/lib/dpkg/info", "/target/var/lib/dpkg/updates")
     debian.write("/target/var/lib/dpkg/status", "")
     debian.run("dpkg", "--root=/target", "-i", toys.file_name("toy-firmware-usr", "1.0"))
@@ -66,7 +66,7 @@ def test_dpkg_with_root_option_writes_no_notes(debian: Installed) -> None:
 # --- what goes wrong ----------------------------------------------------------------------------
 
 
-def test_ctrl_c_during_apt_still_writes_begin_and_end_notes(debian: Installed) -> None:
+def test_apt_interrupted_by_ctrl_c_still_spools_begin_and_end_events(debian: Installed) -> None:
     with debian.at_terminal("apt-get -q -y install toy-sleeps; echo code=$?") as terminal:
         terminal.wait_for(toys.ASLEEP)
         terminal.type("\x03")
@@ -76,14 +76,14 @@ def test_ctrl_c_during_apt_still_writes_begin_and_end_notes(debian: Installed) -
     assert debian.events() == RUN
 
 
-def test_end_note_is_written_when_other_post_invoke_hook_fails(debian: Installed) -> None:
+def test_end_event_is_spooled_even_if_another_post_invoke_hook_fails(debian: Installed) -> None:
     debian.write(FOREIGN, 'DPkg::Post-Invoke { "false"; };\n')
     assert debian.try_run(*apt("install", "toy-a"))[0] == 100
     assert debian.state("toy-a") == "installed 2.0"
     assert debian.events() == RUN
 
 
-def test_full_spool_disk_does_not_fail_apt_or_leave_partial_note(debian: Installed) -> None:
+def test_full_spool_disk_does_not_fail_apt_or_leave_partial_event_file(debian: Installed) -> None:
     script = f"""
         mount -t tmpfs -o size=64k tmpfs /{SPOOL}
         head -c 65536 /dev/zero >/{SPOOL}/filler || true

@@ -151,7 +151,7 @@ def test_following_apt_undo_advice_does_not_block_kernel_updates(apt_host: AptHo
 
 
 @pytest.mark.parametrize("harm", ["apt-get remove {kernel}", "apt-mark hold {metapackage}"])
-def test_doctor_remedy_restores_kernel_updates_after_remove_or_hold(
+def test_doctor_remedy_restores_kernel_updates_after_apt_remove_or_hold(
     apt_host: AptHost, harm: str
 ) -> None:
     host = apt_host

@@ -21,7 +21,7 @@ def install(host: Installed, version: str = "") -> str:
     return said
 
 
-def test_upgrade_writes_and_announces_downgrade_safe_drop_in(fresh: Installed) -> None:
+def test_upgrade_creates_and_announces_drop_in_only_once(fresh: Installed) -> None:
     install(fresh, "0.2.0")
     assert f"may_reboot.without_change is set in {SETTING}" in install(fresh)
     assert "without_change = true" in fresh.run("trialboot", "config", "--show")

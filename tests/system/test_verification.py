@@ -156,7 +156,7 @@ def learned(machine: Machine) -> list[str]:
     return [line for _, line in promise_subjects_and_lines(found[0])]
 
 
-def test_sandboxed_verify_learns_full_contract_from_healthy_node(
+def test_sandboxed_verify_worker_learns_contract_on_healthy_node(
     debian: Installed, node: Machine
 ) -> None:
     debian.add_check("required.d/10-fine", "exit 0")
@@ -176,7 +176,7 @@ def test_sandboxed_verify_learns_full_contract_from_healthy_node(
     assert node.run(("systemctl", "--failed", "--no-legend")) == ""
 
 
-def test_loss_of_routes_bpf_programs_and_services_is_worse_at_deadline(node: Machine) -> None:
+def test_missing_routes_bpf_programs_and_services_give_worse_verdict(node: Machine) -> None:
     assert judged(node).outcome is Outcome.SOUND
     node.run(("sh", "-exc", BREAK))
     verdict = judged(node)

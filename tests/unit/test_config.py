@@ -185,7 +185,7 @@ def test_full_config_fixture_contains_every_key() -> None:
 
 
 @pytest.mark.parametrize("word", ['"none"', '"all"', "1"])
-def test_least_protection_rejects_none_and_invalid_values(word: str) -> None:
+def test_least_protection_setting_rejects_none_and_invalid_values(word: str) -> None:
     assert refused(f"[boot]\nleast_protection = {word}\n") == (
         f'{PATH}:2: boot.least_protection must be "full" or "panic-only" or "userspace-only", '
         f"not {word}"
@@ -291,7 +291,7 @@ def test_invalid_value_error_names_key_and_allowed_values(text: str, told: str) 
     assert refused(text).startswith(f"{PATH}:1: {told}")
 
 
-def test_invalid_prove_target_error_has_line_of_list_item() -> None:
+def test_error_for_invalid_prove_target_points_to_its_line() -> None:
     told = refused('[prove]\ntargets = [\n  "gateway",\n  "gate",\n]\n')
     assert told.startswith(f"{PATH}:4: prove.targets: 'gate' is not «gateway»")
 
@@ -319,7 +319,7 @@ def test_unit_name_without_suffix_gets_service_suffix() -> None:
 # --- drop-ins -----------------------------------------------------------------------------------
 
 
-def test_later_drop_in_overrides_per_key_and_replaces_lists(tmp_path: Path) -> None:
+def test_later_drop_in_overrides_individual_keys_and_replaces_lists(tmp_path: Path) -> None:
     host = file_in(
         tmp_path,
         'mode = "observe"\n[verify]\nunits = ["a.service", "b.service"]\nsettle_seconds = 1\n',
@@ -476,7 +476,5 @@ def test_arbitrary_text_parses_or_raises_config_error_with_path(text: str) -> No
         ),
     ],
 )
-def test_policy_is_derived_from_mode_unsure_and_cordon_at_rest_keys(
-    text: str, policy: Policy
-) -> None:
+def test_policy_is_derived_from_config_settings(text: str, policy: Policy) -> None:
     assert parse_config(text).policy == replace(policy, probation_seconds=7 * 86400.0)

@@ -14,7 +14,7 @@ from trialboot.core.errors import ClusterAwayError, ClusterError, ConfigError, H
 from trialboot.core.facts import Unknown
 from trialboot.core.formats.elf import read_sections
 from trialboot.core.formats.toml_file import parse_document
-from trialboot.core.loaders.uki import ImageSection, UnifiedImage, parse_image
+from trialboot.core.loaders.uki import ImageSection, UnifiedImage, parse_unified_image
 from trialboot.host.door import Host
 from trialboot.host.kmod import _is_valid_module_index
 from trialboot.host.netlink import parse_dump
@@ -51,7 +51,7 @@ def test_kubeconfig_with_malformed_yaml_values_is_rejected(text: str) -> None:
         {"status": {"conditions": ["x"]}},
     ],
 )
-def test_node_response_with_wrong_field_types_is_rejected(change: dict[str, Any]) -> None:
+def test_api_response_with_wrong_node_field_types_is_rejected(change: dict[str, Any]) -> None:
     node = {"kind": "Node", "metadata": {"resourceVersion": "1"}}
     assert _validate_node(node) is node
     with pytest.raises(ClusterAwayError, match="sent no Node"):
@@ -59,7 +59,9 @@ def test_node_response_with_wrong_field_types_is_rejected(change: dict[str, Any]
 
 
 def test_uki_os_release_with_long_whitespace_run_does_not_hang_parser() -> None:
-    image = parse_image({".linux": ImageSection(1, 1)}, b"ro", b" " * 65_000 + b"x\n ID=a \n", b"")
+    image = parse_unified_image(
+        {".linux": ImageSection(1, 1)}, b"ro", b" " * 65_000 + b"x\n ID=a \n", b""
+    )
     assert isinstance(image, UnifiedImage)
     assert image.sort_key == "a"
 
@@ -88,7 +90,7 @@ def test_module_index_with_overlapping_nodes_is_rejected() -> None:
     assert not _is_valid_module_index(root + bytes([0, 199]) + nested + values * 2)
 
 
-def test_netlink_error_code_int_min_raises_oserror() -> None:
+def test_minimum_int32_as_netlink_error_code_raises_oserror() -> None:
     message = struct.pack("=IHH8xi", 20, 2, 0, -(2**31))
     with pytest.raises(OSError, match="netlink"):
         parse_dump([message])

@@ -311,7 +311,7 @@ def example(document: str, words: str) -> str:
 
 @pytest.mark.parametrize("may_reboot", [0, 1, 74])
 @pytest.mark.parametrize("following", [0, 1, 2, 74, 127])
-def test_man_page_example_reboots_only_if_changed_and_allowed(
+def test_man_page_example_reboots_only_if_change_is_pending_and_reboot_is_safe(
     tmp_path: Path, following: int, may_reboot: int
 ) -> None:
     shell = Shell(tmp_path, **{"next": following, "may-reboot": may_reboot})

@@ -19,11 +19,11 @@ Loading Linux 7.2 ...
 """
 
 
-def test_serial_log_yields_each_kernel_start_with_its_boot_entry() -> None:
+def test_kernel_starts_and_their_boot_entries_are_parsed_from_serial_log() -> None:
     assert kernel_starts(_SERIAL) == ["7.2 candidate", "6.12 known-good"]
 
 
-def test_kernel_crash_before_cmdline_is_logged_counts_as_kernel_start() -> None:
+def test_kernel_start_is_detected_even_if_it_crashes_before_logging_cmdline() -> None:
     died = "[    0.0] Linux version 7.2 (builder)\n"
     assert kernel_starts(died + _SERIAL) == ["7.2 candidate", "7.2 candidate", "6.12 known-good"]
 
@@ -37,7 +37,7 @@ def test_result_table_has_one_row_per_host_and_fault(tmp_path: Path) -> None:
     assert "**it hangs**" in second
 
 
-def test_matrix_covers_every_host_and_fault_and_layout_scripts_exist() -> None:
+def test_fault_matrix_has_all_hosts_faults_and_disk_layout_scripts() -> None:
     cells = {(cell.host.name, cell.fault.name) for cell in CELLS}
     assert {host for host, _ in cells} == set(HOSTS)
     assert {fault for _, fault in cells} == set(FAULTS)

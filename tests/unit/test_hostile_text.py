@@ -36,8 +36,8 @@ from trialboot.features.doctor.screen import render_doctor_screen
 from trialboot.features.fleet.screen import render_fleet_screen
 from trialboot.features.history.page import render_trial_page
 from trialboot.features.history.rules.past_trial import (
+    find_last_failure_or_trial_index,
     find_trial_for_boot_index,
-    index_of_latest_trial,
 )
 from trialboot.features.notify.rules.notification import (
     format_notification_line,
@@ -127,7 +127,7 @@ def laid_out_screens(text: str) -> str:
         block
         for state in states(text)
         for screen in (build_status_screen, build_next_boot_screen, build_why_screen)
-        for block in screen(state, verbose=True).blocks()
+        for block in screen(state, verbose=True).to_blocks()
     ]
     blocks += render_fleet_screen(spoiled(samples.busy(), text), "a minute")
     return printed(lambda: print_screen(blocks))
@@ -165,7 +165,7 @@ def metrics(text: str) -> str:
 def page_for_a_ticket(text: str) -> str:
     history = spoiled(samples.HISTORY, text)
     page = render_trial_page(
-        find_trial_for_boot_index(history, index_of_latest_trial(history)),
+        find_trial_for_boot_index(history, find_last_failure_or_trial_index(history)),
         f"node{text}",
         samples.AT,
     )

@@ -32,7 +32,9 @@ def wait_changes(node: Node, *rows: tuple[str, str, str]) -> None:
     node.wait_state(f"the next boot changes {rows}", are_told)
 
 
-def test_grub_core_and_module_mismatch_is_reported_until_grub_install(node: Node) -> None:
+def test_mismatch_of_grub_core_and_modules_is_reported_until_grub_is_reinstalled(
+    node: Node,
+) -> None:
     stories.boot_known_good(node)
     wait_changes(node)
     node.say("GRUB on the disk and its modules are of one build")

@@ -107,7 +107,7 @@ def test_candidate_dropping_all_incoming_packets_is_rolled_back(node: Node) -> N
     assert not any("tcni" in reason for reason in told), told
 
 
-def test_manual_kexec_into_candidate_does_not_count_as_trial(node: Node) -> None:
+def test_manual_kexec_into_candidate_is_not_treated_as_trial(node: Node) -> None:
     """S10: under an armed trial the very candidate is started by kexec, with its entry's line."""
     stories.boot_known_good(node)
     stories.upgrade(node)

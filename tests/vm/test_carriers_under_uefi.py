@@ -96,12 +96,12 @@ def test_bootnext_one_shot_is_consumed_only_by_trialboot_copy_of_grub(
     assert booted == ["good", "candidate", "good"]
 
 
-def test_one_shot_in_env_block_on_esp_boots_once(signed: Path, tmp_path: Path) -> None:
+def test_one_shot_in_env_block_on_esp_boots_candidate_once(signed: Path, tmp_path: Path) -> None:
     script = own_block("own-block:/boot/efi", CARRIER_UUID=ESP_SERIAL)
     booted = defaults(signed, tmp_path, script, [INSTALLED, INSTALLED], "trialboot/trial.env")
     assert booted == ["candidate", "good"]
 
 
-def test_one_shot_on_raid_member_boots_once(signed: Path, tmp_path: Path) -> None:
+def test_one_shot_on_raid_member_boots_candidate_once(signed: Path, tmp_path: Path) -> None:
     script = own_block(f"raid-member:{MEMBER_SERIAL}")
     assert defaults(signed, tmp_path, script, [INSTALLED, INSTALLED]) == ["candidate", "good"]

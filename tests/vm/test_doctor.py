@@ -23,7 +23,7 @@ def doctor(node: Node) -> dict[str, Any]:
     return {"level": found["level"], **{row["subject"]: row["state"] for row in found["rows"]}}
 
 
-def test_doctor_set_panic_changes_cmdline_and_arms_trial(node: Node) -> None:
+def test_setting_panic_via_doctor_changes_cmdline_and_arms_trial(node: Node) -> None:
     stories.boot_known_good(node)
     found = doctor(node)
     assert found["level"] == "panic-only"  # this machine has no watchdog

@@ -94,7 +94,9 @@ def test_bad_firmware_is_rolled_back_together_with_initrd(node: Node) -> None:
 
 
 @pytest.mark.parametrize("form", PACK)
-def test_rollback_loads_kept_firmware_and_modules_early_and_late(node: Node, form: str) -> None:
+def test_rollback_uses_kept_firmware_and_modules_in_both_early_and_late_boot(
+    node: Node, form: str
+) -> None:
     """S4b: a packed file is followed by a plain one, one is added, a module rebuilt in place."""
     module = f"/lib/modules/{node.good}/updates/toynic.ko"
     stories.boot_known_good(node)
@@ -174,7 +176,7 @@ boot_set = BootSet(
 )
 sources = boot_sets.BootSetSources(kernel="/boot/vmlinuz", initrds=("/boot/initrd.img",))
 for _ in range(2):
-    boot_sets.keep_boot_set(host, boot_set, sources)
+    boot_sets.store_boot_set_in_vault(host, boot_set, sources)
 boot_sets.verify_kept_boot_set(host, boot_set.fingerprint)
 kept = root / "boot/trialboot" / boot_set.fingerprint
 assert sorted(p.name for p in kept.iterdir()) == ["initrd.img", "manifest.json", "vmlinuz"]

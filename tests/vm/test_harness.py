@@ -137,7 +137,7 @@ def _entries(text: str) -> tuple[MenuEntry, ...]:
     return menu.entries
 
 
-def test_saved_disk_keeps_files_for_next_machine(image: Image, tmp_path: Path) -> None:
+def test_files_on_saved_disk_are_visible_to_next_vm(image: Image, tmp_path: Path) -> None:
     with Machine(image, tmp_path / "first") as first:
         first.boot(kernel=OLD)
         assert first.release() == image.kernels[OLD]

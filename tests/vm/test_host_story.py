@@ -70,7 +70,7 @@ def server(image: Image, package: Path, tmp_path: Path, say: Say) -> Iterator[No
         yield node
 
 
-def test_lost_disks_fail_trial_and_later_oops_gives_worse_without_reboot(server: Node) -> None:
+def test_lost_disks_cause_rollback_but_oops_outside_trial_causes_no_reboot(server: Node) -> None:
     server.exec("systemctl restart systemd-sysctl.service")  # the daemon verifies after it
     contracts = "/var/lib/trialboot/contracts.json"
     assert server.wait_until(lambda: "RaidMembers" in server.read(contracts), 300)

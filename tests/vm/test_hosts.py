@@ -28,7 +28,7 @@ _BOOT = {
 
 
 @pytest.mark.parametrize("host", HOSTS.values(), ids=lambda host: host.name)
-def test_each_host_layout_boots_via_its_loader_after_offline_disk_edit(
+def test_each_host_layout_boots_after_its_disk_is_edited_offline(
     image: Image, tmp_path: Path, host: Host
 ) -> None:
     machine = Machine(image, tmp_path, backing=hosts.disks(host, image), hardware=host.hardware())

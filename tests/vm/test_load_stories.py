@@ -20,7 +20,7 @@ AFTER_THE_LOAD_TEST = "[Unit]\nAfter=trialboot-load-test.service\n"
 AT_ONCE = 60.0  # seconds, far from the deadline of 240
 
 
-def test_kernel_refusing_kept_bpf_object_is_rolled_back_before_cni_is_up(node: Node) -> None:
+def test_rollback_happens_before_cni_starts_if_kernel_refuses_bpf_object(node: Node) -> None:
     """S8: the CNI would take its time on 7.x; its compiled object is refused before it starts."""
     stories.boot_known_good(node)
     stories.write_objects(node, NAMES)

@@ -50,7 +50,9 @@ def panics_early(image: Image, disk: Path, tmp_path: Path, say: Say) -> Iterator
         yield made
 
 
-def test_blessed_kernel_survives_power_cut_and_is_rolled_back_after_two_panics(node: Node) -> None:
+def test_blessed_kernel_is_rolled_back_after_two_panics_but_not_after_power_cut(
+    node: Node,
+) -> None:
     node.boot()
     node.assert_runs(node.newer)
     _wait_guarded(node, abrupt_ends=0)

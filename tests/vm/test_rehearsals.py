@@ -22,7 +22,7 @@ from trialboot.features.rehearsal.rules.guest import (
     Step,
     map_failed_steps_to_errors,
 )
-from trialboot.features.rehearsal.rules.result import has_accepted_all_programs
+from trialboot.features.rehearsal.rules.result import were_programs_and_initrd_accepted
 from trialboot.features.rehearsal.virtual_machines import EntryFiles, GuestRunner
 from trialboot.writers import store
 
@@ -59,10 +59,10 @@ def test_rehearsal_detects_bpf_programs_refused_by_next_kernel(node: RehearsingN
         assert (each.program, each.shipped) == ("cil_set_retval", False)
         assert "R1 is not a scalar" in each.why
     assert (found.taken, found.initrd, found.unknown, found.untried) == (2, "", "", "")
-    assert not has_accepted_all_programs(found)
+    assert not were_programs_and_initrd_accepted(found)
 
 
-def test_compatible_cni_is_accepted_and_truncated_initrd_is_reported(node: RehearsingNode) -> None:
+def test_truncated_initrd_is_reported_even_if_cni_programs_load(node: RehearsingNode) -> None:
     """One guest is enough where nothing is refused; the kernel says what its initrd lacks."""
     whole = (node.root / f"boot/initrd.img-{node.runs}").read_bytes()
     node.write(f"/boot/initrd.img-{node.wants}", whole[: len(whole) * 6 // 10])
@@ -170,7 +170,7 @@ def _needs_mark(step: Step) -> bool:
     return "-j MARK" in step.text or ("legacy" in step.name and "-m mark" in step.text)
 
 
-def test_kernel_without_xt_mark_fails_only_dependent_rules(
+def test_missing_xt_mark_module_fails_only_rules_that_need_it(
     network: Network, tmp_path: Path
 ) -> None:
     """Without it no Service is reached by IPv6. All else is made again: nothing cries wolf."""

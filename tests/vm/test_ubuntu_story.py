@@ -63,7 +63,7 @@ def retry_without_panic(node: Node) -> str:
     return on_trial
 
 
-def test_initrdless_boot_rolls_back_after_panic_and_blesses_retry(
+def test_panic_on_host_without_initrd_is_rolled_back_and_retry_is_blessed(
     fresh: Node, package: Path
 ) -> None:
     """The menu would repeat a failed one-shot, but has forgotten by then which one it was."""
@@ -99,7 +99,7 @@ def test_zfs_style_grub_menu_supports_trials_and_is_restored_on_disarm(
     fresh.say("disarmed, and started by the menu's own entry")
 
 
-def test_host_needing_initrd_fallback_is_not_armed_until_setting_is_removed(
+def test_host_is_not_armed_while_grub_force_partuuid_causes_initrd_fallback(
     image: Image, package: Path, tmp_path: Path, say: Say
 ) -> None:
     """The driver of a virtio disk is a module, which is in the initrd."""

@@ -13,7 +13,7 @@ from typing import Final
 
 from trialboot.cli.configuration import why_daemon_cannot_read
 from trialboot.cli.daemon import FOR_ROOT, MANAGER, explain_call_failure
-from trialboot.cli.terminal import print_message_to_stderr, prompt_yes_no, style_with_sudo_hints
+from trialboot.cli.terminal import print_message_to_stderr, prompt_yes_no, style_for_stream
 from trialboot.config import (
     DISARMED,
     PATH,
@@ -27,21 +27,21 @@ from trialboot.config import (
 )
 from trialboot.core.errors import ConfigError, HostError, LoaderError, TrialbootError
 from trialboot.core.formats.settings import flatten_settings
-from trialboot.core.formats.toml_file import decode_toml_bytes, encode_in_original_format
+from trialboot.core.formats.toml_file import decode_toml_bytes, encode_with_original_bom_and_eol
 from trialboot.core.protection import is_below_minimum_protection
 from trialboot.core.words import Level
 from trialboot.features.doctor.examination import read_host_facts
 from trialboot.features.doctor.rules.diagnosis import Diagnosis, arming_obstacles, diagnose
 from trialboot.features.doctor.rules.facts import BoardStatus
 from trialboot.features.doctor.screen import (
-    armed_headline,
-    least_protection_command,
+    command_to_lower_min_protection,
+    make_armed_host_headline,
     render_findings,
 )
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as, write_durably
-from trialboot.host.output import write
-from trialboot.host.systemd import start_trialboot_units
+from trialboot.host.output import write_and_flush
+from trialboot.host.systemd import start_or_restart_trialboot_units
 from trialboot.report.daemon_down import is_daemon_down, is_shutting_down
 from trialboot.report.layout import Block, Command, Headline, Tone, render_blocks
 from trialboot.writers import dropins
@@ -57,13 +57,13 @@ def arm_command(host: Host, *, accepted: str | None) -> int:
     """Set the mode to armed, unless this host could not undo a trial."""
     _require_root()
     # Parse the files with the new mode, so that an invalid old mode does not matter.
-    files = _with_armed_mode(_read_config_files_for_daemon(host), None)
+    files = _config_files_with_armed_mode(_read_config_files_for_daemon(host), None)
     examined = read_host_facts(host)
     diagnosis = diagnose(replace(examined, is_armed=True))
     level = diagnosis.level
     if not isinstance(level, Level) or arming_obstacles(diagnosis):
         headline = Headline(Tone.BAD, "NOT ARMED", "a failed trial could not be undone")
-        _print_to_stderr([headline, "", *render_findings(diagnosis)])
+        _print_screen_to_stderr([headline, "", *render_findings(diagnosis)])
         return LoaderError.exit_code
     least, wanted = None, parse_config_files(files).config.boot.least_protection
     if is_below_minimum_protection(level, wanted.level):
@@ -74,9 +74,9 @@ def arm_command(host: Host, *, accepted: str | None) -> int:
     if isinstance(examined.board, BoardStatus) and examined.board.seen:
         with suppress(HostError):  # the board may be newer than the daemon's last poll
             host.call(*MANAGER, "LookAtBoard")
-    _print_to_stderr(
+    _print_screen_to_stderr(
         [
-            armed_headline(diagnosis),
+            make_armed_host_headline(diagnosis),
             "",
             *render_findings(diagnosis),
             "",
@@ -93,18 +93,20 @@ def _confirm_lower_protection(
     if accepted and not is_below_minimum_protection(level, MinimumProtection(accepted).level):
         return MinimumProtection(accepted)
     below = f"protection {level} is below boot.least_protection «{wanted}»"
-    _print_to_stderr([Headline(Tone.BAD, "NOT ARMED", below), "", *render_findings(diagnosis)])
+    _print_screen_to_stderr(
+        [Headline(Tone.BAD, "NOT ARMED", below), "", *render_findings(diagnosis)]
+    )
     if not accepted and prompt_yes_no(f"Arm anyway, and lower it to «{level}»?"):
         return MinimumProtection(str(level))
-    _print_to_stderr([least_protection_command(level)])
+    _print_screen_to_stderr([command_to_lower_min_protection(level)])
     return None
 
 
-def _print_to_stderr(blocks: Sequence[Block]) -> None:
+def _print_screen_to_stderr(blocks: Sequence[Block]) -> None:
     """Print a screen to standard error, where the commands that change something report."""
-    write(
+    write_and_flush(
         sys.stderr,
-        "".join(f"{line}\n" for line in render_blocks(blocks, style_with_sudo_hints(sys.stderr))),
+        "".join(f"{line}\n" for line in render_blocks(blocks, style_for_stream(sys.stderr))),
     )
 
 
@@ -163,15 +165,15 @@ def _write_observe_mode(host: Host) -> None:
     """Write the mode to the operator's file, and if that is not enough, to `DISARMED`."""
     with suppress(TrialbootError), reraise_oserror_as(HostError, PATH):
         before = host.path(PATH).read_bytes() if host.exists(PATH) else b""
-        _write_file(
+        _replace_or_delete_file(
             host,
             PATH,
-            encode_in_original_format(
-                with_setting(decode_toml_bytes(before), "mode", Mode.OBSERVE), before
+            encode_with_original_bom_and_eol(
+                set_key_in_config_text(decode_toml_bytes(before), "mode", Mode.OBSERVE), before
             ),
         )
     if read_mode(host) is not Mode.OBSERVE:
-        _write_file(host, DISARMED, _OVERRIDE)
+        _replace_or_delete_file(host, DISARMED, _OVERRIDE)
 
 
 def _reload_or_start_daemon(host: Host) -> None:
@@ -183,26 +185,26 @@ def _reload_or_start_daemon(host: Host) -> None:
             raise
         with suppress(HostError):  # it may have hit its start limit, or not be loaded
             host.run(("systemctl", "reset-failed", "trialbootd.service"))
-        start_trialboot_units(host, "start", "trialbootd.service")
+        start_or_restart_trialboot_units(host, "start", "trialbootd.service")
 
 
 def _write_armed_mode(host: Host, least: MinimumProtection | None) -> None:
     """Write mode and least protection to the operator's file; make the daemon read it."""
     before = read_config_files(host)
-    after = _with_armed_mode(before, least)
+    after = _config_files_with_armed_mode(before, least)
     changed = [path for path in (PATH, DISARMED) if before.get(path) != after.get(path)]
     for path in changed:
-        _write_file(host, path, after.get(path))
+        _replace_or_delete_file(host, path, after.get(path))
     try:
         host.call(*MANAGER, "Reload")
     except HostError as error:
         # Undo, or the daemon's next start would arm the host long after this command failed.
         for path in changed:
-            _write_file(host, path, before.get(path))
+            _replace_or_delete_file(host, path, before.get(path))
         raise HostError(f"nothing was changed: {explain_call_failure(host, error)}") from error
 
 
-def _with_armed_mode(
+def _config_files_with_armed_mode(
     files: Mapping[str, bytes], least: MinimumProtection | None
 ) -> dict[str, bytes]:
     """Return the configuration files with the mode armed in the main one, and without `DISARMED`.
@@ -215,17 +217,17 @@ def _with_armed_mode(
     text, in_force = decode_toml_bytes(before), dict(flatten_settings(above.config))
     for key, value in (("mode", Mode.ARMED), ("boot.least_protection", least)):
         if value and key not in above.origins:
-            text = with_setting(text, key, value)
+            text = set_key_in_config_text(text, key, value)
         elif value and in_force[key] != value:
             raise HostError(
                 f"nothing was changed: {above.origins[key]} sets {key}, and overrides {PATH}; "
                 f'write {key} = "{value}" there, or remove it, and retry'
             )
-    main = {PATH: encode_in_original_format(text, before)} if text or PATH in files else {}
+    main = {PATH: encode_with_original_bom_and_eol(text, before)} if text or PATH in files else {}
     return {**main, **drop_ins}
 
 
-def _write_file(host: Host, name: str, content: bytes | None) -> None:
+def _replace_or_delete_file(host: Host, name: str, content: bytes | None) -> None:
     """Replace a file; None deletes it. A symlink is preserved, and so are owner and mode.
 
     But a link to /dev/null, which masks a file, is replaced itself.
@@ -247,7 +249,7 @@ def _write_file(host: Host, name: str, content: bytes | None) -> None:
         raise HostError(f"{name}: {error.strerror}") from error
 
 
-def with_setting(text: str, key: str, value: str) -> str:
+def set_key_in_config_text(text: str, key: str, value: str) -> str:
     """Return the text of the operator's file with a new value for a key such as `boot.something`.
 
     Raises `ConfigError` if the file has a mistake, or if the change can only be made by hand.

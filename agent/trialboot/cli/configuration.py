@@ -14,7 +14,7 @@ from trialboot.cli.terminal import (
 )
 from trialboot.config import (
     PATH,
-    list_drop_ins,
+    list_drop_in_files,
     parse_and_validate_settings,
     parse_config_files,
     read_config_files,
@@ -50,7 +50,7 @@ def config_command(host: Host, *, check: str | bool | None, as_json: bool) -> in
         single = [path for path in (PATH, amendments.PATH) if os.path.lexists(host.path(path))]
         found = {
             path: _check_installed_config_file(host, path)
-            for path in (*single, *list_drop_ins(host))
+            for path in (*single, *list_drop_in_files(host))
         }
         found |= _check_operator_programs(host)
     else:
@@ -59,7 +59,7 @@ def config_command(host: Host, *, check: str | bool | None, as_json: bool) -> in
     if as_json:
         print_json({"files": to_untagged_json(found)})
     else:
-        _print_config_errors(found)
+        _print_config_check_result(found)
     return ConfigError.exit_code if any(found.values()) else 0
 
 
@@ -77,7 +77,7 @@ def _show_config(host: Host, *, as_json: bool) -> None:
     print_text_or_json(shown, {"values": values}, for_tools=as_json)
 
 
-def _print_config_errors(found: Mapping[str, Sequence[Mistake]]) -> None:
+def _print_config_check_result(found: Mapping[str, Sequence[Mistake]]) -> None:
     # On standard error, like any other error: some callers show only that (Ansible's lineinfile).
     for path, mistakes in found.items():
         for mistake in mistakes:

@@ -36,7 +36,7 @@ def drill_command(host: Host, *, failure: str, yes: bool, call_off: bool) -> int
         return _cancel_drill(host)
     kind = Failure(failure)
     state = state_file.read_state(host)
-    if against := _why_no_drill(host, kind, state):
+    if against := _why_drill_impossible(host, kind, state):
         raise HostError(f"no drill was started: {against}")
     raise_if_daemon_refuses(host, "drill", failure)
     _announce_drill(host, kind, state)
@@ -68,7 +68,7 @@ def _cancel_drill(host: Host) -> int:
     return 0
 
 
-def _why_no_drill(host: Host, failure: Failure, state: Mapping[str, Any]) -> str:
+def _why_drill_impossible(host: Host, failure: Failure, state: Mapping[str, Any]) -> str:
     """Return why a drill is not possible now; the daemon may have further reasons."""
     if state["mode"] != "armed":
         return "this host is not armed: nothing would bring it back (trialboot arm)"

@@ -25,9 +25,9 @@ def kured_command(host: Host, *, step: str, uncordon: bool) -> int:
     """Run `sentinel` or `wait`. The sentinel raises `HostError` if the daemon does not answer."""
     if step == "sentinel":
         return 0 if _should_kured_reboot(host) else 1
-    state, was_trial = _wait_for_end_of_trial(host)
+    state, was_trial = _wait_until_reboot_is_safe(host)
     print_message_to_stderr("no trial runs: kured may start")
-    if uncordon and was_trial and _is_sound_and_no_cordon_desired(state):
+    if uncordon and was_trial and _is_sound_and_may_uncordon(state):
         _try_remove_kured_cordon(host)
     return 0
 
@@ -40,7 +40,7 @@ def _should_kured_reboot(host: Host) -> bool:
     )
 
 
-def _wait_for_end_of_trial(host: Host) -> tuple[dict[str, Any], bool]:
+def _wait_until_reboot_is_safe(host: Host) -> tuple[dict[str, Any], bool]:
     """Return the state once kured may start, and whether a trial ran meanwhile.
 
     It also waits while the daemon does not answer: early in a boot it has not started yet.
@@ -71,7 +71,7 @@ def _is_reboot_safe(state: Mapping[str, Any]) -> bool:
     ) or is_reboot_safe_but_not_a_trial(state)
 
 
-def _is_sound_and_no_cordon_desired(state: Mapping[str, Any]) -> bool:
+def _is_sound_and_may_uncordon(state: Mapping[str, Any]) -> bool:
     is_sound = (state["verdict"] or {}).get("outcome") == Outcome.SOUND
     return is_sound and not state["cluster"]["cordon_wished"]
 

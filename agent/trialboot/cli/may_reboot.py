@@ -49,10 +49,10 @@ def may_reboot_command(host: Host, *, as_json: bool, wait: float) -> int:
 def _query_state_and_reserve_turn(host: Host) -> dict[str, Any]:
     """Return the daemon's state, with the fleet's current answer if a candidate waits."""
     state = read_state_after_board_poll(host, lambda: _query_daemon_status(host))
-    return _reserve_turn(host, state) if _lacks_reservation(host, state) else state
+    return _reserve_turn(host, state) if _needs_new_reservation(host, state) else state
 
 
-def _lacks_reservation(host: Host, state: dict[str, Any]) -> bool:
+def _needs_new_reservation(host: Host, state: dict[str, Any]) -> bool:
     """Return whether the answer is yes, but the shutdown may get no permission by itself."""
     fleet = state.get("fleet") or {}
     if not (state["may_reboot"]["answer"] and fleet.get("must_reserve")):
@@ -69,7 +69,7 @@ def _reserve_turn(host: Host, state: dict[str, Any]) -> dict[str, Any]:
         if os.geteuid() != 0:
             return state  # such a caller cannot reboot either
     end = host.monotonic() + RESERVE_PATIENCE
-    while _lacks_reservation(host, state):
+    while _needs_new_reservation(host, state):
         if host.monotonic() >= end:
             no = {**state["may_reboot"], "answer": False, "reasons": [_NOT_RESERVED]}
             return {**state, "may_reboot": no}

@@ -9,7 +9,7 @@ from trialboot import __version__
 from trialboot.cli.arguments import Option
 from trialboot.core.plain_text import escape_unprintable
 from trialboot.core.regex import regex
-from trialboot.host.output import write
+from trialboot.host.output import write_and_flush
 from trialboot.report.layout import (
     Block,
     ColoredText,
@@ -56,7 +56,7 @@ class _Parser(argparse.ArgumentParser):
     groups: Groups | None = None
 
     def _print_message(self, message: str, file: Any = None) -> None:
-        write(file or sys.stderr, escape_unprintable(message, kept="\n"))
+        write_and_flush(file or sys.stderr, escape_unprintable(message, kept="\n"))
 
     def format_help(self) -> str:
         """Return the help of one command with its example, or the list of all commands."""

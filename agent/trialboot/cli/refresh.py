@@ -29,7 +29,7 @@ _PAUSE: Final = 0.1
 def read_state_after_cluster_poll(host: Host) -> dict[str, Any]:
     """Return the state after a poll of the Node object and the board, if that is possible."""
     read = partial(state_file.read_state, host)
-    _read_state_after_poll(host, "LookAtNode", read, _node_polled_at)
+    _read_state_after_poll(host, "LookAtNode", read, _last_node_poll_time)
     return read_state_after_board_poll(host, read)
 
 
@@ -40,7 +40,7 @@ def read_latest_state(host: Host) -> dict[str, Any]:
 
 def read_state_after_board_poll(host: Host, read: Callable[[], dict[str, Any]]) -> dict[str, Any]:
     """Return the state with the fleet's current answer for a waiting candidate."""
-    return _read_state_after_poll(host, "LookAtBoard", read, _fleet_polled_at)
+    return _read_state_after_poll(host, "LookAtBoard", read, _last_fleet_poll_time)
 
 
 def force_board_poll(host: Host) -> None:
@@ -91,14 +91,14 @@ def _read_state_after_poll(
     return state
 
 
-def _fleet_polled_at(state: Mapping[str, Any]) -> Timestamp | None:
+def _last_fleet_poll_time(state: Mapping[str, Any]) -> Timestamp | None:
     """Return when the fleet was asked about the waiting candidate; None if there is none."""
     fleet = state.get("fleet")
     waits = fleet and (state["phase"] == Phase.ARMED or fleet.get("return_waits"))
     return fleet["at"] if fleet and waits else None
 
 
-def _node_polled_at(state: Mapping[str, Any]) -> Timestamp | None:
+def _last_node_poll_time(state: Mapping[str, Any]) -> Timestamp | None:
     cluster = state["cluster"]
     # Missing in older states and without a cluster. While a delivery is pending, the daemon
     # retries by itself.

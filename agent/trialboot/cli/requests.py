@@ -58,7 +58,7 @@ def hold_command(host: Host, *, reason: str, until: timedelta | datetime | None,
     end = hold_end_timestamp(host, until) if until else ""
     ends = f"until {end}" if end else "until «trialboot release»"
     announcement = f"No change will be tried on this host {ends}; it boots what it boots now."
-    _confirm_and_send(host, "hold", reason, end, announcement=announcement, yes=yes)
+    _confirm_and_send_request(host, "hold", reason, end, announcement=announcement, yes=yes)
     print_message_to_stderr(f"held {ends}; «trialboot next» shows what the next boot does")
     return 0
 
@@ -79,7 +79,7 @@ def hold_end_timestamp(host: Host, end: timedelta | datetime) -> str:
 def release_command(host: Host, *, yes: bool) -> int:
     """Ask the daemon to try changes again."""
     announcement = "Changes will be tried again: the next boot may be a trial."
-    _confirm_and_send(host, "release", announcement=announcement, yes=yes)
+    _confirm_and_send_request(host, "release", announcement=announcement, yes=yes)
     print_message_to_stderr("released; «trialboot next» shows what the next boot does")
     return 0
 
@@ -93,7 +93,7 @@ def go_alone_command(host: Host, *, reason: str, yes: bool) -> int:
     held_back = (state["next"] or {}).get("held_back")
     although = f", although {held_back}" if held_back else ""
     announcement = f"The next reboot will try {new} on this host{although}."
-    _confirm_and_send(host, "go-alone", reason, announcement=announcement, yes=yes)
+    _confirm_and_send_request(host, "go-alone", reason, announcement=announcement, yes=yes)
     print_message_to_stderr(f"the next reboot tries {new}; «trialboot why» shows how it went")
     return 0
 
@@ -106,7 +106,7 @@ def roll_back_command(host: Host, *, reason: str, yes: bool) -> int:
     before = state.get("known_good" if state["phase"] == Phase.TRIAL else "previous")
     target = _kernel_release(before) if before else "the boot set before it"
     announcement = f"{running} will count as failed, and this host reboots into {target} now."
-    _confirm_and_send(host, "roll-back", reason, announcement=announcement, yes=yes)
+    _confirm_and_send_request(host, "roll-back", reason, announcement=announcement, yes=yes)
     print_message_to_stderr(
         f"going back to {target}; «trialboot why» shows the story after the reboot"
     )
@@ -119,14 +119,14 @@ def bless_command(host: Host, *, reason: str, yes: bool) -> int:
     running, verdict = _kernel_release(state["running"]), state["verdict"]
     judged = f"its verdict is {verdict['outcome']}" if verdict else "it has no verdict yet"
     announcement = f"{running} will be the known-good by your decision; {judged}."
-    _confirm_and_send(host, "bless", reason, announcement=announcement, yes=yes)
+    _confirm_and_send_request(host, "bless", reason, announcement=announcement, yes=yes)
     print_message_to_stderr(
         f"{running} is made the known-good; «trialboot status» shows when it is kept"
     )
     return 0
 
 
-def _confirm_and_send(
+def _confirm_and_send_request(
     host: Host, command: str, *arguments: str, announcement: str, yes: bool
 ) -> None:
     """Ask the daemon to carry out a command, once the operator agrees to what it will do."""

@@ -34,9 +34,9 @@ from trialboot.host.door import Host
 from trialboot.nextboot.outlook import take_snapshot_and_read_outlook
 from trialboot.readers.ebpf_objects import read_bpf_objects
 from trialboot.report.metrics import render_metrics_page
-from trialboot.report.metrics_server import serve
+from trialboot.report.metrics_server import serve_metrics_forever
 from trialboot.report.next_screen import build_next_boot_screen
-from trialboot.report.rows import format_minutes
+from trialboot.report.rows import format_mm_ss
 from trialboot.report.state_file import to_untagged_json
 from trialboot.verify import contract_store, proof, verification
 from trialboot.verify.amendments import read_contract_amendments
@@ -70,8 +70,8 @@ def _judge_running_boot(host: Host) -> Judgement:
 
         def report(pending: verification.PendingVerdict) -> None:
             show(
-                f"{format_minutes(pending.sample.at)} of {format_minutes(pending.deadline)}",
-                pending.awaited,
+                f"{format_mm_ss(pending.sample.at)} of {format_mm_ss(pending.deadline)}",
+                pending.waiting_summary,
             )
 
         judgement, _ = verification.verify_this_boot(host, config, report)
@@ -104,7 +104,7 @@ def _set_contract_aside(host: Host) -> int:
     aside = CONTRACTS.set_aside(host)
     # An empty record shows that this is intended: a missing one would be restored from its copy.
     CONTRACTS.save(host, ())
-    record_repair.delete_record_loss_note(host, CONTRACTS)
+    record_repair.delete_lost_record_note(host, CONTRACTS)
     proof.clear_reached_targets(host)
     print_message_to_stderr(
         f"set aside as {aside}; the next sound verdict outside a trial learns a new contract"
@@ -126,7 +126,7 @@ def run_command(host: Host, *, port: int, once: bool) -> int:
     print_screen(
         build_next_boot_screen(
             build_state_from_outlook(host, Mode.OBSERVE, Trial(), outlook)
-        ).blocks()
+        ).to_blocks()
     )
     judgement = _judge_running_boot(host)
     print_lines(["", "verdict on this boot:"])
@@ -140,5 +140,5 @@ def run_command(host: Host, *, port: int, once: bool) -> int:
             raise HostError(f"{error.strerror}; choose another --port") from error
         chosen = listener.getsockname()[1]  # by the system, for port 0
         print_message_to_stderr(f"metrics at http://127.0.0.1:{chosen}/metrics (end with Ctrl-C)")
-        serve(listener, lambda: render_metrics_page(state, host.now().timestamp()))
+        serve_metrics_forever(listener, lambda: render_metrics_page(state, host.now().timestamp()))
     return 0

@@ -17,7 +17,7 @@ from trialboot.host.door import Host
 from trialboot.report import daemon_down, state_file
 from trialboot.report.layout import Block, Command, Headline, Tone
 from trialboot.report.next_screen import build_next_boot_screen
-from trialboot.report.progress import read_progress
+from trialboot.report.progress import read_verification_progress
 from trialboot.report.rows import last_failed_boot_set
 from trialboot.report.situation import NEEDS_YOU, WAITING, WATCH, Situation
 from trialboot.report.status_screen import build_status_screen
@@ -67,7 +67,9 @@ def status_command(
 def _render_status_screen(host: Host, state: Mapping[str, Any], *, verbose: bool) -> list[Block]:
     stale = _find_stale_state_cause(host, state)
     state = {**state, "verifying": False} if stale else state  # a dead daemon finds no verdict
-    return build_status_screen(state, read_progress(host, state), verbose=verbose).blocks(stale)
+    return build_status_screen(
+        state, read_verification_progress(host, state), verbose=verbose
+    ).to_blocks(stale)
 
 
 def _wait_for_verdict(host: Host, display: Display | None, *, verbose: bool) -> None:
@@ -103,8 +105,8 @@ def next_command(
         print_json({key: state[key] for key in ("phase", "refused", "next")})
     else:
         stale = None if now else _find_stale_state_cause(host, state)
-        print_screen(build_next_boot_screen(state, verbose=verbose).blocks(stale))
-    return _exit_code_for_change(state["next"]) if exit_code else 0
+        print_screen(build_next_boot_screen(state, verbose=verbose).to_blocks(stale))
+    return _exit_code_for_next_boot(state["next"]) if exit_code else 0
 
 
 def why_command(host: Host, *, as_json: bool, verbose: bool = False) -> int:
@@ -119,8 +121,8 @@ def why_command(host: Host, *, as_json: bool, verbose: bool = False) -> int:
         print_json({**answer, "failure": last_failed_boot_set(state)})
     else:
         stale = _find_stale_state_cause(host, state)
-        progress = None if stale else read_progress(host, state)
-        print_screen(build_why_screen(state, progress, verbose=verbose).blocks(stale))
+        progress = None if stale else read_verification_progress(host, state)
+        print_screen(build_why_screen(state, progress, verbose=verbose).to_blocks(stale))
     return 0
 
 
@@ -152,7 +154,7 @@ def _find_stale_state_cause(host: Host, state: Mapping[str, Any]) -> Situation |
     return Situation(NEEDS_YOU, text, todo, daemon_down.START)
 
 
-def _exit_code_for_change(outlook: Mapping[str, Any] | None) -> int:
+def _exit_code_for_next_boot(outlook: Mapping[str, Any] | None) -> int:
     """Return whether the next boot changes what runs: 0 no, 1 yes (as git-diff(1)), 2 unknown."""
     if not outlook or outlook.get("outdated"):
         return _UNKNOWN_CHANGE

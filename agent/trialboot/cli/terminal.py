@@ -13,7 +13,7 @@ from typing import Any, Final, TextIO
 from trialboot.core.errors import HostError
 from trialboot.core.plain_text import escape_to_single_line, to_printable_json
 from trialboot.core.regex import regex
-from trialboot.host.output import write
+from trialboot.host.output import write_and_flush
 from trialboot.report.layout import Block, Style, detect_terminal_style, render_blocks
 from trialboot.report.state_file import FORMAT
 
@@ -46,11 +46,11 @@ class Display:
         """Replace the screen that was shown before."""
         before, self._shown = self._shown, blocks
         if _can_redraw(sys.stdout) and not (is_last and before is None):
-            write(sys.stdout, _CLEAR)
+            write_and_flush(sys.stdout, _CLEAR)
         elif before is not None:
             if not is_last and before[1:] == blocks[1:]:
                 return
-            write(sys.stdout, "\n")
+            write_and_flush(sys.stdout, "\n")
         print_screen(blocks)
 
 
@@ -65,7 +65,7 @@ def open_progress_line() -> Iterator[Callable[[str, str], None]]:
     def show(clock: str, text: str) -> None:
         if _can_redraw(sys.stderr):
             line = escape_to_single_line(f"{clock}  {text}")[: terminal_width(sys.stderr) - 1]
-            write(sys.stderr, f"{_ERASE_LINE}{line}")
+            write_and_flush(sys.stderr, f"{_ERASE_LINE}{line}")
         elif text != texts[0]:
             print_message_to_stderr(f"{clock}  {text}")
         texts[0] = text
@@ -74,7 +74,7 @@ def open_progress_line() -> Iterator[Callable[[str, str], None]]:
         yield show
     finally:
         if texts[0] and _can_redraw(sys.stderr):
-            write(sys.stderr, _ERASE_LINE)
+            write_and_flush(sys.stderr, _ERASE_LINE)
 
 
 def _can_redraw(stream: TextIO) -> bool:
@@ -83,9 +83,9 @@ def _can_redraw(stream: TextIO) -> bool:
 
 def print_screen(blocks: Sequence[Block]) -> None:
     """Print a screen of `report.layout`."""
-    write(
+    write_and_flush(
         sys.stdout,
-        "".join(f"{line}\n" for line in render_blocks(blocks, style_with_sudo_hints(sys.stdout))),
+        "".join(f"{line}\n" for line in render_blocks(blocks, style_for_stream(sys.stdout))),
     )
 
 
@@ -96,7 +96,7 @@ def print_lines(lines: Sequence[str]) -> None:
 
 def print_json(answer: Mapping[str, Any]) -> None:
     """Print an answer for tools, with the number of its format."""
-    write(sys.stdout, f"{to_printable_json({'format': FORMAT, **answer}, indent=1)}\n")
+    write_and_flush(sys.stdout, f"{to_printable_json({'format': FORMAT, **answer}, indent=1)}\n")
 
 
 def print_text_or_json(
@@ -111,7 +111,7 @@ def print_message_to_stderr(text: str) -> None:
     _write_lines(sys.stderr, [text])
 
 
-def style_with_sudo_hints(stream: TextIO) -> Style:
+def style_for_stream(stream: TextIO) -> Style:
     """Return the style of a stream, which adds sudo to commands unless the reader is root."""
     style = detect_terminal_style(stream)
     if os.geteuid() == 0:
@@ -120,14 +120,14 @@ def style_with_sudo_hints(stream: TextIO) -> Style:
 
 
 def _write_lines(stream: TextIO, lines: Sequence[str]) -> None:
-    style = style_with_sudo_hints(stream)
+    style = style_for_stream(stream)
     if stream.isatty():
         lines = [part for line in lines for part in render_blocks([line], style) or [""]]
     else:
         lines = [style.edit(escape_to_single_line(line)) for line in lines]
     if style.color:
         lines = [_BAD.sub(_RED, line) for line in lines]
-    write(stream, "".join(f"{line}\n" for line in lines))
+    write_and_flush(stream, "".join(f"{line}\n" for line in lines))
 
 
 def terminal_width(stream: TextIO) -> int:
@@ -145,5 +145,5 @@ def prompt_yes_no(question: str) -> bool:
     """Ask a yes-or-no question. Without a terminal the answer is no."""
     if not (sys.stdin.isatty() and sys.stderr.isatty()):
         return False
-    write(sys.stderr, f"{escape_to_single_line(question)} [y/N] ")
+    write_and_flush(sys.stderr, f"{escape_to_single_line(question)} [y/N] ")
     return sys.stdin.readline().strip().lower() in {"y", "yes"}

@@ -104,12 +104,12 @@ def format_contract_lines(
             f"{line}{_format_amendment_suffix(subject, amendments)}"
             for subject, line in promise_subjects_and_lines(contract)
         ),
-        *_format_ping_promises(reached, amendments),
+        *_format_ping_contract_lines(reached, amendments),
         *(f"{promise.line}  (added)" for promise in added),
     ]
 
 
-def _format_ping_promises(
+def _format_ping_contract_lines(
     reached: tuple[str, ...] | Unknown | None, amendments: Amendments
 ) -> list[str]:
     if isinstance(reached, Unknown):

@@ -110,7 +110,7 @@ class Api:
             self._connection.close()
         self._connection = None
 
-    def wait(self, seconds: float) -> bool:
+    def sleep_before_retry(self, seconds: float) -> bool:
         """Wait before the next request; return False without waiting if there is no time left.
 
         All waits must end within `_PATIENCE` times the timeout, counted from the first one.
@@ -142,29 +142,29 @@ class Api:
 
         An overloaded server is asked again after its Retry-After, as long as there is time.
         """
-        self._renew_credential_if_due()
+        self._get_refreshed_kubeconfig()
         answer = self._send_and_wrap_errors(method, path, body, kind)
         if answer.status == http.client.UNAUTHORIZED:
             self._renew_credential(is_refused=True)
             answer = self._send_and_wrap_errors(method, path, body, kind)
-        while answer.again_in and self.wait(answer.again_in):
+        while answer.again_in and self.sleep_before_retry(answer.again_in):
             answer = self._send_and_wrap_errors(method, path, body, kind)
         return answer
 
-    def common_name(self) -> str | None:
+    def read_client_common_name(self) -> str | None:
         """Return the CN of the client certificate; None if it has none, or if this is a token."""
-        source = self._renew_credential_if_due().certificate
+        source = self._get_refreshed_kubeconfig().certificate
         if source is not None:
             with suppress(OSError, ValueError):  # the first request reports the error
                 return read_certificate(self._host, source).common_name or None
         return None
 
     @property
-    def server(self) -> str:
+    def server_url(self) -> str:
         """The server's URL."""
         return self._credential.kubeconfig.server
 
-    def _renew_credential_if_due(self) -> Kubeconfig:
+    def _get_refreshed_kubeconfig(self) -> Kubeconfig:
         """Return the kubeconfig, after renewing an expired or rotated token or certificate."""
         until = self._credential.until
         has_ended = until < inf and until <= self._host.now().timestamp()
@@ -176,9 +176,9 @@ class Api:
         self.close()
         credential = read_credential(self._host, self._credential.path)
         if credential.kubeconfig.plugin:
-            from trialboot.cluster.plugin import with_issued_credential  # noqa: PLC0415  only clouds use it
+            from trialboot.cluster.plugin import with_credential_from_plugin  # noqa: PLC0415  only clouds use it
 
-            credential = with_issued_credential(self._host, credential, refresh=is_refused)
+            credential = with_credential_from_plugin(self._host, credential, refresh=is_refused)
         self._credential = credential
 
     def _send_and_wrap_errors(
@@ -188,12 +188,12 @@ class Api:
             answer = self._send(method, path, body, kind)
         except ssl.SSLCertVerificationError as error:
             self.close()
-            why = f"{self.server} is not the server of the kubeconfig: {error.verify_message}"
+            why = f"{self.server_url} is not the server of the kubeconfig: {error.verify_message}"
             raise ClusterAwayError(why) from error
         except (OSError, http.client.HTTPException) as error:
             self.close()
             why = str(error) or type(error).__name__
-            raise ClusterAwayError(f"{self.server} did not answer: {why}") from error
+            raise ClusterAwayError(f"{self.server_url} did not answer: {why}") from error
         if answer.status < http.client.INTERNAL_SERVER_ERROR:
             self.answered = True
         return answer
@@ -279,12 +279,12 @@ def create_tls_context(host: Host, kubeconfig: Kubeconfig) -> ssl.SSLContext:
     # This flag would refuse the authorities of EKS and old MicroK8s, which have no key identifier.
     # Chain, dates and host name are still checked.
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-    with _open_pem_as_path(host, kubeconfig.ca) as authority:
+    with _pem_as_file_path(host, kubeconfig.ca) as authority:
         context.load_verify_locations(authority)
     if kubeconfig.certificate is not None and kubeconfig.key is not None:
         with (
-            _open_pem_as_path(host, kubeconfig.certificate) as certificate,
-            _open_pem_as_path(host, kubeconfig.key) as key,
+            _pem_as_file_path(host, kubeconfig.certificate) as certificate,
+            _pem_as_file_path(host, kubeconfig.key) as key,
         ):
             context.load_cert_chain(certificate, key)
     return context
@@ -336,7 +336,7 @@ def _add_query_parameters(method: str, path: str) -> str:
 
 
 @contextmanager
-def _open_pem_as_path(host: Host, source: Source) -> Iterator[str]:
+def _pem_as_file_path(host: Host, source: Source) -> Iterator[str]:
     """Return a file name for OpenSSL. Inline text becomes a file in memory, never on a disk."""
     if isinstance(source, PurePosixPath):
         yield str(host.path(str(source)))

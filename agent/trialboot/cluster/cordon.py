@@ -36,7 +36,7 @@ def decide_cordon_patch(
     if drained and is_cordoned_by_us(node):
         return _build_cordon_patch(node, None)
     if desired.cordoned:
-        return _decide_patch_if_cordon_desired(node, desired, boot)
+        return _decide_patch_to_cordon_node(node, desired, boot)
     if OWNERSHIP not in _get_node_annotations(node):
         return None
     if is_cordoned_by_us(node):
@@ -44,7 +44,7 @@ def decide_cordon_patch(
     return _build_cordon_patch(node, None)
 
 
-def _decide_patch_if_cordon_desired(node: Body, desired: DesiredState, boot: str) -> Body | None:
+def _decide_patch_to_cordon_node(node: Body, desired: DesiredState, boot: str) -> Body | None:
     ownership = _parse_ownership_annotation(node)
     is_same = ownership.get("at") == cordon_start_time(desired)
     removals = _cordon_removal_count(ownership, boot) if is_same else 0

@@ -17,7 +17,7 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterError, HostError
 from trialboot.core.formats.certificate import Certificate, parse_certificate
 from trialboot.host.door import Host
-from trialboot.host.trusted import find_untrusted_path_part
+from trialboot.host.trusted import find_path_part_writable_by_non_root
 
 _K0S, _K0S_DIRECT = "/var/lib/k0s/kubelet.conf", "/run/k0s/kubelet-direct.conf"
 """A k0s controller that is also a worker has both files.
@@ -70,7 +70,7 @@ def find_kubeconfig(host: Host, configured: str | None = None) -> PurePosixPath:
     path = PurePosixPath(
         _find_kubeconfig_in_known_paths(host) if configured is None else configured
     )
-    require_root_only_writable(host, path)
+    require_writable_only_by_root(host, path)
     return path
 
 
@@ -105,18 +105,18 @@ def read_credential(host: Host, path: PurePosixPath) -> Credential:
     Raises `ClusterError` if anyone but root can write its files.
     """
     version = _read_file_change_stamp(host, path)
-    require_root_only_writable(host, path)
+    require_writable_only_by_root(host, path)
     text = _read_kubeconfig_text(host, path)
     try:
         kubeconfig = parse_kubeconfig(text, path.parent)
     except ClusterError as error:
         raise ClusterError(f"{path}: {error}") from error
     if kubeconfig.plugin:
-        require_root_only_writable(host, path, by_root_alone=True)
-    if kubeconfig.certificate and _has_newer_certificate(host, kubeconfig.certificate):
+        require_writable_only_by_root(host, path, by_root_alone=True)
+    if kubeconfig.certificate and _kubelet_has_newer_certificate(host, kubeconfig.certificate):
         kubeconfig = replace(kubeconfig, certificate=CURRENT, key=CURRENT)
     for file in kubeconfig.files():
-        require_root_only_writable(host, file)
+        require_writable_only_by_root(host, file)
     return Credential(
         path=path,
         kubeconfig=kubeconfig,
@@ -131,7 +131,7 @@ def is_credential_rotated(host: Host, credential: Credential) -> bool:
     return tuple(_read_file_change_stamp(host, file) for file in files) != credential.versions
 
 
-def _has_newer_certificate(host: Host, certificate: Source) -> bool:
+def _kubelet_has_newer_certificate(host: Host, certificate: Source) -> bool:
     """Return whether the kubelet itself has a newer certificate for the same node.
 
     The kubelet stores renewed certificates in its own folder. It never rewrites a kubeconfig that
@@ -141,7 +141,7 @@ def _has_newer_certificate(host: Host, certificate: Source) -> bool:
     with suppress(OSError, ValueError, ClusterError):
         named, current = read_certificate(host, certificate), read_certificate(host, CURRENT)
         if current.common_name == named.common_name and current.until > named.until:
-            require_root_only_writable(host, CURRENT)
+            require_writable_only_by_root(host, CURRENT)
             return True
     return False
 
@@ -176,7 +176,7 @@ def _read_file_change_stamp(host: Host, path: PurePosixPath) -> _Version:
 # --- who could have written it -------------------------------------------------------------------
 
 
-def require_root_only_writable(
+def require_writable_only_by_root(
     host: Host, path: PurePosixPath, *, by_root_alone: bool = False
 ) -> None:
     """Raise `ClusterError` if anyone but root can write the file, or anything on the path to it.
@@ -188,7 +188,7 @@ def require_root_only_writable(
     file = host.path(str(path))
     is_shared = _MICROK8S in path.parents and not by_root_alone
     try:
-        unsafe = find_untrusted_path_part(
+        unsafe = find_path_part_writable_by_non_root(
             host.root, file, _microk8s_group_ids(host) if is_shared else ()
         )
     except OSError as error:

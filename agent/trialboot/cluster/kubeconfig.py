@@ -80,11 +80,11 @@ def parse_kubeconfig(text: str, base: PurePosixPath) -> Kubeconfig:
     cluster = _find_named_entry(config, "cluster", _get_required_string(context, "cluster"))
     user = _find_named_entry(config, "user", _get_required_string(context, "user"))
     _reject_unsupported_settings(cluster, user)
-    ca = _parse_pem_source(cluster, "certificate-authority", base)
+    ca = _parse_pem_data_or_path(cluster, "certificate-authority", base)
     if ca is None:
         raise ClusterError("the kubeconfig names no certificate authority for its cluster")
     certificate, key = (
-        _parse_pem_source(user, f"client-{half}", base) for half in ("certificate", "key")
+        _parse_pem_data_or_path(user, f"client-{half}", base) for half in ("certificate", "key")
     )
     if (certificate is None) != (key is None):
         raise ClusterError("the kubeconfig's user has only one half of a client certificate pair")
@@ -292,7 +292,7 @@ def _find_named_entry(config: _Table, kind: str, name: str) -> _Table:
     raise ClusterError(f"the kubeconfig has no {kind} named {name!r}")
 
 
-def _parse_pem_source(table: _Table, key: str, base: PurePosixPath) -> Source | None:
+def _parse_pem_data_or_path(table: _Table, key: str, base: PurePosixPath) -> Source | None:
     inline = table.get(f"{key}-data")
     if inline:  # like client-go, prefer the data to the path
         if not isinstance(inline, str):

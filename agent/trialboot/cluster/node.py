@@ -233,7 +233,7 @@ def _query_user_name(api: Api) -> str:
 
     For a client certificate this is its common name, which needs no request.
     """
-    if common_name := api.common_name():
+    if common_name := api.read_client_common_name():
         return common_name
     review = {"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"}
     answer = api.request("POST", _REVIEWS, review)

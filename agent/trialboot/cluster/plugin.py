@@ -16,7 +16,7 @@ from datetime import datetime
 from pathlib import PurePosixPath
 from typing import Any, Final
 
-from trialboot.cluster.credential import Credential, require_root_only_writable
+from trialboot.cluster.credential import Credential, require_writable_only_by_root
 from trialboot.cluster.kubeconfig import ExecPlugin, Kubeconfig
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
@@ -65,7 +65,7 @@ class Issued:
     """A hash of the server and the `exec` stanza. The credential is reused only if they match."""
 
 
-def with_issued_credential(
+def with_credential_from_plugin(
     host: Host, credential: Credential, *, refresh: bool = False
 ) -> Credential:
     """Return the credential, completed by the token or certificate that its plugin issues.
@@ -172,7 +172,7 @@ def run_plugin(host: Host, plugin: ExecPlugin, cluster: Mapping[str, Any]) -> by
     """
     kubelet_environment = read_kubelet_environment(host)
     program = _find_executable(host, plugin.command, kubelet_environment.get("PATH", _SEARCH_PATH))
-    require_root_only_writable(host, program, by_root_alone=True)
+    require_writable_only_by_root(host, program, by_root_alone=True)
     command = (str(host.path(str(program))), *plugin.arguments)
     environment = {
         "HOME": _create_plugin_home(host),
@@ -264,5 +264,5 @@ def _parse_assignments(settings: Iterable[Any]) -> dict[str, str]:
 def _read_environment_file(host: Host, path: PurePosixPath) -> dict[str, str]:
     if not host.exists(str(path)):
         return {}  # its service does not start without it, unless it is optional
-    require_root_only_writable(host, path, by_root_alone=True)
+    require_writable_only_by_root(host, path, by_root_alone=True)
     return parse_environment_file(host.read_text(str(path)))

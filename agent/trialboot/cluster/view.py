@@ -133,11 +133,11 @@ def parse_pods(listed: Body, node: str) -> tuple[NodePod, ...]:
     return tuple(
         _parse_pod(pod, node)
         for pod in dicts_or_empty(listed.get("items"))
-        if _is_meant_to_run(pod)
+        if _should_pod_be_running(pod)
     )
 
 
-def _is_meant_to_run(pod: Body) -> bool:
+def _should_pod_be_running(pod: Body) -> bool:
     """Return False for a pod that is being deleted, or that is not started again after a reboot.
 
     A DaemonSet's pod that has ended still counts until its controller has replaced it.
@@ -165,7 +165,7 @@ def _parse_pod(pod: Body, node: str) -> NodePod:
     gates = [
         one.get("name")
         for one in dicts_or_empty(spec.get("initContainers"))
-        if _waits_for_trialboot(one)
+        if _container_waits_for_trialboot(one)
     ]
     return NodePod(
         uid=_to_short_line(static or metadata.get("uid")),
@@ -193,7 +193,7 @@ def _parse_pod(pod: Body, node: str) -> NodePod:
     )
 
 
-def _waits_for_trialboot(container: Body) -> bool:
+def _container_waits_for_trialboot(container: Body) -> bool:
     """Return whether a container's command waits for trialboot, directly or in a shell."""
     return bool(_GATE.search(f"{container.get('command')} {container.get('args')}"))
 

@@ -58,14 +58,14 @@ def iter_address_setting_errors(key: str, value: Any) -> Iterator[tuple[str | No
     """Yield each error in a value, with the offending list item or None."""
     if key == "prove.targets":
         yield from _iter_proof_target_errors(value)
-    if key == "fleet.lock" and value and (why := _why_unparsable(parse_lock_server, value)):
+    if key == "fleet.lock" and value and (why := _why_parsing_fails(parse_lock_server, value)):
         yield None, f"{key}: {why}"
     if key == "fleet.group" and not is_valid_group_name(value):
         yield None, f"{key} must be letters, digits, points and hyphens"
 
 
 def _iter_proof_target_errors(targets: tuple[str, ...]) -> Iterator[tuple[str | None, str]]:
-    reasons = {text: _why_unparsable(parse_target, text) for text in targets}
+    reasons = {text: _why_parsing_fails(parse_target, text) for text in targets}
     yield from ((text, f"prove.targets: {why}") for text, why in reasons.items() if why)
     if any(reasons.values()):
         return
@@ -73,7 +73,7 @@ def _iter_proof_target_errors(targets: tuple[str, ...]) -> Iterator[tuple[str | 
         yield None, f"prove.targets: {_MAX_TARGETS} addresses are the maximum"
 
 
-def _why_unparsable(parse: Callable[[str], object], text: str) -> str:
+def _why_parsing_fails(parse: Callable[[str], object], text: str) -> str:
     """Return why a text cannot be parsed; empty if it can."""
     try:
         parse(text)

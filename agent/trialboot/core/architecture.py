@@ -61,7 +61,7 @@ class Architecture:
     """Modules of hardware watchdogs, as examples for people."""
     guest: GuestMachine = _NO_GUEST
 
-    def program(self, name: str) -> str:
+    def efi_file_name(self, name: str) -> str:
         """Return the name of a UEFI program in lower case: `grub` becomes `grubx64.efi`."""
         return f"{name}{self.efi}.efi"
 

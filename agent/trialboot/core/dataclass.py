@@ -47,7 +47,7 @@ class _LazyMethod:
         self._name = name
 
     def __get__(self, value: object, owner: type | None = None) -> Any:
-        make = _make_init if self._name == "__init__" else _make_stdlib_method
+        make = _make_init if self._name == "__init__" else _generate_method_with_stdlib
         method = make(self._kind, self._name)
         setattr(self._kind, self._name, method)
         return method.__get__(value, owner)
@@ -95,7 +95,7 @@ def _parameter_defaults(fields: Iterable[dataclasses.Field[Any]]) -> dict[str, A
     }
 
 
-def _make_stdlib_method(kind: Any, name: str) -> Any:
+def _generate_method_with_stdlib(kind: Any, name: str) -> Any:
     """Compile a method with the standard library."""
     made = dataclasses.make_dataclass(
         kind.__name__,

@@ -37,7 +37,7 @@ class _TypeMismatchError(ValueError):
         self.why = why
         self.place = place
 
-    def prefixed_with(self, step: str) -> "_TypeMismatchError":
+    def with_path_prefix(self, step: str) -> "_TypeMismatchError":
         return _TypeMismatchError(self.why, f"{step}{self.place}")
 
 
@@ -170,7 +170,7 @@ def _make_variadic_tuple_reader(kind: Any) -> _Reader:
         try:
             return tuple(map(inner, rest))
         except _TypeMismatchError as error:
-            raise error.prefixed_with(_format_current_index(value, rest)) from error
+            raise error.with_path_prefix(_format_current_index(value, rest)) from error
 
     return read
 
@@ -192,7 +192,7 @@ def _make_fixed_tuple_reader(kinds: tuple[Any, ...]) -> _Reader:
         try:
             return tuple(reader(item) for reader, item in zip(inner, rest, strict=True))
         except _TypeMismatchError as error:
-            raise error.prefixed_with(_format_current_index(value, rest)) from error
+            raise error.with_path_prefix(_format_current_index(value, rest)) from error
 
     return read
 
@@ -240,7 +240,7 @@ def _read_field(key: str, readers: Mapping[str, _Reader], value: Mapping[str, An
     try:
         return readers[key](value[key])
     except _TypeMismatchError as error:
-        raise error.prefixed_with(f".{key}") from error
+        raise error.with_path_prefix(f".{key}") from error
 
 
 def _wrong_type_error(what: str, found: object) -> _TypeMismatchError:

@@ -231,7 +231,7 @@ class Bus:
             signal_name=signal,
             dbus_interface=f"{service}.Manager",
             bus_name=service,
-            path=_object_path(service),
+            path=_dbus_object_path(service),
         )
 
     def has_startup_finished(self) -> bool:
@@ -282,9 +282,9 @@ class Bus:
 def _get_manager_property(service: str, name: str) -> Any:
     manager = f"{service}.Manager"
     return call_dbus_method(
-        service, _object_path(service), dbus.PROPERTIES_IFACE, "Get", manager, name
+        service, _dbus_object_path(service), dbus.PROPERTIES_IFACE, "Get", manager, name
     )
 
 
-def _object_path(service: str) -> str:
+def _dbus_object_path(service: str) -> str:
     return f"/{service.replace('.', '/')}"

@@ -42,7 +42,7 @@ class UnknownBootSetTimer:
         self._since = 0.0
         """When this process first found it unknown, by `Host.monotonic`; 0 while it is known."""
 
-    def seconds(self) -> float:
+    def elapsed_seconds(self) -> float:
         """Return the seconds counted so far. The first call starts the count."""
         self._since = self._since or self._host.monotonic()
         in_process = self._host.monotonic() - self._since

@@ -29,7 +29,7 @@ class Jobs:
         self.ended: dict[str, str] = {}
         """The results of the jobs that have ended, by unit. The consumer deletes them."""
 
-    def watch(self) -> None:
+    def start_collecting_results(self) -> None:
         """Collect the results of jobs from now on."""
         self._bus.watch_jobs(self._record_job_result)
 

@@ -36,7 +36,7 @@ def open_journal() -> None:
 def log_phase(before: Trial, after: Trial) -> None:
     """Log that a trial has moved from one phase to another."""
     sentence = after.story[-1].text if after.story else ""
-    _write_record(
+    _write_log_record(
         logging.WARNING,
         sentence or f"{before.phase} → {after.phase}",
         MESSAGE_ID=STEPPED,
@@ -49,12 +49,12 @@ def log_phase(before: Trial, after: Trial) -> None:
 def log_verdict(verdict: Verdict) -> None:
     """Log the verdict on this boot with its reasons."""
     text = f"verdict {verdict.outcome}: {'; '.join(verdict.reasons)}"
-    _write_record(logging.INFO, text, MESSAGE_ID=JUDGED, TRIALBOOT_OUTCOME=verdict.outcome)
+    _write_log_record(logging.INFO, text, MESSAGE_ID=JUDGED, TRIALBOOT_OUTCOME=verdict.outcome)
 
 
 def log_transaction(transaction: Transaction, sentence: str) -> None:
     """Log a package transaction that has ended, and what the next boot will change now."""
-    _write_record(
+    _write_log_record(
         logging.INFO,
         f"{describe_transaction(transaction)}. {sentence}",
         MESSAGE_ID=TRANSACTED,
@@ -65,15 +65,15 @@ def log_transaction(transaction: Transaction, sentence: str) -> None:
 
 def log(text: str) -> None:
     """Log a step that an operator may want to follow."""
-    _write_record(logging.INFO, text)
+    _write_log_record(logging.INFO, text)
 
 
 def log_trouble(text: str) -> None:
     """Log an error; the text should say what to do."""
-    _write_record(logging.ERROR, text, MESSAGE_ID=TROUBLE)
+    _write_log_record(logging.ERROR, text, MESSAGE_ID=TROUBLE)
 
 
-def _write_record(level: int, text: str, **fields: str) -> None:
+def _write_log_record(level: int, text: str, **fields: str) -> None:
     """Write one record on one line: journalctl shows control characters as «blob data»."""
     extra = {name: escape_to_single_line(str(value)) for name, value in fields.items()}
     _log.log(level, "%s", escape_to_single_line(text), extra=extra)

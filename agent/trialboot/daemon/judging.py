@@ -8,10 +8,10 @@ from trialboot.core.errors import TrialbootError
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.judging import (
     SHORTEST_PAUSE,
-    failed_worker_judgement,
+    is_verdict_valid_during_shutdown,
     is_worker_failure_excused,
+    make_judgement_for_worker_failure,
     needs_recheck_when_api_returns,
-    result_counts_during_shutdown,
     seconds_to_next_verification,
     verification_began_too_early,
 )
@@ -53,7 +53,7 @@ class VerdictHandler:
             start=self._start_verification,
             # A package run changes the network. But the first verdict on a boot, and any that can
             # end a trial, do not wait for the run to end, because the node has no pods until then.
-            must_wait=lambda: runner.verdict_can_wait and snapshots.is_changing,
+            must_wait=lambda: runner.verdict_can_wait and snapshots.has_unsettled_changes,
             first_delay=self._first_verification_delay,
         )
         self.is_running = False
@@ -68,7 +68,7 @@ class VerdictHandler:
     def on_verification_ended(self, result: str) -> None:
         """Pass on the verdict of a verification, unless it must be repeated."""
         self.is_running = False
-        judgement = self._read_judgement(result)
+        judgement = self._read_verification_result(result)
         if judgement is None:
             self._discard_judgement_and_reverify(SHORTEST_PAUSE)
             return
@@ -83,7 +83,7 @@ class VerdictHandler:
         journal.log_verdict(judgement.verdict)
         if not self._host.exists(store.BOOT_DURATION):
             self._store_boot_duration()
-        self._runner.advance(judgement)
+        self._runner.process_event(judgement)
         if self._runner.decision.trial.phase is not trial.phase:
             self._snapshots.mark_stale()  # the next boot is decided again
         repeat = self._settings.config.verify.repeat_seconds
@@ -94,7 +94,10 @@ class VerdictHandler:
             self._jobs.start(KEEP_OBJECTS, may_be_masked=True)
         # A package run delays snapshots, but it may never end. While the running boot set is
         # unknown, a trial may be in progress, and needs the snapshot.
-        if not self._snapshots.runs.manager or not self._runner.is_running_boot_set_known:
+        if (
+            not self._snapshots.runs.active_package_manager
+            or not self._runner.is_running_boot_set_known
+        ):
             self._snapshots.start()
         with suppress(AttributeError):  # the C library is not glibc
             # malloc holds on to freed memory (malloc_trim(3)), most of it left from startup.
@@ -108,11 +111,11 @@ class VerdictHandler:
             journal.log("the API server answers again: this boot is judged once more")
             self.verifications.request()
 
-    def _read_judgement(self, result: str) -> Judgement | None:
+    def _read_verification_result(self, result: str) -> Judgement | None:
         """Return the judgement, or an unsure one if there is none; None to verify again."""
         record = store.JUDGEMENT.load(self._host)
         judgement = record if result == "done" and isinstance(record, Judgement) else None
-        if not result_counts_during_shutdown(judgement) and self._jobs.is_system_going_down():
+        if not is_verdict_valid_during_shutdown(judgement) and self._jobs.is_system_going_down():
             journal.log("the system goes down: what was being verified is not judged")
             return None
         if judgement:
@@ -129,7 +132,7 @@ class VerdictHandler:
         return (
             None
             if is_excused
-            else failed_worker_judgement(self._runner.boot, self._host.timestamp(), why)
+            else make_judgement_for_worker_failure(self._runner.boot, self._host.timestamp(), why)
         )
 
     def _store_boot_duration(self) -> None:
@@ -150,7 +153,7 @@ class VerdictHandler:
         is_running_boot_set_known = self._runner.is_running_boot_set_known
         self._began_unknown = not is_running_boot_set_known or self._jobs.is_running(VERIFY)
         self.is_running = self._jobs.start(VERIFY)
-        self._publisher.write()
+        self._publisher.write_state_file()
         return self.is_running
 
     def _first_verification_delay(self) -> float:

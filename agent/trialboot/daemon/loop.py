@@ -70,13 +70,13 @@ class Loop:
         """Like `watch`, for a non-blocking descriptor whose content is irrelevant (inotify)."""
 
         def discard_and_call() -> None:
-            self.discard(descriptor)
+            self.drain_descriptor(descriptor)
             call()
 
         self.watch(descriptor, discard_and_call)
 
     @staticmethod
-    def discard(descriptor: int) -> None:
+    def drain_descriptor(descriptor: int) -> None:
         """Read and drop all pending data of a drained descriptor, without its callback."""
         with suppress(BlockingIOError):
             while os.read(descriptor, 65536):

@@ -41,7 +41,7 @@ class NodeReconciler:
 
     def __init__(self, tools: DaemonContext, is_enabled: Callable[[], bool]) -> None:
         self._host, loop, self._publisher, self._jobs = tools
-        self._next = loop.timer(self.start)
+        self._next = loop.timer(self.start_worker)
         self._is_enabled = is_enabled
         self._pause = FIRST_PAUSE
         self._is_refused = False
@@ -85,7 +85,7 @@ class NodeReconciler:
             self._pause = FIRST_PAUSE
         elif before and (before.reason, before.cordoned) == (desired.reason, desired.cordoned):
             return  # it would only be refused again, and the timer is already set
-        self.request()
+        self.request_worker_run()
 
     def update_labels_if_outdated(self, trial: Trial, outlook: Outlook | None) -> None:
         """Start the worker if the Node's labels may be outdated. A new verdict changes none."""
@@ -93,7 +93,7 @@ class NodeReconciler:
         present = (replace(trial, judged=None, story=()), change)
         if present != self._labelled and self._load_desired_state():
             self._has_news = True
-            self.request()
+            self.request_worker_run()
         self._labelled = present
 
     def consume_retry_request(self) -> bool:
@@ -103,11 +103,11 @@ class NodeReconciler:
         RETRY_REQUEST.remove(self._host)
         return True
 
-    def request(self) -> None:
+    def request_worker_run(self) -> None:
         """Start the node worker in the next turn of the loop."""
         self._next.set(0)
 
-    def start(self) -> None:
+    def start_worker(self) -> None:
         """Start the node worker, which delivers the desired state or checks the Node.
 
         The desired state of another boot is not delivered.
@@ -141,8 +141,8 @@ class NodeReconciler:
             self._pause = min(2 * self._pause, self._max_retry_delay())
         else:
             self._pause = FIRST_PAUSE
-            self._next.set(self._seconds_to_next_check())
-        self._publisher.write()
+            self._next.set(self._seconds_to_next_node_check())
+        self._publisher.write_state_file()
 
     def _max_retry_delay(self) -> float:
         if self._is_refused:
@@ -152,7 +152,7 @@ class NodeReconciler:
         is_urgent = self._wants_cordon and self._host.uptime() < AFTER_BOOT
         return FIRST_PAUSE if is_urgent else LONGEST_PAUSE
 
-    def _seconds_to_next_check(self) -> float:
+    def _seconds_to_next_node_check(self) -> float:
         if self._wants_cordon:
             return SOON  # somebody may drain the node, especially if it waits for an operator
         seen = store.load_delivered_state(self._host)

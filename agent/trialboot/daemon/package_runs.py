@@ -60,17 +60,17 @@ class PackageRuns:
         except StoreError as error:  # a read-only disk must not end the daemon
             done = str(error)
         text = f"{why}; {done}, a new journal begins"
-        record_repair.store_record_loss_note(self._host, JOURNAL, text, is_repaired=True)
+        record_repair.save_lost_record_note(self._host, JOURNAL, text, is_repaired=True)
         return ()
 
     @property
-    def manager(self) -> str:
+    def active_package_manager(self) -> str:
         """The name of the package manager that is running, or an empty string."""
         run = find_open_transaction(self.journal)
         return run.manager if run else ""
 
     @property
-    def touches_boot(self) -> bool:
+    def last_run_affects_boot(self) -> bool:
         """Whether the last run has changed a package that boot sets are made of."""
         if not self.journal:  # a note need not belong to a run
             return False
@@ -78,7 +78,7 @@ class PackageRuns:
         changes = () if isinstance(run.changes, Unknown) else run.changes
         return has_boot_package((*run.planned, *(row.name for row in changes)))
 
-    def add_notes(self) -> tuple[HookNote, ...]:
+    def import_hook_notes(self) -> tuple[HookNote, ...]:
         """Move the hooks' notes into the journal, and return them. Close a run that has died.
 
         On `StoreError` the notes stay in the spool.
@@ -98,7 +98,7 @@ class PackageRuns:
         spool.remove_package_hook_notes(self._host, spooled.files)
         return spooled.notes
 
-    def reconcile(self, outlook: Outlook, time: Timestamp) -> Transaction | None:
+    def reconcile_with_snapshot(self, outlook: Outlook, time: Timestamp) -> Transaction | None:
         """Add what a snapshot found in the package databases; return the run that this settles."""
         settled = {run.key for run in self.journal if run.settled}
         journal = reconcile_journal_with_database(

@@ -11,7 +11,7 @@ from trialboot.core.trial.execution import (
     may_execute_unsaved_decision,
     must_store_decision_again,
     next_action_batch,
-    skip_failed_action,
+    skip_failed_action_if_allowed,
 )
 from trialboot.core.trial.loader_release import without_completed_actions
 from trialboot.core.trial.machine import step
@@ -29,13 +29,13 @@ class Effects(Protocol):
     def boot(self) -> BootId:
         """The boot that this process runs in."""
 
-    def save(self, decision: Decision) -> None:
+    def persist_decision(self, decision: Decision) -> None:
         """Store a decision on disk. Raises `StoreError` if the disk is full or broken."""
 
-    def save_for_this_boot(self, decision: Decision) -> None:
+    def persist_decision_for_this_boot(self, decision: Decision) -> None:
         """Store a decision for this boot only, where the pin worker finds it."""
 
-    def pin(self, actions: Sequence[Action]) -> None:
+    def perform_pin_actions(self, actions: Sequence[Action]) -> None:
         """Perform these loader and vault actions, the first ones of the stored decision."""
 
     def set_desired_state(self, desired: DesiredState) -> None:
@@ -76,7 +76,7 @@ def _perform_all_actions(decision: Decision, effects: Effects, *, store_first: b
                 decision, _perform_next_action_batch(decision, effects)
             )
         except TrialbootError as error:
-            rest = skip_failed_action(decision, error)
+            rest = skip_failed_action_if_allowed(decision, error)
             if rest is None:
                 raise
             decision = rest
@@ -86,18 +86,18 @@ def _perform_all_actions(decision: Decision, effects: Effects, *, store_first: b
 
 def _save_decision(decision: Decision, effects: Effects, *, needs_disk: bool) -> None:
     try:
-        effects.save(decision)
+        effects.persist_decision(decision)
     except StoreError:
         if needs_disk:
             raise
-        effects.save_for_this_boot(decision)
+        effects.persist_decision_for_this_boot(decision)
 
 
 def _perform_next_action_batch(decision: Decision, effects: Effects) -> int:
     """Perform the next batch of actions; return its size."""
     batch = next_action_batch(decision.todo, effects.boot)
     if batch.pins:
-        effects.pin(batch.pins)
+        effects.perform_pin_actions(batch.pins)
     if isinstance(batch.then, Tell):
         effects.set_desired_state(batch.then.desired)
     if isinstance(batch.then, Reboot):

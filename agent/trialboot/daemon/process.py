@@ -34,7 +34,7 @@ from trialboot.features.history.recorder import HistoryRecorder
 from trialboot.features.notify.scheduler import NOTIFY, NotificationScheduler
 from trialboot.features.rehearsal.scheduler import REHEARSE, RehearsalScheduler
 from trialboot.host.door import Host
-from trialboot.host.record_repair import read_record_loss_messages
+from trialboot.host.record_repair import read_lost_record_messages
 from trialboot.report.state import StateSources
 from trialboot.writers import store
 
@@ -52,11 +52,11 @@ class _HistoryAndNoticeObserver:
     def __init__(self, history: HistoryRecorder, notices: NotificationScheduler) -> None:
         self._history, self._notices = history, notices
 
-    def record(self, decision: Decision, outlook: Outlook | None) -> None:
+    def record_decision(self, decision: Decision, outlook: Outlook | None) -> None:
         self._history.record(decision.trial, outlook)
         self._notices.queue_new_events(decision, outlook.damage if outlook else None)
 
-    def flush(self) -> None:
+    def send_pending_notices(self) -> None:
         self._notices.deliver_before_reboot()
 
 
@@ -74,7 +74,7 @@ class Daemon:
         self._loop = loop = Loop(host)
         self._watchdog = loop.timer(self._ping_watchdog)
         self._next_render = loop.timer(self._start_metrics_render)
-        self._next_reload = loop.timer(self._reload)
+        self._next_reload = loop.timer(self._reload_config_and_recheck)
         self._next_request = loop.timer(self._process_queued_requests)
         self._next_retry = loop.timer(self._retry_failed_tasks)
         self._publisher = publisher = StatePublisher(
@@ -84,7 +84,7 @@ class Daemon:
         self._jobs = jobs = Jobs(host, bus, loop, publisher)
         tools = DaemonContext(host, loop, publisher, jobs)
         self._snapshots = snapshots = SnapshotScheduler(tools)
-        decision = store.load_decision(host)
+        decision = store.load_or_recover_decision(host)
         self._notices = NotificationScheduler(tools, decision)
         observer = _HistoryAndNoticeObserver(HistoryRecorder(host, host.boot_id()), self._notices)
         self._runner = runner = TrialRunner(
@@ -100,10 +100,10 @@ class Daemon:
             tools,
             runner.boot,
             lambda: (runner.decision, runner.outlook, settings.config),
-            runner.recall,
+            runner.handle_recall,
         )
         self._rehearsals = RehearsalScheduler(
-            tools, lambda: runner.verdict_can_wait and not snapshots.is_changing
+            tools, lambda: runner.verdict_can_wait and not snapshots.has_unsettled_changes
         )
         self._judging = VerdictHandler(tools, bus, snapshots, runner, settings)
         self._verifications = self._judging.verifications
@@ -114,11 +114,11 @@ class Daemon:
         self._read_settings()
         mode = self._runner.mode
         journal.log(f"mode {mode}{': nothing will be changed' if mode is Mode.OBSERVE else ''}")
-        self._publisher.write()
+        self._publisher.write_state_file()
         journal.notify_systemd("READY=1")
-        self._run_task(self._runner.finish)
+        self._run_task(self._runner.finish_pending_actions)
         # An earlier boot may not have reached the API server.
-        self._run_task(self._runner.node.start)
+        self._run_task(self._runner.node.start_worker)
         self._run_task(self._notices.start)
         self._run_task(self._snapshots.start)
         while not self._stopping:
@@ -133,27 +133,29 @@ class Daemon:
                 self._loop.wait(0.0)
             elif not self._stopping:
                 self._loop.sleep()
-        self._publisher.write()
+        self._publisher.write_state_file()
         self._loop.close()
 
     def _subscribe_to_events(self) -> None:
         """Subscribe to everything that wakes the daemon."""
         self._bus.acquire_name()
-        self._jobs.watch()
+        self._jobs.start_collecting_results()
         self._bus.watch_startup(self._verifications.end_startup_delay)
-        self._bus.watch_shutdown(self._store_shutdown_time, self._delete_shutdown_time)
+        self._bus.watch_shutdown(
+            self._store_shutdown_request_time, self._delete_shutdown_request_time
+        )
         # A request only sets a timer, because it can arrive in the middle of a decision, while the
         # pin worker runs.
         triggers = Triggers(
             verify=self._verifications.request,
             snapshot=self._snapshots.request,
-            node=self._runner.node.request,
-            fleet=self._fleet.request,
+            node=self._runner.node.request_worker_run,
+            fleet=self._fleet.request_poll,
             reload=self._request_reload,
         )
         self._manager = Manager(
             self._bus.connection,
-            self._publisher.status,
+            self._publisher.state_as_json,
             self._queue_request,
             self._why_request_refused,
             triggers,
@@ -163,15 +165,15 @@ class Daemon:
         self._loop.watch_signals(
             {signal.SIGTERM: self._request_stop, signal.SIGHUP: self._request_reload}
         )
-        self._snapshots.watch()
+        self._snapshots.watch_boot_and_package_files()
         self._watchdog.set(WATCHDOG)
 
-    def _store_shutdown_time(self) -> None:
+    def _store_shutdown_request_time(self) -> None:
         """Store when a shutdown was ordered: from then on no pod is scheduled to this node."""
         with suppress(StoreError):
             store.ORDERED.save(self._host, self._host.uptime())
 
-    def _delete_shutdown_time(self) -> None:
+    def _delete_shutdown_request_time(self) -> None:
         with suppress(StoreError):
             store.ORDERED.remove(self._host)
 
@@ -247,7 +249,7 @@ class Daemon:
         self._publisher.clear_trouble("snapshot")
         with suppress(HostError):  # without the uptime, the age of a loss is unknown
             self._publisher.set_trouble(
-                "records", "; ".join(read_record_loss_messages(self._host))
+                "records", "; ".join(read_lost_record_messages(self._host))
             )
         self._runner.outlook = outlook
         if not for_notice:
@@ -257,17 +259,19 @@ class Daemon:
             if self._runner.is_running_boot_set_known and not knew_what_runs:
                 self._verifications.request_rerun_if_started()
             if not self._snapshots.disturbed:
-                self._snapshots.accept()
+                self._snapshots.accept_last_snapshot()
                 self._runner.handle_wanted_boot_set(outlook)
                 self._rehearsals.schedule_if_needed(outlook)
-                transaction = self._snapshots.reconcile(outlook, self._host.timestamp())
+                transaction = self._snapshots.reconcile_package_journal(
+                    outlook, self._host.timestamp()
+                )
                 if transaction:
                     journal.log_transaction(transaction, outlook.sentence)
                     self._verifications.request()
         self._verifications.start_first_verification()
-        self._publisher.write()
+        self._publisher.write_state_file()
         if for_notice:
-            self._publisher.write_notice()
+            self._publisher.write_next_boot_notice()
 
     def _on_rehearsal_ended(self, result: str) -> None:
         """Take another snapshot, which includes the result of the rehearsal."""
@@ -297,7 +301,7 @@ class Daemon:
 
     def _process_queued_requests(self) -> None:
         """Pass the operator's events on to the trial; retry later those that have to wait."""
-        while self._requested and self._runner.advance(self._requested[0]):
+        while self._requested and self._runner.process_event(self._requested[0]):
             self._requested.pop(0)
         if self._requested:
             self._next_request.set(TRY_AGAIN)
@@ -310,9 +314,9 @@ class Daemon:
     def _request_reload(self) -> None:
         self._next_reload.set(0)
 
-    def _reload(self) -> None:
+    def _reload_config_and_recheck(self) -> None:
         self._read_settings()
-        self._runner.node.request()  # the kubeconfig may have changed
+        self._runner.node.request_worker_run()  # the kubeconfig may have changed
         self._snapshots.mark_stale()
         self._verifications.request()
         self._snapshots.request()
@@ -335,18 +339,20 @@ class Daemon:
             boot_duration=boot_duration if isinstance(boot_duration, float) else None,
             away=store.load_downtime_seconds(self._host, runner.boot),
             outlook=runner.outlook,
-            outdated=why_outlook_outdated(snapshots.runs.manager, stale=snapshots.stale),
+            outdated=why_outlook_outdated(
+                snapshots.runs.active_package_manager, stale=snapshots.stale
+            ),
             verifying=self._judging.is_running,
             desires_cordon=isinstance(desired, DesiredState) and desired.cordoned,
             delivered=delivered if isinstance(delivered, store.Delivered) else None,
             node_seen_at=runner.node.seen_at,
             waiting=runner.node.is_delivery_pending,
-            trouble=self._publisher.trouble,
+            trouble=self._publisher.trouble_lines,
             counters=self._publisher.counters,
             against_reboot=reboot_obstacles(
                 trial,
                 runner.outlook,
-                package_run=snapshots.runs.manager,
+                package_run=snapshots.runs.active_package_manager,
                 unfinished=unfinished,
                 stale=snapshots.stale,
                 no_permission=no_permission,

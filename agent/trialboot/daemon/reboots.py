@@ -61,7 +61,7 @@ class RollbackRebooter:
                 self._host, past_locks=self._raise_if_reboot_must_wait()
             )
             self.requested = True
-            self._publisher.count("reboots")
+            self._publisher.increment_counter("reboots")
         raise HostError("the machine is about to go down for a reboot into the known-good")
 
     def _raise_if_reboot_must_wait(self) -> bool:
@@ -72,7 +72,7 @@ class RollbackRebooter:
         # Just after the daemon's start, a package run may be active whose notes are still unread.
         self._snapshots.process_hook_notes()
         locks = power.list_shutdown_inhibitors(self._host)
-        if why := why_reboot_inhibited(locks, self._snapshots.runs.manager, waited):
+        if why := why_reboot_inhibited(locks, self._snapshots.runs.active_package_manager, waited):
             raise RebootDelayedError(f"the reboot into the known-good waits: {why}")
         return waited >= PATIENCE
 

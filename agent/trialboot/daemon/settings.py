@@ -5,7 +5,11 @@ from dataclasses import replace
 from trialboot.config import PATH, Mode, read_config, read_config_ignoring_errors, read_mode
 from trialboot.core.errors import ConfigError
 from trialboot.core.facts import Unknown
-from trialboot.core.trial.mode import is_armed_host_missing_mode, is_config_error_fatal, may_act
+from trialboot.core.trial.mode import (
+    is_armed_host_missing_mode,
+    is_config_error_fatal,
+    is_daemon_armed,
+)
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Trial
 from trialboot.daemon import journal
@@ -43,12 +47,12 @@ class CurrentConfig:
         Return False if a file cannot be read now.
         """
         before = self.config.mode
-        is_readable = self._reload_files(trial)
+        is_readable = self._reload_config_files(trial)
         if self.config.mode is not before:
             journal.log(f"mode {self.config.mode}, was {before}")
         return is_readable
 
-    def _reload_files(self, trial: Trial) -> bool:
+    def _reload_config_files(self, trial: Trial) -> bool:
         mode, is_readable = read_mode(self._host), True
         try:
             self.config = read_config(self._host)
@@ -66,7 +70,7 @@ class CurrentConfig:
         return is_readable
 
     def mode(self, trial: Trial, outlook: Outlook | None) -> Mode:
-        """Return the mode in force, which is not always the configured one: see `may_act`."""
+        """Return the mode in force, not always the configured one: see `is_daemon_armed`."""
         says_armed = self.config.mode is Mode.ARMED
-        armed = may_act(trial, outlook, says_armed=says_armed, has_mode=self._has_mode)
+        armed = is_daemon_armed(trial, outlook, says_armed=says_armed, has_mode=self._has_mode)
         return Mode.ARMED if armed else Mode.OBSERVE

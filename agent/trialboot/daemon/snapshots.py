@@ -91,9 +91,9 @@ class SnapshotScheduler:
         """A change or a request has arrived since the last snapshot that led to decisions."""
 
     @property
-    def is_changing(self) -> bool:
+    def has_unsettled_changes(self) -> bool:
         """Whether a package run is active, or a change has no snapshot yet."""
-        return bool(self.runs.manager) or self._changed
+        return bool(self.runs.active_package_manager) or self._changed
 
     # --- snapshots
 
@@ -102,7 +102,7 @@ class SnapshotScheduler:
         if self._is_running():
             self._another = True
             return
-        self.disturbed, self._changed = bool(self.runs.manager), False
+        self.disturbed, self._changed = bool(self.runs.active_package_manager), False
         if self._jobs.start(SNAPSHOT):
             self._running_until = self._host.monotonic() + LONGEST_RUN
             self._overdue.set(LONGEST_RUN)
@@ -137,18 +137,18 @@ class SnapshotScheduler:
             self.request()
         return for_notice
 
-    def accept(self) -> None:
+    def accept_last_snapshot(self) -> None:
         """Accept the last snapshot as the basis of decisions."""
         self.stale = self._changed
 
     def mark_stale(self) -> None:
         """Publish that the next boot may have changed; a snapshot will show how."""
         self.stale = True
-        self._publisher.write()
+        self._publisher.write_state_file()
 
     # --- files
 
-    def watch(self) -> None:
+    def watch_boot_and_package_files(self) -> None:
         """Watch the notes of package hooks, and the files of packages and boot loaders."""
         try:
             spool = watch_folders({self._host.path(store.SPOOL): IN_MOVED_TO})
@@ -180,16 +180,16 @@ class SnapshotScheduler:
         finally:
             self._ignoring_files = False
             if self._inotify >= 0:
-                self._loop.discard(self._inotify)
+                self._loop.drain_descriptor(self._inotify)
 
     def _request_debounced_snapshot(self) -> None:
         """Request a snapshot once the files have stopped changing."""
-        if self._ignoring_files or self.runs.manager:
+        if self._ignoring_files or self.runs.active_package_manager:
             return  # a package run requests a snapshot at its end
         was_stale = self.stale
         self._changed = self.stale = True
         if not was_stale:
-            self._publisher.write()
+            self._publisher.write_state_file()
         self._next.debounce(QUIET_AFTER_PACKAGES)
 
     # --- package runs
@@ -199,35 +199,35 @@ class SnapshotScheduler:
 
         Snapshots are put off until the package run has ended.
         """
-        was_running = bool(self.runs.manager)
+        was_running = bool(self.runs.active_package_manager)
         try:
-            notes = self.runs.add_notes()
+            notes = self.runs.import_hook_notes()
         except (OSError, TrialbootError) as error:
             self._publisher.set_trouble("transactions", str(error))
             self._unread_notes.set(TRY_AGAIN)
             return
         self._publisher.clear_trouble("transactions")
         ends = sum(note.event == "end" for note in notes)
-        self._publisher.count("transactions", ends)
-        if self.runs.manager:
+        self._publisher.increment_counter("transactions", ends)
+        if self.runs.active_package_manager:
             self._open_run.set(CHECK_OPEN_RUN)
-        if not notes and was_running == bool(self.runs.manager):
+        if not notes and was_running == bool(self.runs.active_package_manager):
             return
         self.disturbed = self._changed = self.stale = True
-        if self.runs.manager:
+        if self.runs.active_package_manager:
             self._next.cancel()
         else:
             self._next.set(QUIET_AFTER_PACKAGES)
-        if ends and self.runs.touches_boot:
+        if ends and self.runs.last_run_affects_boot:
             # The user at the terminal gets the notice at once; decisions wait for the quiet
             # period.
             self._notice.set(0)
-        self._publisher.write()
+        self._publisher.write_state_file()
 
-    def reconcile(self, outlook: Outlook, now: Timestamp) -> Transaction | None:
+    def reconcile_package_journal(self, outlook: Outlook, now: Timestamp) -> Transaction | None:
         """Add what the package databases say to the journal; return the run that this settles."""
         try:
-            settled = self.runs.reconcile(outlook, now)
+            settled = self.runs.reconcile_with_snapshot(outlook, now)
         except (OSError, TrialbootError) as error:
             self._publisher.set_trouble("packages", str(error))
             return None

@@ -36,7 +36,7 @@ class StatePublisher:
         self._announced = ("", "")
 
     @property
-    def trouble(self) -> tuple[str, ...]:
+    def trouble_lines(self) -> tuple[str, ...]:
         """The present troubles, one line each, beginning with their source."""
         return tuple(f"{source}: {text}" for source, text in self._trouble.items())
 
@@ -51,10 +51,10 @@ class StatePublisher:
         if self._trouble.get(source) != text:
             journal.log_trouble(f"{source}: {text}")
         self._trouble[source] = text
-        self.write()
+        self.write_state_file()
 
     def clear_trouble(self, *sources: str) -> None:
-        """Delete the troubles of these sources; the next `write` publishes that."""
+        """Delete the troubles of these sources; the next `write_state_file` publishes that."""
         for source in sources:
             self._trouble.pop(source, None)
 
@@ -79,18 +79,18 @@ class StatePublisher:
         stored = store.worker_trouble_record(worker).load(self._host)
         return isinstance(stored, store.Trouble) and stored.kind == RefusedError.__name__
 
-    def count(self, name: str, by: int = 1) -> None:
+    def increment_counter(self, name: str, by: int = 1) -> None:
         """Increase a counter of the metrics and store it; ignore an empty name."""
         if name and by:
             self.counters[name] = self.counters.get(name, 0) + by
             with suppress(StoreError):  # on a full disk only the stored number is lost
                 store.COUNTERS.save(self._host, tuple(self.counters.items()))
 
-    def status(self) -> str:
+    def state_as_json(self) -> str:
         """Return the state as JSON."""
         return to_printable_json(report.build_state_json(self._view()))
 
-    def write(self) -> None:
+    def write_state_file(self) -> None:
         """Write the state file, and request a new metrics page."""
         state = report.build_state_json(self._view())
         try:
@@ -104,7 +104,7 @@ class StatePublisher:
             journal.notify_systemd(f"STATUS={phase_display_name(now[0])}: {now[1]}")
             self.announce(*now)
 
-    def write_notice(self) -> None:
+    def write_next_boot_notice(self) -> None:
         """Write what the next boot changes for the terminal in which packages were changed."""
         with suppress(OSError):
             state_file.write_package_run_notice(self._host, report.build_state_json(self._view()))

@@ -26,14 +26,18 @@ from trialboot.core.trial.after_downgrade import is_placeholder_record
 from trialboot.core.trial.counters import counter_to_increment
 from trialboot.core.trial.events import Event
 from trialboot.core.trial.execution import (
-    event_if_preempting,
-    is_failed_unpin_postponed,
+    event_if_it_preempts_decision,
     is_keep_failure,
+    may_retry_failed_unpin_later,
 )
-from trialboot.core.trial.guard import snapshot_after_guard_end
+from trialboot.core.trial.guard import updated_snapshot_if_guard_ended
 from trialboot.core.trial.hold_expiry import is_hold_expired, seconds_until_expiry_check
-from trialboot.core.trial.mode import may_run_pin_worker, reduce_to_one_shot_deletion
-from trialboot.core.trial.outlook import Outlook, event_if_programs_accepted, to_booted_event
+from trialboot.core.trial.mode import may_run_pin_worker, reduce_decision_to_one_shot_deletion
+from trialboot.core.trial.outlook import (
+    Outlook,
+    make_booted_event,
+    make_event_if_cni_programs_accepted,
+)
 from trialboot.core.trial.values import Decision, Policy
 from trialboot.core.words import Phase
 from trialboot.daemon import journal, performing
@@ -69,18 +73,17 @@ _NOT_GIVEN_BACK: Final = (
 class TrialObserver(Protocol):
     """Follows the trial, and cannot change or stop it: no method raises."""
 
-    def record(self, decision: Decision, outlook: Outlook | None) -> None:
+    def record_decision(self, decision: Decision, outlook: Outlook | None) -> None:
         """Handle the current decision, which may be the same as at the last call."""
 
-    def flush(self) -> None:
+    def send_pending_notices(self) -> None:
         """Send what is pending, for some seconds at most: the host reboots next."""
 
 
 class TrialRunner:
     """The trial, what its decisions depend on, and the effects of its actions.
 
-    `performing` calls `save`, `save_for_this_boot`, `pin`, `set_desired_state` and `reboot` in the
-    right order (`performing.Effects`).
+    `performing` calls the methods of `performing.Effects` in the right order.
     """
 
     def __init__(
@@ -96,7 +99,7 @@ class TrialRunner:
     ) -> None:
         """`reload` is the timer that reads the configuration again."""
         self._host, loop, self._publisher, self._jobs = tools
-        self._retry = loop.timer(self.finish)
+        self._retry = loop.timer(self.finish_pending_actions)
         self._unknown_for_long = loop.timer(snapshots.start)
         self._hold_end = loop.timer(snapshots.start)
         self._give_back = loop.timer(snapshots.start)
@@ -147,23 +150,23 @@ class TrialRunner:
     def on_node_worker_ended(self, result: str) -> None:
         """Handle the end of the node worker: the time out of service, a request for a retry."""
         self.node.on_worker_ended(result)
-        self._observer.record(self.decision, self.outlook)
+        self._observer.record_decision(self.decision, self.outlook)
         if self.node.consume_retry_request():
-            self.advance(events.Retried(at=self._host.timestamp()))
+            self.process_event(events.Retried(at=self._host.timestamp()))
             self._snapshots.mark_stale()
             self._snapshots.request()
 
     def why_request_refused(self, event: Event) -> str:
         """Return why an operator's request cannot be carried out now; empty if it can."""
-        if isinstance(event, events.DrillWanted) and self._snapshots.runs.manager:
-            return f"a package run is under way ({self._snapshots.runs.manager})"
+        if isinstance(event, events.DrillWanted) and self._snapshots.runs.active_package_manager:
+            return f"a package run is under way ({self._snapshots.runs.active_package_manager})"
         return requests.why_request_refused(self.decision.trial, event, self._policy)
 
-    def recall(self, fingerprint: Fingerprint, why: str) -> bool:
+    def handle_recall(self, fingerprint: Fingerprint, why: str) -> bool:
         """Pass on that the board recalls a boot set; return whether that changed anything."""
         before = self.decision.trial
         if self.is_running_boot_set_known:
-            self.advance(
+            self.process_event(
                 events.Recalled(at=self._host.timestamp(), fingerprint=fingerprint, why=why)
             )
         if self.decision.trial == before:
@@ -180,15 +183,15 @@ class TrialRunner:
         would count as booted and never come up.
         """
         if is_placeholder_record(self.decision.trial):  # the trial's record may be readable by now
-            self.decision = store.load_decision(self._host)
-        self.finish()
+            self.decision = store.load_or_recover_decision(self._host)
+        self.finish_pending_actions()
         if self._armed_late:
             self._armed_late = False
             self._snapshots.request()
             return False
         order = drill.read_drill_order(self._host, self.decision.trial)
         ends = store.load_boot_ends(self._host)
-        event = replace(to_booted_event(outlook), ends=ends.ends if ends else ())
+        event = replace(make_booted_event(outlook), ends=ends.ends if ends else ())
         if order:
             event = replace(event, failed_at=order.failed_at, failed=order.failed)
         self._apply_event(event)
@@ -208,7 +211,7 @@ class TrialRunner:
             why = f"it is not whole: {'; '.join(outlook.damage)}"
             self._publisher.set_trouble("known-good", why)
             damaged = events.Damaged(at=outlook.taken_at, why=outlook.damage)
-            if self.advance(damaged) and not self._was_damaged:
+            if self.process_event(damaged) and not self._was_damaged:
                 self._snapshots.request()  # to show that the known-good is repaired
             self._was_damaged = not self._was_damaged
         else:
@@ -217,18 +220,18 @@ class TrialRunner:
             if outlook.crowded:
                 # Not while it is damaged: the boot set deleted for room may be the last intact
                 # one.
-                self.advance(outlook.crowded)
-        if cured := event_if_programs_accepted(outlook, self.decision.trial):
-            self.advance(cured)
+                self.process_event(outlook.crowded)
+        if cured := make_event_if_cni_programs_accepted(outlook, self.decision.trial):
+            self.process_event(cured)
         seen = events.Seen(at=outlook.taken_at, wanted=outlook.wanted, once=outlook.once)
         seen = replace(
             seen, clock_is_right=self._clock.is_trustworthy(), crowded=bool(outlook.crowded)
         )
         before = self.decision.trial
-        if self.advance(seen) and (
-            again := snapshot_after_guard_end(before, self.decision.trial, seen)
+        if self.process_event(seen) and (
+            again := updated_snapshot_if_guard_ended(before, self.decision.trial, seen)
         ):
-            self.advance(again)
+            self.process_event(again)
         self._track_unknown_boot_set_duration(outlook)
         self._schedule_hold_expiry(outlook.taken_at)
 
@@ -240,11 +243,11 @@ class TrialRunner:
             if self.mode is Mode.ARMED:
                 self._clear_boot_loader_trouble()  # the wanted boot set can be tried again
             return
-        left = MAX_UNKNOWN_SECONDS - self._unknown.seconds()
+        left = MAX_UNKNOWN_SECONDS - self._unknown.elapsed_seconds()
         if left > 0:
             self._unknown_for_long.set(left)
         else:
-            self.advance(events.UnknownForLong(at=outlook.taken_at, once=outlook.once))
+            self.process_event(events.UnknownForLong(at=outlook.taken_at, once=outlook.once))
 
     def _schedule_hold_expiry(self, at: Timestamp) -> None:
         """Schedule a snapshot for when the hold ends, or the clock may be correct."""
@@ -264,31 +267,31 @@ class TrialRunner:
 
     # --- decide, store, perform
 
-    def advance(self, event: Event) -> bool:
+    def process_event(self, event: Event) -> bool:
         """Finish the last decision, then decide and perform what an event changes.
 
         Return False, and drop the event, if the last decision cannot be finished or the new one
         cannot be stored.
         """
-        self.finish()
+        self.finish_pending_actions()
         return self._apply_event(event)
 
     def _apply_event(self, event: Event) -> bool:
         before = self.decision
         if self.decision.todo:
-            possible = event_if_preempting(self.decision, event, self._policy)
+            possible = event_if_it_preempts_decision(self.decision, event, self._policy)
             if possible is None:
-                return False  # `finish` tries again, and a new snapshot follows
+                return False  # `finish_pending_actions` retries, and a snapshot follows
             event = possible
-        is_done = self._perform_or_schedule_retry(event)
-        self._publish_change(before)
+        is_done = self._run_actions_or_schedule_retry(event)
+        self._publish_decision_change(before)
         return is_done or self.decision != before
 
     @property
     def _policy(self) -> Policy:
         return replace(self._settings.config.policy, armed=self.mode is Mode.ARMED)
 
-    def finish(self) -> None:
+    def finish_pending_actions(self) -> None:
         """Perform the rest of the last decision, after a power cut or after an action failed."""
         if not self.decision.todo:
             return
@@ -296,12 +299,12 @@ class TrialRunner:
             self._retry.set(TRY_AGAIN)
             return
         before = self.decision
-        if self._perform_or_schedule_retry(None):
+        if self._run_actions_or_schedule_retry(None):
             self._armed_late = self.decision.trial.phase is Phase.ARMED
             self._snapshots.request()
-        self._publish_change(before)
+        self._publish_decision_change(before)
 
-    def _perform_or_schedule_retry(self, event: Event | None) -> bool:
+    def _run_actions_or_schedule_retry(self, event: Event | None) -> bool:
         """Perform what an event changes or, without an event, the rest of the last decision.
 
         Return False if not all of it could be performed. It is then retried later, unless a boot
@@ -350,39 +353,39 @@ class TrialRunner:
             self.decision.trial, event, self._policy, self
         )
 
-    def _publish_change(self, before: Decision) -> None:
+    def _publish_decision_change(self, before: Decision) -> None:
         trial = self.decision.trial
-        self._observer.record(self.decision, self.outlook)
+        self._observer.record_decision(self.decision, self.outlook)
         if before.trial.phase is not trial.phase:
             journal.log_phase(before.trial, trial)
         self.node.update_labels_if_outdated(trial, self.outlook)
-        self._publisher.count(counter_to_increment(before, self.decision))
-        self._publisher.write()
+        self._publisher.increment_counter(counter_to_increment(before, self.decision))
+        self._publisher.write_state_file()
 
     # --- effects: called by `performing`
 
-    def save(self, decision: Decision) -> None:
+    def persist_decision(self, decision: Decision) -> None:
         """Store a decision on disk."""
         store.save_decision(self._host, decision)
         drill.save_drill_order(self._host, decision.trial)
         self._publisher.clear_trouble("record")
         self.decision = decision
 
-    def save_for_this_boot(self, decision: Decision) -> None:
+    def persist_decision_for_this_boot(self, decision: Decision) -> None:
         """Store a decision for this boot only."""
         why = "the disk accepts no record: this trial is kept in memory"
         self._publisher.set_trouble("record", why)
         store.save_volatile_decision(self._host, decision)
         self.decision = decision
 
-    def pin(self, actions: Sequence[Action]) -> None:
+    def perform_pin_actions(self, actions: Sequence[Action]) -> None:
         """Run the pin worker, which reads these actions from the stored decision."""
         kinds, armed = {type(action) for action in actions}, self.mode is Mode.ARMED
         if not may_run_pin_worker(actions, armed=armed):
             journal.log("not pinning, because the operator chose to observe meanwhile")
-            if rest := reduce_to_one_shot_deletion(self.decision, len(actions)):
-                self.save(rest)
-                self.pin(rest.todo[:1])
+            if rest := reduce_decision_to_one_shot_deletion(self.decision, len(actions)):
+                self.persist_decision(rest)
+                self.perform_pin_actions(rest.todo[:1])
             return  # after the next snapshot, a loader that is recorded as pinned is given back
         with self._snapshots.ignore_file_events():
             error = _run_pin_worker(self._host, self._jobs)
@@ -392,7 +395,7 @@ class TrialRunner:
                 power.mask_kexec_units(self._host)
             return
         once_pending = self.outlook is None or self.outlook.once_pending
-        if is_failed_unpin_postponed(actions, armed=armed, once_pending=once_pending):
+        if may_retry_failed_unpin_later(actions, armed=armed, once_pending=once_pending):
             error = NotGivenBackError(str(error))
         if isinstance(error, NotGivenBackError):
             self._publisher.set_trouble("boot loader", f"{_NOT_GIVEN_BACK}: {error}")
@@ -405,8 +408,8 @@ class TrialRunner:
     def _flush_before_reboot(self) -> None:
         """Notify the cluster and the observer, for some seconds at most."""
         self.node.deliver_before_reboot()
-        self._observer.record(self.decision, self.outlook)
-        self._observer.flush()
+        self._observer.record_decision(self.decision, self.outlook)
+        self._observer.send_pending_notices()
 
 
 def _run_pin_worker(host: Host, jobs: Jobs) -> TrialbootError | None:

@@ -13,7 +13,7 @@ MODULES: Final = "/lib/modules"
 _STATE: Final = "/run/trialboot"
 
 
-def has_trialboot_initrd_run(host: Host) -> bool:
+def did_trialboot_run_in_initrd(host: Host) -> bool:
     """Return whether this boot's initrd ran our part; some initrds cannot include it."""
     return host.exists(f"{_STATE}/second-initrd-ran")
 

@@ -13,7 +13,7 @@ from typing import Final, NamedTuple, TypeAlias
 
 from trialboot.core.architecture import BPF
 from trialboot.core.regex import regex
-from trialboot.host.c_library import LIBC, raise_on_errno
+from trialboot.host.c_library import LIBC, check_libc_result
 
 Attributes: TypeAlias = ctypes.Array[ctypes.c_char]
 
@@ -84,7 +84,7 @@ def bpf(command: int, attributes: Attributes, machine: str = _MACHINE) -> int:
     if number is None:
         raise OSError(errno.ENOSYS, f"its number is not known on {machine}", "bpf(2)")
     answer = _SYSCALL(number, command, attributes, len(attributes))
-    return raise_on_errno(answer, f"bpf(2) command {command}")
+    return check_libc_result(answer, f"bpf(2) command {command}")
 
 
 def query_attached_programs(
@@ -128,7 +128,7 @@ def iter_object_ids(syscall: Syscall, kind: ObjectKind) -> Iterator[int]:
         yield last
 
 
-def open_object(syscall: Syscall, kind: ObjectKind, id_: int) -> int | None:
+def open_bpf_object_by_id(syscall: Syscall, kind: ObjectKind, id_: int) -> int | None:
     """Return a descriptor that the caller must close; None if the object is gone or not ready.
 
     Raises `OSError`.
@@ -146,7 +146,7 @@ def read_object_info_by_id(syscall: Syscall, kind: ObjectKind, id_: int) -> byte
 
     A field that is newer than the kernel is zero. Raises `OSError`.
     """
-    descriptor = open_object(syscall, kind, id_)
+    descriptor = open_bpf_object_by_id(syscall, kind, id_)
     if descriptor is None:
         return None
     try:
@@ -187,7 +187,7 @@ def verified_instruction_count(info: bytes) -> int:
     return int(struct.unpack_from("=I", info, _VERIFIED)[0])
 
 
-def map_name_without_number(info: bytes) -> str:
+def read_map_name_without_numeric_suffix(info: bytes) -> str:
     """Return a map's name without its trailing endpoint or interface number.
 
     `cilium_policy_00123`, truncated to 15 characters, becomes `cilium_policy`.
@@ -204,7 +204,7 @@ def read_btf_and_function_type_ids(syscall: Syscall, id_: int) -> tuple[int, int
 
     None if the program has no BTF, or is gone. Raises `OSError`.
     """
-    descriptor = open_object(syscall, PROGRAMS, id_)
+    descriptor = open_bpf_object_by_id(syscall, PROGRAMS, id_)
     if descriptor is None:
         return None
     info = ctypes.create_string_buffer(PROGRAMS.size)
@@ -221,7 +221,7 @@ def read_btf_and_function_type_ids(syscall: Syscall, id_: int) -> tuple[int, int
 
 def read_btf(syscall: Syscall, id_: int) -> bytes | None:
     """Return the BTF that a program was loaded with; None if it is gone. Raises `OSError`."""
-    descriptor = open_object(syscall, _BTFS, id_)
+    descriptor = open_bpf_object_by_id(syscall, _BTFS, id_)
     if descriptor is None:
         return None
     try:

@@ -33,7 +33,7 @@ def load_c_library(name: str, functions: Functions) -> ctypes.CDLL:
     return library
 
 
-def raise_on_errno(answer: int, call: str) -> int:
+def check_libc_result(answer: int, call: str) -> int:
     """Return the result of a call to `LIBC`. Raises `OSError` if it is negative."""
     if answer < 0:
         number = ctypes.get_errno()

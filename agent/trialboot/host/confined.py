@@ -73,7 +73,7 @@ def _run_function_and_exit(
 ) -> NoReturn:
     """Run the function in the child and write its answer. The child always exits here."""
     try:
-        _apply_resource_limits(parent, *limits)
+        _apply_child_limits_and_namespaces(parent, *limits)
         answer = _GOOD + function()
         if len(answer) > _MAX_ANSWER:
             answer = _BAD + b"its result is too large"
@@ -88,7 +88,9 @@ def _run_function_and_exit(
         os._exit(0)
 
 
-def _apply_resource_limits(parent: int, seconds: float, memory: int, namespaces: int) -> None:
+def _apply_child_limits_and_namespaces(
+    parent: int, seconds: float, memory: int, namespaces: int
+) -> None:
     LIBC.prctl(_PARENT_DEATH, signal.SIGKILL, 0, 0, 0)
     if os.getppid() != parent:
         os._exit(_FAILED)  # the parent died before PR_SET_PDEATHSIG was set

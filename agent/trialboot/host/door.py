@@ -97,7 +97,9 @@ class Host:
         for name, real in _REAL.items():
             if getattr(self, name) is None:
                 door = (
-                    real if self.root == Path("/") else partial(_raise_missing_test_double, name)
+                    real
+                    if self.root == Path("/")
+                    else partial(_raise_test_double_not_provided, name)
                 )
                 object.__setattr__(self, name, door)
 
@@ -147,5 +149,5 @@ class Host:
             raise
 
 
-def _raise_missing_test_double(name: str, *arguments: object, **_options: object) -> Any:
+def _raise_test_double_not_provided(name: str, *arguments: object, **_options: object) -> Any:
     raise NotHandedInError(f"a folder has no {name}, but was asked for it: {arguments}")

@@ -75,7 +75,7 @@ def read_boot_options(host: Host) -> dict[str, LoadOption | Unknown]:
     """
     values = {
         name: read(host, name)
-        for name in _list_global_variables(host)
+        for name in _list_global_efi_variable_names(host)
         if parse_boot_variable_name(name) is not None
     }
     return {name: parse_load_option(value) for name, value in values.items() if value is not None}
@@ -103,7 +103,7 @@ def _write_in_one_syscall(path: Path, content: bytes) -> None:
         raise OSError(errno.EIO, f"{written} of {len(content)} bytes were taken")
 
 
-def _list_global_variables(host: Host) -> list[str]:
+def _list_global_efi_variable_names(host: Host) -> list[str]:
     ending = f"-{GLOBAL}"
     try:
         names = [path.name for path in host.path(VARIABLES).iterdir()]

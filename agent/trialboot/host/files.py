@@ -21,7 +21,7 @@ def reraise_oserror_as(kind: type[TrialbootError], subject: str = "") -> Iterato
         raise kind(f"{subject or error.filename}: {error.strerror}") from error
 
 
-def retry_read_once_on_oserror(read: Callable[[], _T]) -> _T:
+def read_with_one_retry(read: Callable[[], _T]) -> _T:
     """Call `read`, and retry once on `OSError`, because a disk error may be transient."""
     try:
         return read()

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.host.c_library import LIBC, raise_on_errno
+from trialboot.host.c_library import LIBC, check_libc_result
 from trialboot.host.door import Host
 from trialboot.host.files import add_filename_to_oserror, open_fd, write_durably
 from trialboot.host.mounts import Mount, find_mount_for_path, read_mounts
@@ -37,7 +37,9 @@ def checkpoint_file_system_journal(host: Host, folder: Path) -> str:
             xfs = _find_xfs_mount(host, folder)
             if xfs is None:
                 fcntl.ioctl(descriptor, _CHECKPOINT, struct.pack("I", 0))
-            elif _is_mounted_at(host, _dedicated_boot_mount_point(host, xfs), descriptor):
+            elif _is_fd_on_mounted_file_system(
+                host, _find_dedicated_boot_mount_point(host, xfs), descriptor
+            ):
                 _freeze_and_thaw_file_system(descriptor)
             else:
                 return _SHARED_XFS
@@ -52,7 +54,7 @@ def why_grub_may_read_stale_data(host: Host, folder: str) -> str:
     if isinstance(where, Unknown) or where.file_system not in {"ext3", "ext4", "xfs"}:
         return ""
     if where.file_system == "xfs":
-        return "" if _dedicated_boot_mount_point(host, where) else _SHARED_XFS
+        return "" if _find_dedicated_boot_mount_point(host, where) else _SHARED_XFS
     try:
         with open_fd(host.path(folder), os.O_DIRECTORY) as descriptor:
             fcntl.ioctl(descriptor, _CHECKPOINT, struct.pack("I", _DRY_RUN))
@@ -93,7 +95,7 @@ def _find_xfs_mount(host: Host, path: Path) -> Mount | None:
     return where if isinstance(where, Mount) and where.file_system == "xfs" else None
 
 
-def _dedicated_boot_mount_point(host: Host, mount: Mount) -> str:
+def _find_dedicated_boot_mount_point(host: Host, mount: Mount) -> str:
     """Return where at or below /boot all of a file system is mounted; empty if it holds more.
 
     `mount` itself may be a part of it: a unit's sandbox mounts each writable folder again.
@@ -104,7 +106,7 @@ def _dedicated_boot_mount_point(host: Host, mount: Mount) -> str:
     return next((place for place in whole if f"{place}/".startswith("/boot/")), "")
 
 
-def _is_mounted_at(host: Host, place: str, descriptor: int) -> bool:
+def _is_fd_on_mounted_file_system(host: Host, place: str, descriptor: int) -> bool:
     """Return whether an open folder really is on the file system that is mounted at a place."""
     top = host.path(place) if place else None
     return top is not None and top.is_mount() and top.stat().st_dev == os.fstat(descriptor).st_dev
@@ -116,7 +118,7 @@ def _freeze_and_thaw_file_system(descriptor: int) -> None:
     A freeze outlives its process, and blocks every writer. So a child does it, with all signals
     blocked and in a session of its own: it finishes even if we are killed, and we thaw if it is.
     """
-    raise_on_errno(LIBC.syncfs(descriptor), "syncfs")  # so that writers wait for little
+    check_libc_result(LIBC.syncfs(descriptor), "syncfs")  # so that writers wait for little
     mask = signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
     try:
         child = os.fork()

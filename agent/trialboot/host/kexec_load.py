@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import BinaryIO, Final
 
 from trialboot.core.architecture import KEXEC_FILE_LOAD
-from trialboot.host.c_library import LIBC, raise_on_errno
+from trialboot.host.c_library import LIBC, check_libc_result
 from trialboot.host.files import open_fd
 
 _SYSCALL: Final = LIBC["syscall"]
@@ -63,4 +63,6 @@ def _kexec_file_load(kernel: int, initrd: int, command_line: str, flags: int) ->
     if number is None:
         raise OSError(f"the number of kexec_file_load(2) is not known on {os.uname().machine}")
     line = os.fsencode(command_line) + b"\0"
-    raise_on_errno(_SYSCALL(number, kernel, initrd, len(line), line, flags), "kexec_file_load(2)")
+    check_libc_result(
+        _SYSCALL(number, kernel, initrd, len(line), line, flags), "kexec_file_load(2)"
+    )

@@ -114,7 +114,7 @@ def resolve_module_aliases(
         if (folder / _INDEX_OF_BUILTIN).stat().st_size:
             _require_valid_module_index(folder / _INDEX_OF_BUILTIN, whole)
     with _open_kmod_context(kmod, folder) as context:
-        return tuple((alias, _modules_for_alias(kmod, context, alias)) for alias in aliases)
+        return tuple((alias, _find_modules_for_alias(kmod, context, alias)) for alias in aliases)
 
 
 def _make_size_limit_error(most: int) -> HostError:
@@ -249,7 +249,7 @@ def _open_kmod_context(kmod: ctypes.CDLL, folder: Path) -> Iterator[int]:
         kmod.kmod_unref(context)
 
 
-def _modules_for_alias(kmod: ctypes.CDLL, context: int, alias: str) -> tuple[str, ...]:
+def _find_modules_for_alias(kmod: ctypes.CDLL, context: int, alias: str) -> tuple[str, ...]:
     if len(alias) > _MAX_DEPTH:
         return ()  # libkmod would put it on its stack
     modules = ctypes.c_void_p()

@@ -74,20 +74,20 @@ def find_mount_for_path(host: Host, path: str) -> Mount | Unknown:
     return max(reversed(holding), key=lambda mount: len(mount.place))
 
 
-def block_device_kind(host: Host, number: str) -> str | Unknown:
+def classify_block_device(host: Host, number: str) -> str | Unknown:
     """Return `partition` if GRUB can write a block device directly, or the layer between."""
     folder = host.path(f"/sys/dev/block/{number}")
     if not folder.exists():
         return Unknown(f"/sys/dev/block/{number} is not there")
     if (folder / "dm").exists():
-        return _device_mapper_kind(folder / "dm" / "uuid")
+        return _read_device_mapper_type(folder / "dm" / "uuid")
     # The folder of an array's partition is in the array's own folder.
     if (folder / "md").exists() or (folder.resolve().parent / "md").exists():
         return "md"
     return "partition"
 
 
-def _device_mapper_kind(uuid: Path) -> str:
+def _read_device_mapper_type(uuid: Path) -> str:
     try:
         prefix = uuid.read_text("utf-8", "replace").partition("-")[0].strip().lower()
     except OSError:
@@ -95,7 +95,7 @@ def _device_mapper_kind(uuid: Path) -> str:
     return prefix or "device mapper"
 
 
-def find_remote_storage(host: Host, mount: Mount) -> str | Unknown:
+def find_remote_storage_for_mount(host: Host, mount: Mount) -> str | Unknown:
     """Return a mount's network file system type or remote disk; empty if it is local."""
     if mount.file_system in _REMOTE:
         return mount.file_system

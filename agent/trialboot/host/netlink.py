@@ -89,7 +89,7 @@ def parse_dump(datagrams: Iterable[bytes]) -> tuple[bytes, ...]:
     bodies: list[bytes] = []
     for kind, body in _split_messages(datagrams):
         if kind in {2, 3}:  # NLMSG_ERROR, NLMSG_DONE: both may carry an error
-            (problem,) = unpack("=i", body) if body else (0,)
+            (problem,) = unpack_leading_integers("=i", body) if body else (0,)
             if problem:
                 number = min(-problem, _MAX_ERRNO)
                 raise OSError(number, os.strerror(number), "netlink")
@@ -114,7 +114,7 @@ def _split_messages(datagrams: Iterable[bytes]) -> Iterator[tuple[int, bytes]]:
             at += (length + 3) & ~3
 
 
-def unpack(layout: str, data: bytes) -> tuple[int, ...]:
+def unpack_leading_integers(layout: str, data: bytes) -> tuple[int, ...]:
     """Unpack numbers from the front of `data`. Raises `OSError` if it is cut short."""
     try:
         return struct.unpack_from(layout, data)
@@ -134,7 +134,7 @@ def decode_c_string(raw: bytes) -> str:
 
 def decode_u32_attribute(attributes: Attributes, kind: int, otherwise: int = 0) -> int:
     """Return an attribute's 32-bit value. Raises `OSError` if it is cut short."""
-    return unpack("=I", attributes[kind])[0] if kind in attributes else otherwise
+    return unpack_leading_integers("=I", attributes[kind])[0] if kind in attributes else otherwise
 
 
 def decode_ip_address(family: int, raw: bytes) -> str:

@@ -9,7 +9,7 @@ from contextlib import AbstractContextManager, contextmanager
 from typing import Final
 
 from trialboot.core.dataclass import dataclass
-from trialboot.host.c_library import LIBC, raise_on_errno
+from trialboot.host.c_library import LIBC, check_libc_result
 from trialboot.host.door import Host
 from trialboot.host.files import open_fd
 
@@ -31,7 +31,7 @@ def own_namespace_inode(host: Host) -> int:
     return _namespace_inode(host, "thread-self")
 
 
-def read_process_namespace(host: Host, pid: int) -> Namespace:
+def read_process_network_namespace(host: Host, pid: int) -> Namespace:
     """Return a process's namespace; this needs no privilege, whoever owns the process.
 
     Raises `OSError`, most often because the process has exited.
@@ -49,7 +49,7 @@ def _namespace_inode(host: Host, process: int | str) -> int:
 def enter_namespace(host: Host, namespace: Namespace) -> Iterator[None]:
     """Enter a namespace, and leave it at the end. Raises `OSError` if that is not possible."""
     with open_fd(host.path(f"/proc/{namespace.pid}/ns/net")) as other:
-        if read_process_namespace(host, namespace.pid) != namespace:
+        if read_process_network_namespace(host, namespace.pid) != namespace:
             raise ProcessLookupError(f"process {namespace.pid} is not in it any more")
         with _enter_namespace_temporarily(other):
             yield
@@ -60,7 +60,7 @@ class NewNamespace:
 
     def __init__(self) -> None:
         with open_fd(_OWN) as own:
-            raise_on_errno(LIBC.unshare(_CLONE_NEWNET), "unshare(2)")
+            check_libc_result(LIBC.unshare(_CLONE_NEWNET), "unshare(2)")
             self._descriptor = os.open(_OWN, os.O_RDONLY | os.O_CLOEXEC)
             _setns(own)
         self.path = f"/proc/{os.getpid()}/fd/{self._descriptor}"
@@ -82,4 +82,4 @@ def _enter_namespace_temporarily(other: int) -> Iterator[None]:
 
 
 def _setns(descriptor: int) -> None:
-    raise_on_errno(LIBC.setns(descriptor, _CLONE_NEWNET), "setns(2)")
+    check_libc_result(LIBC.setns(descriptor, _CLONE_NEWNET), "setns(2)")

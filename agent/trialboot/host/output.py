@@ -13,15 +13,15 @@ from trialboot.core.plain_text import escape_to_single_line
 
 def print_line(text: str) -> None:
     """Write one line to standard output."""
-    write(sys.stdout, f"{escape_to_single_line(text)}\n")
+    write_and_flush(sys.stdout, f"{escape_to_single_line(text)}\n")
 
 
 def print_error(text: str) -> None:
     """Write one line to standard error."""
-    write(sys.stderr, f"{escape_to_single_line(text)}\n")
+    write_and_flush(sys.stderr, f"{escape_to_single_line(text)}\n")
 
 
-def write(stream: TextIO, text: str) -> None:
+def write_and_flush(stream: TextIO, text: str) -> None:
     """Write text that is safe to show. Raises `HostError` if output is lost, as on a full disk.
 
     A reader that closes the pipe early, such as `head`, is not an error.

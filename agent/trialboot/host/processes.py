@@ -38,7 +38,7 @@ def list_pids(host: Host) -> list[int]:
             raise HostError(f"/proc: {error.strerror}") from error
 
 
-def find_live_processes(host: Host, names: Collection[str]) -> tuple[RunningProcess, ...]:
+def find_live_processes_by_name(host: Host, names: Collection[str]) -> tuple[RunningProcess, ...]:
     """Return the processes with these names, without zombies. Raises `HostError`.
 
     psutil needs four reads for each process object, so only processes with such a name get one.
@@ -46,7 +46,7 @@ def find_live_processes(host: Host, names: Collection[str]) -> tuple[RunningProc
     wanted = {truncate_process_name(name) for name in names}
     proc = str(host.path("/proc"))
     return (
-        find_processes_by_pid_filter(
+        find_live_processes_by_pid_filter(
             host, lambda pid: _read_process_name(f"{proc}/{pid}/comm") in wanted
         )
         if names
@@ -62,7 +62,7 @@ def find_pids_by_name(host: Host, names: Collection[str]) -> dict[int, str]:
     return {pid: name for pid, name in found.items() if name in wanted}
 
 
-def find_processes_by_pid_filter(
+def find_live_processes_by_pid_filter(
     host: Host, is_wanted: Callable[[int], bool]
 ) -> tuple[RunningProcess, ...]:
     """Return the processes whose pid is wanted, without zombies. Raises `HostError`."""

@@ -82,11 +82,11 @@ def run_program_with_limits(
         output = _OutputTail(process.stdout.fileno(), most_bytes)
         ended = False
         while not ended and time.monotonic() < began + seconds:
-            output.wait(_POLL_SECONDS)
+            output.wait_and_read(_POLL_SECONDS)
             ended = _has_process_exited(process.pid)
         _kill_process_group(process)
         for _ in range(_FINAL_READS):
-            if not output.wait(0):
+            if not output.wait_and_read(0):
                 break
     code = process.returncode if ended else None
     return ProgramResult(code=code, output=output.last, seconds=time.monotonic() - began)
@@ -135,7 +135,7 @@ class _OutputTail:
         self._open = True
         self.last = b""
 
-    def wait(self, seconds: float) -> bool:
+    def wait_and_read(self, seconds: float) -> bool:
         """Wait up to `seconds` for output and read it; return whether there was any."""
         if not self._open:
             time.sleep(seconds)

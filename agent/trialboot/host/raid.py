@@ -43,7 +43,7 @@ class ArrayMember:
 
 def list_underlying_raid_members(host: Host, number: str) -> tuple[ArrayMember, ...]:
     """Return the members of each array below a block device, also through LVM."""
-    return tuple(_find_members_recursively(host.path(f"/sys/dev/block/{number}").resolve()))
+    return tuple(_find_raid_members_recursively(host.path(f"/sys/dev/block/{number}").resolve()))
 
 
 def read_boot_sectors(host: Host, member: ArrayMember) -> bytes:
@@ -64,14 +64,14 @@ def write_boot_sectors(host: Host, member: ArrayMember, content: bytes) -> None:
         write_sectors(host, member.device, offset, piece)
 
 
-def _find_members_recursively(device: Path) -> Iterator[ArrayMember]:
+def _find_raid_members_recursively(device: Path) -> Iterator[ArrayMember]:
     # The folder of an array's partition is in the array's own folder.
     for folder in (device, device.parent):
         if (folder / "md").is_dir():
             yield from _read_array_members(folder)
             return
     for below in sorted(device.glob("slaves/*")):
-        yield from _find_members_recursively(below.resolve())
+        yield from _find_raid_members_recursively(below.resolve())
 
 
 def _read_array_members(array: Path) -> Iterator[ArrayMember]:

@@ -57,7 +57,7 @@ def repair_record(host: Host, path: str, kind: type[_T], *, from_older: bool = F
         write_durably(host.path(path), content)
     records.write_backup_copy(host, path, content)
     text += f"; {'its copy' if is_copy else source.name} took its place"
-    store_record_loss_note(
+    save_lost_record_note(
         host, path, f"{text}. Nothing else is lost: look for errors of this disk", is_repaired=True
     )
     return text
@@ -90,22 +90,22 @@ def _iter_readable_backups(
 # --- reporting losses ---------------------------------------------------------------------------
 
 
-def store_record_loss_note(host: Host, path: str, text: str, *, is_repaired: bool = False) -> None:
+def save_lost_record_note(host: Host, path: str, text: str, *, is_repaired: bool = False) -> None:
     """Store a note about a record for the daemon. Never raises: nothing depends on the note."""
     with suppress(HostError, StoreError):
         loss = Loss(text=text, uptime=host.uptime(), is_repaired=is_repaired)
-        records.save(host, _loss_note_path(path), loss, mode=0o644)
+        records.save(host, _lost_record_note_path(path), loss, mode=0o644)
 
 
-def delete_record_loss_note(host: Host, path: str) -> None:
+def delete_lost_record_note(host: Host, path: str) -> None:
     """Delete the note that a record is lost, once the record exists again."""
-    found = records.load(host, _loss_note_path(path), Loss)
+    found = records.load(host, _lost_record_note_path(path), Loss)
     if isinstance(found, Loss) and not found.is_repaired:
         with suppress(StoreError):
-            records.remove(host, _loss_note_path(path))
+            records.remove(host, _lost_record_note_path(path))
 
 
-def read_record_loss_messages(host: Host) -> tuple[str, ...]:
+def read_lost_record_messages(host: Host) -> tuple[str, ...]:
     """Return the record losses to report; a repaired one is reported for a day."""
     notes = sorted(host.path(_LOSSES).glob("*"))
     found = (records.load_record_without_backup(note, Loss, note.name) for note in notes)
@@ -117,5 +117,5 @@ def read_record_loss_messages(host: Host) -> tuple[str, ...]:
     )
 
 
-def _loss_note_path(path: str) -> str:
+def _lost_record_note_path(path: str) -> str:
     return f"{_LOSSES}/{path.rpartition('/')[2]}"

@@ -33,7 +33,7 @@ def is_booted_with_systemd(host: Host) -> bool:
     return host.exists("/run/systemd/system")
 
 
-def start_trialboot_units(host: Host, verb: str, *units: str) -> None:
+def start_or_restart_trialboot_units(host: Host, verb: str, *units: str) -> None:
     """Run `systemctl VERB` on our services, to start or restart them. Raises `HostError`.
 
     They are ordered after k3s and the kubelet, which may never finish starting. If the command

@@ -88,7 +88,7 @@ def remove_tree(root: Path, cache: Cache) -> None:
         if stat.S_ISREG(status.st_mode) and status.st_nlink > 1:
             with open_fd(path, os.O_PATH | os.O_NOFOLLOW) as descriptor:
                 path.unlink()
-                _update_cache_keys(cache, status, os.fstat(descriptor))
+                _rekey_cache_after_ctime_change(cache, status, os.fstat(descriptor))
     shutil.rmtree(root)
 
 
@@ -99,11 +99,13 @@ def _try_hard_link(source: str, target: str, before: os.stat_result, cache: Cach
         raise
     except OSError:
         return False
-    _update_cache_keys(cache, before, os.lstat(target))
+    _rekey_cache_after_ctime_change(cache, before, os.lstat(target))
     return True
 
 
-def _update_cache_keys(cache: Cache, before: os.stat_result, after: os.stat_result) -> None:
+def _rekey_cache_after_ctime_change(
+    cache: Cache, before: os.stat_result, after: os.stat_result
+) -> None:
     """Update the cache for a file whose ctime we have changed, if nothing else has changed."""
     for kind in _KINDS:
         known = cache.pop(f"{kind}{file_cache_key(before)}", None)

@@ -43,8 +43,8 @@ from trialboot.host.sectors import read_sectors_uncached
 from trialboot.loaders.boot_files import FIRMWARE, path_exists, read_text
 from trialboot.loaders.esps import BootedGrubImage, read_booted_grub_image
 from trialboot.loaders.found_disks import (
+    does_mount_match_grub_location,
     find_mount_for_grub_location,
-    matches_grub_search,
     parent_disk_sysfs_path,
 )
 
@@ -104,7 +104,8 @@ class HostGrubMenu:
         )
         if mount is None:
             is_other = (
-                isinstance(home, Mount) and matches_grub_search(host, home, place, disk) is False
+                isinstance(home, Mount)
+                and does_mount_match_grub_location(host, home, place, disk) is False
             )
             yield ForeignGrubMenu("", led_by, found_by) if is_other else None
             return
@@ -115,16 +116,20 @@ class HostGrubMenu:
         if isinstance(holder, Mount) and holder.device != mount.device:
             yield ForeignGrubMenu("", led_by, f"{found_by}, below what is mounted there")
         else:
-            yield None if self.is_same_file(path) else ForeignGrubMenu(path, led_by)
+            yield None if self.is_located_at(path) else ForeignGrubMenu(path, led_by)
 
-    def is_same_file(self, path: str) -> bool:
+    def is_located_at(self, path: str) -> bool:
         """Return whether a path names this menu. Raises `OSError`."""
         return self.host.path(path).samefile(self.host.path(self.path))
 
 
 def find_foreign_grub_menu(own: HostGrubMenu) -> ForeignGrubMenu | None:
     """Return the menu that GRUB reads; None if that is `own`, or is not known."""
-    find = _menus_reached_by_uefi if path_exists(own.host, FIRMWARE) else _menus_reached_by_bios
+    find = (
+        _find_menus_reachable_via_uefi
+        if path_exists(own.host, FIRMWARE)
+        else _find_menus_reachable_via_bios
+    )
     try:
         ends = find(own)
     except OSError:
@@ -149,7 +154,7 @@ def grub_reinstall_command(host: Host, own: str, other: ForeignGrubMenu) -> str:
 # --- started by UEFI ------------------------------------------------------------------------
 
 
-def _menus_reached_by_uefi(own: HostGrubMenu) -> list[End]:
+def _find_menus_reachable_via_uefi(own: HostGrubMenu) -> list[End]:
     started = read_booted_grub_image(own.host)
     return [None] if isinstance(started, Unknown) else _UefiChain(started, own).reachable_menus()
 
@@ -170,35 +175,37 @@ class _UefiChain:
         return (
             [None]
             if isinstance(steps, Unknown)
-            else list(self._menus_reached_by_script_steps(steps, image, 0))
+            else list(self._follow_script_steps_to_menus(steps, image, 0))
         )
 
-    def _menus_reached_by_script_steps(
+    def _follow_script_steps_to_menus(
         self, steps: Sequence[MenuStep], file: str, depth: int
     ) -> Iterator[End]:
         """Yield the menus that a file's steps may reach, up to the first certain step."""
         for step in steps:
-            found = list(self._menus_reached_from_location(step.place, file, depth))
+            found = list(self._follow_location_to_menus(step.place, file, depth))
             yield from found
             if found and not step.perhaps:
                 return
 
-    def _menus_reached_from_location(
+    def _follow_location_to_menus(
         self, place: MenuLocation, file: str, depth: int
     ) -> Iterator[End]:
         """Yield the menus that a step may reach; nothing if its file is missing."""
         esp, disk = self.started.esp, parent_disk_sysfs_path(self.own.host, self.started.esp)
-        if place.by == STARTED_FROM or matches_grub_search(self.own.host, esp, place, disk):
-            yield from self._menus_reached_from_esp_script(self._esp_path(place.path), depth)
+        if place.by == STARTED_FROM or does_mount_match_grub_location(
+            self.own.host, esp, place, disk
+        ):
+            yield from self._follow_esp_script_to_menus(self._esp_path(place.path), depth)
         else:
             yield from self.own.reachable_menus(place, disk, file)
 
-    def _menus_reached_from_esp_script(self, path: str, depth: int) -> Iterator[End]:
+    def _follow_esp_script_to_menus(self, path: str, depth: int) -> Iterator[End]:
         """Yield the menus that a script on the ESP leads to, including its own."""
         if not path_exists(self.own.host, path):
             return
         text = read_text(self.own.host.path(path), path, limit=_SCRIPT_LIMIT)
-        if self.own.is_same_file(path) or isinstance(text, Unknown) or depth == _MAX_DEPTH:
+        if self.own.is_located_at(path) or isinstance(text, Unknown) or depth == _MAX_DEPTH:
             yield None
             return
         folder = path.removeprefix(self.started.esp.place).rpartition("/")[0]
@@ -206,7 +213,7 @@ class _UefiChain:
         if isinstance(found, Unknown):
             yield None
             return
-        ends = list(self._menus_reached_by_script_steps(found.steps, path, depth + 1))
+        ends = list(self._follow_script_steps_to_menus(found.steps, path, depth + 1))
         yield from ends
         if found.has_menu and all(step.perhaps for step in found.steps):
             yield ForeignGrubMenu(path, path)
@@ -240,24 +247,24 @@ def _read_embedded_config(host: Host, path: str) -> EmbeddedConfig | Unknown:
 # --- started by a BIOS ----------------------------------------------------------------------
 
 
-def _menus_reached_by_bios(own: HostGrubMenu) -> list[End]:
+def _find_menus_reachable_via_bios(own: HostGrubMenu) -> list[End]:
     """Return the menus that GRUB may reach; unknown if another disk is bootable too."""
     home = find_mount_for_path(own.host, own.path)
     disks = () if isinstance(home, Unknown) else list_underlying_disks(own.host, home)
-    ends = [end for disk in disks for end in _menus_reached_from_disk(own, disk)]
+    ends = [end for disk in disks for end in _find_menus_reachable_from_disk(own, disk)]
     if ends and None not in ends and any(_find_other_bootable_disks(own.host, disks)):
         return [None]
     return ends
 
 
-def _menus_reached_from_disk(own: HostGrubMenu, disk: str) -> Iterator[End]:
+def _find_menus_reachable_from_disk(own: HostGrubMenu, disk: str) -> Iterator[End]:
     """Yield the menus that a disk's GRUB may reach; nothing if the disk is not bootable."""
     host, device = own.host, sysfs_name_to_device_path(disk)
     boot_sector = read_sectors_uncached(host, device, 0, SECTOR)
     if not _is_boot_sector_bootable(boot_sector):
         return
     image = read_grub_core_image(host, device, boot_sector)
-    if not image or _is_host_core_image(own, image):
+    if not image or _is_core_image_installed_by_host(own, image):
         yield None
         return
     found = read_bios_embedded_config(image)
@@ -291,7 +298,7 @@ def read_grub_core_image(host: Host, disk: str, boot_sector: bytes) -> bytes:
     return b"".join(image)
 
 
-def _is_host_core_image(own: HostGrubMenu, image: bytes) -> bool:
+def _is_core_image_installed_by_host(own: HostGrubMenu, image: bytes) -> bool:
     """Return whether an image is the one that this host's grub-install created last."""
     place = own.host.path(f"{own.path.rpartition('/')[0]}/{_PLATFORM}")
     made = place.read_bytes()[_PATCHED:] if place.is_file() else b""

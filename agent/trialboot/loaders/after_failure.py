@@ -15,7 +15,7 @@ from trialboot.core.loaders.systemd_boot import (
     supports_reboot_on_error,
 )
 from trialboot.host.door import Host
-from trialboot.loaders.boot_files import path_exists, read_limited_bytes
+from trialboot.loaders.boot_files import path_exists, read_bytes_with_size_limit
 from trialboot.loaders.errors import raise_if_unknown
 from trialboot.loaders.firmware_entries import (
     read_boot_entry_number,
@@ -78,4 +78,4 @@ def _read_esp_program(host: Host, file: str) -> bytes | Unknown:
     """Return the content of a file of the ESP; empty if it is not there."""
     places = [f"{folder}{file}" for folder in ESP_OR_BOOT]
     place = next((place for place in places if path_exists(host, place)), places[-1])
-    return read_limited_bytes(host.path(place), place, limit=_PROGRAM_LIMIT)
+    return read_bytes_with_size_limit(host.path(place), place, limit=_PROGRAM_LIMIT)

@@ -52,7 +52,7 @@ def read_single_board_boot_menu(host: Host) -> Menu | None:
         if isinstance(menu, Unknown):
             raise LoaderError(f"{path}: {menu.why}")
         if menu:
-            return replace(menu, booted=menu.booted or _find_running_entry(host, menu))
+            return replace(menu, booted=menu.booted or _find_entry_for_running_kernel(host, menu))
     return None
 
 
@@ -60,7 +60,7 @@ def _read_text_or_raise(host: Host, path: str) -> str:
     return raise_if_unknown(read_text(host.path(path), path, limit=_LIMIT))
 
 
-def _find_running_entry(host: Host, menu: Menu) -> str:
+def _find_entry_for_running_kernel(host: Host, menu: Menu) -> str:
     """Return the first entry whose kernel is named after the running release, or empty.
 
     Entries for several kernels mostly have the same arguments.

@@ -35,7 +35,7 @@ def path_exists(host: Host, path: str) -> bool:
         return False
 
 
-def read_limited_bytes(path: Path, shown: str, *, limit: int) -> bytes | Unknown:
+def read_bytes_with_size_limit(path: Path, shown: str, *, limit: int) -> bytes | Unknown:
     """Read a file; a missing one is empty, one with more than `limit` bytes is refused."""
     try:
         with path.open("rb") as file:
@@ -50,8 +50,8 @@ def read_limited_bytes(path: Path, shown: str, *, limit: int) -> bytes | Unknown
 
 
 def read_text(path: Path, shown: str, *, limit: int) -> str | Unknown:
-    """Read a text file as `read_limited_bytes` does."""
-    content = read_limited_bytes(path, shown, limit=limit)
+    """Read a text file as `read_bytes_with_size_limit` does."""
+    content = read_bytes_with_size_limit(path, shown, limit=limit)
     return content if isinstance(content, Unknown) else content.decode("utf-8", "surrogateescape")
 
 
@@ -59,11 +59,11 @@ def read_grub_environment_block(
     host: Host, path: str = GRUB_ENVIRONMENT
 ) -> dict[str, str] | Unknown:
     """Read the environment block; if it is missing or invalid, GRUB sees no keys."""
-    content = read_limited_bytes(host.path(path), path, limit=BLOCK_LIMIT)
+    content = read_bytes_with_size_limit(host.path(path), path, limit=BLOCK_LIMIT)
     return content if isinstance(content, Unknown) else parse_variables_or_empty(content)
 
 
-def read_own_env_block(host: Host, path: str) -> dict[str, str] | Unknown:
+def read_trialboot_env_block(host: Host, path: str) -> dict[str, str] | Unknown:
     """Read a block that we write; only GRUB's own layout is accepted. Raises `OSError`."""
     place = host.path(path)
     try:

@@ -29,7 +29,7 @@ NO_ENTRY: Final = "the boot menu has no entry: is its partition mounted?"
 """The reason for an empty menu: systemd-boot is detected by its variables, even without files."""
 
 
-def is_writable_loader(menu: Menu) -> bool:
+def can_trialboot_write_loader(menu: Menu) -> bool:
     """Return whether trialboot writes the loader of a menu; others are only read."""
     return menu.loader in _LOADERS
 
@@ -38,7 +38,7 @@ def loader_for_menu(host: Host, menu: Menu | Unknown) -> Loader | Unknown:
     """Return the loader that this menu belongs to."""
     if isinstance(menu, Unknown):
         return menu
-    if not is_writable_loader(menu):
+    if not can_trialboot_write_loader(menu):
         message = (
             f"the boot loader is {menu.loader}: its menu is read and not controlled yet, "
             "so this host stays in observe mode"

@@ -38,14 +38,14 @@ def require_known_good_entry(menu: Menu, fingerprint: Fingerprint) -> MenuEntry:
     return require_entry(menu, KNOWN_GOOD)
 
 
-def check_kept_files_exist(host: Host, kept: KeptBoot) -> None:
+def require_kept_files_exist(host: Host, kept: KeptBoot) -> None:
     """Raise `LoaderError` if a file of a kept boot set is missing."""
-    for _, file in kept.named_files:
+    for _, file in kept.files_with_bls_keys:
         if not host.exists(file):
             raise LoaderError(f"{file} is not there: the boot set is not kept")
 
 
-def check_bootable(host: Host, entry: MenuEntry) -> None:
+def require_bootable_entry(host: Host, entry: MenuEntry) -> None:
     """Raise `LoaderError` if an entry starts no kernel, or if one of its files is missing."""
     if entry.doubt or not entry.kernel:
         raise LoaderError(f"«{entry.id}»: {entry.doubt or 'it starts no Linux kernel'}")
@@ -55,7 +55,7 @@ def check_bootable(host: Host, entry: MenuEntry) -> None:
             raise LoaderError(f"«{entry.id}» cannot boot: {path.why}")
 
 
-def truncated_kernel_errors(host: Host, menu: Menu, entry: EntryId) -> tuple[str, ...]:
+def find_truncated_kernel_errors(host: Host, menu: Menu, entry: EntryId) -> tuple[str, ...]:
     """Return a reason if the kernel of an entry is truncated; empty if there is no sign of it.
 
     A full disk or a power cut leaves such files. Some boot loaders start such a kernel, and it
@@ -78,7 +78,7 @@ def truncated_kernel_errors(host: Host, menu: Menu, entry: EntryId) -> tuple[str
     return (f"{place} was cut off: {cut}; install its package again",)
 
 
-def require_next_boot_entry(menu: Menu, entry: EntryId) -> None:
+def require_entry_boots_next(menu: Menu, entry: EntryId) -> None:
     """Raise `LoaderError` if the loader would boot a different entry."""
     reached = raise_if_unknown(resolve_next_boot_entry(menu))
     if reached.entry.id != entry:
@@ -88,7 +88,7 @@ def require_next_boot_entry(menu: Menu, entry: EntryId) -> None:
 
 
 @contextmanager
-def write_entry_or_restore_on_error(path: Path, content: bytes) -> Iterator[None]:
+def write_entry_with_undo_on_error(path: Path, content: bytes) -> Iterator[None]:
     """Write the known-good's entry file; restore the old one if the `with` block fails."""
     before = path.read_bytes() if path.exists() else None
     with naming(str(path)):

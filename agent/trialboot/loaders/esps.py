@@ -19,7 +19,7 @@ from trialboot.core.loaders.esp_images import (
 from trialboot.host.door import Host
 from trialboot.host.mounts import (
     Mount,
-    block_device_kind,
+    classify_block_device,
     device_path_to_sysfs_name,
     find_mount_for_path,
     read_disk_block_size,
@@ -41,7 +41,7 @@ def is_on_md_raid(host: Host, folder: str) -> bool:
     mount = find_mount_for_path(host, folder)
     if isinstance(mount, Unknown) or mount.place != folder:
         return False
-    return block_device_kind(host, mount.device) == "md"
+    return classify_block_device(host, mount.device) == "md"
 
 
 def find_esp_raid_members(host: Host, folder: str) -> tuple[ArrayMember, ...] | Unknown:
@@ -161,7 +161,7 @@ def read_esps(host: Host) -> list[Esp]:
     ]
 
 
-def add_cloned_partition(host: Host, esp: Esp) -> Esp:
+def add_cloned_partition_to_esp(host: Host, esp: Esp) -> Esp:
     """Add the partition with the same serial number, if there is one: each boot mounts either."""
     twin = find_device_with_same_uuid(host, esp.mount.place)
     if not twin:
@@ -205,7 +205,7 @@ def find_loader_image(
     image = find_booted_grub_image(started, order, partitions, files, architecture)
     if isinstance(image, Unknown):
         return image
-    removable, fallback = (architecture.program(name) for name in ("boot", _FALLBACK))
+    removable, fallback = (architecture.efi_file_name(name) for name in ("boot", _FALLBACK))
     is_removable = image.files[0].lower() == removable
     if not is_removable or f"{image.folder}/{fallback}".lower() not in map(str.lower, files):
         return image
@@ -222,6 +222,6 @@ def _find_grub_image_for_load_option(
     image = find_loader_image(host, esp.mount.place, option, (), esp.partitions)
     if isinstance(image, Unknown):
         return image
-    grub = host.architecture.program("grub")
+    grub = host.architecture.efi_file_name("grub")
     name = next((name for name in image.files if name.lower() == grub), image.files[0])
     return BootedGrubImage(esp.mount, f"/{image.folder}/{name}")

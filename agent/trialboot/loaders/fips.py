@@ -22,7 +22,7 @@ _CHECKER: Final = "/usr/bin/sha512hmac"
 """The program that the module `fips` copies into the initrd. Debian's dracut comes without it."""
 
 
-def why_running_kernel_would_halt(host: Host) -> tuple[str, ...]:
+def find_fips_hmac_obstacles(host: Host) -> tuple[str, ...]:
     """Return why a kept copy of the running kernel would halt; empty if there is no sign of it."""
     try:
         command_line = host.read_text("/proc/cmdline")
@@ -36,7 +36,9 @@ def why_running_kernel_would_halt(host: Host) -> tuple[str, ...]:
         return ()
     name = Path(kernel).name
     files = find_hmac_files(host, [kernel], f"/lib/modules/{name.removeprefix('vmlinuz-')}")
-    if not needs_hmac(host, command_line, files) or any(read_hmac(file, name) for file in files):
+    if not needs_hmac(host, command_line, files) or any(
+        read_hmac_file_for_kernel_name(file, name) for file in files
+    ):
         return ()
     return (f"the known-good would halt in FIPS mode: {missing_hmac_message(name)}",)
 
@@ -64,7 +66,7 @@ def needs_hmac(host: Host, command_line: str, files: list[Path]) -> bool:
     return bool(files) or (not is_skipped and has_dracut(host) and host.exists(_CHECKER))
 
 
-def read_hmac(file: Path, kernel_name: str) -> bytes:
+def read_hmac_file_for_kernel_name(file: Path, kernel_name: str) -> bytes:
     """Return an HMAC file's content for a kernel of this name; empty if it is invalid."""
     try:
         found = _LINE.fullmatch(file.read_text("ascii"))

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.efi import (
     LoadOption,
-    is_own_load_option,
+    is_trialboot_load_option,
     parse_boot_number,
     parse_boot_order,
     parse_boot_variable_name,
@@ -68,6 +68,6 @@ def _read_entry(host: Host, number: int) -> FirmwareEntry | None:
     names = dict.fromkeys((f"Boot{number:04X}", f"Boot{number:04x}"))
     values = (efi_variables.read(host, name) for name in names)
     option = parse_load_option(next((value for value in values if value is not None), b""))
-    if isinstance(option, Unknown) or is_own_load_option(option):
+    if isinstance(option, Unknown) or is_trialboot_load_option(option):
         return None
     return FirmwareEntry(number, option)

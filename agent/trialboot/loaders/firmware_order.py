@@ -10,7 +10,7 @@ from trialboot.host.door import Host
 from trialboot.loaders.boot_files import path_exists
 from trialboot.loaders.esps import (
     Esp,
-    add_cloned_partition,
+    add_cloned_partition_to_esp,
     find_esp_for_load_option,
     find_loader_image,
     read_esps,
@@ -33,15 +33,15 @@ def read_boot_order(host: Host) -> BootOrder | None:
             return None
         order, esps = (
             list(read_boot_order_entries(host)),
-            [add_cloned_partition(host, esp) for esp in read_esps(host)],
+            [add_cloned_partition_to_esp(host, esp) for esp in read_esps(host)],
         )
         numbers = [entry.number for entry in order]
     except OSError:
         return None
     # An entry that is not in the order was picked for this boot only.
     place = (*numbers, started.number).index(started.number)
-    before = _find_entries_starting_other_grub(host, order[:place], started, esps)
-    after = _find_entries_starting_other_grub(host, order[place:], started, esps)
+    before = _find_entries_for_other_grub_images(host, order[:place], started, esps)
+    after = _find_entries_for_other_grub_images(host, order[place:], started, esps)
     servers = (e for e in order[:place] if e.option.by_network and e.option.attributes & ACTIVE)
     # A rented server starts its rescue system by network: no advice may put the disk before that.
     ahead = order[:place] if started.number in numbers else takewhile(_is_network_boot, order)
@@ -68,7 +68,7 @@ def _is_network_boot(entry: FirmwareEntry) -> bool:
     return entry.option.by_network
 
 
-def _find_entries_starting_other_grub(
+def _find_entries_for_other_grub_images(
     host: Host, entries: Sequence[FirmwareEntry], started: FirmwareEntry, esps: Sequence[Esp]
 ) -> Iterator[FirmwareEntry]:
     """Yield the entries that start a different GRUB than this boot's, if its file exists."""

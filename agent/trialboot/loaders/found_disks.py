@@ -15,10 +15,10 @@ from trialboot.core.regex import regex
 from trialboot.host.door import Host
 from trialboot.host.mounts import (
     Mount,
-    block_device_kind,
+    classify_block_device,
     device_path_to_sysfs_name,
     find_mount_for_path,
-    find_remote_storage,
+    find_remote_storage_for_mount,
     read_udev_properties,
     sysfs_name_to_device_path,
 )
@@ -42,10 +42,13 @@ def find_mount_for_grub_location(
     `disk` is the folder in /sys of the disk that GRUB was started from; None if it is not known.
     """
     mounts = (mount for mount in read_mounts_or_empty(host) if mount.place in {"/", "/boot"})
-    return next((mount for mount in mounts if matches_grub_search(host, mount, place, disk)), None)
+    return next(
+        (mount for mount in mounts if does_mount_match_grub_location(host, mount, place, disk)),
+        None,
+    )
 
 
-def matches_grub_search(
+def does_mount_match_grub_location(
     host: Host, mount: Mount, place: MenuLocation, disk: Path | None
 ) -> bool | None:
     """Return whether GRUB finds this file system; None if that is not known."""
@@ -61,7 +64,7 @@ def matches_grub_search(
 
 def parent_disk_sysfs_path(host: Host, mount: Mount) -> Path | None:
     """Return the folder in /sys of the disk with a partition; None for an array or a volume."""
-    if block_device_kind(host, mount.device) != "partition":
+    if classify_block_device(host, mount.device) != "partition":
         return None
     return host.path(f"/sys/dev/block/{mount.device}").resolve().parent
 
@@ -98,7 +101,7 @@ def find_device_with_same_uuid(host: Host, folder: str = "/boot") -> str:
     the same content by design.
     """
     home = find_mount_for_path(host, folder)
-    if isinstance(home, Unknown) or block_device_kind(host, home.device) != "partition":
+    if isinstance(home, Unknown) or classify_block_device(host, home.device) != "partition":
         return ""
     uuid = udev_properties_for_mount(host, home).get("ID_FS_UUID")
     if not uuid or home.file_system == "btrfs":
@@ -127,13 +130,13 @@ def _has_file_system_uuid(host: Host, partition: Path, uuid: str) -> bool:
     words = read_udev_properties(host, number)
     if isinstance(words, Unknown) or words.get("ID_FS_UUID") != uuid:
         return False
-    return find_remote_storage(host, Mount("/", "", "", number)) == ""
+    return find_remote_storage_for_mount(host, Mount("/", "", "", number)) == ""
 
 
 # --- the entries of a menu ------------------------------------------------------------------
 
 
-def mark_foreign_disk_entries_unsure(host: Host, menu: Menu) -> Menu:
+def mark_entries_on_other_disks_unsure(host: Host, menu: Menu) -> Menu:
     """Put in doubt the entries whose files are on a file system that is not this host's.
 
     The first entry's file system is assumed to be the host's if the host's ids are unknown, or if

@@ -19,37 +19,37 @@ from trialboot.core.loaders.menu import (
     resolve_wanted_entry,
     unattended_boot_obstacles,
 )
-from trialboot.core.loaders.saved_entry import with_default
+from trialboot.core.loaders.saved_entry import with_default_entry
 from trialboot.host.files import remove_durably, remove_folder_if_empty
 from trialboot.host.journals import why_grub_may_read_stale_data
 from trialboot.loaders import own_entry, own_menu
 from trialboot.loaders.boot_files import GRUB_CFG, GRUB_FOLDER
 from trialboot.loaders.entries import (
-    check_bootable,
-    check_kept_files_exist,
+    require_bootable_entry,
     require_entry,
-    write_entry_or_restore_on_error,
+    require_kept_files_exist,
+    write_entry_with_undo_on_error,
 )
 from trialboot.loaders.errors import naming
 from trialboot.loaders.grub_cfg import (
     GrubCfgDraft,
     delete_leftover_grub_cfg_draft,
     find_menu_regeneration_obstacles,
+    list_possible_menu_locales,
     open_grub_cfg_draft,
-    possible_menu_locales,
 )
 from trialboot.loaders.interface import Loader
 from trialboot.loaders.known_good_file import (
     KNOWN_GOOD_FILE,
     format_known_good_file_for_grub,
-    replace_carrier_in_file_content,
+    replace_carrier_variables,
 )
 from trialboot.loaders.menu_files import parse_grub_menu, read_menu
 from trialboot.loaders.one_shots.boot_next import BootNext
 from trialboot.loaders.one_shots.carriers import (
     carrier_used_by_menu,
     choose_carrier,
-    find_installed_extra_carriers,
+    find_installed_alternative_carriers,
     record_carrier_if_one_shot_lost,
     remove_unused_carrier,
 )
@@ -72,25 +72,25 @@ class Grub(Loader):
     name: ClassVar[str] = GRUB
 
     def _set_default(self, _: Menu, entry: MenuEntry) -> None:
-        self.block.write(with_default(self.block.values(), entry.id))
+        self.block.write(with_default_entry(self.block.values(), entry.id))
 
-    def _set_once(self, menu: Menu, entry: MenuEntry) -> None:
+    def _write_one_shot(self, menu: Menu, entry: MenuEntry) -> None:
         """Set the one-shot in the carrier that the menu reads, and delete those of others."""
         record_carrier_if_one_shot_lost(self.host, menu)
-        menu = self._update_carrier(menu)
+        menu = self._switch_to_preferred_carrier(menu)
         carrier = carrier_used_by_menu(self.host, menu)
-        super()._set_once(menu, entry)
+        super()._write_one_shot(menu, entry)
         if menu.carrier is None and (reasons := self.block.why_unusable()):
             raise LoaderError(f"the menu reads one-shots only from grubenv: {'; '.join(reasons)}")
-        for other in find_installed_extra_carriers(self.host, menu):
+        for other in find_installed_alternative_carriers(self.host, menu):
             if other != carrier:
                 other.clear_one_shot()
         carrier.set(entry.id)
 
-    def _entry_obstacles(self, menu: Menu, entry: EntryId) -> Iterable[str]:
+    def _find_entry_obstacles(self, menu: Menu, entry: EntryId) -> Iterable[str]:
         try:
             known = require_entry(menu, entry)
-            check_bootable(self.host, known)
+            require_bootable_entry(self.host, known)
         except LoaderError as error:
             return (str(error),)
         carrier = choose_carrier(self.host)
@@ -103,7 +103,7 @@ class Grub(Loader):
         self.block.clear_one_shot()
         menu = read_menu(self.host)
         record_carrier_if_one_shot_lost(self.host, menu)
-        for carrier in find_installed_extra_carriers(self.host, menu):
+        for carrier in find_installed_alternative_carriers(self.host, menu):
             carrier.clear_one_shot()
         menu = read_menu(self.host)
         if isinstance(menu, Menu) and may_have_one_shot(menu):
@@ -119,8 +119,8 @@ class Grub(Loader):
         """Make a kept boot set the known-good entry, which is the first of the menu."""
         carrier = choose_carrier(self.host)
         words = {} if isinstance(carrier, Unknown) else carrier.menu_script_variables()
-        check_kept_files_exist(self.host, kept)
-        script = replace_carrier_in_file_content(format_known_good_file_for_grub(kept), words)
+        require_kept_files_exist(self.host, kept)
+        script = replace_carrier_variables(format_known_good_file_for_grub(kept), words)
         menu = read_menu(self.host)
         is_edited = isinstance(menu, Menu) and bool(
             own_entry.find_foreign_edits(self.host, menu, kept)
@@ -130,7 +130,7 @@ class Grub(Loader):
 
     def remove(self) -> None:
         """Restore the host's own menu and default, including its saved default."""
-        for carrier in find_installed_extra_carriers(self.host, read_menu(self.host)):
+        for carrier in find_installed_alternative_carriers(self.host, read_menu(self.host)):
             carrier.remove()
         self.block.restore_host_block()
         path = self.host.path(KNOWN_GOOD_FILE)
@@ -146,19 +146,19 @@ class Grub(Loader):
         clear_failed_carriers(self.host)
         remove_folder_if_empty(path.parent)
 
-    def refresh(self) -> None:
+    def regenerate_menu_file(self) -> None:
         """Generate the menu again from the host's settings, check it, and rename it into place."""
         self._regenerate_menu(Fingerprint(self.state().known_good))
 
-    def _one_shot_support(self) -> tuple[str, tuple[str, ...]]:
+    def _describe_carrier_and_obstacles(self) -> tuple[str, tuple[str, ...]]:
         carrier, by_hand = choose_carrier(self.host), find_menu_regeneration_obstacles(self.host)
         if isinstance(carrier, Unknown):
             return "", (*by_hand, *self.block.why_unusable(), carrier.why)
         return carrier.description, by_hand
 
-    def _protection_notes(self, menu: Menu, carrier: str) -> tuple[str, ...]:
+    def _collect_protection_notes(self, menu: Menu, carrier: str) -> tuple[str, ...]:
         notes = []
-        if own_menu.was_edited_by_hand(self.host):
+        if own_menu.was_host_menu_edited_by_hand(self.host):
             notes.append(
                 f"{own_menu.COPY} is the menu from before trialboot, which update-grub would not "
                 "make; disarming restores it, unless another one was made meanwhile"
@@ -191,32 +191,34 @@ class Grub(Loader):
         """
         path = self.host.path(KNOWN_GOOD_FILE)
         before = path.read_bytes() if path.exists() else None
-        if before == script and not force and self._has_valid_own_entry(present, fingerprint):
+        if (
+            before == script
+            and not force
+            and self._is_known_good_entry_valid(present, fingerprint)
+        ):
             return False
         if before is None and isinstance(present, Menu) and not present.known_good:
             self._back_up_host_menu(fingerprint)
-        with write_entry_or_restore_on_error(path, script):
+        with write_entry_with_undo_on_error(path, script):
             self._regenerate_menu(fingerprint)
         used = present.carrier if isinstance(present, Menu) else None
         if used and self.state().carrier != used:
             remove_unused_carrier(self.host, used)
         return True
 
-    def _update_carrier(self, menu: Menu) -> Menu:
+    def _switch_to_preferred_carrier(self, menu: Menu) -> Menu:
         """Make the menu read one-shots from the carrier that is preferred now."""
         carrier = choose_carrier(self.host)
         path = self.host.path(KNOWN_GOOD_FILE)
         if isinstance(carrier, Unknown) or not menu.known_good or not path.exists():
             return menu
-        script = replace_carrier_in_file_content(
-            path.read_bytes(), carrier.menu_script_variables()
-        )
+        script = replace_carrier_variables(path.read_bytes(), carrier.menu_script_variables())
         has_changed = self._install_entry_if_changed(menu, Fingerprint(menu.known_good), script)
         return self.state() if has_changed else menu
 
-    def _has_valid_own_entry(self, menu: Menu | Unknown, fingerprint: Fingerprint) -> bool:
+    def _is_known_good_entry_valid(self, menu: Menu | Unknown, fingerprint: Fingerprint) -> bool:
         try:
-            self._check_own_entry(menu, fingerprint)
+            self._require_valid_known_good_entry(menu, fingerprint)
         except LoaderError:
             return False
         return True
@@ -247,16 +249,16 @@ class Grub(Loader):
         in the host's locale first, then in others, until the host's own default is unchanged.
         """
         made: Menu | Unknown = present
-        for words in (*(["env", *locale] for locale in possible_menu_locales(self.host)), []):
+        for words in (*(["env", *locale] for locale in list_possible_menu_locales(self.host)), []):
             command = [*words, "grub-mkconfig", "-o", draft.shown]
             self.host.run(command, timeout=_MKCONFIG_SECONDS)
             self.host.run(["grub-script-check", draft.shown])
             text = draft.text()
             made = parse_grub_menu(self.host, Script(GRUB_CFG, text), self.block.values())
             if fingerprint or _OUR_ENTRY in text:
-                self._check_own_entry(made, fingerprint)
+                self._require_valid_known_good_entry(made, fingerprint)
             if fingerprint:
-                self._check_entry_unmodified(made)
+                self._require_unmodified_known_good_entry(made)
             if _has_same_default_kernel(present, made):
                 break
         return made
@@ -280,7 +282,9 @@ class Grub(Loader):
             )
             own_menu.save_host_menu_backup(self.host, draft.text(), known_good, lost)
 
-    def _check_own_entry(self, menu: Menu | Unknown, fingerprint: Fingerprint) -> None:
+    def _require_valid_known_good_entry(
+        self, menu: Menu | Unknown, fingerprint: Fingerprint
+    ) -> None:
         """Raise `LoaderError` if a menu lacks our entry for a boot set, or has one for none."""
         if isinstance(menu, Unknown):
             raise LoaderError(f"grub-mkconfig: {menu.why}")
@@ -290,7 +294,7 @@ class Grub(Loader):
         if not fingerprint:
             return
         ours = require_entry(menu, KNOWN_GOOD)
-        check_bootable(self.host, ours)
+        require_bootable_entry(self.host, ours)
         if ours.place != (0,):
             raise LoaderError(
                 "the known-good is not the first entry: what sorts before 09_trialboot?"
@@ -303,7 +307,7 @@ class Grub(Loader):
                 "that is read after trialboot.cfg sets it"
             )
 
-    def _check_entry_unmodified(self, menu: Menu | Unknown) -> None:
+    def _require_unmodified_known_good_entry(self, menu: Menu | Unknown) -> None:
         """Raise `LoaderError` if the known-good's entry in a draft differs from known-good.sh."""
         for why in (
             own_entry.find_foreign_edits_in_draft_menu(self.host, menu)

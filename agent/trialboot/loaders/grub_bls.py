@@ -19,7 +19,7 @@ from trialboot.core.loaders.menu import GRUB_BLS, KNOWN_GOOD, SAVED, Menu, MenuE
 from trialboot.core.loaders.saved_entry import (
     FALLBACK,
     ONCE,
-    with_default,
+    with_default_entry,
     with_known_good_fallback,
     without_known_good_fallback,
 )
@@ -34,17 +34,17 @@ from trialboot.loaders.boot_files import (
     read_grub_environment_block,
 )
 from trialboot.loaders.entries import (
-    check_bootable,
-    check_kept_files_exist,
+    require_bootable_entry,
+    require_kept_files_exist,
     require_known_good_entry,
     require_menu_matches_loader,
-    write_entry_or_restore_on_error,
+    write_entry_with_undo_on_error,
 )
 from trialboot.loaders.errors import naming, raise_if_unknown
 from trialboot.loaders.interface import Loader
 from trialboot.loaders.known_good_file import (
     remove_known_good_file,
-    write_known_good_file_for_hook,
+    write_known_good_sh_for_package_hook,
 )
 from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
 from trialboot.loaders.one_shots.environment_block import (
@@ -83,10 +83,10 @@ class GrubBls(Loader):
                 f"GRUB_DEFAULT is «{menu.default_spec}», not saved: set it in /etc/default/grub "
                 "and run grub2-mkconfig"
             )
-        self._write_grubenv(with_default(self._read_grubenv(), entry.id))
+        self._write_grubenv(with_default_entry(self._read_grubenv(), entry.id))
 
-    def _set_once(self, menu: Menu, entry: MenuEntry) -> None:
-        super()._set_once(menu, entry)
+    def _write_one_shot(self, menu: Menu, entry: MenuEntry) -> None:
+        super()._write_one_shot(menu, entry)
         self._write_grubenv({**with_known_good_fallback(self._read_grubenv()), ONCE: entry.id})
 
     def clear_one_shot(self) -> None:
@@ -100,11 +100,11 @@ class GrubBls(Loader):
     def install(self, kept: KeptBoot) -> EntryId:
         """Make a kept boot set the known-good entry."""
         path = self.host.path(_ENTRY)
-        with write_entry_or_restore_on_error(path, self._format_known_good_entry(kept)):
+        with write_entry_with_undo_on_error(path, self._format_known_good_entry(kept)):
             with naming(_ENTRY):
                 checkpoint_file_system_journal(self.host, path.parent)
                 checkpoint_file_system_journal(self.host, self.host.path(BOOT_SETS))
-                write_known_good_file_for_hook(self.host, kept.boot_set)
+                write_known_good_sh_for_package_hook(self.host, kept.boot_set)
             self._verify_known_good_entry(kept)
         return KNOWN_GOOD
 
@@ -118,12 +118,12 @@ class GrubBls(Loader):
                 checkpoint_file_system_journal(self.host, path.parent)
             remove_known_good_file(self.host)
 
-    def _one_shot_support(self) -> tuple[str, tuple[str, ...]]:
+    def _describe_carrier_and_obstacles(self) -> tuple[str, tuple[str, ...]]:
         # This grub.cfg has no script of ours that guards it: if GRUB could not clear the one-shot,
         # a candidate that fails would boot again and again.
         return ENVIRONMENT_BLOCK, find_env_block_obstacles(self.host, self._find_grubenv_path())
 
-    def _protection_notes(self, _menu: Menu, _carrier: str) -> tuple[str, ...]:
+    def _collect_protection_notes(self, _menu: Menu, _carrier: str) -> tuple[str, ...]:
         notes = (
             _UNTRIED,
             _ORDER,
@@ -161,12 +161,14 @@ class GrubBls(Loader):
     # --- our entry
 
     def _format_known_good_entry(self, kept: KeptBoot) -> bytes:
-        check_kept_files_exist(self.host, kept)
+        require_kept_files_exist(self.host, kept)
         options = raise_if_unknown(quote_command_line(kept.command_line))
         if "$" in kept.command_line or "\n" in kept.command_line:
             raise LoaderError(f"versions of GRUB differ over «$» in: {kept.command_line}")
         boot = self._grub_path_of_boot_dir()
-        files = [(key, boot + path.removeprefix("/boot")) for key, path in kept.named_files]
+        files = [
+            (key, boot + path.removeprefix("/boot")) for key, path in kept.files_with_bls_keys
+        ]
         lines = (
             f"title trialboot: known-good {kept.boot_set.release} (kept)",
             f"version {kept.boot_set.release}",
@@ -194,4 +196,4 @@ class GrubBls(Loader):
             raise LoaderError(
                 f"GRUB would hand over «{entry.arguments}», not «{kept.command_line}»"
             )
-        check_bootable(self.host, entry)
+        require_bootable_entry(self.host, entry)

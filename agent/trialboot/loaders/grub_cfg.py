@@ -94,14 +94,14 @@ def open_grub_cfg_draft(host: Host) -> Iterator[GrubCfgDraft]:
     for why in find_menu_regeneration_obstacles(host):
         raise LoaderError(why)
     try:
-        with _lock_and_clean_up_draft(host) as draft:
+        with _open_locked_temporary_draft(host) as draft:
             yield draft
     except (HostError, OSError) as error:
         raise LoaderError(f"{GRUB_CFG} was not changed: {error}") from error
 
 
 @contextmanager
-def _lock_and_clean_up_draft(host: Host) -> Iterator[GrubCfgDraft]:
+def _open_locked_temporary_draft(host: Host) -> Iterator[GrubCfgDraft]:
     """Lock out other drafts of ours, and delete the draft at the end. Raises `OSError`."""
     lock, draft = host.path(_LOCK), host.path(_DRAFT)
     lock.parent.mkdir(parents=True, exist_ok=True)
@@ -116,11 +116,11 @@ def _lock_and_clean_up_draft(host: Host) -> Iterator[GrubCfgDraft]:
 
 def delete_leftover_grub_cfg_draft(host: Host) -> None:
     """Delete the draft that a power cut has left. Raises `OSError`."""
-    with _lock_and_clean_up_draft(host):
+    with _open_locked_temporary_draft(host):
         pass
 
 
-def possible_menu_locales(host: Host) -> tuple[tuple[str, ...], ...]:
+def list_possible_menu_locales(host: Host) -> tuple[tuple[str, ...], ...]:
     """Return the locales in which the host's menu may have been generated, as env(1) arguments.
 
     First come the variables as a login or a package run sets them. Then each locale as `LC_ALL`,

@@ -59,12 +59,12 @@ def _strip_arguments_from_entry_file(host: Host, path: str) -> bool:
     return True
 
 
-def inherited_argument_warnings(host: Host) -> tuple[str, ...]:
+def collect_inherited_argument_warnings(host: Host) -> tuple[str, ...]:
     """Return a message for each file that has these arguments and that we must not write."""
-    return (*_warn_of_arguments_in_settings(host), *_warn_of_arguments_in_ukis(host))
+    return (*_iter_warnings_for_settings_files(host), *_iter_warnings_for_ukis(host))
 
 
-def _warn_of_arguments_in_settings(host: Host) -> Iterator[str]:
+def _iter_warnings_for_settings_files(host: Host) -> Iterator[str]:
     for path in (*_COMMAND_LINES, *_list_files(host, "/etc/default/grub.d", ".cfg")):
         text = read_text(host.path(path), path, limit=FILE_LIMIT)
         if word := "" if isinstance(text, Unknown) else find_known_good_argument(text):
@@ -74,7 +74,7 @@ def _warn_of_arguments_in_settings(host: Host) -> Iterator[str]:
             )
 
 
-def _warn_of_arguments_in_ukis(host: Host) -> Iterator[str]:
+def _iter_warnings_for_ukis(host: Host) -> Iterator[str]:
     if not any(path_exists(host, f"{folder}/{_IMAGES}") for folder in ESP_OR_BOOT):
         return
     menu = read_systemd_boot_menu(host)

@@ -13,14 +13,14 @@ from trialboot.core.protection import Protection
 from trialboot.core.safety import assess_protection
 from trialboot.host.door import Host
 from trialboot.loaders.entries import (
-    check_bootable,
+    find_truncated_kernel_errors,
+    require_bootable_entry,
     require_entry,
+    require_entry_boots_next,
     require_menu_matches_loader,
-    require_next_boot_entry,
-    truncated_kernel_errors,
 )
 from trialboot.loaders.errors import raise_if_unknown
-from trialboot.loaders.fips import why_running_kernel_would_halt
+from trialboot.loaders.fips import find_fips_hmac_obstacles
 from trialboot.loaders.menu_files import read_menu
 from trialboot.loaders.safety_facts import read_safety_facts
 
@@ -43,49 +43,49 @@ class Loader(ABC):
         """Boot this entry from now on; the host's own setting is saved."""
         menu = self.state()
         wanted = require_entry(menu, entry)
-        check_bootable(self.host, wanted)
+        require_bootable_entry(self.host, wanted)
         self._set_default(menu, wanted)
-        require_next_boot_entry(without_one_shot(self.state()), entry)
+        require_entry_boots_next(without_one_shot(self.state()), entry)
 
     def boot_once(self, entry: EntryId) -> None:
         """Boot this entry the next time, and the default after that."""
         menu = self.state()
         wanted = require_entry(menu, entry)
-        check_bootable(self.host, wanted)
-        self._set_once(menu, wanted)
-        require_next_boot_entry(self.state(), entry)
+        require_bootable_entry(self.host, wanted)
+        self._write_one_shot(menu, wanted)
+        require_entry_boots_next(self.state(), entry)
 
     def why_cannot_boot_once(self, menu: Menu, entry: EntryId) -> tuple[str, ...]:
         """Return why this entry cannot be booted once on this host; empty if it can."""
-        _, against_any = self._one_shot_support()
-        by_kernel = truncated_kernel_errors(self.host, menu, entry)
-        return (*against_any, *by_kernel, *self._entry_obstacles(menu, entry))
+        _, against_any = self._describe_carrier_and_obstacles()
+        by_kernel = find_truncated_kernel_errors(self.host, menu, entry)
+        return (*against_any, *by_kernel, *self._find_entry_obstacles(menu, entry))
 
-    def protection(self, menu: Menu) -> Protection:
+    def assess_host_protection(self, menu: Menu) -> Protection:
         """Return what this host can survive with this loader and its menu."""
-        carrier, against = self._one_shot_support()
+        carrier, against = self._describe_carrier_and_obstacles()
         if not menu.known_good:  # a kept kernel has an HMAC file of its own
-            against += why_running_kernel_would_halt(self.host)
+            against += find_fips_hmac_obstacles(self.host)
         facts = read_safety_facts(self.host, menu, carrier=carrier, against_once=against)
-        return assess_protection(facts, self._protection_notes(menu, carrier))
+        return assess_protection(facts, self._collect_protection_notes(menu, carrier))
 
     @abstractmethod
-    def _one_shot_support(self) -> tuple[str, tuple[str, ...]]:
+    def _describe_carrier_and_obstacles(self) -> tuple[str, tuple[str, ...]]:
         """Return a description of the one-shot's carrier, and why no one-shot can be set."""
 
-    def _entry_obstacles(self, _menu: Menu, _entry: EntryId) -> Iterable[str]:
+    def _find_entry_obstacles(self, _menu: Menu, _entry: EntryId) -> Iterable[str]:
         """Return further reasons why this entry cannot be booted once."""
         return ()
 
     @abstractmethod
-    def _protection_notes(self, menu: Menu, carrier: str) -> tuple[str, ...]:
+    def _collect_protection_notes(self, menu: Menu, carrier: str) -> tuple[str, ...]:
         """Return notes for the operator about this protection."""
 
     @abstractmethod
     def _set_default(self, menu: Menu, entry: MenuEntry) -> None: ...
 
     @abstractmethod
-    def _set_once(self, menu: Menu, entry: MenuEntry) -> None:
+    def _write_one_shot(self, menu: Menu, entry: MenuEntry) -> None:
         """Write the one-shot. Overrides call this base method first, to raise on an obstacle."""
         for why in self.why_cannot_boot_once(menu, entry.id):
             raise LoaderError(why)

@@ -25,7 +25,7 @@ _FOR_GRUB: Final = (
 )
 
 
-def write_known_good_file_for_hook(host: Host, boot_set: BootSet) -> None:
+def write_known_good_sh_for_package_hook(host: Host, boot_set: BootSet) -> None:
     """Write the file for the hook alone. Raises `OSError`."""
     values = {"RELEASE": boot_set.release, "FINGERPRINT": boot_set.fingerprint}
     path, content = host.path(KNOWN_GOOD_FILE), _FOR_HOOK + _format_shell_variables(values)
@@ -55,7 +55,7 @@ def format_known_good_file_for_grub(kept: KeptBoot) -> bytes:
     return _FOR_GRUB + _format_shell_variables(values)
 
 
-def replace_carrier_in_file_content(content: bytes, words: Mapping[str, str]) -> bytes:
+def replace_carrier_variables(content: bytes, words: Mapping[str, str]) -> bytes:
     """Return the file for GRUB's entry with another carrier of one-shots."""
     kept = (line for line in content.splitlines(keepends=True) if not line.startswith(b"CARRIER"))
     return b"".join(kept) + _format_shell_variables(words)

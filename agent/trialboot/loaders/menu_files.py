@@ -50,8 +50,8 @@ from trialboot.loaders.boot_files import (
     read_text,
 )
 from trialboot.loaders.errors import raise_if_unknown, return_unknown_on_loader_error
-from trialboot.loaders.found_disks import mark_foreign_disk_entries_unsure
-from trialboot.loaders.one_shots.carriers import read_carrier_one_shot
+from trialboot.loaders.found_disks import mark_entries_on_other_disks_unsure
+from trialboot.loaders.one_shots.carriers import read_one_shot_from_carrier
 from trialboot.loaders.one_shots.second_block import merge_second_env_block
 from trialboot.loaders.systemd_boot_files import (
     ESP_OR_BOOT,
@@ -83,7 +83,7 @@ _CFG_LIMIT: Final = 1024 * 1024
 
 def read_menu(host: Host) -> Menu | Unknown:
     """Read the menu of this host's boot loader."""
-    loader = _detect_loader(host)
+    loader = _detect_systemd_boot_or_grub_cfg(host)
     if isinstance(loader, Unknown):
         return read_single_board_boot_menu(host) or loader
     return (
@@ -95,20 +95,20 @@ def read_menu(host: Host) -> Menu | Unknown:
 
 def kept_boot_sets_dir(host: Host) -> str:
     """Return the folder of the kept boot sets, on a file system that the boot loader reads."""
-    if _detect_loader(host) != SYSTEMD_BOOT:
+    if _detect_systemd_boot_or_grub_cfg(host) != SYSTEMD_BOOT:
         return BOOT_SETS
     return f"{boot_partition(host)}/trialboot"
 
 
 def find_path_on_menu_file_system(host: Host) -> str:
     """Return a path on the file system that has the boot loader's menu, without links."""
-    loader = _detect_loader(host)
+    loader = _detect_systemd_boot_or_grub_cfg(host)
     if isinstance(loader, Unknown) or loader == SYSTEMD_BOOT:
         return kept_boot_sets_dir(host)
     return f"/{os.path.relpath(host.path(loader).resolve(), host.path('/').resolve())}"
 
 
-def _detect_loader(host: Host) -> str | Unknown:
+def _detect_systemd_boot_or_grub_cfg(host: Host) -> str | Unknown:
     """Return `systemd-boot`, or the path of GRUB's menu."""
     grub = _find_grub_cfg(host)
     settings = [f for f in ESP_OR_BOOT if path_exists(host, f"{f}/{SETTINGS}")]
@@ -201,9 +201,9 @@ def _read_effective_grub_menu(host: Host, cfg: str) -> Menu | Unknown:
     return _read_grub_cfg_menu(host, found)
 
 
-def find_menu_overriding_host_menu(host: Host) -> MenuDiversion | None:
+def find_overriding_grub_menu(host: Host) -> MenuDiversion | None:
     """Return the menu that GRUB reads instead of the host's own; None if there is none."""
-    cfg = _detect_loader(host)
+    cfg = _detect_systemd_boot_or_grub_cfg(host)
     if isinstance(cfg, Unknown) or cfg == SYSTEMD_BOOT or path_exists(host, _PROXMOX):
         return None
     found = _find_effective_menu(host, cfg)
@@ -263,7 +263,7 @@ def parse_grub_menu(host: Host, main: Script, environment: Mapping[str, str]) ->
     variables = raise_if_unknown(merge_second_env_block(host, scripts, environment))
     platform = "efi" if path_exists(host, FIRMWARE) else ""
     menu = raise_if_unknown(parse_menu(scripts, variables, entries, platform=platform))
-    return mark_foreign_disk_entries_unsure(host, menu)
+    return mark_entries_on_other_disks_unsure(host, menu)
 
 
 def _read_sourced_script(host: Host, cfg: str, name: str) -> Script:
@@ -287,6 +287,6 @@ def _add_carrier_one_shot_to_menu(host: Host, menu: Menu, environment: Mapping[s
     """
     if menu.carrier is None:
         return menu
-    once, doubt = read_carrier_one_shot(host, menu.carrier)
+    once, doubt = read_one_shot_from_carrier(host, menu.carrier)
     second = menu.once if SECOND_BLOCK in environment and not environment.get(ONCE) else ""
     return replace(menu, once=raise_if_unknown(once) or second, once_doubt=doubt)

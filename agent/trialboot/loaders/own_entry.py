@@ -25,7 +25,7 @@ from trialboot.core.loaders.menu import (
 )
 from trialboot.core.loaders.own_entry import (
     describe_argument_changes,
-    describe_changed_keys,
+    describe_changed_bls_keys,
     find_foreign_commands,
 )
 from trialboot.core.regex import regex
@@ -69,7 +69,7 @@ def find_foreign_edits_in_menu(host: Host, menu: Menu, kept: KeptBoot) -> tuple[
     written = _build_expected_entry(kept, entry.initrds)
     return (
         *_describe_entry_differences(host, entry, written),
-        *_describe_edits_in_other_lines(host, menu.loader),
+        *_describe_other_entry_edits(host, menu.loader),
     )
 
 
@@ -126,14 +126,14 @@ def _is_same_file(host: Host, named: str, written: str) -> bool:
     return host.exists(written) and host.path(place).samefile(host.path(written))
 
 
-def _describe_edits_in_other_lines(host: Host, loader: str) -> Iterator[str]:
+def _describe_other_entry_edits(host: Host, loader: str) -> Iterator[str]:
     """Yield the changes to our entry other than to its kernel, initrds and arguments."""
     if loader == GRUB:
         for command in find_foreign_commands(_read_text(host, GRUB_CFG)):
             yield f"{_ENTRY} has «{command}»"
         return
     folder = boot_partition(host) if loader == SYSTEMD_BOOT else "/boot"
-    for other in describe_changed_keys(
+    for other in describe_changed_bls_keys(
         _read_text(host, f"{folder}/{ENTRIES}/{KNOWN_GOOD}.conf"), loader
     ):
         yield f"{_ENTRY} {other}"

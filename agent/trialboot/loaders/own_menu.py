@@ -112,7 +112,7 @@ def _entry_lacks_arg_or_initrd(item: str, initrds: tuple[str, ...] | None, argum
     return initrds is not None and item.removeprefix(_INITRD) not in initrds
 
 
-def was_edited_by_hand(host: Host) -> bool:
+def was_host_menu_edited_by_hand(host: Host) -> bool:
     """Return whether the host's own menu differed from grub-mkconfig's output."""
     try:
         return _hash_menu(host.path(COPY).read_bytes()) != host.path(_GENERATED_HASH).read_bytes()
@@ -150,7 +150,7 @@ def _has_edits_only_in_backup(host: Host) -> bool:
 
     If the hash file is missing, `delete_host_menu_backup` has kept the copy for such edits.
     """
-    if host.path(_GENERATED_HASH).exists() and not was_edited_by_hand(host):
+    if host.path(_GENERATED_HASH).exists() and not was_host_menu_edited_by_hand(host):
         return False
     return host.path(COPY).read_bytes() != host.path(GRUB_CFG).read_bytes()
 

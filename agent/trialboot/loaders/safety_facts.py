@@ -10,7 +10,7 @@ from trialboot.core.loaders.menu import Menu, MenuEntry, resolve_wanted_entry
 from trialboot.core.safety import SafetyFacts
 from trialboot.core.trial.drill_boot import ResetFacts
 from trialboot.host.door import Host
-from trialboot.host.mounts import find_mount_for_path, find_remote_storage
+from trialboot.host.mounts import find_mount_for_path, find_remote_storage_for_mount
 from trialboot.loaders.menu_files import find_largest_initrd
 
 WATCHDOG_IN_INITRD: Final = "/etc/trialboot/watchdog-in-initrd"
@@ -47,7 +47,9 @@ def read_reset_facts(host: Host, command_line: str | Unknown) -> ResetFacts:
         command_line=command_line,
         watchdogs=read_watchdog_identities(host),
         watchdog_seconds=read_watchdog_timeout(host),
-        remote_root=root if isinstance(root, Unknown) else find_remote_storage(host, root),
+        remote_root=root
+        if isinstance(root, Unknown)
+        else find_remote_storage_for_mount(host, root),
     )
 
 

@@ -31,16 +31,16 @@ from trialboot.host.mounts import find_mount_for_path, read_mounts
 from trialboot.loaders.after_failure import firmware_fallback_warnings
 from trialboot.loaders.boot_files import ENTRIES, has_dracut
 from trialboot.loaders.entries import (
-    check_bootable,
-    check_kept_files_exist,
+    require_bootable_entry,
+    require_kept_files_exist,
     require_known_good_entry,
-    write_entry_or_restore_on_error,
+    write_entry_with_undo_on_error,
 )
 from trialboot.loaders.errors import naming, raise_if_unknown
 from trialboot.loaders.interface import Loader
 from trialboot.loaders.known_good_file import (
     remove_known_good_file,
-    write_known_good_file_for_hook,
+    write_known_good_sh_for_package_hook,
 )
 from trialboot.loaders.menu_files import kept_boot_sets_dir
 from trialboot.loaders.one_shots.efi_variable import (
@@ -52,13 +52,13 @@ from trialboot.loaders.one_shots.efi_variable import (
 from trialboot.loaders.systemd_boot_files import (
     BEFORE_FILE,
     boot_partition,
-    has_secure_boot,
+    find_unmounted_loader_partition,
+    is_secure_boot_enabled,
     read_loader_features,
     read_loader_info,
     read_original_settings,
     read_variable,
     supports_preferred_entry,
-    unmounted_loader_partition,
 )
 
 _DEFAULT: Final = "LoaderEntryDefault"
@@ -84,8 +84,8 @@ class SystemdBoot(Loader):
         if supports_preferred_entry(self.host):
             set_systemd_boot_variable(self.host, _PREFERRED, entry.name)
 
-    def _set_once(self, menu: Menu, entry: MenuEntry) -> None:
-        super()._set_once(menu, entry)
+    def _write_one_shot(self, menu: Menu, entry: MenuEntry) -> None:
+        super()._write_one_shot(menu, entry)
         pattern = glob_for_entry_id(menu.entries, entry, self._read_variable("LoaderInfo"))
         set_one_shot(self.host, pattern, entry.id)
 
@@ -99,10 +99,10 @@ class SystemdBoot(Loader):
         for why in (*self._partition_obstacles(), *self._fips_obstacles(kept.command_line)):
             raise LoaderError(why)
         path = self._known_good_entry_path()
-        with write_entry_or_restore_on_error(path, self._format_entry_file(kept)):
+        with write_entry_with_undo_on_error(path, self._format_entry_file(kept)):
             with naming(str(path)):
-                write_known_good_file_for_hook(self.host, kept.boot_set)
-            check_bootable(
+                write_known_good_sh_for_package_hook(self.host, kept.boot_set)
+            require_bootable_entry(
                 self.host, require_known_good_entry(self.state(), kept.boot_set.fingerprint)
             )
         return KNOWN_GOOD
@@ -127,19 +127,19 @@ class SystemdBoot(Loader):
 
     # --- what a one-shot needs
 
-    def _one_shot_support(self) -> tuple[str, tuple[str, ...]]:
+    def _describe_carrier_and_obstacles(self) -> tuple[str, tuple[str, ...]]:
         return ONE_SHOT, tuple(self._one_shot_obstacles())
 
-    def _protection_notes(self, _menu: Menu, _carrier: str) -> tuple[str, ...]:
+    def _collect_protection_notes(self, _menu: Menu, _carrier: str) -> tuple[str, ...]:
         return (_NOTE, *firmware_fallback_warnings(self.host))
 
-    def _entry_obstacles(self, menu: Menu, entry: EntryId) -> Iterator[str]:
+    def _find_entry_obstacles(self, menu: Menu, entry: EntryId) -> Iterator[str]:
         if menu.waits:
             yield menu.waits
         for named in (each for each in menu.entries if each.id == entry):
             if has_no_tries_left(named.name):
                 yield f"«{named.name}» has no tries left: systemd-boot considers it bad"
-            if named.image is not None and has_secure_boot(self.host):
+            if named.image is not None and is_secure_boot_enabled(self.host):
                 yield (
                     "under Secure Boot a unified image is verified as a whole: its kernel and "
                     "initrd cannot be kept apart from it"
@@ -190,7 +190,7 @@ class SystemdBoot(Loader):
             yield f"the file system of {folder} is not known: {mount.why}"
         elif mount.place != folder or mount.file_system != _FAT:
             yield f"{folder} is not a mounted partition that systemd-boot reads"
-        elif started := unmounted_loader_partition(self.host):
+        elif started := find_unmounted_loader_partition(self.host):
             yield f"systemd-boot was started from the partition {started}, which is not mounted"
 
     # --- variables
@@ -223,10 +223,10 @@ class SystemdBoot(Loader):
         return self.host.path(f"{kept_boot_sets_dir(self.host)}/{BEFORE_FILE}")
 
     def _format_entry_file(self, kept: KeptBoot) -> bytes:
-        check_kept_files_exist(self.host, kept)
+        require_kept_files_exist(self.host, kept)
         # The loader's paths begin at the partition.
         partition = boot_partition(self.host)
-        files = [(key, path.removeprefix(partition)) for key, path in kept.named_files]
+        files = [(key, path.removeprefix(partition)) for key, path in kept.files_with_bls_keys]
         try:
             text = format_known_good_entry(kept.boot_set.release, files, kept.command_line)
             return text.encode("utf-8", "surrogateescape")

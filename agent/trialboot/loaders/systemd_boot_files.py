@@ -24,15 +24,15 @@ from trialboot.core.loaders.systemd_boot import (
     parse_loader_features,
     parse_original_settings,
     parse_string_variable,
-    why_menu_waits,
+    why_menu_waits_for_key,
 )
 from trialboot.core.loaders.uki import (
     TEXT_LIMIT,
     ImageFile,
     ImageSection,
     UnifiedImage,
-    parse_image,
     parse_sections,
+    parse_unified_image,
 )
 from trialboot.host import efi_variables
 from trialboot.host.door import Host
@@ -46,8 +46,8 @@ from trialboot.loaders.boot_files import (
     list_file_names,
     list_files_in_folders,
     path_exists,
+    read_bytes_with_size_limit,
     read_entry_files,
-    read_limited_bytes,
     read_mounts_or_empty,
     read_text,
 )
@@ -79,11 +79,11 @@ def boot_partition(host: Host) -> str:
 
     Without such a partition it is /boot.
     """
-    folders = _loader_partitions(host, _BOOT_OR_ESP)
+    folders = _list_loader_partition_mounts(host, _BOOT_OR_ESP)
     return next((f for f in folders if path_exists(host, f"{f}/{ENTRIES}")), _BOOT_OR_ESP[0])
 
 
-def unmounted_loader_partition(host: Host) -> str:
+def find_unmounted_loader_partition(host: Host) -> str:
     """Return the id of the partition that systemd-boot was started from, if it is not mounted.
 
     A second disk may have an ESP of its own, with other entries. Empty also if it is not known.
@@ -97,7 +97,7 @@ def unmounted_loader_partition(host: Host) -> str:
     return started
 
 
-def _loader_partitions(host: Host, folders: Sequence[str]) -> list[str]:
+def _list_loader_partition_mounts(host: Host, folders: Sequence[str]) -> list[str]:
     """Return the folders that are partitions which systemd-boot reads, each once.
 
     /boot on another file system may have the entries of another loader.
@@ -115,11 +115,11 @@ def read_loader_info(host: Host) -> str | Unknown:
 def read_loader_features(host: Host) -> int | Unknown:
     """Return LoaderFeatures: one bit for each feature of the loader."""
     shown = f"{VARIABLES}/LoaderFeatures-{LOADER_VENDOR}"
-    raw = read_limited_bytes(host.path(shown), shown, limit=VARIABLE_LIMIT)
+    raw = read_bytes_with_size_limit(host.path(shown), shown, limit=VARIABLE_LIMIT)
     return raw if isinstance(raw, Unknown) else parse_loader_features(raw)
 
 
-def has_secure_boot(host: Host) -> bool:
+def is_secure_boot_enabled(host: Host) -> bool:
     """Return whether the firmware verifies what it starts; True if that cannot be read."""
     try:
         return efi_variables.read(host, "SecureBoot") not in {None, b"\0"}
@@ -140,7 +140,11 @@ def read_original_settings(host: Host) -> OriginalLoaderSettings | Unknown:
 @return_unknown_on_loader_error
 def read_systemd_boot_menu(host: Host) -> Menu:
     """Read the menu: files of the partition, and the variables that choose among them."""
-    folders = [] if unmounted_loader_partition(host) else _loader_partitions(host, ESP_OR_BOOT)
+    folders = (
+        []
+        if find_unmounted_loader_partition(host)
+        else _list_loader_partition_mounts(host, ESP_OR_BOOT)
+    )
     files = raise_if_unknown(read_entry_files(host, folders))
     images = raise_if_unknown(list_files_in_folders(host, folders, _IMAGES, ".efi"))
     choices = _read_selection_settings(host, folders)
@@ -181,12 +185,12 @@ def _read_uki_headers(host: Host, path: str) -> UnifiedImage | Unknown | None:
                 texts.append(file.read(place.size))
     except OSError as error:
         return Unknown(f"{path}: {error.strerror}")
-    return parse_image(sections, *texts)
+    return parse_unified_image(sections, *texts)
 
 
 def read_loader_conf(host: Host) -> str | Unknown:
     """Return loader.conf; empty without one."""
-    return _read_loader_conf_in_folders(host, _loader_partitions(host, ESP_OR_BOOT))
+    return _read_loader_conf_in_folders(host, _list_loader_partition_mounts(host, ESP_OR_BOOT))
 
 
 def _read_loader_conf_in_folders(host: Host, folders: Sequence[str]) -> str | Unknown:
@@ -211,7 +215,7 @@ def _read_selection_settings(host: Host, folders: Sequence[str]) -> EntrySelecti
         last=last,
         booted=booted,
         before=raise_if_unknown(read_original_settings(host)),
-        waits=why_menu_waits(settings, timeout),
+        waits=why_menu_waits_for_key(settings, timeout),
     )
 
 
@@ -245,7 +249,7 @@ def why_variables_block_known_good(host: Host) -> str:
 
 def _loader_ids_have_counters(host: Host) -> bool | None:
     shown = f"{VARIABLES}/LoaderEntries-{LOADER_VENDOR}"
-    names = read_limited_bytes(host.path(shown), shown, limit=BLOCK_LIMIT)
+    names = read_bytes_with_size_limit(host.path(shown), shown, limit=BLOCK_LIMIT)
     info = read_loader_info(host)
     return ids_have_boot_counters(
         "" if isinstance(info, Unknown) else info,
@@ -258,7 +262,7 @@ def read_variable(host: Host, name: str) -> str | Unknown:
     if not path_exists(host, FIRMWARE):
         return ""
     shown = f"{VARIABLES}/{name}-{LOADER_VENDOR}"
-    content = read_limited_bytes(host.path(shown), shown, limit=VARIABLE_LIMIT)
+    content = read_bytes_with_size_limit(host.path(shown), shown, limit=VARIABLE_LIMIT)
     if isinstance(content, Unknown):
         return content
     if not content:

@@ -17,7 +17,7 @@ from trialboot.core.command_line import (
 )
 from trialboot.core.errors import HostError, StoreError
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.loaders.booted_entry import find_booted_entry, is_booted_by_known_good_entry
+from trialboot.core.loaders.booted_entry import find_booted_entry, was_booted_from_known_good_entry
 from trialboot.core.loaders.menu import (
     BOOT_WORD,
     KEXEC_WORD,
@@ -41,7 +41,7 @@ from trialboot.nextboot.detail import (
     read_kept_boot_detail,
 )
 from trialboot.nextboot.read_errors import try_read, unwrap_known
-from trialboot.nextboot.way_back import unmounted_boot_partition
+from trialboot.nextboot.way_back import find_unmounted_boot_partition
 from trialboot.readers.kernel import parse_kernel_build_string
 from trialboot.writers import store
 from trialboot.writers.vault import boot_sets
@@ -59,7 +59,7 @@ def read_booted_set(
     stored = _load_stored_booted_set(context)
     booted: BootedSet | Unknown
     if stored:
-        booted = _find_provisional_replacement(context, trial, stored) or stored
+        booted = _find_provisional_set_if_changed(context, trial, stored) or stored
     else:
         booted = try_read(lambda: _find_booted_set(context, trial))
     if remember and isinstance(booted, BootedSet) and booted is not stored:
@@ -78,14 +78,14 @@ def _load_stored_booted_set(context: NextBootContext) -> BootedSet | None:
     return None
 
 
-def _find_provisional_replacement(
+def _find_provisional_set_if_changed(
     context: NextBootContext, trial: Trial, stored: BootedSet
 ) -> BootedSet | None:
     """Return a provisional boot set for an armed host that can no longer keep what it booted."""
     if trial.pinned or read_mode(context.host) is not Mode.ARMED:
         return None
     # Not `stored.entry`: the menu's first entry keeps its id when it gets a newer kernel.
-    entry = try_read(lambda: _entry_for_command_line(context, _loader_command_line(context)))
+    entry = try_read(lambda: _entry_for_command_line(context, _booted_entry_command_line(context)))
     if isinstance(entry, Unknown):
         return None
     present = read_boot_detail(context, entry)
@@ -121,10 +121,13 @@ def _find_provisional_boot_set(
 
 def _find_booted_set(context: NextBootContext, trial: Trial) -> BootedSet:
     """Return what this boot loaded. Raises `HostError`."""
-    line = _loader_command_line(context)
+    line = _booted_entry_command_line(context)
     fingerprint = get_argument_value(line, BOOT_WORD)
     selected = context.menu.booted if isinstance(context.menu, Menu) else ""
-    if isinstance(fingerprint, Unknown) or is_booted_by_known_good_entry(line, selected) is False:
+    if (
+        isinstance(fingerprint, Unknown)
+        or was_booted_from_known_good_entry(line, selected) is False
+    ):
         return _find_booted_set_by_menu_entry(context, line, trial)
     kept = unwrap_known(boot_sets.load_kept_boot_set(context.host, Fingerprint(fingerprint)))
     detail, runs = unwrap_known(read_kept_boot_detail(context, kept)), context.kernel
@@ -135,7 +138,7 @@ def _find_booted_set(context: NextBootContext, trial: Trial) -> BootedSet:
     return _make_booted_set(context, KNOWN_GOOD, detail)
 
 
-def _loader_command_line(context: NextBootContext) -> str:
+def _booted_entry_command_line(context: NextBootContext) -> str:
     """Return the menu entry's command line. Raises `HostError` after a kexec that is not ours.
 
     Another kexec may use the command line of an entry, or of the known-good, with other files.
@@ -143,19 +146,19 @@ def _loader_command_line(context: NextBootContext) -> str:
     line = context.kernel.command_line
     if not context.kernel.by_kexec:
         return line
-    if not unwrap_known(KexecCarrier(context.host).has_started(context.kernel)):
+    if not unwrap_known(KexecCarrier(context.host).has_started_kernel_by_kexec(context.kernel)):
         raise HostError("it was started by kexec, not by the boot loader: no trial")
     return without_argument(line, KEXEC_WORD)
 
 
 def _find_booted_set_by_menu_entry(context: NextBootContext, line: str, trial: Trial) -> BootedSet:
-    if found := _find_predicted_candidate(context, line, trial):
+    if found := _find_candidate_if_boot_unmounted(context, line, trial):
         return found
     menu_entry = _entry_for_command_line(context, line)
     entry, detail = menu_entry.id, read_boot_detail(context, menu_entry)
     if isinstance(detail, Unknown):
         return _find_booted_candidate(context, entry, trial) or unwrap_known(detail)
-    if why := _describe_change_since_boot(context, menu_entry, detail):
+    if why := _describe_file_changed_since_boot(context, menu_entry, detail):
         return (
             _find_booted_candidate(context, entry, trial)
             or _find_provisional_boot_set(
@@ -173,11 +176,11 @@ def _entry_for_command_line(context: NextBootContext, line: str) -> MenuEntry:
     return next(each for each in menu.entries if each.id == entry)
 
 
-def _find_predicted_candidate(
+def _find_candidate_if_boot_unmounted(
     context: NextBootContext, line: str, trial: Trial
 ) -> BootedSet | None:
     """Return the armed candidate if it was due to boot and a boot partition is not mounted."""
-    if trial.candidate is None or not unmounted_boot_partition(context.host):
+    if trial.candidate is None or not find_unmounted_boot_partition(context.host):
         return None
     foretold = read_boot_prediction(context.host, context.kernel.boot)
     is_alike = normalize_command_line(line) == trial.candidate.boot_set.command_line
@@ -208,7 +211,7 @@ def _make_booted_set(context: NextBootContext, entry: EntryId, detail: BootDetai
     )
 
 
-def _describe_change_since_boot(
+def _describe_file_changed_since_boot(
     context: NextBootContext, entry: MenuEntry, detail: BootDetail
 ) -> str:
     """Return which file has changed since this boot, by ctime; empty if none has."""

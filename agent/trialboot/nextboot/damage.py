@@ -16,7 +16,7 @@ from trialboot.host.hashes import cached_sha256, hash_tree, is_kernel_module_pat
 from trialboot.loaders import own_entry
 from trialboot.nextboot.detail import NextBootContext, read_kept_boot_detail
 from trialboot.nextboot.read_errors import try_read, unwrap_known
-from trialboot.nextboot.way_back import unmounted_boot_partition
+from trialboot.nextboot.way_back import find_unmounted_boot_partition
 from trialboot.writers.vault import (
     fips,
     layout,
@@ -37,7 +37,7 @@ def find_known_good_damage(
     No damage is reported while its partition is not mounted.
     """
     good = pinned_boot_set(trial)
-    if good is None or not trial.pinned or unmounted_boot_partition(context.host):
+    if good is None or not trial.pinned or find_unmounted_boot_partition(context.host):
         return ()
     if good != trial.known_good:
         base = read_kept_boot_detail(context, good)
@@ -85,7 +85,7 @@ def vault_space_obstacles(host: Host, trial: Trial, wanted: BootSet) -> tuple[st
 
 
 def _find_boot_file_damage(context: NextBootContext, good: BootSet) -> tuple[str, ...]:
-    wanted = parts.boot_file_hashes(context.host, good.fingerprint)
+    wanted = parts.read_expected_boot_file_hashes(context.host, good.fingerprint)
     if isinstance(wanted, Unknown):
         return (wanted.why,)
     return tuple(_why_file_damaged(context, path, identity) for path, identity in wanted)
@@ -106,7 +106,7 @@ def _find_initrd_damage(context: NextBootContext, good: BootSet) -> Iterator[str
     Those that dracut would overwrite are repaired before it runs. The one that the kernel may not
     find is the second initrd, which mounts the kept firmware and modules.
     """
-    shared = try_read(lambda: own_files.hard_linked_initrds(context.host, good.fingerprint))
+    shared = try_read(lambda: own_files.find_hard_linked_initrds(context.host, good.fingerprint))
     for path in () if isinstance(shared, Unknown) else shared:
         yield f"the kept {path.name} is hard-linked to a file that dracut overwrites"
     # GRUB pads each initrd.

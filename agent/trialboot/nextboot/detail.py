@@ -67,7 +67,7 @@ def _read_boot_detail_or_raise(context: NextBootContext, entry: MenuEntry) -> Bo
     damages = (initrd.why_initrd_damaged(context.host, file, context.cache) for file in initrds)
     return BootDetail(
         boot_set=loaded.boot_set,
-        firmware=_ignore_unused_empty_firmware(context, firmware),
+        firmware=_treat_empty_firmware_as_unchanged(context, firmware),
         modules=_read_module_tree(context, release, f"{MODULES}/{release}"),
         options=kernel_files.read_kernel_config_options(context.host, release),
         microcode=Unknown("that of a unified kernel image is not read yet")
@@ -193,10 +193,10 @@ def _compute_module_tree_identity(source: HashingContext, release: str, folder: 
     if whole is tree:
         return hash_file_tree(tree)
     kept = boot_sets.list_kept_fingerprints(source.host)
-    return linked_modules.module_tree_identity(source.host, kept, release, tree, whole)
+    return linked_modules.compute_module_tree_identity(source.host, kept, release, tree, whole)
 
 
-def _ignore_unused_empty_firmware(context: NextBootContext, firmware: Tree) -> Tree:
+def _treat_empty_firmware_as_unchanged(context: NextBootContext, firmware: Tree) -> Tree:
     """Return the firmware tree; an empty one counts as unchanged if no module requests firmware.
 
     The only sign of when the folder was deleted is the time of its parent folder, which installing

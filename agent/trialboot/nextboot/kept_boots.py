@@ -21,7 +21,7 @@ _MOST: Final = 3
 """As many as the vault keeps."""
 
 
-def read_booted_kept_fingerprints(
+def read_known_good_boot_history(
     host: Host, booted: BootedSet | Unknown, *, remember: bool
 ) -> tuple[Fingerprint, ...]:
     """Return the last boot sets that came up from our entry, this boot included, newest last.

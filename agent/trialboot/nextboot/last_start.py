@@ -7,12 +7,12 @@ from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.menu import INSTEAD_WORD, Menu
 from trialboot.core.trial.events import FALLBACK, PICKED
 from trialboot.core.trial.marks import (
-    find_other_work_that_used_boot,
+    find_other_job_that_needed_boot,
     has_candidate_booted,
     why_loader_uses_other_menu,
     why_one_shot_skipped,
 )
-from trialboot.core.trial.values import Trial, guard_one_shot
+from trialboot.core.trial.values import Trial, probation_guard_one_shot
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
 from trialboot.loaders.one_shots.carriers import why_one_shot_may_be_lost
@@ -44,7 +44,9 @@ def read_last_boot_facts(
     foretold = None if kernel.by_kexec else read_boot_prediction(host, kernel.boot)
     unproven = misled = ""
     if isinstance(menu, Menu):
-        candidate = trial.candidate if trial.phase is Phase.ARMED else guard_one_shot(trial)
+        candidate = (
+            trial.candidate if trial.phase is Phase.ARMED else probation_guard_one_shot(trial)
+        )
         if candidate and not has_candidate_booted(marks, candidate.boot_set):
             unproven = why_one_shot_may_be_lost(host, menu, candidate.entry)
             if foretold and foretold.entry != candidate.entry:
@@ -55,6 +57,6 @@ def read_last_boot_facts(
     return LastBootFacts(
         instead=reason if reason in {PICKED, FALLBACK} else "",
         unproven=unproven,
-        needed_by=find_other_work_that_used_boot(marks),
+        needed_by=find_other_job_that_needed_boot(marks),
         misled=misled,
     )

@@ -7,7 +7,7 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ConfigError, HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
-from trialboot.core.loaders.booted_entry import is_booted_by_known_good_entry
+from trialboot.core.loaders.booted_entry import was_booted_from_known_good_entry
 from trialboot.core.loaders.menu import (
     FIRMWARE_WORD,
     KNOWN_GOOD,
@@ -19,24 +19,24 @@ from trialboot.core.loaders.menu import (
     resolve_wanted_entry,
 )
 from trialboot.core.nextboot.boot_programs import BootPrograms
-from trialboot.core.nextboot.change import Change, truncate_changes
+from trialboot.core.nextboot.change import Change, limit_changes_per_kind
 from trialboot.core.nextboot.compare import list_boot_changes, list_objections
 from trialboot.core.nextboot.sentence import NOTHING_SEEN, summarize_changes
 from trialboot.core.nextboot.snapshot import BootDetail, BootedSet, FactsOutsideBootSet, Snapshot
 from trialboot.core.protection import Protection, minimum_protection_errors
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice, Trial
-from trialboot.features.fleet.candidate import read_candidate
+from trialboot.features.fleet.candidate import read_candidate_parts_and_cohort
 from trialboot.features.rehearsal.last_result import (
     RehearsedChanges,
     read_changes_with_rehearsal_result,
 )
-from trialboot.host.bind_mounts import has_trialboot_initrd_run, list_unmounted_kept_trees
+from trialboot.host.bind_mounts import did_trialboot_run_in_initrd, list_unmounted_kept_trees
 from trialboot.host.door import Host
 from trialboot.host.hashes import Cache, Links
 from trialboot.loaders import menu_files as bootmenu
 from trialboot.loaders import own_menu
-from trialboot.loaders.choice import is_writable_loader, loader_for_menu
+from trialboot.loaders.choice import can_trialboot_write_loader, loader_for_menu
 from trialboot.nextboot import snapshot
 from trialboot.nextboot.booted import read_booted_set
 from trialboot.nextboot.contract import why_trial_must_wait_for_contract
@@ -46,12 +46,12 @@ from trialboot.nextboot.damage import (
     vault_space_obstacles,
 )
 from trialboot.nextboot.detail import NextBootContext, read_boot_detail, read_kept_boot_detail
-from trialboot.nextboot.kept_boots import read_booted_kept_fingerprints
+from trialboot.nextboot.kept_boots import read_known_good_boot_history
 from trialboot.nextboot.last_start import read_last_boot_facts
 from trialboot.nextboot.read_errors import try_read, unwrap_known
 from trialboot.nextboot.started_programs import (
+    read_boot_programs_of_this_boot,
     read_kernel_signing_status,
-    read_started_boot_programs,
 )
 from trialboot.nextboot.used_modules import read_used_modules
 from trialboot.nextboot.waiting import is_candidate_waiting
@@ -80,17 +80,19 @@ def read_outlook(
         host, taken.kernel, taken, cache, {} if links is None else links, used=used
     )
     booted = read_booted_set(context, trial, remember=remember)
-    started = read_started_boot_programs(context, remember=remember)
+    started = read_boot_programs_of_this_boot(context, remember=remember)
     runs = booted if isinstance(booted, Unknown) else booted.detail
     loader = loader_for_menu(host, context.menu)
-    protection = try_read(lambda: unwrap_known(loader).protection(unwrap_known(context.menu)))
+    protection = try_read(
+        lambda: unwrap_known(loader).assess_host_protection(unwrap_known(context.menu))
+    )
     wanted = try_read(lambda: _read_wanted_boot(context))
     after = wanted if isinstance(wanted, Unknown) else wanted.detail
     # The next boot is compared with the known-good, or without one, with what runs.
     good = trial.known_good if trial.pinned else None
     base = read_kept_boot_detail(context, good) if good else runs
     rows = try_read(
-        lambda: _read_changes(
+        lambda: _list_next_boot_changes(
             context,
             trial,
             unwrap_known(base),
@@ -99,7 +101,7 @@ def read_outlook(
             started=started,
         )
     )
-    candidate = read_candidate(host, taken, base, after, rows)
+    candidate = read_candidate_parts_and_cohort(host, taken, base, after, rows)
     tried = RehearsedChanges(rows)
     if rows and not isinstance(rows, Unknown) and not isinstance(after, Unknown):
         now = None if isinstance(runs, Unknown) else runs.boot_set.fingerprint
@@ -107,8 +109,8 @@ def read_outlook(
             host, after.boot_set.fingerprint, rows, candidate, runs=now
         )
     rows = tried.rows
-    provisional = _why_provisional(booted, good)
-    unseen = (*filter(None, [provisional]), *_describe_unread_parts(context, base, after))
+    provisional = _why_known_good_provisional(booted, good)
+    unseen = (*filter(None, [provisional]), *_describe_unreadable_parts(context, base, after))
     if isinstance(rows, Unknown):
         text = f"What the next boot changes is not known: {rows.why}."
     else:
@@ -135,10 +137,10 @@ def read_outlook(
         ),
         once_pending=waiting is not None
         or (isinstance(context.menu, Menu) and may_have_one_shot(context.menu)),
-        changes=rows if isinstance(rows, Unknown) else truncate_changes(rows),
+        changes=rows if isinstance(rows, Unknown) else limit_changes_per_kind(rows),
         sentence=text,
         protection=protection,
-        controlled=not isinstance(context.menu, Menu) or is_writable_loader(context.menu),
+        controlled=not isinstance(context.menu, Menu) or can_trialboot_write_loader(context.menu),
         evidence=taken.evidence,
         once=_one_shot_or_waiting_candidate(context, trial, wanted, waiting),
         # A waiting candidate has no one-shot, so a failed one-shot was not for it.
@@ -155,7 +157,7 @@ def read_outlook(
         unrehearsed=tried.is_due,
         taken_with=tried.taken_with,
         provisional=provisional,
-        kept_boots=read_booted_kept_fingerprints(host, booted, remember=remember),
+        kept_boots=read_known_good_boot_history(host, booted, remember=remember),
     )
 
 
@@ -290,7 +292,7 @@ def _loader_obstacles(
 # --- what changes -----------------------------------------------------------------------------
 
 
-def _read_changes(
+def _list_next_boot_changes(
     context: NextBootContext,
     trial: Trial,
     base: BootDetail,
@@ -303,7 +305,7 @@ def _read_changes(
     ahead = FactsOutsideBootSet(
         # If it is not known what this boot loaded, its first settings are not known either.
         settings_then=taken.settings if isinstance(booted, Unknown) else booted.settings,
-        stale=_inputs_newer_than_initrd(context, wanted),
+        stale=_find_inputs_newer_than_initrd(context, wanted),
         once=_foreign_one_shot_title(context.menu, trial, wanted),
         fell_back=wanted.fell_back,
         programs_then=started,
@@ -324,7 +326,7 @@ def _foreign_one_shot_title(menu: Menu | Unknown, trial: Trial, wanted: _WantedB
     return "" if resolved.entry.id in ours else resolved.entry.title
 
 
-def _inputs_newer_than_initrd(
+def _find_inputs_newer_than_initrd(
     context: NextBootContext, wanted: _WantedBoot
 ) -> tuple[str, ...] | Unknown:
     place = bootmenu.find_largest_initrd(context.host, wanted.entry)
@@ -337,7 +339,7 @@ def _inputs_newer_than_initrd(
     )
 
 
-def _why_provisional(booted: BootedSet | Unknown, good: BootSet | None) -> str:
+def _why_known_good_provisional(booted: BootedSet | Unknown, good: BootSet | None) -> str:
     """Return why the boot set to go back to has never booted as it is; empty if it has."""
     if isinstance(booted, Unknown) or not booted.provisional:
         return ""
@@ -349,7 +351,7 @@ def _why_provisional(booted: BootedSet | Unknown, good: BootSet | None) -> str:
     )
 
 
-def _describe_unread_parts(
+def _describe_unreadable_parts(
     context: NextBootContext, base: BootDetail | Unknown, after: BootDetail | Unknown
 ) -> tuple[str, ...]:
     """Return what could not be read and might show more changes: the list may be incomplete."""
@@ -378,10 +380,10 @@ def _missing_bind_mount_warnings(context: NextBootContext) -> tuple[str, ...]:
     """Return which trees of the running known-good may not be the kept ones; or nothing."""
     line, menu = context.kernel.command_line, context.menu
     selected = menu.booted if isinstance(menu, Menu) else ""
-    is_ours = is_booted_by_known_good_entry(line, selected) is not False
+    is_ours = was_booted_from_known_good_entry(line, selected) is not False
     if not is_ours or isinstance(get_argument_value(line, FIRMWARE_WORD), Unknown):
         return ()
-    if has_trialboot_initrd_run(context.host):
+    if did_trialboot_run_in_initrd(context.host):
         why = "some may be the packages' own (dmesg | grep trialboot)"
         return tuple(
             f"{kind} of the known-good that runs: {why}"

@@ -53,7 +53,7 @@ def take_snapshot(host: Host, cache: Cache, links: Links | None = None) -> Snaps
         equipment=inventory.read_hardware_inventory(host),
         dkms=dkms.read_dkms_modules(host),
         settings=settings.read_boot_time_settings(host),
-        boot_next=efi.read_boot_next(host),
+        boot_next=efi.describe_efi_boot_next(host),
         programs=read_programs(host, cache),
-        evidence=evidence.read_next_boot_hints(host),
+        evidence=evidence.read_reboot_and_cmdline_hints(host),
     )

@@ -22,7 +22,7 @@ from trialboot.writers import store
 _RECORD: Final = Record(f"{store.STATE}/started.json", StartedPrograms)
 
 
-def read_started_boot_programs(
+def read_boot_programs_of_this_boot(
     context: NextBootContext, *, remember: bool
 ) -> BootPrograms | Unknown:
     """Return what started before this boot's kernel, and store it if `remember` is set."""
@@ -33,7 +33,7 @@ def read_started_boot_programs(
         return stored.programs
     if isinstance(now, Unknown):
         return now
-    changed = try_read(lambda: _describe_change_since_boot(context, now))
+    changed = try_read(lambda: _describe_file_changed_since_boot(context, now))
     if changed:
         return changed if isinstance(changed, Unknown) else Unknown(changed)
     if remember:
@@ -81,7 +81,7 @@ def _is_entry_kernel_signed(context: NextBootContext, entry: MenuEntry) -> bool 
     return None if isinstance(signed, Unknown) else signed
 
 
-def _describe_change_since_boot(context: NextBootContext, programs: BootPrograms) -> str:
+def _describe_file_changed_since_boot(context: NextBootContext, programs: BootPrograms) -> str:
     """Return which file was written after this boot; empty if none. Raises `OSError`.
 
     Boot sectors have no timestamp, but grub-install writes the modules at the same time.

@@ -11,7 +11,7 @@ from trialboot.core.errors import VaultError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import Menu, without_one_shot
 from trialboot.core.trial import marks
-from trialboot.core.trial.standstill import why_reset_may_miss_known_good
+from trialboot.core.trial.standstill import why_reset_may_not_boot_known_good
 from trialboot.core.trial.values import Trial
 from trialboot.host.door import Host
 from trialboot.host.hashes import cached_sha256
@@ -23,7 +23,7 @@ from trialboot.loaders.menu_files import find_path_on_menu_file_system, kept_boo
 from trialboot.loaders.systemd_boot_files import why_variables_block_known_good
 from trialboot.nextboot.boot_marks import FORETOLD, list_marked_boot_ids, read_boot_prediction
 from trialboot.nextboot.read_errors import try_read, unwrap_known
-from trialboot.readers.efi import read_boot_next
+from trialboot.readers.efi import describe_efi_boot_next
 from trialboot.writers import hash_cache
 from trialboot.writers.vault import boot_sets as vault
 from trialboot.writers.vault import parts
@@ -31,7 +31,7 @@ from trialboot.writers.vault import parts
 _AUTOMOUNT: Final = "autofs"
 
 
-def read_menu_of_writable_loader(host: Host) -> Menu | Unknown:
+def read_menu_if_loader_writable(host: Host) -> Menu | Unknown:
     """Return the menu, if trialboot writes its boot loader."""
     found = read_writable_loader_and_menu(host)
     return found if isinstance(found, Unknown) else found[1]
@@ -51,7 +51,7 @@ def why_known_good_damaged(host: Host, trial: Trial | Unknown | None) -> str:
 # --- at a shutdown --------------------------------------------------------------------------
 
 
-def boot_partitions(host: Host) -> tuple[str, ...]:
+def list_boot_partition_mount_points(host: Host) -> tuple[str, ...]:
     """Return where menu and kept boot sets are mounted, unless that is the root file system."""
     mounts = [
         find_mount_for_path(host, path)
@@ -61,7 +61,7 @@ def boot_partitions(host: Host) -> tuple[str, ...]:
     return tuple(place for place in places if place != "/")
 
 
-def verified_fallback_fingerprint(
+def fallback_fingerprint_if_intact(
     host: Host, menu: Menu, good: BootSet | None
 ) -> Fingerprint | None:
     """Return the known-good if it boots after the one-shot, intact and unchanged."""
@@ -81,19 +81,19 @@ def _default_boots_intact_set(host: Host, menu: Menu, good: BootSet) -> bool:
     except VaultError:
         return False
     files, cache = (
-        unwrap_known(parts.boot_file_hashes(host, good.fingerprint)),
+        unwrap_known(parts.read_expected_boot_file_hashes(host, good.fingerprint)),
         hash_cache.load(host),
     )
     if any(cached_sha256(host.path(path), cache) != sha256 for path, sha256 in files):
         return False
     edits = own_entry.find_foreign_edits_in_menu(host, menu, kept)
-    return not (edits or why_reset_may_miss_known_good(without_one_shot(menu), "", good))
+    return not (edits or why_reset_may_not_boot_known_good(without_one_shot(menu), "", good))
 
 
 # --- in the boot after it -------------------------------------------------------------------
 
 
-def unmounted_boot_partition(host: Host) -> str:
+def find_unmounted_boot_partition(host: Host) -> str:
     """Return which boot partition was mounted at the last shutdown and is not now; or empty."""
     foretold = FORETOLD.load(host)
     places = foretold.partitions if isinstance(foretold, marks.Foretold) else ()
@@ -113,7 +113,7 @@ def why_rollback_unsafe_without_menu(host: Host, good: BootSet | None) -> str:
 
     Empty if the last shutdown confirmed that it does. The firmware's variables are read now.
     """
-    boot, next_by_firmware = host.boot_id(), read_boot_next(host)
+    boot, next_by_firmware = host.boot_id(), describe_efi_boot_next(host)
     if isinstance(next_by_firmware, Unknown):
         return next_by_firmware.why
     if next_by_firmware:

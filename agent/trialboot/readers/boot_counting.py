@@ -12,7 +12,7 @@ _COUNTED: Final = (
 _RECORDFAIL: Final = "/usr/lib/systemd/system/grub2-common.service"
 
 
-def is_boot_counted(host: Host) -> bool:
+def is_boot_counting_active(host: Host) -> bool:
     """Return whether the boot loader counts this boot as a try."""
     return host.exists(_COUNTED)
 

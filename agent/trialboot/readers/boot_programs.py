@@ -48,7 +48,13 @@ def read_esp_programs(host: Host, cache: Cache) -> BootPrograms | Unknown:
         is_verified = _is_secure_boot_enforced(host)
         files = _efi_files_started_at_boot(host)
         programs = tuple(_read_efi_program(host, f, cache, is_verified=is_verified) for f in files)
-        grub = (host, host.architecture.grub, "core.efi", cache, grub_image.efi_image_build_hash)
+        grub = (
+            host,
+            host.architecture.grub,
+            "core.efi",
+            cache,
+            grub_image.hash_grub_kernel_in_efi_image,
+        )
         modules = _read_grub_modules(*grub) if programs else None
         level = efi_variables.read(host, "SbatLevelRT", _SHIM) or b""
     except OSError as error:
@@ -111,14 +117,14 @@ def _read_efi_program(host: Host, place: str, cache: Cache, *, is_verified: bool
     loads_modules = not headers.is_signed and size < _MONOLITHIC_BYTES
 
     def read_build_hash() -> str:
-        return grub_image.efi_image_build_hash(path.read_bytes())
+        return grub_image.hash_grub_kernel_in_efi_image(path.read_bytes())
 
     return BootProgram(
         place=place,
         content=content,
         version=sbat.parse_version(about),
         build=_cached_grub_build(content, cache, read_build_hash) if loads_modules else "",
-        generations=sbat.parse_generations(about),
+        generations=sbat.parse_sbat_generations(about),
         revokes="" if has_policy else sbat.parse_shim_automatic_level(level),
     )
 
@@ -149,7 +155,7 @@ def read_bios_grub_programs(host: Host, cache: Cache) -> BootPrograms | Unknown:
         return mount
     try:
         modules = _read_grub_modules(
-            host, "i386-pc", "core.img", cache, grub_image.bios_image_build_hash
+            host, "i386-pc", "core.img", cache, grub_image.hash_grub_kernel_in_bios_image
         )
         disks = list_underlying_disks(host, mount) if modules else ()
         found = [
@@ -171,7 +177,9 @@ def _read_grub_on_disk(host: Host, disk: str, cache: Cache) -> BootProgram | Non
     if not image:
         return None
     content = hashlib.sha256(image).hexdigest()
-    build = _cached_grub_build(content, cache, lambda: grub_image.bios_image_build_hash(image))
+    build = _cached_grub_build(
+        content, cache, lambda: grub_image.hash_grub_kernel_in_bios_image(image)
+    )
     return BootProgram(place=disk, content=content, build=build)
 
 

@@ -52,7 +52,7 @@ def read_crash_logs(host: Host) -> tuple[Dump, ...]:
 
 def was_reset_by_watchdog(host: Host) -> bool:
     """Return whether a watchdog's driver reports that it caused the last reset."""
-    return any(status & _CARD_RESET for status in _watchdog_boot_statuses(host))
+    return any(status & _CARD_RESET for status in _read_watchdog_boot_statuses(host))
 
 
 def read_crash_capture_support(host: Host) -> Keepers:
@@ -61,11 +61,11 @@ def read_crash_capture_support(host: Host) -> Keepers:
     return Keepers(
         pstore="" if backend == "(null)" else backend,
         kdump=_read_sysfs_or_empty(host.path("/sys/kernel/kexec_crash_loaded")) == "1",
-        watchdog=any(True for _ in _watchdog_boot_statuses(host)),
+        watchdog=any(True for _ in _read_watchdog_boot_statuses(host)),
     )
 
 
-def _watchdog_boot_statuses(host: Host) -> Iterator[int]:
+def _read_watchdog_boot_statuses(host: Host) -> Iterator[int]:
     for path in _glob_or_empty(host, "/sys/class/watchdog", "*/bootstatus"):
         with suppress(ValueError):
             yield int(_read_sysfs_or_empty(path))

@@ -87,7 +87,7 @@ class _KernelAccess:
     unknown: set[int] = field(default_factory=set)
 
 
-def read_attachments(
+def read_bpf_attachments(
     host: Host,
     *,
     syscall: bpf.Syscall = bpf.bpf,
@@ -103,12 +103,12 @@ def read_attachments(
     try:
         root = cgroup or parse_cgroup_root(host.read_text("/proc/self/mountinfo"))
         attached = (
-            *_programs_on_interfaces(kernel),
+            *_find_programs_on_interfaces(kernel),
             # Nothing can be attached to a tree that is not mounted.
             *(_query_programs_at_path(kernel, host.path(root), _ROOT_CGROUP) if root else ()),
             *_query_programs_at_path(kernel, host.path("/proc/self/ns/net"), _OWN_NETNS),
-            *_programs_in_netfilter(kernel),
-            *_programs_in_sockmaps(kernel),
+            *_find_programs_in_netfilter(kernel),
+            *_find_programs_in_sockmaps(kernel),
         )
         return tuple(sorted(set(_resolve_program_names(syscall, attached))))
     except HostError as error:
@@ -127,7 +127,9 @@ def parse_tc_bpf_filter(body: bytes) -> tuple[int, str] | None:
     options = netlink.parse_attributes(message.get(2, b""))
     if _BPF_ID not in options:  # the row of a priority has no options, classic BPF has no id
         return None
-    return netlink.unpack("=I", options[_BPF_ID])[0], netlink.decode_c_string(options.get(7, b""))
+    return netlink.unpack_leading_integers("=I", options[_BPF_ID])[0], netlink.decode_c_string(
+        options.get(7, b"")
+    )
 
 
 def parse_cgroup_root(mountinfo: str) -> str | None:
@@ -156,7 +158,7 @@ def parse_netfilter_link(info: bytes) -> tuple[int, str] | None:
     return program, f"{_FAMILIES.get(family, family)}/{name}"
 
 
-def _programs_on_interfaces(kernel: _KernelAccess) -> Iterator[_AttachedProgramId]:
+def _find_programs_on_interfaces(kernel: _KernelAccess) -> Iterator[_AttachedProgramId]:
     places = {}
     for link in rtnetlink.read_links(kernel.exchange, kernel.sleep):
         place = places[link.number] = f"dev:{link.name}"
@@ -168,7 +170,7 @@ def _programs_on_interfaces(kernel: _KernelAccess) -> Iterator[_AttachedProgramI
             netkit = _AttachPoint(place, "skb", "netkit", _NETKIT, _NO_PRIMARY)
             yield from _query_attach_point(kernel, link.number, netkit)
     for qdisc in netlink.request_dump(kernel.exchange, GET_QDISC, bytes(20), kernel.sleep):
-        (number,) = netlink.unpack("=4xi", qdisc)
+        (number,) = netlink.unpack_leading_integers("=4xi", qdisc)
         kind = netlink.decode_c_string(netlink.parse_attributes(qdisc, 20).get(1, b""))
         for direction in _DIRECTIONS.get(kind, ()) if number in places else ():
             for program, label in _read_tc_bpf_filters(kernel, number, _PARENTS[direction]):
@@ -188,7 +190,7 @@ def _read_tc_bpf_filters(
     yield from filter(None, map(parse_tc_bpf_filter, bodies))
 
 
-def _programs_in_netfilter(kernel: _KernelAccess) -> Iterator[_AttachedProgramId]:
+def _find_programs_in_netfilter(kernel: _KernelAccess) -> Iterator[_AttachedProgramId]:
     for id_ in bpf.iter_object_ids(kernel.syscall, bpf.LINKS):
         info = bpf.read_object_info_by_id(kernel.syscall, bpf.LINKS, id_)
         link = parse_netfilter_link(info) if info else None
@@ -197,14 +199,14 @@ def _programs_in_netfilter(kernel: _KernelAccess) -> Iterator[_AttachedProgramId
             yield _AttachedProgramId("netns:self", "netfilter", hook, "netfilter", program)
 
 
-def _programs_in_sockmaps(kernel: _KernelAccess) -> Iterator[_AttachedProgramId]:
+def _find_programs_in_sockmaps(kernel: _KernelAccess) -> Iterator[_AttachedProgramId]:
     for id_ in bpf.iter_object_ids(kernel.syscall, bpf.MAPS):
         info = bpf.read_object_info_by_id(kernel.syscall, bpf.MAPS, id_)
         if info and struct.unpack_from("=I", info)[0] in _SOCKMAPS:
-            name = f"map:{bpf.map_name_without_number(info)}"
+            name = f"map:{bpf.read_map_name_without_numeric_suffix(info)}"
             place = _AttachPoint(name, "sockmap", "sockmap", _SOCKMAP, _NO_SUCH_VERDICT)
             yield from _query_programs_and_close_fd(
-                kernel, bpf.open_object(kernel.syscall, bpf.MAPS, id_), place
+                kernel, bpf.open_bpf_object_by_id(kernel.syscall, bpf.MAPS, id_), place
             )
 
 

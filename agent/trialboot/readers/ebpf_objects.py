@@ -39,7 +39,9 @@ def read_bpf_objects(host: Host, *, syscall: bpf.Syscall = bpf.bpf) -> BpfObject
             programs=len(programs),
             largest=_largest_programs(programs),
             maps=_count_by_name(
-                map(bpf.map_name_without_number, _iter_object_infos(syscall, bpf.MAPS))
+                map(
+                    bpf.read_map_name_without_numeric_suffix, _iter_object_infos(syscall, bpf.MAPS)
+                )
             ),
             links=_count_by_name(
                 map(_parse_bpf_link_type, _iter_object_infos(syscall, bpf.LINKS))

@@ -2,7 +2,7 @@
 
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.efi import (
-    is_own_load_option,
+    is_trialboot_load_option,
     parse_boot_number,
     parse_load_option,
     parse_load_option_description,
@@ -11,7 +11,7 @@ from trialboot.host import efi_variables
 from trialboot.host.door import Host
 
 
-def read_boot_next(host: Host) -> str | Unknown:
+def describe_efi_boot_next(host: Host) -> str | Unknown:
     """Return what the firmware will start next time only: `Boot0003 «Windows Boot Manager»`.
 
     Empty without EFI or BootNext, and if BootNext names the entry that was started this time,
@@ -33,7 +33,7 @@ def read_boot_next(host: Host) -> str | Unknown:
         return Unknown(f"EFI variables: {error.strerror}")
     return (
         ""
-        if option is not None and is_own_load_option(parse_load_option(option))
+        if option is not None and is_trialboot_load_option(parse_load_option(option))
         else _describe_boot_option(name, option)
     )
 

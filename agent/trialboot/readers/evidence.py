@@ -13,15 +13,15 @@ from collections.abc import Iterator
 from typing import Final
 
 from trialboot.host.door import Host
-from trialboot.loaders.inherited import inherited_argument_warnings
+from trialboot.loaders.inherited import collect_inherited_argument_warnings
 
 _FLAGS: Final = ("/run/reboot-required", "/var/run/reboot-required")
 _MAX_BYTES: Final = 64 << 10
 
 
-def read_next_boot_hints(host: Host) -> tuple[str, ...]:
+def read_reboot_and_cmdline_hints(host: Host) -> tuple[str, ...]:
     """Return a sentence per file that asks for a reboot or has the known-good's parameters."""
-    return (*_describe_reboot_required_files(host), *inherited_argument_warnings(host))
+    return (*_describe_reboot_required_files(host), *collect_inherited_argument_warnings(host))
 
 
 def _describe_reboot_required_files(host: Host) -> Iterator[str]:
@@ -37,7 +37,7 @@ def _describe_reboot_required_files(host: Host) -> Iterator[str]:
             continue
         # /var/run is a link to /run nearly everywhere.
         if not any(os.path.samestat(status, other) for other in seen):
-            yield f"{flag} is there{_format_requesting_packages(host, flag)}"
+            yield f"{flag} is there{_format_packages_needing_reboot(host, flag)}"
         seen.append(status)
 
 
@@ -47,7 +47,7 @@ def parse_reboot_required_packages(text: str) -> tuple[str, ...]:
     return tuple(dict.fromkeys(line for line in lines if line))
 
 
-def _format_requesting_packages(host: Host, flag: str) -> str:
+def _format_packages_needing_reboot(host: Host, flag: str) -> str:
     try:
         with host.path(f"{flag}.pkgs").open("rb") as file:
             names = parse_reboot_required_packages(file.read(_MAX_BYTES).decode(errors="replace"))

@@ -91,7 +91,7 @@ def _list_folder(folder: Path) -> list[Path]:
         return []
 
 
-def _read_leading_number(file: Path) -> int:
+def _read_first_number_in_file(file: Path) -> int:
     """Return the number with which a file begins. Raises `ValueError` and `OSError`."""
     first = _read_text_or_empty(file).partition(" ")[0]
     if not first.isdecimal():
@@ -99,7 +99,7 @@ def _read_leading_number(file: Path) -> int:
     return int(first)
 
 
-def parse_assignments(text: str) -> dict[str, str]:
+def parse_key_value_lines(text: str) -> dict[str, str]:
     """Parse the lines `NAME=VALUE` of a uevent or a unit file; the last of a name wins."""
     pairs = (line.partition("=") for line in text.splitlines())
     return {name.strip(): value.strip() for name, _, value in pairs}
@@ -112,7 +112,7 @@ def _read_bus_devices(host: Host) -> Iterator[BusDevice]:
     from_pod: dict[str, bool] = {}
     for bus in _BUSES:
         for folder in _list_folder(host.path(f"/sys/bus/{bus}/devices")):
-            event = parse_assignments(_read_text_or_empty(folder / "uevent"))
+            event = parse_key_value_lines(_read_text_or_empty(folder / "uevent"))
             if "MODALIAS" not in event:  # it was just unplugged
                 continue
             driver = event.get("DRIVER", "")
@@ -183,7 +183,7 @@ def _read_enabled_mount_units(host: Host) -> Iterator[BootMount]:
     }
     for name in sorted(names):
         files = (host.path(f"{folder}/{name}") for folder in _UNIT_FOLDERS)
-        unit = parse_assignments(
+        unit = parse_key_value_lines(
             next((_read_text_or_empty(f) for f in files if os.path.lexists(f)), "")
         )
         if "Where" in unit:
@@ -212,7 +212,7 @@ def _read_active_raids(host: Host) -> Iterator[RaidArray]:
             uuid=uuid,
             name=folder.name,
             level=_read_text_or_empty(folder / "md/level"),
-            size=_read_leading_number(folder / "md/raid_disks"),
+            size=_read_first_number_in_file(folder / "md/raid_disks"),
             in_sync=tuple(
                 one.name for one in list_underlying_raid_members(host, number) if one.is_in_sync
             ),
@@ -251,8 +251,8 @@ def _read_mdadm_conf_uuids(host: Host) -> Iterator[str]:
 
 
 def _read_taint_and_fault_counters(host: Host) -> Iterator[tuple[str, int]]:
-    yield "tainted", _read_leading_number(host.path("/proc/sys/kernel/tainted"))
+    yield "tainted", _read_first_number_in_file(host.path("/proc/sys/kernel/tainted"))
     for event in (*KERNEL_FAULTS, *KERNEL_WARNINGS):
         for name in event.counters:
             if host.exists(f"/sys/kernel/{name}"):
-                yield name, _read_leading_number(host.path(f"/sys/kernel/{name}"))
+                yield name, _read_first_number_in_file(host.path(f"/sys/kernel/{name}"))

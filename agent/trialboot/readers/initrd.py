@@ -10,7 +10,7 @@ from typing import Final
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.formats.compressed import is_truncated
+from trialboot.core.formats.compressed import is_compressed_stream_truncated
 from trialboot.core.formats.newc import (
     HEADER,
     TRAILER,
@@ -79,7 +79,11 @@ def _why_empty_or_truncated(descriptor: int, size: int) -> str:
         return _CUT if _CUT in str(error) else ""
     if archives.end >= size and not archives.has_trailer:
         return _CUT
-    return _CUT if is_truncated(partial(os.pread, descriptor), archives.end, size) else ""
+    return (
+        _CUT
+        if is_compressed_stream_truncated(partial(os.pread, descriptor), archives.end, size)
+        else ""
+    )
 
 
 def find_sources_newer_than_initrd(

@@ -43,7 +43,7 @@ def read_version_banner(image: Path, offset: int, content: str, cache: Cache) ->
                 return kernel_image.parse_x86_banner(head)
             key = f"banner:{content}"
             if key not in cache:
-                banner = _search_for_banner(file, offset, packed)
+                banner = _search_for_version_banner(file, offset, packed)
                 if isinstance(banner, Unknown):
                     return banner
                 cache[key] = banner
@@ -52,7 +52,7 @@ def read_version_banner(image: Path, offset: int, content: str, cache: Cache) ->
         return Unknown(f"{image}: {error.strerror}")
 
 
-def _search_for_banner(
+def _search_for_version_banner(
     file: BinaryIO, offset: int, packed: kernel_image.CompressedKernel | None
 ) -> str | Unknown:
     if packed is None:

@@ -32,7 +32,7 @@ from trialboot.host.reading import read_proc_or_sysfs_value, read_with_size_limi
 
 _T = TypeVar("_T")
 _FACTS: Final[Any] = tuple[str, str, str, bool, tuple[str, ...], tuple[str, ...], tuple[str, ...]]
-"""The type of a file's cache entry: see `_read_module_cached`."""
+"""The type of a file's cache entry: see `_read_module_file_with_cache`."""
 
 _UNPACK: Final[Mapping[str, Callable[[bytes], memoryview]]] = {
     ".xz": unpack_xz,
@@ -178,7 +178,7 @@ def _parse_module_paths_by_name(
     return paths
 
 
-def parse_module(piece: elf.Piece, size: int) -> ModuleFile | Unknown:
+def parse_module_file(piece: elf.Piece, size: int) -> ModuleFile | Unknown:
     """Parse a module file of `size` bytes; name and path of the result are empty."""
     sections = elf.read_sections(piece, size, (_MODINFO, _NOTES))
     if isinstance(sections, Unknown):
@@ -294,14 +294,16 @@ def _read_module_in_tree(folder: str, cache: Cache, name: str, path: str) -> Mod
     if path.startswith("/") or ".." in path.split("/"):
         return Unknown("it is outside the kernel's tree")
     try:
-        return _read_module_cached(f"{folder}/{path}", cache, name, path)
+        return _read_module_file_with_cache(f"{folder}/{path}", cache, name, path)
     except HostError as error:
         return Unknown(str(error))
     except OSError as error:
         return Unknown(str(error.strerror))
 
 
-def _read_module_cached(place: str, cache: Cache, name: str, path: str) -> ModuleFile | Unknown:
+def _read_module_file_with_cache(
+    place: str, cache: Cache, name: str, path: str
+) -> ModuleFile | Unknown:
     """Read a module file, but only once while it does not change.
 
     The cache may be shared with file hashes, because module keys have their own prefix.
@@ -311,7 +313,7 @@ def _read_module_cached(place: str, cache: Cache, name: str, path: str) -> Modul
         return cached
     with open_fd(place, os.O_RDONLY | os.O_NONBLOCK) as descriptor:
         status = os.fstat(descriptor)
-        file = _read_open_module_file(descriptor, status, path.rpartition(".")[2])
+        file = _read_module_from_open_file(descriptor, status, path.rpartition(".")[2])
     if isinstance(file, Unknown):
         return file
     words = (file.version, file.srcversion, file.build_id)
@@ -320,7 +322,7 @@ def _read_module_cached(place: str, cache: Cache, name: str, path: str) -> Modul
     return replace(file, name=name, path=path)
 
 
-def _read_open_module_file(
+def _read_module_from_open_file(
     descriptor: int, status: os.stat_result, ending: str
 ) -> ModuleFile | Unknown:
     """Read an open module file. Raises `OSError`, and `HostError` if it cannot be unpacked."""
@@ -330,10 +332,12 @@ def _read_open_module_file(
         return Unknown(f"it has more than {MAX_MODULE_BYTES >> 20} MiB")
     unpack = _UNPACK.get(f".{ending}")
     if unpack is None:
-        return parse_module(lambda length, at: os.pread(descriptor, length, at), status.st_size)
+        return parse_module_file(
+            lambda length, at: os.pread(descriptor, length, at), status.st_size
+        )
     with os.fdopen(descriptor, "rb", closefd=False) as file:
         content = unpack(file.read(MAX_MODULE_BYTES))
-    return parse_module(lambda length, at: bytes(content[at : at + length]), len(content))
+    return parse_module_file(lambda length, at: bytes(content[at : at + length]), len(content))
 
 
 @functools.lru_cache(maxsize=1024)  # a kept file is the installed one, in another tree

@@ -75,13 +75,15 @@ def parse_dpkg_status(raw: bytes) -> tuple[tuple[Package, ...], tuple[HalfDone, 
     half_done: list[tuple[str, str, str]] = []
     for paragraph in raw.split(b"\n\n"):
         lines = b"\n%b\n" % paragraph
-        state = _control_field_value(lines, b"\nStatus: ").rpartition(b" ")[2]
-        name = _control_field_value(lines, b"\nPackage: ").decode(errors="replace")
+        state = _dpkg_status_field_value(lines, b"\nStatus: ").rpartition(b" ")[2]
+        name = _dpkg_status_field_value(lines, b"\nPackage: ").decode(errors="replace")
         if not state or not name:
             continue
-        architecture = _control_field_value(lines, b"\nArchitecture: ").decode(errors="replace")
+        architecture = _dpkg_status_field_value(lines, b"\nArchitecture: ").decode(
+            errors="replace"
+        )
         if state in _UNPACKED:
-            version = _control_field_value(lines, b"\nVersion: ").decode(errors="replace")
+            version = _dpkg_status_field_value(lines, b"\nVersion: ").decode(errors="replace")
             unpacked.append((name, architecture, version))
         if state not in _FINISHED:
             half_done.append((name, architecture, state.decode(errors="replace")))
@@ -91,7 +93,7 @@ def parse_dpkg_status(raw: bytes) -> tuple[tuple[Package, ...], tuple[HalfDone, 
     )
 
 
-def _control_field_value(lines: bytes, key: bytes) -> bytes:
+def _dpkg_status_field_value(lines: bytes, key: bytes) -> bytes:
     return lines.partition(key)[2].partition(b"\n")[0]
 
 

@@ -19,7 +19,7 @@ from trialboot.core.verify.cni import NODE_DEVICES, classify_pod_link
 from trialboot.core.verify.proof import Means, Way
 from trialboot.host.door import Host
 from trialboot.host.netlink import send_and_receive
-from trialboot.host.netns import Namespace, own_namespace_inode, read_process_namespace
+from trialboot.host.netns import Namespace, own_namespace_inode, read_process_network_namespace
 from trialboot.host.processes import list_pids
 from trialboot.host.rtnetlink import LinkEntry, read_links, read_network_namespace_id
 
@@ -153,7 +153,7 @@ def _group_processes_by_netns(host: Host) -> dict[int, list[Namespace]]:
     namespaces: dict[int, list[Namespace]] = {}
     for pid in list_pids(host):
         with suppress(FileNotFoundError, ProcessLookupError):  # the process has ended
-            namespace = read_process_namespace(host, pid)
+            namespace = read_process_network_namespace(host, pid)
             namespaces.setdefault(namespace.inode, []).append(namespace)
     namespaces.pop(own_namespace_inode(host), None)
     return namespaces

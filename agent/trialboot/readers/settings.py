@@ -53,9 +53,11 @@ def read_boot_time_settings(host: Host) -> tuple[Setting, ...] | Unknown:
     """
     try:
         settings = (
-            *_read_effective_settings(host, "sysctl.d", "sysctl", parse_sysctl),
+            *_read_effective_settings(host, "sysctl.d", "sysctl", parse_sysctl_conf),
             *_read_modprobe_settings(host),
-            *_read_effective_settings(host, "modules-load.d", "load at boot", parse_modules_load),
+            *_read_effective_settings(
+                host, "modules-load.d", "load at boot", parse_modules_load_conf
+            ),
             *_hash_config_files(host),
         )
         return tuple(sorted(settings))
@@ -84,7 +86,7 @@ def find_systemd_conf_drop_in(host: Host, key: str) -> str:
         )
 
 
-def parse_sysctl(text: str) -> tuple[tuple[str, str], ...]:
+def parse_sysctl_conf(text: str) -> tuple[tuple[str, str], ...]:
     """Return key and value of each line, as systemd-sysctl reads it (its sysctl.c).
 
     A `-` before an assignment means that its failure is ignored. A `-` before a key without a
@@ -100,7 +102,7 @@ def parse_sysctl(text: str) -> tuple[tuple[str, str], ...]:
     return tuple((key, value) for key, value in pairs if key)
 
 
-def parse_modprobe(text: str) -> tuple[tuple[str, str, str], ...]:
+def parse_modprobe_conf(text: str) -> tuple[tuple[str, str, str], ...]:
     """Return command, module and value of each line of modprobe.d(5) about one module.
 
     These lines prevent the module from loading (`blacklist`, `install`) or set its `options`. A
@@ -117,7 +119,7 @@ def parse_modprobe(text: str) -> tuple[tuple[str, str, str], ...]:
     return tuple(rules)
 
 
-def parse_modules_load(text: str) -> tuple[tuple[str, str], ...]:
+def parse_modules_load_conf(text: str) -> tuple[tuple[str, str], ...]:
     """Return each module in a file of modules-load.d(5), with `_` for `-`, and the word `load`."""
     return tuple((_normalize_module_name(line), "load") for line in _non_comment_lines(text, "#;"))
 
@@ -136,7 +138,7 @@ def _read_effective_settings(
 def _read_modprobe_settings(host: Host) -> Iterable[Setting]:
     settings: dict[tuple[str, str], Setting] = {}
     for path in _list_drop_ins(host, "modprobe.d"):
-        for command, module, words in parse_modprobe(_read_regular_file_or_empty(host, path)):
+        for command, module, words in parse_modprobe_conf(_read_regular_file_or_empty(host, path)):
             kind = "modprobe option" if command == "options" else "blacklist"
             before = settings[kind, module].value if (kind, module) in settings else ""
             if command == "options":  # options of one module add up

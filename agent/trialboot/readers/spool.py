@@ -46,7 +46,9 @@ def read_package_hook_notes(host: Host) -> SpooledNotes:
         with suppress(OSError):
             if path.is_file():
                 changed = datetime.fromtimestamp(path.stat().st_mtime, timezone.utc)
-                notes.append(parse_package_hook_note(_read_note_text(path), to_timestamp(changed)))
+                notes.append(
+                    parse_package_hook_note(_read_hook_note_text(path), to_timestamp(changed))
+                )
                 files.append(path.name)
     return SpooledNotes(notes=sort_notes_chronologically(notes), files=tuple(files))
 
@@ -63,7 +65,7 @@ def remove_package_hook_notes(host: Host, files: Iterable[str]) -> None:
                 draft.unlink()
 
 
-def _read_note_text(path: Path) -> str:
+def _read_hook_note_text(path: Path) -> str:
     with path.open("rb") as file:
         raw = file.read(_MAX_NOTE_BYTES)
         if len(raw) == _MAX_NOTE_BYTES:

@@ -12,7 +12,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.verify.facts import Process, Unit, UnitState
 from trialboot.core.verify.refusals import extract_refusal_quote, select_refusal_quotes
 from trialboot.host.door import Host
-from trialboot.host.processes import find_live_processes, truncate_process_name
+from trialboot.host.processes import find_live_processes_by_name, truncate_process_name
 from trialboot.host.systemd import read_unit_property
 
 
@@ -54,7 +54,7 @@ def read_refusals_from_journal(host: Host, names: Sequence[str], signs: Any) -> 
 def count_processes_by_name(host: Host, names: Sequence[str]) -> tuple[Process, ...] | Unknown:
     """Count the running processes of each name, as the kernel truncates it; without zombies."""
     try:
-        counts = Counter(process.name for process in find_live_processes(host, names))
+        counts = Counter(process.name for process in find_live_processes_by_name(host, names))
     except HostError as error:
         return Unknown(str(error))
     return tuple(Process(name=name, count=counts[truncate_process_name(name)]) for name in names)

@@ -3,7 +3,7 @@
 from collections import Counter
 from typing import Any, Final
 
-from trialboot.core.gate.board import Asked, Entry, Permission, is_confirmation_overdue
+from trialboot.core.gate.board import Asked, Entry, Permission, is_soak_confirmation_overdue
 from trialboot.core.timestamp import NEVER, add_seconds
 from trialboot.core.words import Answer, Said
 
@@ -21,7 +21,7 @@ def fleet_answer_to_json(asked: Asked | None, *, is_member: bool = False) -> dic
     if asked is None and not is_member:
         return None
     is_answered, asked = asked is not None, asked or _NOT_ASKED
-    entries = sorted(asked.entries, key=_entry_sort_key)
+    entries = sorted(asked.entries, key=_board_entry_sort_key)
     counts = Counter(entry.said for entry in entries)
     candidate, turn = asked.candidate, asked.return_turn
     return {
@@ -32,8 +32,8 @@ def fleet_answer_to_json(asked: Asked | None, *, is_member: bool = False) -> dic
         "changes": list(candidate.parts) if candidate else [],
         "like": candidate.like if candidate else "",
         "counts": {str(said): counts[said] for said in _WORST_FIRST},
-        "trying_since": _fleet_result_wait_start(asked),
-        "entries": [_entry_to_json(entry, asked) for entry in entries[:MAX_ENTRIES]],
+        "trying_since": _fleet_result_awaited_since(asked),
+        "entries": [_board_entry_to_json(entry, asked) for entry in entries[:MAX_ENTRIES]],
         "mistakes": list(asked.mistakes),
         "return_waits": turn.why if turn and not turn.is_granted else "",
         "must_reserve": asked.must_reserve,
@@ -41,11 +41,11 @@ def fleet_answer_to_json(asked: Asked | None, *, is_member: bool = False) -> dic
     }
 
 
-def _entry_sort_key(entry: Entry) -> tuple[int, bool, str]:
+def _board_entry_sort_key(entry: Entry) -> tuple[int, bool, str]:
     return _WORST_FIRST.index(entry.said), not entry.soaking, entry.node
 
 
-def _entry_to_json(entry: Entry, asked: Asked) -> dict[str, Any]:
+def _board_entry_to_json(entry: Entry, asked: Asked) -> dict[str, Any]:
     return {
         "node": entry.node,
         "says": str(entry.said),
@@ -53,13 +53,13 @@ def _entry_to_json(entry: Entry, asked: Asked) -> dict[str, Any]:
         "why": entry.why,
         "shared": entry.shared,
         "soaking": entry.soaking,
-        "silent": is_confirmation_overdue(entry, asked.soak, asked.at),
+        "silent": is_soak_confirmation_overdue(entry, asked.soak, asked.at),
         "changes": list(entry.candidate.parts),
         "like": entry.candidate.like,
     }
 
 
-def _fleet_result_wait_start(asked: Asked) -> str | None:
+def _fleet_result_awaited_since(asked: Asked) -> str | None:
     """Return since when a result for our waiting candidate has been awaited; None if none is.
 
     That is the start of the oldest running trial, or the end of a soak that is not confirmed.

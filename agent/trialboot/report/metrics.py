@@ -89,7 +89,7 @@ def _one_hot_samples(values: type[Word], current: str | None) -> _Samples:
     return {(str(value),): value == current for value in values}
 
 
-def _info_samples(state: _State) -> _Samples:
+def _info_metric_samples(state: _State) -> _Samples:
     releases = (_get_nested(state, name, "release") or "" for name in ("running", "known_good"))
     return {(state["version"], state["mode"], *releases): 1}
 
@@ -107,12 +107,12 @@ def _boot_set_samples(state: _State) -> _Samples:
     return {(name, release): 1 for name, found in releases.items() for release in found}
 
 
-def _check_success_samples(state: _State) -> _Samples:
+def _samples_for_check_success(state: _State) -> _Samples:
     answers = _get_nested(state, "verdict", "checks") or {}
     return {(c,): _ANSWERS[answers[c]] for c in CHECKS if answers.get(c) in _ANSWERS}
 
 
-def _check_undecided_samples(state: _State) -> _Samples:
+def _samples_for_undecided_checks(state: _State) -> _Samples:
     verdict = state["verdict"] or {}
     if "undecided" not in verdict:  # 0.2.0 has no such key
         return {}
@@ -120,7 +120,7 @@ def _check_undecided_samples(state: _State) -> _Samples:
     return {(check,): check in verdict["undecided"] for check in busy}
 
 
-def _verified_instruction_samples(state: _State) -> _Samples:
+def _bpf_instruction_count_samples(state: _State) -> _Samples:
     largest = _get_nested(state, "verdict", "headroom") or ()
     return {(size["program"],): size["verified_instructions"] for size in largest}
 
@@ -164,7 +164,7 @@ METRICS: Final = (
     Metric(
         "trialboot_info",
         "What runs and what it would go back to",
-        _info_samples,
+        _info_metric_samples,
         ("version", "mode", "running", "known_good"),
     ),
     Metric(
@@ -209,21 +209,21 @@ METRICS: Final = (
         "trialboot_check_success",
         "Last answer of a check on this boot: 1 pass, 0 fail; absent if it is not known, or if "
         "the check is off or had nothing to look at",
-        _check_success_samples,
+        _samples_for_check_success,
         ("check",),
     ),
     Metric(
         "trialboot_check_undecided",
         "1 if a check could not try or decide all that it should, 0 if it could; absent if it is "
         "off or had nothing to look at",
-        _check_undecided_samples,
+        _samples_for_undecided_checks,
         ("check",),
     ),
     Metric(
         "trialboot_ebpf_verified_instructions",
         "How many of 1,000,000 allowed steps the verifier took for the three most expensive "
         "programs (kernel 5.16 and newer); above 400,000 the next kernel may refuse one",
-        _verified_instruction_samples,
+        _bpf_instruction_count_samples,
         ("program",),
     ),
     Metric(

@@ -68,7 +68,7 @@ class _Client:
         return selectors.EVENT_WRITE if self._response else 0
 
 
-def serve(listener: socket.socket, page: Callable[[], bytes]) -> None:
+def serve_metrics_forever(listener: socket.socket, page: Callable[[], bytes]) -> None:
     """Answer scrapes, forever. No client waits for another one, and each has five seconds."""
     listener.setblocking(False)
     clients: list[_Client] = []  # the oldest first

@@ -36,8 +36,8 @@ def is_same_boot_set(one: Mapping[str, Any] | None, other: Mapping[str, Any] | N
 
 def describe_next_boot(state: Mapping[str, Any]) -> str:
     """Return what the next boot loads or changes, in one sentence."""
-    good = _describe_known_good_boot(state)
-    first = find_default_override(state)
+    good = _explain_why_known_good_boots_next(state)
+    first = find_override_of_default_entry(state)
     if good and first:
         return _FIRST[first["subject"]].format(first["after"])
     return good or str(state["next"]["sentence"])
@@ -54,11 +54,11 @@ def needs_reboot_to_identify_boot_set(state: Mapping[str, Any]) -> bool:
 def is_change_held_back(state: Mapping[str, Any]) -> bool:
     """Return whether this host wants another boot set than the known-good, which boots."""
     return bool(why_known_good_boots_next(state)) or (
-        is_default_an_orphaned_kept_set(state) and bool(state["next"]["changes"])
+        is_default_boot_set_orphaned(state) and bool(state["next"]["changes"])
     )
 
 
-def waits_for_fleet(state: Mapping[str, Any]) -> bool:
+def is_waiting_for_fleet(state: Mapping[str, Any]) -> bool:
     """Return whether an armed candidate waits until the fleet lets this node try it."""
     return (
         state["phase"] == Phase.ARMED
@@ -73,7 +73,7 @@ def is_reboot_safe_but_not_a_trial(state: Mapping[str, Any]) -> bool:
     return bool(held_back) and state["may_reboot"]["reasons"] == [held_back]
 
 
-def waits_for_foreign_one_shot(state: Mapping[str, Any]) -> bool:
+def is_waiting_for_foreign_one_shot(state: Mapping[str, Any]) -> bool:
     """Return whether the change is tried as soon as a foreign one-shot has booted."""
     outlook, refused = state["next"], state["refused"]
     if not outlook or not refused or not outlook["once"]:
@@ -90,11 +90,11 @@ def describe_wait_for_contract(state: Mapping[str, Any]) -> str:
     return str(why).removeprefix("it ") if why.startswith(WAITS_FOR_CONTRACT) else ""
 
 
-def _describe_known_good_boot(state: Mapping[str, Any]) -> str:
+def _explain_why_known_good_boots_next(state: Mapping[str, Any]) -> str:
     """Return why the known-good boots next; empty if it does not, or that needs no mention."""
     good, running = state["known_good"], state["running"]
     why, damage = why_known_good_boots_next(state), state["next"]["damage"]
-    if is_default_an_orphaned_kept_set(state):
+    if is_default_boot_set_orphaned(state):
         return "The next boot stays on the kept boot set: it is still the boot loader's default."
     if state["next"]["loads"] is None:
         return ""  # the boot loader's menu is not understood, or another menu is in effect
@@ -106,7 +106,7 @@ def _describe_known_good_boot(state: Mapping[str, Any]) -> str:
     if not why and not (leaves and is_wanted):
         return ""
     verb = "goes back to" if leaves else "stays on"
-    if waits_for_fleet(state):
+    if is_waiting_for_fleet(state):
         new = state["candidate"]["release"]
         name = "the changed boot set" if new == good["release"] else new
         why = why.rstrip(".")  # it is about the candidate
@@ -121,7 +121,7 @@ def _describe_known_good_boot(state: Mapping[str, Any]) -> str:
     )
 
 
-def is_default_an_orphaned_kept_set(state: Mapping[str, Any]) -> bool:
+def is_default_boot_set_orphaned(state: Mapping[str, Any]) -> bool:
     """Return whether a kept boot set is still the default, though the record of it was lost."""
     return bool(state["report_only"]) and state["next"]["loads"] == KNOWN_GOOD
 
@@ -133,7 +133,7 @@ def why_known_good_boots_next(state: Mapping[str, Any]) -> str:
     return str(state["next"].get("held_back") or (is_recalled and state.get("wants_reboot")) or "")
 
 
-def find_default_override(state: Mapping[str, Any]) -> Mapping[str, str] | None:
+def find_override_of_default_entry(state: Mapping[str, Any]) -> Mapping[str, str] | None:
     """Return the change that boots before the loader's default; None if there is none."""
     for row in state["next"]["changes"] or ():
         if row["area"] == Area.LOADER and row["risk"] == Risk.DANGER and row["subject"] in _FIRST:

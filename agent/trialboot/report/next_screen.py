@@ -20,11 +20,11 @@ from trialboot.report.layout import (
 )
 from trialboot.report.next_boot import (
     describe_wait_for_contract,
-    find_default_override,
+    find_override_of_default_entry,
     is_change_held_back,
-    is_default_an_orphaned_kept_set,
+    is_default_boot_set_orphaned,
     is_same_boot_set,
-    waits_for_fleet,
+    is_waiting_for_fleet,
     why_known_good_boots_next,
 )
 from trialboot.report.notice import trial_protection_gaps
@@ -32,9 +32,9 @@ from trialboot.report.rows import (
     AT_REST,
     Row,
     boot_set_display_name,
-    change_not_tried_rows,
     labeled_rows,
     truncate_value_list,
+    untried_change_reason_rows,
 )
 from trialboot.report.screens import Screen
 from trialboot.report.situation import NEEDS_YOU, most_urgent_situation
@@ -81,11 +81,11 @@ def summarize_next_boot(state: Mapping[str, Any]) -> NextBootSummary:
     outlook = state["next"]
     if not outlook:
         return _summarize_unknown_next_boot("trialbootd has not looked yet")
-    if first := find_default_override(state):
+    if first := find_override_of_default_entry(state):
         boots, why = _OVERRIDES[first["subject"]]
         title = first["after"].replace("«", "").replace("»", "")  # so that it can be wrapped
         return NextBootSummary(Tone.WARNING, "OVERRIDDEN", boots.format(title), why)
-    if is_default_an_orphaned_kept_set(state):
+    if is_default_boot_set_orphaned(state):
         return NextBootSummary(
             Tone.WARNING, "HELD BACK", "the kept boot set", "it is still the default"
         )
@@ -112,7 +112,7 @@ def _summarize_known_good_boot(state: Mapping[str, Any]) -> NextBootSummary | No
     leaves = state["running"] and not is_same_boot_set(good, state["running"])
     word = "GOES BACK" if leaves else "HELD BACK"
     if why := why_known_good_boots_next(state).rstrip("."):
-        if waits_for_fleet(state):
+        if is_waiting_for_fleet(state):
             why = f"{boot_set_display_name(state, state['candidate'])} waits: {why}"
         elif waits := describe_wait_for_contract(state):
             why = f"{boot_set_display_name(state, state['refused'])} {waits}"
@@ -158,10 +158,13 @@ def build_next_boot_screen(state: Mapping[str, Any], *, verbose: bool = False) -
         headline = headline._replace(tone=Tone.BAD, state="DANGER")
     elif outlook.get("outdated"):  # not in older states
         headline = headline._replace(tone=Tone.WARNING, state="OUTDATED")
-    facts = [*_obstacle_rows(state, following, verbose=verbose)]
+    facts = [*_reason_and_problem_rows(state, following, verbose=verbose)]
     told = "\n".join(_cell_text(value) for _, value in facts)
     changes = [*_change_rows(_pending_changes(state), told, verbose=verbose)]
-    more = [*_trial_rows(state), *_unknown_fact_and_hint_rows(outlook, told, verbose=verbose)]
+    more = [
+        *_upcoming_trial_rows(state),
+        *_unknown_fact_and_hint_rows(outlook, told, verbose=verbose),
+    ]
     width = max((len(_cell_text(label)) for label, _ in (*facts, *changes, *more)), default=0)
     above, diff, below = (
         Table([(_pad_label(label, width), value) for label, value in rows])
@@ -185,7 +188,7 @@ def _pad_label(label: Cell, width: int) -> Cell:
     return label._replace(word=label.word.ljust(width))
 
 
-def _obstacle_rows(
+def _reason_and_problem_rows(
     state: Mapping[str, Any], following: NextBootSummary, *, verbose: bool
 ) -> Iterator[Row]:
     outlook = state["next"]
@@ -193,7 +196,7 @@ def _obstacle_rows(
         yield warning_text("outdated"), outlook["outdated"]
     if following.why:
         yield "reason", following.why
-    yield from change_not_tried_rows(state, verbose=verbose, lines=0)
+    yield from untried_change_reason_rows(state, verbose=verbose, lines=0)
     yield from labeled_rows(
         error_text("damage"), (f"the known-good: {why}" for why in outlook["damage"])
     )
@@ -202,10 +205,10 @@ def _obstacle_rows(
     )
 
 
-def _trial_rows(state: Mapping[str, Any]) -> Iterator[Row]:
+def _upcoming_trial_rows(state: Mapping[str, Any]) -> Iterator[Row]:
     if state["next"].get("rehearsed"):  # not in older states
         yield "rehearsal", state["next"]["rehearsed"].removeprefix("Rehearsed: ")
-    if state["phase"] == Phase.ARMED and not waits_for_fleet(state):
+    if state["phase"] == Phase.ARMED and not is_waiting_for_fleet(state):
         if state["next"]["loads"] is not None:
             yield (
                 "way back",
@@ -214,11 +217,11 @@ def _trial_rows(state: Mapping[str, Any]) -> Iterator[Row]:
         if why := state.get("failed_before"):  # not in older states
             yield "retry", warning_text("it has failed here before", f": {why}")
         yield from labeled_rows("risk", trial_protection_gaps(state)[:1])
-    elif _is_unprotected_by_observe_mode(state):
+    elif _is_unprotected_due_to_observe_mode(state):
         yield "way back", warning_text("none", " in observe mode")
 
 
-def _is_unprotected_by_observe_mode(state: Mapping[str, Any]) -> bool:
+def _is_unprotected_due_to_observe_mode(state: Mapping[str, Any]) -> bool:
     """Return whether only observe mode keeps a changed boot set from having a way back."""
     areas = {row["area"] for row in state["next"]["changes"] or ()}
     return state["mode"] == "observe" and not state["pinned"] and bool(areas - _OUTSIDE)
@@ -241,10 +244,10 @@ def _advice_blocks(state: Mapping[str, Any]) -> Iterator[Block]:
     outlook = state["next"]
     situation = most_urgent_situation(state)
     if state["mode"] == "observe" and situation.word != NEEDS_YOU:
-        if _is_unprotected_by_observe_mode(state):
+        if _is_unprotected_due_to_observe_mode(state):
             yield Command("trialboot arm", "For a trial with a way back, run:")
     elif state["phase"] in AT_REST and (outlook["changes"] != [] or situation.word == NEEDS_YOU):
-        yield from situation.advice("trialboot next")
+        yield from situation.advice_blocks("trialboot next")
 
 
 # --- the diff -----------------------------------------------------------------------------------
@@ -252,7 +255,7 @@ def _advice_blocks(state: Mapping[str, Any]) -> Iterator[Block]:
 
 def _pending_changes(state: Mapping[str, Any]) -> list[Mapping[str, str]]:
     """Return the changes that are still to come, except the one in the headline."""
-    outlook, shown = state["next"], find_default_override(state)
+    outlook, shown = state["next"], find_override_of_default_entry(state)
     rows = [row for row in outlook["changes"] or () if row != shown]
     if is_same_boot_set(outlook["wanted"], state["running"]) and is_change_held_back(state):
         return [row for row in rows if row["area"] == Area.LOADER]  # the others run already
@@ -308,13 +311,13 @@ def _format_change_cells(change: Mapping[str, str], told: str) -> list[Cell]:
         return [*_diff_kernel_arguments(change["before"], change["after"])]
     why = f" ({change['why']})" if change["why"] and change["why"] not in told else ""
     text = (
-        f"{_format_subject_prefix(change)}"
+        f"{_format_change_subject_prefix(change)}"
         f"{_format_before_after(change['before'], change['after'])}{why}"
     )
     return [error_text("DANGER", f" {text}") if change["risk"] == Risk.DANGER else text]
 
 
-def _format_subject_prefix(change: Mapping[str, str]) -> str:
+def _format_change_subject_prefix(change: Mapping[str, str]) -> str:
     subject = change["subject"]
     if subject == "release" or change["area"] == Area.INITRD:
         return ""

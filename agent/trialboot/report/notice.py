@@ -9,8 +9,8 @@ from trialboot.report.next_boot import (
     describe_next_boot,
     describe_wait_for_contract,
     format_boot_set,
-    waits_for_fleet,
-    waits_for_foreign_one_shot,
+    is_waiting_for_fleet,
+    is_waiting_for_foreign_one_shot,
 )
 from trialboot.report.summary import is_verdict_worse
 from trialboot.report.wrapping import WIDTH, wrap_text
@@ -24,7 +24,7 @@ _UNPINNED: Final = "A pre-check failed, and nothing holds it back here"
 
 def trial_protection_gaps(state: Mapping[str, Any]) -> list[str]:
     """Return what the next boot would not recover from, if it is a trial."""
-    if state["phase"] != Phase.ARMED or not state["next"] or waits_for_fleet(state):
+    if state["phase"] != Phase.ARMED or not state["next"] or is_waiting_for_fleet(state):
         return []
     # The trial does not run with this boot's command line.
     return [why for why in state["next"]["protection"]["reasons"] if _THIS_BOOT not in why]
@@ -78,18 +78,22 @@ def _notices_by_urgency(state: Mapping[str, Any]) -> Iterator[str]:
     outlook, refused = state["next"], state["refused"]
     is_calm = state["phase"] in {Phase.STEADY, Phase.ARMED}
     yield from (f"No reboot yet: {row['what']}." for row in state.get("half_installed", ()))
-    yield from _notices_outside_trial(state) if is_calm else _trial_notices(state)
+    yield from _notices_when_steady_or_armed(state) if is_calm else _trial_notices(state)
     if outlook and (outlook["changes"] != [] or outlook["damage"]) and (is_calm or refused):
         yield describe_next_boot(state)
     yield from _known_good_damage_lines(state)
     yield from _previous_failure_lines(state) if state["phase"] == Phase.ARMED else ()
-    if refused and not waits_for_foreign_one_shot(state) and not describe_wait_for_contract(state):
+    if (
+        refused
+        and not is_waiting_for_foreign_one_shot(state)
+        and not describe_wait_for_contract(state)
+    ):
         head = "It is not tried" if state["pinned"] or refused["obstacles"] else _UNPINNED
         yield f"{head}: {[*refused['obstacles'], *refused['objections']][0]}"
     yield from protection_warning_lines(state)
 
 
-def _notices_outside_trial(state: Mapping[str, Any]) -> Iterator[str]:
+def _notices_when_steady_or_armed(state: Mapping[str, Any]) -> Iterator[str]:
     if state["report_only"]:
         yield "the record could not be read: only reports are made"
     if is_verdict_worse(state):

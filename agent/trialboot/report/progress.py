@@ -29,23 +29,23 @@ class VerifyProgress(NamedTuple):
         return max(0.0, self.deadline - self.seconds)
 
     @property
-    def is_early(self) -> bool:
+    def is_in_grace_period(self) -> bool:
         """Whether a failing check means little, because on any boot the CNI needs time."""
         return self.seconds < _STARTING_SECONDS
 
 
-def write_progress(host: Host, progress: VerifyProgress) -> None:
+def write_verification_progress(host: Host, progress: VerifyProgress) -> None:
     """Write the progress. All users may read it."""
     text = to_printable_json({"at": host.timestamp(), **progress._asdict()})
     write_durably(host.path(FILE), f"{text}\n".encode(), mode=0o644)
 
 
-def delete_progress(host: Host) -> None:
+def delete_verification_progress(host: Host) -> None:
     """Delete the progress, so that the next verification does not begin with it."""
     host.path(FILE).unlink(missing_ok=True)
 
 
-def read_progress(host: Host, state: Mapping[str, Any]) -> VerifyProgress | None:
+def read_verification_progress(host: Host, state: Mapping[str, Any]) -> VerifyProgress | None:
     """Return the progress, with the time as of now; None if no verification has reported any."""
     if not state.get("verifying"):  # not in older states
         return None

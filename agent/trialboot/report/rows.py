@@ -17,7 +17,7 @@ from trialboot.report.layout import (
 from trialboot.report.next_boot import (
     describe_wait_for_contract,
     is_same_boot_set,
-    waits_for_foreign_one_shot,
+    is_waiting_for_foreign_one_shot,
 )
 
 Row: TypeAlias = tuple[Cell, ...]
@@ -57,7 +57,7 @@ def format_month_day_time(at: str) -> str:
     return f"{at[5:10]} {at[11:16]}"
 
 
-def format_minutes(seconds: float) -> str:
+def format_mm_ss(seconds: float) -> str:
     """Format a duration as minutes and seconds."""
     return f"{int(seconds) // 60}:{int(seconds) % 60:02}"
 
@@ -115,19 +115,23 @@ def failure_reasons(failed: Mapping[str, Any]) -> list[str]:
     return sort_kernel_refusals_first(failed.get("reasons", ())) or [own]
 
 
-def verdict_findings(verdict: Mapping[str, Any] | None) -> list[str]:
+def verdict_reasons_and_evidence(verdict: Mapping[str, Any] | None) -> list[str]:
     """Return what speaks against a boot, the cause first; empty if it is sound or not judged."""
     if not verdict or verdict["outcome"] == Outcome.SOUND:
         return []
     return sort_kernel_refusals_first([*verdict["reasons"], *verdict["evidence"]])
 
 
-def change_not_tried_rows(
+def untried_change_reason_rows(
     state: Mapping[str, Any], *, verbose: bool, lines: int = 3
 ) -> Iterator[Row]:
     """Yield why a change is not tried, unless it only waits."""
     refused = state["refused"]
-    if refused and not describe_wait_for_contract(state) and not waits_for_foreign_one_shot(state):
+    if (
+        refused
+        and not describe_wait_for_contract(state)
+        and not is_waiting_for_foreign_one_shot(state)
+    ):
         reasons = [*refused["obstacles"], *refused["objections"]]
         label = "not tried" if state["pinned"] else "pre-check"
         yield from labeled_rows(

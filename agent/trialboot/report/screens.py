@@ -18,12 +18,21 @@ class Screen(NamedTuple):
     advice: Sequence[Block] = ()
     appendix: Sequence[Block] = ()
 
-    def blocks(self, stale: Situation | None = None) -> list[Block]:
+    def to_blocks(self, stale: Situation | None = None) -> list[Block]:
         """Return the screen. Why it is `stale` goes first, and replaces the advice."""
         if stale is None:
             return [self.headline, "", *self.body, "", *self.advice, "", *self.appendix]
         last = f"Last known: {self.headline.state}: {self.headline.text}"
-        return [stale.headline, *stale.advice(""), "", last, "", *self.body, "", *self.appendix]
+        return [
+            stale.headline,
+            *stale.advice_blocks(""),
+            "",
+            last,
+            "",
+            *self.body,
+            "",
+            *self.appendix,
+        ]
 
 
 def format_may_reboot_answer(state: Mapping[str, Any]) -> list[str]:

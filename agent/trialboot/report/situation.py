@@ -9,17 +9,17 @@ from typing import Any, Final, NamedTuple
 from trialboot.core.gate.armed import IN_VAIN
 from trialboot.core.protection import FIRST_REBOOT
 from trialboot.core.words import Answer, Control, Outcome, Phase, Said
-from trialboot.report.blame import last_known_good_comparison
+from trialboot.report.blame import last_rollback_comparison_result
 from trialboot.report.layout import Block, ColoredText, Command, Headline, Tone, success_text
 from trialboot.report.next_boot import (
     describe_wait_for_contract,
     is_same_boot_set,
+    is_waiting_for_fleet,
+    is_waiting_for_foreign_one_shot,
     needs_reboot_to_identify_boot_set,
-    waits_for_fleet,
-    waits_for_foreign_one_shot,
 )
 from trialboot.report.progress import VerifyProgress
-from trialboot.report.rows import AT_REST, boot_set_display_name, format_minutes
+from trialboot.report.rows import AT_REST, boot_set_display_name, format_mm_ss
 from trialboot.report.summary import has_crashed_on_probation, is_verdict_worse
 
 OK, READY, OBSERVING = "OK", "READY", "OBSERVING"
@@ -65,7 +65,7 @@ class Situation(NamedTuple):
         """Whether the reader has nothing to do."""
         return not self.todo or self.todo.startswith(NOTHING)
 
-    def advice(self, screen: str) -> Iterator[Block]:
+    def advice_blocks(self, screen: str) -> Iterator[Block]:
         """Yield the last lines of the command `screen`, which never refers to itself."""
         if self.todo.startswith(NOTHING):
             yield success_text("Nothing to do", self.todo.removeprefix(NOTHING))
@@ -124,11 +124,11 @@ def _running_trial_situation(
     todo = f"{NOTHING}: a trial that fails rolls back by itself"
     if not progress:
         return Situation(ON_TRIAL, f"{new} is being checked", todo, WATCH)
-    when = f"within {format_minutes(progress.seconds_left)}" if progress.seconds_left else "soon"
+    when = f"within {format_mm_ss(progress.seconds_left)}" if progress.seconds_left else "soon"
     answers = {answer for answer, _ in progress.checks.values()}
     if answers == {"pass"}:
         return Situation(ON_TRIAL, f"{new} passes all checks so far", todo, WATCH)
-    if "fail" in answers and not progress.is_early:
+    if "fail" in answers and not progress.is_in_grace_period:
         return Situation(FAILING, f"{new} rolls back {when}, unless it recovers", todo, WATCH)
     return Situation(ON_TRIAL, f"{new} gets its verdict {when}", todo, WATCH)
 
@@ -169,17 +169,17 @@ def _describe_trial_end(state: Mapping[str, Any]) -> str:
     )
     return (
         f"{new} is in doubt"
-        if last_known_good_comparison(state) == Control.DOUBTED
+        if last_rollback_comparison_result(state) == Control.DOUBTED
         else f"{new} failed"
     )
 
 
 def _stranded_situation(state: Mapping[str, Any]) -> Situation:
-    if last_known_good_comparison(state) == Control.NODE:
+    if last_rollback_comparison_result(state) == Control.NODE:
         return Situation(
             NEEDS_YOU,
             "the known-good has the same fault; the node stays cordoned",
-            f"look for the cause on this node{_other_packages_clause(state)}; a device may "
+            f"look for the cause on this node{_other_packages_suffix(state)}; a device may "
             "need a power "
             "cycle. Passing checks uncordon the node",
             WHY,
@@ -197,7 +197,7 @@ def _stranded_situation(state: Mapping[str, Any]) -> Situation:
     return Situation(NEEDS_YOU, text, f"look at this node by hand, then «{_RETRY}»", WHY)
 
 
-def _other_packages_clause(state: Mapping[str, Any]) -> str:
+def _other_packages_suffix(state: Mapping[str, Any]) -> str:
     others = state.get("other_packages")  # not in older states
     return ", or in the other packages" if others and others["count"] != 0 else ""
 
@@ -233,10 +233,10 @@ def _broken_node_situations(state: Mapping[str, Any]) -> Iterator[Situation]:
         yield Situation(ROLLING_BACK, state["drill"]["text"], f"{NOTHING}: it reboots by itself")
     elif (
         state["phase"] == Phase.RECOVERED
-        and last_known_good_comparison(state) == Control.ELSEWHERE
+        and last_rollback_comparison_result(state) == Control.ELSEWHERE
     ):
         text = "the known-good has the same fault, which may lie outside this node"
-        todo = f"look for the cause in the cluster{_other_packages_clause(state)}, then «{_RETRY}»"
+        todo = f"look for the cause in the cluster{_other_packages_suffix(state)}, then «{_RETRY}»"
         yield Situation(NEEDS_YOU, text, todo, WHY)
     elif state["phase"] == Phase.ARMED:
         todo = "repair it before the reboot, or the change may be blamed"
@@ -257,7 +257,7 @@ def _probation_situations(state: Mapping[str, Any]) -> Iterator[Situation]:
 
 def _refused_change_situation(state: Mapping[str, Any]) -> Situation:
     new = boot_set_display_name(state, state["refused"])
-    if waits_for_foreign_one_shot(state):
+    if is_waiting_for_foreign_one_shot(state):
         return Situation(WAITING, f"{new} is tried after somebody's one-shot", NOTHING, _NEXT)
     if describe_wait_for_contract(state):
         return Situation(WAITING, f"{new} is tried once there is a contract", NOTHING, _NEXT)
@@ -308,7 +308,7 @@ def _no_pending_change_situation(state: Mapping[str, Any]) -> Situation:
 def _recovered_situation(state: Mapping[str, Any]) -> Situation:
     back, control = (
         boot_set_display_name(state, state["known_good"]),
-        last_known_good_comparison(state),
+        last_rollback_comparison_result(state),
     )
     if control in {Control.OVER, Control.NODE, Control.ELSEWHERE}:
         text = (
@@ -327,7 +327,7 @@ def _recovered_situation(state: Mapping[str, Any]) -> Situation:
 
 def _armed_situation(state: Mapping[str, Any]) -> Situation:
     new = boot_set_display_name(state, state["candidate"])
-    if waits_for_fleet(state):
+    if is_waiting_for_fleet(state):
         answer = state["fleet"] or {}
         is_current = answer.get("fingerprint") in {None, state["candidate"]["fingerprint"]}
         return _waiting_for_fleet_situation(answer if is_current else {}, new)

@@ -28,7 +28,7 @@ from trialboot.core.trial.may_reboot import (
     describe_stranded_phase,
 )
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.reboot import next_boot_differs, why_held_back
+from trialboot.core.trial.reboot import why_change_held_back, will_next_boot_set_differ
 from trialboot.core.trial.values import (
     Choice,
     Condemned,
@@ -125,7 +125,7 @@ def build_state_json(view: StateSources) -> dict[str, Any]:
         "trouble": list(view.trouble),
         "pinned": trial.pinned and not view.being_kept,
         "known_good": _boot_set_to_json(trial.known_good),
-        "kept_entry": _entry_boot_history_to_json(view),
+        "kept_entry": _known_good_entry_history_to_json(view),
         "previous": _boot_set_to_json(trial.previous),
         "probation": probation_to_json(trial, view.probation_seconds),
         "crashes": crashes_to_json(view.ends),
@@ -152,7 +152,7 @@ def build_state_json(view: StateSources) -> dict[str, Any]:
             for row in current_half_installed_packages(view.outlook, view.outdated)
         ],
         "transactions": [
-            _transaction_to_json(item) for item in view.transactions[-MAX_TRANSACTIONS:]
+            _package_transaction_to_json(item) for item in view.transactions[-MAX_TRANSACTIONS:]
         ],
         "story": [to_untagged_json(moment) for moment in trial.story],
         "cluster": {
@@ -175,7 +175,7 @@ def _describe_phase(view: StateSources) -> str:
     if trial.phase is Phase.ARMED:
         if view.unfinished:
             return "a trial is being armed; the boot loader is not set yet"
-        if why_held_back(trial, view.outlook, no_permission=view.no_permission):
+        if why_change_held_back(trial, view.outlook, no_permission=view.no_permission):
             return "a change waits until the fleet lets this node try it"
     control = trial.condemned[-1].control if trial.condemned else None
     meaning = (
@@ -184,7 +184,7 @@ def _describe_phase(view: StateSources) -> str:
     return _COMPARED.get((trial.phase, control), meaning)
 
 
-def _entry_boot_history_to_json(view: StateSources) -> dict[str, bool] | None:
+def _known_good_entry_history_to_json(view: StateSources) -> dict[str, bool] | None:
     """Return whether our menu entry has booted what it holds now, and anything at all."""
     good = pinned_boot_set(view.trial)
     if good is None or not view.trial.pinned or view.being_kept or view.outlook is None:
@@ -264,7 +264,7 @@ def _blamed_package_run_to_json(view: StateSources) -> dict[str, str] | None:
     return {**fields, "advice": found.advice, "undo": found.undo, "hold": found.hold}
 
 
-def _transaction_to_json(item: Transaction) -> dict[str, Any]:
+def _package_transaction_to_json(item: Transaction) -> dict[str, Any]:
     return {
         "time": item.time,
         "manager": item.manager,
@@ -324,8 +324,8 @@ def _next_boot_to_json(view: StateSources) -> dict[str, Any] | None:
         "sentence": outlook.sentence,
         "loads": None if isinstance(outlook.next_entry, Unknown) else outlook.next_entry,
         "once": outlook.once_pending,
-        "held_back": why_held_back(trial, outlook, no_permission=no_permission),
-        "boots_another": next_boot_differs(trial, outlook, no_permission=no_permission),
+        "held_back": why_change_held_back(trial, outlook, no_permission=no_permission),
+        "boots_another": will_next_boot_set_differ(trial, outlook, no_permission=no_permission),
         "wanted": _boot_choice_to_json(outlook.wanted)
         if isinstance(outlook.wanted, Choice)
         else None,

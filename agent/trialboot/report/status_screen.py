@@ -23,7 +23,6 @@ from trialboot.report.rows import (
     AT_REST,
     Row,
     boot_set_display_name,
-    change_not_tried_rows,
     describe_cordon,
     failure_reasons,
     format_month_day_time,
@@ -31,7 +30,8 @@ from trialboot.report.rows import (
     last_failed_boot_set,
     probation_rows,
     truncate_value_list,
-    verdict_findings,
+    untried_change_reason_rows,
+    verdict_reasons_and_evidence,
 )
 from trialboot.report.screens import Screen
 from trialboot.report.situation import most_urgent_situation
@@ -63,7 +63,7 @@ def build_status_screen(
         "",
         Table([*_check_result_rows(state, live, verbose=verbose)]),
     ]
-    return Screen(situation.headline, body, [*situation.advice("trialboot status")])
+    return Screen(situation.headline, body, [*situation.advice_blocks("trialboot status")])
 
 
 def _boot_set_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
@@ -79,7 +79,7 @@ def _boot_set_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
     if known_good:
         yield (
             "known-good",
-            format_name(known_good) + _known_good_pin_suffix(state, verbose=verbose),
+            format_name(known_good) + _format_pin_status_suffix(state, verbose=verbose),
         )
     else:
         yield "known-good", _describe_missing_known_good(state)
@@ -90,7 +90,7 @@ def _boot_set_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
         yield "previous", f"{format_name(before)}, kept for a rollback"
 
 
-def _known_good_pin_suffix(state: Mapping[str, Any], *, verbose: bool) -> str:
+def _format_pin_status_suffix(state: Mapping[str, Any], *, verbose: bool) -> str:
     if not state["pinned"]:
         return ", not pinned"
     # If the menu is not understood, it is not known whether the loader sees the known-good.
@@ -128,7 +128,7 @@ def _verdict_rows(
         failed = ", ".join(name for name, said in verdict["checks"].items() if said == "fail")
         word = error_text if verdict["outcome"] == Outcome.WORSE else warning_text
         yield "verdict", word(verdict["outcome"], f"{f': {failed}' if failed else ''}{again}")
-        reasons = verdict_findings(verdict)
+        reasons = verdict_reasons_and_evidence(verdict)
     yield from labeled_rows("", truncate_value_list(reasons, _MAX_REASONS, verbose=verbose))
 
 
@@ -155,7 +155,7 @@ def _check_result_rows(
     passing = [name for name, (said, _) in checks.items() if said == "pass"]
     room = _CHECK_LINES - 2 * (len(checks) - len(passing))
     folded = passing[max(0, room - 1) :] if len(passing) > max(room, 1) and not verbose else []
-    early = {"fail": warning_text("wait")} if progress and progress.is_early else {}
+    early = {"fail": warning_text("wait")} if progress and progress.is_in_grace_period else {}
     for answer, word in {**ANSWERS, **early}.items():
         for name, (said, reason) in checks.items():
             if said == answer and name not in folded:
@@ -166,7 +166,7 @@ def _check_result_rows(
 
 def _failed_boot_set_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
     """Yield the boot set of the last trial if it failed; with `verbose`, earlier ones too."""
-    last, reasons = last_failed_boot_set(state), verdict_findings(state["verdict"])
+    last, reasons = last_failed_boot_set(state), verdict_reasons_and_evidence(state["verdict"])
     for failed in state["condemned"] if verbose else filter(None, [last]):
         label = "failed" if is_change_to_blame(failed) else "not proven"
         yield (
@@ -196,7 +196,7 @@ def _next_boot_and_obstacle_rows(state: Mapping[str, Any], *, verbose: bool) -> 
         yield "", with_line_limit(following.why, 3 * (not verbose))
     if outdated := (state["next"] or {}).get("outdated"):  # not in older states
         yield "", warning_text("not up to date", f": {outdated}")
-    yield from change_not_tried_rows(state, verbose=verbose)
+    yield from untried_change_reason_rows(state, verbose=verbose)
     if hold := state.get("hold"):  # not in older states
         until = f"until {format_month_day_time(hold['until'])} UTC: " if hold["until"] else ""
         yield "hold", f"{until}{hold['why']}"

@@ -5,7 +5,7 @@ from typing import Any, Final
 
 from trialboot.core.words import Outcome, Phase, phase_display_name
 from trialboot.report.blame import is_change_to_blame
-from trialboot.report.next_boot import waits_for_fleet
+from trialboot.report.next_boot import is_waiting_for_fleet
 
 FINE, LOOK, BAD, NOT_KNOWN = range(4)
 """Exit codes of `status --exit-code`, as used by monitoring plugins."""
@@ -51,7 +51,7 @@ def _short_status_remarks(state: Mapping[str, Any]) -> Iterator[str]:
     if state["mode"] == "observe":
         yield "only observed"
     if state["phase"] == Phase.ARMED:
-        what = "waits" if waits_for_fleet(state) else "is tried at the next boot"
+        what = "waits" if is_waiting_for_fleet(state) else "is tried at the next boot"
         yield f"{state['candidate']['release']} {what}"
     if state["condemned"]:
         failed = state["condemned"][-1]

@@ -25,17 +25,17 @@ from trialboot.report.progress import VerifyProgress
 from trialboot.report.rows import (
     Row,
     boot_set_display_name,
-    change_not_tried_rows,
     describe_cordon,
     failure_reasons,
-    format_minutes,
+    format_mm_ss,
     format_month_day_time,
     labeled_rows,
     last_failed_boot_set,
     last_trial_start_or_end_event,
     probation_rows,
     truncate_value_list,
-    verdict_findings,
+    untried_change_reason_rows,
+    verdict_reasons_and_evidence,
 )
 from trialboot.report.screens import Screen
 from trialboot.report.situation import (
@@ -103,7 +103,9 @@ def build_why_screen(
         )
         rows += _passed_trial_rows(state, turn, verbose=verbose)
     else:
-        rows += _cause_and_finding_rows(verdict_findings(state["verdict"]), verbose=verbose)
+        rows += _cause_and_finding_rows(
+            verdict_reasons_and_evidence(state["verdict"]), verbose=verbose
+        )
     rows += [
         *_crash_rows(state, verbose=verbose),
         *probation_rows(state),
@@ -117,8 +119,11 @@ def build_why_screen(
                 f"{_describe_how_trial_ended(earlier['release'], earlier)} («trialboot history»)",
             )
         )
-    rows += [*change_not_tried_rows(state, verbose=verbose), *trouble_rows(state, verbose=verbose)]
-    advice = [*situation.advice("trialboot why")]
+    rows += [
+        *untried_change_reason_rows(state, verbose=verbose),
+        *trouble_rows(state, verbose=verbose),
+    ]
+    advice = [*situation.advice_blocks("trialboot why")]
     if not state["story"]:
         return Screen(situation.headline, [_NO_TRIAL, "", Table(rows)], advice)
     lines = 0 if verbose else 1 if rows else 2
@@ -155,9 +160,9 @@ def _failed_trial_rows(
     if compared := _COMPARED.get(failed.get("control")):
         yield "compared", compared
     if _is_known_good_running(state):
-        own = [why for why in verdict_findings(state["verdict"]) if why not in reasons]
+        own = [why for why in verdict_reasons_and_evidence(state["verdict"]) if why not in reasons]
         yield from labeled_rows("now", truncate_value_list(own, 1, verbose=verbose))
-    yield from _package_rows(state, verbose=verbose)
+    yield from _package_change_rows(state, verbose=verbose)
 
 
 def _cause_and_finding_rows(reasons: list[str], *, verbose: bool) -> Iterator[Row]:
@@ -187,7 +192,7 @@ def _describe_rollback_result(state: Mapping[str, Any]) -> Cell:
     return error_text("rolled back", f" to {name}, which {how}")
 
 
-def _package_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
+def _package_change_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
     """Yield the package run that brought the change, or the changes that the rollback left."""
     if brought := state.get("brought"):  # not in older states
         by = f", by {brought['user']}" if brought["user"] else ""
@@ -258,7 +263,10 @@ def _crash_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
 def _downtime_and_cordon_rows(state: Mapping[str, Any]) -> Iterator[Row]:
     seconds = state.get("out_of_service_seconds")  # not in older states
     if seconds is not None:
-        yield "downtime", f"{format_minutes(seconds)} minutes, from the reboot to the uncordon"
+        yield (
+            "downtime",
+            f"{format_mm_ss(seconds)} minutes, from the reboot to the uncordon",
+        )
     cluster = state["cluster"]
     if cluster["foreign_cordon"] or (cluster["cordoned"] and state["phase"] == Phase.STRANDED):
         yield "cluster", describe_cordon(cluster)

@@ -40,13 +40,15 @@ def parse_contract_amendments(document: Document) -> tuple[Amendments, list[Mist
     """Return the amendments in a file, and its mistakes, which list the valid forms."""
     values, mistakes = read_settings(Amendments, document)
     for line in values.get("add", ()):
-        if why := _why_line_invalid(_normalise_kind_prefix(line)):
-            mistakes.append(Mistake(document.line_of(("add",), line), why))
-    lines = {key: tuple(map(_normalise_kind_prefix, value)) for key, value in values.items()}
+        if why := _why_line_invalid(_normalize_promise_kind_prefix(line)):
+            mistakes.append(Mistake(document.find_line_number(("add",), line), why))
+    lines = {
+        key: tuple(map(_normalize_promise_kind_prefix, value)) for key, value in values.items()
+    }
     return Amendments(**lines), sorted([*document.mistakes, *mistakes])
 
 
-def _normalise_kind_prefix(text: str) -> str:
+def _normalize_promise_kind_prefix(text: str) -> str:
     kind = _KIND.match(text)
     return f"{kind[1].lower()}: {text[kind.end() :]}" if kind else text
 

@@ -9,7 +9,7 @@ from typing import Any, Final
 from trialboot.config import read_config_ignoring_errors
 from trialboot.core.errors import ClusterError, StoreError, TrialbootError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.cluster_checks import is_poll_due
+from trialboot.core.verify.cluster_checks import is_cluster_view_refresh_due
 from trialboot.core.verify.cluster_view import ClusterView
 from trialboot.core.verify.verdict import Check
 from trialboot.host.door import Host
@@ -43,14 +43,14 @@ class ClusterPoller:
         self._view: ClusterView | Unknown | None = None
         self._polled_at = -inf
 
-    def view(
+    def poll_if_due(
         self, *, is_cluster_node: bool, last: Sequence[Check]
     ) -> ClusterView | Unknown | None:
         """Return the view for a sample; `last` are the checks of the sample before."""
         if not (self._is_enabled and is_cluster_node):
             return None
         age = self._host.monotonic() - self._polled_at
-        if is_poll_due(self._view, last, age, on_trial=self._on_trial):
+        if is_cluster_view_refresh_due(self._view, last, age, on_trial=self._on_trial):
             self._view, self._polled_at = poll_cluster_view(self._host), self._host.monotonic()
         return self._view
 

@@ -72,9 +72,9 @@ def repair_contract_records(host: Host) -> None:
                 print_error(text)
     found = load_contracts(host)
     if isinstance(found, Unknown):
-        record_repair.store_record_loss_note(host, CONTRACTS, LOST.format(why=found.why))
+        record_repair.save_lost_record_note(host, CONTRACTS, LOST.format(why=found.why))
     else:
-        record_repair.delete_record_loss_note(host, CONTRACTS)
+        record_repair.delete_lost_record_note(host, CONTRACTS)
 
 
 def learn_and_store_contract(
@@ -84,7 +84,7 @@ def learn_and_store_contract(
 
     The node must not be reported as NotReady, and its CNI must have run for a while.
     """
-    fresh = _learn_fresh_contract(host, judgement, seen)
+    fresh = _learn_contract_from_this_boot(host, judgement, seen)
     if isinstance(fresh, Unknown):
         return fresh
     kept, amendments = load_contracts(host), read_contract_amendments(host)
@@ -98,7 +98,7 @@ def learn_and_store_contract(
     return contract
 
 
-def _learn_fresh_contract(
+def _learn_contract_from_this_boot(
     host: Host, judgement: Judgement, seen: Observation
 ) -> Contract | Unknown:
     if why := _why_contract_cannot_be_learned(host, judgement, seen):

@@ -9,7 +9,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.verify.operator_checks import (
     OperatorCheck,
     judge_operator_check_exit,
-    make_not_run_result,
+    make_result_for_unrunnable_check,
 )
 from trialboot.host.door import Host
 from trialboot.host.records import Record
@@ -24,7 +24,7 @@ MAX_SECONDS: Final = 240.0
 _MAX_OUTPUT_BYTES: Final = 4096  # per check
 
 
-def run_checks_in_service(host: Host) -> tuple[OperatorCheck, ...] | Unknown | None:
+def run_checks_via_systemd_service(host: Host) -> tuple[OperatorCheck, ...] | Unknown | None:
     """Start the service that runs the checks, and return their results; None without checks."""
     try:
         if not list_check_programs(host):
@@ -38,10 +38,10 @@ def run_checks_in_service(host: Host) -> tuple[OperatorCheck, ...] | Unknown | N
 
 def run_checks_and_store_results(host: Host) -> None:
     """Run the checks and store the results. Raises `HostError`, `ConfigError`, `StoreError`."""
-    RECORD.save(host, run_checks(host, read_config(host), list_check_programs(host)))
+    RECORD.save(host, run_operator_checks(host, read_config(host), list_check_programs(host)))
 
 
-def run_checks(
+def run_operator_checks(
     host: Host, config: Config, programs: tuple[CheckProgram, ...]
 ) -> tuple[OperatorCheck, ...]:
     """Run the checks in order, each until it exits or reaches its time limit."""
@@ -56,7 +56,7 @@ def run_checks(
         elif not refusal and left <= 0:
             refusal = f"all together they took more than {MAX_SECONDS:.0f} s"
         if refusal:
-            results.append(make_not_run_result(program.name, program.level, refusal))
+            results.append(make_result_for_unrunnable_check(program.name, program.level, refusal))
         else:
             seconds = min(left, config.verify.check_seconds)
             results.append(_run_one_check(host, program, seconds, environment))
@@ -74,7 +74,7 @@ def _run_one_check(
             environment=environment,
         )
     except HostError as error:
-        return make_not_run_result(program.name, program.level, f"it {error}")
+        return make_result_for_unrunnable_check(program.name, program.level, f"it {error}")
     return judge_operator_check_exit(
         program.name, program.level, code=result.code, output=result.output, seconds=result.seconds
     )

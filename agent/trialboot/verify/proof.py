@@ -16,8 +16,8 @@ from trialboot.core.verify.ping_plan import (
     LocalTopology,
     PingOrder,
     collect_ping_results,
+    group_probes_by_sender,
     plan_pings,
-    probes_by_sender,
 )
 from trialboot.core.verify.pings import Ping
 from trialboot.core.verify.proof import (
@@ -32,7 +32,7 @@ from trialboot.core.verify.proof import (
 )
 from trialboot.host import systemd
 from trialboot.host.door import Host
-from trialboot.host.netns import read_process_namespace
+from trialboot.host.netns import read_process_network_namespace
 from trialboot.host.output import print_line
 from trialboot.host.records import Record
 from trialboot.readers.cilium_nodes import read_cilium_nodes
@@ -52,7 +52,9 @@ _NODE: Final = Door(index=0, gateway="")
 """No fixed link or gateway: the node's pings follow its routes."""
 
 
-def run_proof_in_service(host: Host, config: Config, order: PingOrder) -> Proof | Unknown | None:
+def run_proof_via_systemd_service(
+    host: Host, config: Config, order: PingOrder
+) -> Proof | Unknown | None:
     """Start the service that sends the packets, and return its result; None if none are wanted.
 
     Pings that could not be sent do not count against a boot, because the operator did not ask for
@@ -120,8 +122,10 @@ def _send_pings(
     seconds = min(config.prove.seconds, _MAX_PING_SECONDS)
     endpoints = {pod.link: pod.namespace for pod in pods}
     errors: dict[tuple[str, Way], str] = {}
-    for sender, ways in probes_by_sender(plan).items():
-        namespace = endpoints[sender] if sender else read_process_namespace(host, os.getpid())
+    for sender, ways in group_probes_by_sender(plan).items():
+        namespace = (
+            endpoints[sender] if sender else read_process_network_namespace(host, os.getpid())
+        )
         answered = probe_from_namespace(host, namespace, _NODE, ways, seconds)
         if isinstance(answered, Answered):
             errors |= zip(((sender, way) for way in ways), answered.errors, strict=True)

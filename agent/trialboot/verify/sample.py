@@ -10,19 +10,19 @@ from trialboot.readers.cni.inventory import read_cni_inventory
 from trialboot.readers.host_state import read_host_state
 
 
-def sample_host(host: Host) -> Observation:
+def take_host_sample(host: Host) -> Observation:
     """Take one sample. A part that cannot be read is Unknown; the others are not affected."""
     return Observation(
-        network=sample_network(host),
+        network=take_network_sample(host),
         cni=read_cni_inventory(host),
         modules=network_sysctls_and_modules.read_network_modules(host),
         host=read_host_state(host),
     )
 
 
-def sample_network(host: Host) -> Network:
+def take_network_sample(host: Host) -> Network:
     """Return what netlink, bpf(2) and /proc/sys show of the network."""
-    seen = network.read_network(host, ebpf.read_attachments(host))
+    seen = network.read_network(host, ebpf.read_bpf_attachments(host))
     if isinstance(seen.links, Unknown):
         return replace(seen, sysctls=seen.links)
     names = tuple(link.name for link in seen.links)

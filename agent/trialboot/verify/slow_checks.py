@@ -13,11 +13,11 @@ from trialboot.core.verify.operator_checks import combine_operator_checks
 from trialboot.core.verify.ping_plan import (
     PingOrder,
     build_ping_request,
-    describe_untried_groups,
+    describe_untried_ping_groups,
     is_waiting_for_dns_pods,
 )
 from trialboot.core.verify.pings import Group, ping_group_subjects
-from trialboot.core.verify.proof import TARGETS, Proof, answers_by_traffic_kind, check_active_proof
+from trialboot.core.verify.proof import TARGETS, Proof, check_active_proof, judge_each_traffic_kind
 from trialboot.core.verify.verdict import NOT_TRIED, Check, CheckAnswer, Verdict
 from trialboot.host.door import Host
 from trialboot.verify import operator_checks
@@ -66,7 +66,9 @@ class SlowChecks:
         waiting = any(map(_is_waiting_for_pods_or_agent, others))
         passed = self._last and all(check.answer is CheckAnswer.PASS for check in self._last)
         if due and (not passed or (self._was_waiting and not waiting)):
-            operator = combine_operator_checks(operator_checks.run_checks_in_service(self._host))
+            operator = combine_operator_checks(
+                operator_checks.run_checks_via_systemd_service(self._host)
+            )
             self._last, self._was_waiting = (operator, self._run_proof_check(cluster)), waiting
         elif self._last:
             operator, proof = self._last
@@ -77,7 +79,7 @@ class SlowChecks:
 
     def _run_proof_check(self, cluster: ClusterView | Unknown | None) -> Check:
         self._order = build_ping_request(cluster, self._ignore)
-        proof = proving.run_proof_in_service(self._host, self._config, self._order)
+        proof = proving.run_proof_via_systemd_service(self._host, self._config, self._order)
         before = proving.load_reached_targets(self._host)
         check = _with_skipped_probe_notes(
             check_active_proof(proof, before), proof, self._config.prove
@@ -88,12 +90,14 @@ class SlowChecks:
             # Its pods were going away. They may be unable to start until this node is uncordoned.
             self._silent -= set(ping_group_subjects(Group.DNS))
         if isinstance(proof, Unknown):
-            return self._mark_undecided_if_unrecovered(check, {})
-        check = self._mark_undecided_if_unrecovered(check, answers_by_traffic_kind(proof, before))
+            return self._mark_undecided_if_failed_earlier(check, {})
+        check = self._mark_undecided_if_failed_earlier(
+            check, judge_each_traffic_kind(proof, before)
+        )
         if not self._config.prove.pings or proof.untried:
             return check
         known = empty_if_unknown(before or ())
-        groups = describe_untried_groups(proof.pings, cluster, known, self._ignore)
+        groups = describe_untried_ping_groups(proof.pings, cluster, known, self._ignore)
         check = replace(check, untried=(*check.untried, *groups))
         if check.answer is CheckAnswer.PASS and is_waiting_for_dns_pods(
             cluster, known, self._ignore
@@ -102,7 +106,7 @@ class SlowChecks:
             return replace(check, answer=CheckAnswer.NO_VERDICT, reasons=reasons, waits=True)
         return check
 
-    def _mark_undecided_if_unrecovered(
+    def _mark_undecided_if_failed_earlier(
         self, check: Check, answers: Mapping[str, CheckAnswer]
     ) -> Check:
         """Return the check, undecided if traffic that failed earlier has not succeeded since."""

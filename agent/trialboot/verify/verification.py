@@ -15,9 +15,9 @@ from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.checks import (
     check_basic_network_health,
     compare_with_contract,
-    missing_modules,
+    find_missing_network_modules,
 )
-from trialboot.core.verify.cluster_checks import mark_checks_as_waiting
+from trialboot.core.verify.cluster_checks import mark_unmet_checks_as_waiting
 from trialboot.core.verify.cluster_view import ClusterView
 from trialboot.core.verify.cni import REFUSAL
 from trialboot.core.verify.comparison import has_cni_changed
@@ -36,34 +36,34 @@ from trialboot.core.verify.reach import (
     check_api_server,
     excuse_control_plane_outage,
     mark_if_cause_is_external,
-    mark_packet_loss_as_certain,
+    mark_unexplained_packet_loss_certain,
 )
 from trialboot.core.verify.running import (
     check_agents_without_contract,
     check_cni_agents,
     check_processes_running,
     check_units_running,
+    find_refusals_of_missing_programs,
+    find_unreported_refusals,
     is_unit_unhealthy,
-    refusals_for_missing_programs,
-    unreported_refusals,
 )
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, is_check_idle, make_check
 from trialboot.core.words import Outcome, Phase
 from trialboot.features.load_test import load_test
 from trialboot.features.load_test.rules.result import (
     Manifest,
-    downgrade_harmless_refusal,
+    downgrade_harmless_refusal_to_note,
     format_verifier_limit_warning,
 )
 from trialboot.host.door import Host
 from trialboot.readers import units
 from trialboot.readers.cni.inventory import read_cni_inventory
 from trialboot.readers.cni.logs import read_verifier_kernel_warnings
-from trialboot.readers.network import trigger_gateway_resolution
+from trialboot.readers.network import trigger_gateway_mac_resolution
 from trialboot.verify.amendments import read_contract_amendments
 from trialboot.verify.cluster_poll import ClusterPoller
 from trialboot.verify.contract_store import is_contract_for_replaced_cni, load_newest_contract
-from trialboot.verify.sample import sample_host
+from trialboot.verify.sample import take_host_sample
 from trialboot.verify.slow_checks import SlowChecks
 from trialboot.writers import store
 
@@ -80,7 +80,7 @@ class PendingVerdict(NamedTuple):
     deadline: float
 
     @property
-    def awaited(self) -> str:
+    def waiting_summary(self) -> str:
         """The checks for which the verdict waits, and the first reason of each."""
         waiting = (
             check
@@ -91,7 +91,7 @@ class PendingVerdict(NamedTuple):
         return f"waiting for {reasons}" if reasons else "passing, settling"
 
     def __str__(self) -> str:
-        return f"{self.sample.at:.0f} s of {self.deadline:.0f} s: {self.awaited}"
+        return f"{self.sample.at:.0f} s of {self.deadline:.0f} s: {self.waiting_summary}"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -113,7 +113,7 @@ class Baseline:
     """The last verdict on this boot; None if there is none, or it is not known."""
 
 
-def read_baseline(host: Host, config: Config) -> Baseline:
+def read_verification_baseline(host: Host, config: Config) -> Baseline:
     """Read what this boot is compared with. Raises `ConfigError`."""
     decision = store.read_decision(host)
     trial = decision.trial if isinstance(decision, Decision) else Trial()
@@ -137,13 +137,13 @@ def read_baseline(host: Host, config: Config) -> Baseline:
         on_trial=on_trial,
         is_candidate=is_candidate,
         asks_cluster=delivered is not None
-        and (is_candidate or _candidate_never_reached_api(trial)),
+        and (is_candidate or _did_candidate_fail_cluster_check(trial)),
         answered_before=answered_before,
         before=trial.judged if trial.boot == host.boot_id() else None,
     )
 
 
-def _candidate_never_reached_api(trial: Trial) -> bool:
+def _did_candidate_fail_cluster_check(trial: Trial) -> bool:
     """Return whether this boot is compared with a candidate that never reached the API server."""
     return trial.phase is Phase.CONDEMNED and CheckName.CLUSTER in last_candidate_faults(trial)
 
@@ -152,13 +152,13 @@ def verify_this_boot(
     host: Host,
     config: Config,
     progress: Callable[[PendingVerdict], None],
-    look: Look = sample_host,
+    look: Look = take_host_sample,
 ) -> tuple[Judgement, Observation]:
     """Take samples until `judge_samples` returns a verdict. Raises `HostError`.
 
     Also returns the last sample: on a sound boot, the contract is learned from it.
     """
-    baseline = read_baseline(host, config)
+    baseline = read_verification_baseline(host, config)
     verdict, seen = _sample_until_verdict(host, config, baseline, progress, look)
     contract = baseline.contract
     if isinstance(contract, Contract):
@@ -167,10 +167,14 @@ def verify_this_boot(
         verdict = mark_if_cause_is_external(verdict, server, contract, seen)
     verdict = mark_untested_checks(verdict)
     if verdict.outcome is not Outcome.SOUND:
-        gone = missing_modules(contract, seen.modules) if isinstance(contract, Contract) else ()
+        gone = (
+            find_missing_network_modules(contract, seen.modules)
+            if isinstance(contract, Contract)
+            else ()
+        )
         modules = (f"module {name} was loaded and is not" for name in gone)
         splats = (f"the kernel wrote: {line}" for line in read_verifier_kernel_warnings(host))
-        logged = unreported_refusals(seen.cni, verdict.reasons)
+        logged = find_unreported_refusals(seen.cni, verdict.reasons)
         verdict = replace(verdict, evidence=(*verdict.evidence, *logged, *modules, *splats))
     if verdict.outcome is Outcome.WORSE:
         verdict = replace(verdict, refused_programs=_identify_refused_cni_programs(host, verdict))
@@ -220,25 +224,27 @@ def _sample_until_verdict(
     checks: tuple[Check, ...] = ()
     while True:
         seen = look(host)
-        view = cluster.view(is_cluster_node=was_ready or has_pod_network(seen.cni), last=checks)
+        view = cluster.poll_if_due(
+            is_cluster_node=was_ready or has_pod_network(seen.cni), last=checks
+        )
         at = host.monotonic() - began + credit  # the slow checks take none of the settling time
         links = {link.name for link in empty_if_unknown(seen.network.links)}
         # No link of the first sample is young: the node may have been up for long.
         seen = replace(seen, cluster=view, young=frozenset(links - known if known else ()))
         known |= links
-        checks, failures = run_sample_checks(host, config, baseline, seen, failures)
-        checks += mark_packet_loss_as_certain(
-            slow_checks.run_if_due(mark_checks_as_waiting(checks), view),
-            mark_checks_as_waiting(checks),
+        checks, failures = run_checks_on_sample(host, config, baseline, seen, failures)
+        checks += mark_unexplained_packet_loss_certain(
+            slow_checks.run_if_due(mark_unmet_checks_as_waiting(checks), view),
+            mark_unmet_checks_as_waiting(checks),
         )
-        refusals = refusals_for_missing_programs(checks, seen.cni)
+        refusals = find_refusals_of_missing_programs(checks, seen.cni)
         samples.append(Sample(at=at, checks=checks, refusals=refusals))
         verdict = judge_samples(samples, patience)
         if verdict is not None:
             return verdict, seen
         progress(PendingVerdict(samples[-1], patience.deadline))
         samples = samples[-_max_samples_to_keep(config) :]
-        trigger_gateway_resolution(seen.network)
+        trigger_gateway_mac_resolution(seen.network)
         host.sleep(config.verify.interval_seconds)
 
 
@@ -256,7 +262,7 @@ def _max_samples_to_keep(config: Config) -> int:
     return int(seconds / max(config.verify.interval_seconds, 0.1)) + 2
 
 
-def run_sample_checks(
+def run_checks_on_sample(
     host: Host,
     config: Config,
     baseline: Baseline,
@@ -281,7 +287,7 @@ def run_sample_checks(
     learned, failures = compare_with_contract(
         contract, seen, baseline.amendments, failures, on_trial=baseline.on_trial
     )
-    load = downgrade_harmless_refusal(
+    load = downgrade_harmless_refusal_to_note(
         load, learned, changed=has_cni_changed(contract.cni, current_cni_promise(seen.cni))
     )
     return (*learned, *running, load), failures

@@ -11,12 +11,12 @@ from typing import Final
 from trialboot.config import is_armed
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.drill import Order
-from trialboot.core.trial.drill_boot import DrillBootFacts, why_not_inject_failure
+from trialboot.core.trial.drill_boot import DrillBootFacts, why_failure_must_not_be_injected
 from trialboot.core.trial.values import Decision, Failure, Trial
 from trialboot.host.door import Host
 from trialboot.loaders import safety_facts
 from trialboot.nextboot.drill import ORDER
-from trialboot.nextboot.way_back import read_menu_of_writable_loader, why_known_good_damaged
+from trialboot.nextboot.way_back import read_menu_if_loader_writable, why_known_good_damaged
 from trialboot.readers import efi, kernel
 from trialboot.workers import service
 from trialboot.writers import failing, store
@@ -27,7 +27,7 @@ _JOURNAL_SECONDS: Final = 2.0
 """Seconds for journald to pass the announcement to the console; a panic would lose it."""
 _FAIL: Final = {
     Failure.PANIC: failing.trigger_kernel_panic,
-    Failure.HANG: failing.stop_all_processes,
+    Failure.HANG: failing.freeze_all_processes,
     Failure.NETWORK: failing.unbind_network_cards,
 }
 
@@ -37,9 +37,9 @@ def work(host: Host) -> None:
     decision = store.read_decision(host)
     trial = decision.trial if isinstance(decision, Decision) else decision
     order = ORDER.load(host)
-    why = why_not_inject_failure(_read_drill_facts(host, trial, order)) or why_known_good_damaged(
-        host, trial
-    )
+    why = why_failure_must_not_be_injected(
+        _read_drill_facts(host, trial, order)
+    ) or why_known_good_damaged(host, trial)
     if why or not isinstance(trial, Trial) or not trial.drill or not isinstance(order, Order):
         service.print_to_journal_and_console(f"the drill makes nothing fail: {why}")
         return
@@ -94,8 +94,8 @@ def _read_drill_facts(
         reset=safety_facts.read_reset_facts(
             host, running if isinstance(running, Unknown) else running.command_line
         ),
-        menu=read_menu_of_writable_loader(host),
-        boot_next=efi.read_boot_next(host),
+        menu=read_menu_if_loader_writable(host),
+        boot_next=efi.describe_efi_boot_next(host),
     )
 
 

@@ -20,7 +20,7 @@ from trialboot.host.output import print_error
 from trialboot.host.trees import copy_byte_range
 from trialboot.loaders.interface import Loader
 from trialboot.loaders.menu_files import menu_path_to_host_path
-from trialboot.loaders.systemd_boot_files import has_secure_boot
+from trialboot.loaders.systemd_boot_files import is_secure_boot_enabled
 from trialboot.writers import store
 from trialboot.writers.vault import boot_sets, remains
 from trialboot.writers.vault.boot_sets import BootSetSources
@@ -28,7 +28,9 @@ from trialboot.writers.vault.boot_sets import BootSetSources
 _UNPACKED: Final = f"{store.STATE}/unpacked"
 
 
-def keep_entry_boot_set(host: Host, loader: Loader, choice: Choice, cache: Cache) -> None:
+def store_entry_boot_set_in_vault(
+    host: Host, loader: Loader, choice: Choice, cache: Cache
+) -> None:
     """Keep what a menu entry boots. Raises `VaultError`."""
     boot_set = choice.boot_set
     if boot_set.fingerprint in boot_sets.list_kept_fingerprints(host):
@@ -38,17 +40,17 @@ def keep_entry_boot_set(host: Host, loader: Loader, choice: Choice, cache: Cache
     entry = next((each for each in loader.state().entries if each.id == choice.entry), None)
     if entry is None:
         raise VaultError(f"the boot menu has no entry «{choice.entry}» any more: nothing to keep")
-    with reraise_oserror_as(VaultError), _kernel_and_initrd_paths(host, entry) as files:
-        sources = _boot_set_sources_on_host(host, entry, files, boot_set.release)
-        _keep_boot_set_with_eviction(host, loader, boot_set, sources, cache)
+    with reraise_oserror_as(VaultError), _provide_kernel_and_initrd_files(host, entry) as files:
+        sources = _locate_boot_set_parts_on_host(host, entry, files, boot_set.release)
+        _store_boot_set_evicting_others(host, loader, boot_set, sources, cache)
 
 
-def _keep_boot_set_with_eviction(
+def _store_boot_set_evicting_others(
     host: Host, loader: Loader, boot_set: BootSet, sources: BootSetSources, cache: Cache
 ) -> None:
     """Keep a boot set. If space runs out, delete others, but never the one the menu boots."""
     try:
-        boot_sets.keep_boot_set(host, boot_set, sources, cache)
+        boot_sets.store_boot_set_in_vault(host, boot_set, sources, cache)
     except VaultRoomError as error:
         other = boot_set_to_evict(
             boot_sets.list_kept_fingerprints(host), boot_set.fingerprint, loader.state()
@@ -57,11 +59,11 @@ def _keep_boot_set_with_eviction(
             raise
         print_error(f"{error}; deleting the boot set {short_fingerprint(other)}")
         boot_sets.delete_boot_set(host, other, cache)
-        _keep_boot_set_with_eviction(host, loader, boot_set, sources, cache)
+        _store_boot_set_evicting_others(host, loader, boot_set, sources, cache)
 
 
 @contextmanager
-def _kernel_and_initrd_paths(host: Host, entry: MenuEntry) -> Iterator[list[str]]:
+def _provide_kernel_and_initrd_files(host: Host, entry: MenuEntry) -> Iterator[list[str]]:
     """Yield the paths of an entry's kernel and initrds. Those of a unified image are unpacked.
 
     Boot sets are compared by content, so the unpacked files are still the same boot set.
@@ -74,7 +76,7 @@ def _kernel_and_initrd_paths(host: Host, entry: MenuEntry) -> Iterator[list[str]
     if entry.image is None:
         yield files
         return
-    if has_secure_boot(host):
+    if is_secure_boot_enabled(host):
         raise VaultError(
             f"«{entry.id}» is a unified image, and Secure Boot is on: its kernel need not boot "
             "apart from it, so it is not kept"
@@ -96,7 +98,7 @@ def why_entry_file_missing(host: Host, entry: MenuEntry) -> str:
     return next((path.why for path in paths if isinstance(path, Unknown)), "")
 
 
-def _boot_set_sources_on_host(
+def _locate_boot_set_parts_on_host(
     host: Host, entry: MenuEntry | None, files: list[str], release: str
 ) -> BootSetSources:
     """Return where the parts of a boot set are now: these files, and the packages' own trees."""
@@ -141,15 +143,19 @@ def _rebuild_from_intact_parts(
     """Keep a boot set from the vault and an entry's files; return which parts neither has."""
     with ExitStack() as stack:
         try:
-            files = stack.enter_context(_kernel_and_initrd_paths(host, entry)) if entry else [""]
+            files = (
+                stack.enter_context(_provide_kernel_and_initrd_files(host, entry))
+                if entry
+                else [""]
+            )
         except (VaultError, OSError) as error:
             return str(error)
         places = (
-            remains.boot_set_sources_in_vault(host, boot_set),
-            _boot_set_sources_on_host(host, entry, files, boot_set.release),
+            remains.locate_boot_set_parts_in_vault(host, boot_set),
+            _locate_boot_set_parts_on_host(host, entry, files, boot_set.release),
         )
         sources = remains.find_intact_sources(host, boot_set, places, hashes)
         if isinstance(sources, Unknown):
             return sources.why
-        _keep_boot_set_with_eviction(host, loader, boot_set, sources, hashes)
+        _store_boot_set_evicting_others(host, loader, boot_set, sources, hashes)
     return ""

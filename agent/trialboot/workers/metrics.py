@@ -6,7 +6,7 @@ descriptor 3 (sd_listen_fds(3)).
 
 import socket
 
-from trialboot.report.metrics_server import serve
+from trialboot.report.metrics_server import serve_metrics_forever
 
 PAGE = "/run/trialboot/metrics.prom"
 FIRST_SOCKET = 3
@@ -20,4 +20,4 @@ def read_metrics_page() -> bytes:
 
 
 if __name__ == "__main__":
-    serve(socket.socket(fileno=FIRST_SOCKET), read_metrics_page)
+    serve_metrics_forever(socket.socket(fileno=FIRST_SOCKET), read_metrics_page)

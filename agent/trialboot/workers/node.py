@@ -80,7 +80,7 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
             name,
             desired,
             boot=boot,
-            done=_events_not_to_retry(before, desired).union(sent),
+            done=_refused_event_keys(before, desired).union(sent),
             drain=cache(lambda: _poll_drain_progress(host, api, name)),
             summary=summary,
             has_left=summary is None,
@@ -110,7 +110,7 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
         raise RefusedError(why)
 
 
-def remove_labels_and_condition(host: Host) -> None:
+def remove_node_labels_and_condition(host: Host) -> None:
     """Remove our labels and our condition from the Node, in one brief attempt. Never raises."""
     try:
         config = read_config(host).node
@@ -209,7 +209,7 @@ def _poll_drain_progress(host: Host, api: Api, name: str) -> DrainProgress:
     )
 
 
-def _events_not_to_retry(before: object, desired: DesiredState) -> frozenset[str]:
+def _refused_event_keys(before: object, desired: DesiredState) -> frozenset[str]:
     """Return the Events not to retry: the desired state was delivered, so they were refused.
 
     They are sent again with the next desired state.
@@ -225,7 +225,7 @@ def _record_api_reachability(host: Host, api: Api) -> Iterator[None]:
     if isinstance(before, ApiServer) and before.answered:
         yield
         return
-    address = api.server
+    address = api.server_url
     server = ApiServer(address=address, answered=False, is_own=_is_local_api_server(host, address))
     service.save_if_possible(lambda: store.API_SERVER.save(host, server))
     try:

@@ -41,7 +41,7 @@ from trialboot.host.hashes import Cache
 from trialboot.host.output import print_error
 from trialboot.loaders import inherited, own_entry
 from trialboot.loaders.choice import NO_ENTRY, find_loader_to_unpin, loader_for_menu
-from trialboot.loaders.entries import check_bootable
+from trialboot.loaders.entries import require_bootable_entry
 from trialboot.loaders.errors import raise_if_unknown
 from trialboot.loaders.interface import Loader
 from trialboot.loaders.menu_files import read_menu
@@ -51,8 +51,8 @@ from trialboot.nextboot.waiting import needs_fleet_permission
 from trialboot.readers.critical_work import find_running_critical_work
 from trialboot.workers import service
 from trialboot.workers.keeping import (
-    keep_entry_boot_set,
     repair_kept_boot_set,
+    store_entry_boot_set_in_vault,
     why_entry_file_missing,
 )
 from trialboot.writers import apt_protection, hash_cache, store
@@ -72,9 +72,9 @@ def work(host: Host) -> None:
     if not isinstance(decision, Decision):
         # Without it no boot set would count as needed, and all would be deleted.
         raise StoreError(decision.why if decision else "there is no record of what to do")
-    actions = pinning.leading_pin_worker_actions(decision)
-    if partition := way_back.unmounted_boot_partition(host):
-        _perform_actions_while_unmounted(host, partition, decision.trial, actions)
+    actions = pinning.next_pin_worker_batch(decision)
+    if partition := way_back.find_unmounted_boot_partition(host):
+        _perform_actions_with_boot_unmounted(host, partition, decision.trial, actions)
         return
     gives_back = pinning.has_unpin_action(actions)
     find = find_loader_to_unpin if gives_back else loader_for_menu
@@ -85,9 +85,9 @@ def work(host: Host) -> None:
     loaded = dict(cache)
     _remove_inherited_kernel_arguments(host)
     with suppress(OSError):  # a vault that cannot be read is reported when it is needed
-        _unshare_kept_initrds(host, decision.trial)
+        _copy_hard_linked_kept_initrds(host, decision.trial)
     if not one_shot.should_keep_waiting_record(decision.trial):
-        _delete_waiting_record(host)
+        _delete_waiting_one_shot_record(host)
     for action in actions:
         _perform_action_with_fallback(host, loader, decision.trial, action, cache)
     with suppress(OSError):  # the next run tries again
@@ -97,7 +97,7 @@ def work(host: Host) -> None:
             hash_cache.save(host, cache)
 
 
-def _perform_actions_while_unmounted(
+def _perform_actions_with_boot_unmounted(
     host: Host, partition: str, trial: Trial, actions: Sequence[Action]
 ) -> None:
     """Perform actions although the boot loader's files are not mounted."""
@@ -106,7 +106,7 @@ def _perform_actions_while_unmounted(
         if refusal := pinning.unmounted_partition_error(action, lost):
             raise refusal
         if isinstance(action, Secure):
-            _check_no_critical_work(host)
+            _raise_if_critical_work_running(host)
         if why := way_back.why_rollback_unsafe_without_menu(host, trial.known_good):
             raise LoaderError(f"{lost}, and {rollback_check.uncertain_restart_message(why)}")
         print_error(f"{lost}: a restart ends on the known-good, as the last shutdown saw")
@@ -124,7 +124,7 @@ def _remove_inherited_kernel_arguments(host: Host) -> None:
         print_error(f"it still has arguments inherited from the known-good: {error}")
 
 
-def _unshare_kept_initrds(host: Host, trial: Trial) -> None:
+def _copy_hard_linked_kept_initrds(host: Host, trial: Trial) -> None:
     """Copy kept initrds that are hard links, if dracut is new here and would write into them."""
     for fingerprint in pinning.sort_known_good_first(
         boot_sets.list_kept_fingerprints(host), trial
@@ -136,7 +136,7 @@ def _unshare_kept_initrds(host: Host, trial: Trial) -> None:
 def _delete_unneeded_boot_sets(host: Host, trial: Trial, cache: Cache) -> None:
     """Delete the boot sets that the trial no longer needs."""
     needed = pinning.boot_sets_to_keep(trial)
-    for fingerprint in boot_sets.list_all_fingerprints(host):
+    for fingerprint in boot_sets.list_fingerprints_with_any_files(host):
         if fingerprint not in needed:
             with suppress(VaultError):  # the next run tries again
                 boot_sets.delete_boot_set(host, fingerprint, cache)
@@ -155,7 +155,7 @@ def _perform_action_with_fallback(
             reset_boot_marks(host)
             print_error(f"somebody has set «{other}» to boot once meanwhile: our one-shot waits")
             return
-        if waiting := one_shot.waiting_record_if_deferred(
+        if waiting := one_shot.waiting_record_if_needs_permission(
             trial, asks=needs_fleet_permission(host)
         ):
             loader.clear_one_shot()  # like a one-shot that is set at once, it replaces any other
@@ -169,7 +169,7 @@ def _perform_action_with_fallback(
         raise VaultError(f"{error}{_unpin_if_default_is_broken(host, loader, trial)}") from error
 
 
-def _delete_waiting_record(host: Host) -> None:
+def _delete_waiting_one_shot_record(host: Host) -> None:
     """Delete the waiting one-shot. A failure is harmless: a reboot only tries what is armed."""
     service.save_if_possible(lambda: store.WAITING.remove(host))
 
@@ -178,7 +178,9 @@ def perform_action(host: Host, loader: Loader, action: Action, cache: Cache) -> 
     """Perform one action, which may be done twice. Hashes of files are added to the cache."""
     match action:
         case Keep(boot_set, entry):
-            keep_entry_boot_set(host, loader, Choice(entry=entry, boot_set=boot_set), cache)
+            store_entry_boot_set_in_vault(
+                host, loader, Choice(entry=entry, boot_set=boot_set), cache
+            )
         case PinKnownGood(boot_set):
             boot_sets.verify_kept_boot_set(host, boot_set.fingerprint)
             _pin_kept_boot_set(host, loader, boot_set)
@@ -200,9 +202,9 @@ def _perform_loader_action(host: Host, loader: Loader, action: Action) -> None:
             reset_boot_marks(host)
             loader.boot_once(entry)
         case ForgetOnce(spent=True):
-            _clear_spent_one_shot(loader)
+            _clear_used_one_shot(loader)
         case ForgetOnce():
-            _delete_waiting_record(host)
+            _delete_waiting_one_shot_record(host)
             loader.clear_one_shot()
         case Unpin():
             _unpin_boot_loader(host, loader)
@@ -240,9 +242,9 @@ def _repair_known_good(host: Host, loader: Loader, boot_set: BootSet, cache: Cac
         # All five steps run even if one fails: without its modules it still has its initrd.
         stack.callback(_pin_kept_boot_set, host, loader, boot_set)
         stack.callback(own_files.copy_hard_linked_initrds, host, boot_set.fingerprint)
-        stack.callback(linked_modules.keep_symlinked_modules, host, boot_set, cache)
+        stack.callback(linked_modules.add_symlinked_modules_to_vault, host, boot_set, cache)
         stack.callback(second_initrd.compress_if_misaligned, host, boot_set.fingerprint)
-        restored = module_trees.restore_modules(host, boot_set, cache)
+        restored = module_trees.restore_missing_modules(host, boot_set, cache)
         if restored:
             print_error(restored)
 
@@ -257,8 +259,8 @@ def _unpin_if_default_is_broken(host: Host, loader: Loader, trial: Trial) -> str
         if not _find_missing_known_good_file(host, menu):
             return ""
         own = raise_if_unknown(resolve_wanted_entry(menu)).entry
-        check_bootable(host, own)
-        _perform_loader_action(host, loader, pinning.one_shot_cleanup_before_unpin(trial))
+        require_bootable_entry(host, own)
+        _perform_loader_action(host, loader, pinning.make_one_shot_cleanup_action(trial))
         loader.remove()
     except LoaderError as error:
         return f"; the default names a file that is gone, and stays: {error}"
@@ -267,11 +269,11 @@ def _unpin_if_default_is_broken(host: Host, loader: Loader, trial: Trial) -> str
 
 def _find_missing_known_good_file(host: Host, menu: Menu) -> str:
     """Return which file of our entry is missing, if that entry boots next; or an empty string."""
-    ours = pinning.known_good_entry_if_next(menu)
+    ours = pinning.known_good_entry_if_boots_next(menu)
     return why_entry_file_missing(host, ours) if ours else ""
 
 
-def _clear_spent_one_shot(loader: Loader) -> None:
+def _clear_used_one_shot(loader: Loader) -> None:
     """Delete the remains of a one-shot that has booted."""
     try:
         if one_shot.may_clean_up_one_shot(loader.state()):
@@ -288,7 +290,7 @@ def _ensure_known_good_boots_next(host: Host, loader: Loader, boot_set: BootSet)
     Damaged files (`VaultError`) always prevent the reboot, because whatever would boot instead has
     not proven itself. After a failed write, what is on disk decides.
     """
-    _check_no_critical_work(host)
+    _raise_if_critical_work_running(host)
     if pinning.is_menu_empty(
         loader.state()
     ):  # not a VaultError, which would end all rollback attempts
@@ -304,11 +306,11 @@ def _ensure_known_good_boots_next(host: Host, loader: Loader, boot_set: BootSet)
     kept = parts.boot_files(host, boot_set.fingerprint)
     edits = own_entry.find_foreign_edits_in_menu(host, menu, kept) if failed else ()
     faults = (_find_missing_known_good_file(host, menu), *edits)
-    if why := rollback_check.why_restart_may_miss_boot_set(menu, boot_set, faults):
+    if why := rollback_check.why_restart_may_not_load_boot_set(menu, boot_set, faults):
         raise LoaderError(why)
 
 
-def _check_no_critical_work(host: Host) -> None:
+def _raise_if_critical_work_running(host: Host) -> None:
     """Raise `HostError` if a reset would interrupt other work."""
     if why := rollback_check.why_rollback_waits(find_running_critical_work(host)):
         raise HostError(why)

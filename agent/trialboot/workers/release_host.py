@@ -5,7 +5,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import Menu
 from trialboot.core.trial import removal
 from trialboot.host.door import Host
-from trialboot.loaders.choice import find_loader_to_unpin, is_writable_loader
+from trialboot.loaders.choice import can_trialboot_write_loader, find_loader_to_unpin
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
 from trialboot.loaders.menu_files import read_menu
 from trialboot.workers import service
@@ -32,7 +32,7 @@ def _request_repin_after_reinstall(host: Host) -> None:
 
 def _restore_boot_loader(host: Host) -> None:
     menu = read_menu(host)
-    if isinstance(menu, Menu) and not is_writable_loader(menu):
+    if isinstance(menu, Menu) and not can_trialboot_write_loader(menu):
         return  # we have only read this loader
     loader = find_loader_to_unpin(host, menu)
     if isinstance(loader, Unknown):
@@ -46,4 +46,6 @@ def _restore_boot_loader(host: Host) -> None:
 
 def _was_ever_armed(host: Host) -> bool:
     """Return whether this host was ever armed; if not, its loader contains nothing of ours."""
-    return removal.may_have_pinned(store.read_decision(host)) or host.exists(KNOWN_GOOD_FILE)
+    return removal.may_have_pinned_known_good(store.read_decision(host)) or host.exists(
+        KNOWN_GOOD_FILE
+    )

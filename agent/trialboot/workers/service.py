@@ -18,19 +18,19 @@ def run_worker_main(worker: str, work: Callable[[Host], None]) -> int:
         work(host)
     except TrialbootError as error:
         print_error(str(error))
-        _store_trouble(host, worker, error, str(error))
+        _store_worker_failure(host, worker, error, str(error))
         return error.exit_code
     except OSError as error:  # a disk error, for example; the message names the file
         print_error(str(error))
-        _store_trouble(host, worker, error, str(error))
+        _store_worker_failure(host, worker, error, str(error))
         return HostError.exit_code
     except Exception as error:  # a bug in trialboot: «failed» alone would help nobody
-        _store_trouble(host, worker, error, f"a fault in trialboot: {error!r}")
+        _store_worker_failure(host, worker, error, f"a fault in trialboot: {error!r}")
         raise
     return 0
 
 
-def _store_trouble(host: Host, worker: str, error: Exception, why: str) -> None:
+def _store_worker_failure(host: Host, worker: str, error: Exception, why: str) -> None:
     trouble = store.Trouble(kind=type(error).__name__, why=why)
     if isinstance(error, VaultRoomError):
         trouble = replace(trouble, place=error.place, lacks=error.lacks)

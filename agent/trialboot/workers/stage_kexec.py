@@ -38,7 +38,7 @@ def work(
     unstage: Callable[[], None] = kexec_load.unstage_kernel,
 ) -> None:
     """Stage the candidate that is to be booted once, or print why this is an ordinary reboot."""
-    if KexecCarrier(host).read_once() == "":
+    if KexecCarrier(host).read_one_shot_entry() == "":
         return
     entry = select_kexec_entry(_read_kexec_facts(host))
     try:
@@ -46,7 +46,7 @@ def work(
         if isinstance(token, Unknown):
             service.print_to_journal_and_console(f"an ordinary reboot: {token.why}")
             return
-        _write_mark_and_delete_one_shot(host, token, unstage)
+        _write_boot_mark_and_clear_one_shot(host, token, unstage)
     except OSError as error:
         raise HostError(f"an ordinary reboot: kexec cannot load the candidate: {error}") from error
     service.print_to_journal_and_console("the candidate is staged: this reboot starts it by kexec")
@@ -73,7 +73,7 @@ def _read_firmware_next_boot(host: Host) -> str | Unknown:
     except OSError as error:
         return Unknown(f"OsIndications: {error.strerror}")
     setup = int.from_bytes(indications[:8], "little") & _FIRMWARE_SETUP
-    return "the firmware's setup" if setup else efi.read_boot_next(host)
+    return "the firmware's setup" if setup else efi.describe_efi_boot_next(host)
 
 
 def _load_candidate_kernel(
@@ -92,12 +92,14 @@ def _load_candidate_kernel(
     return token
 
 
-def _write_mark_and_delete_one_shot(host: Host, token: str, unstage: Callable[[], None]) -> None:
+def _write_boot_mark_and_clear_one_shot(
+    host: Host, token: str, unstage: Callable[[], None]
+) -> None:
     """Write the mark, then delete the one-shot. On failure undo the staging: it still waits."""
     mark = host.path(MARK)
     try:
         mark.write_bytes(b"")
-        KexecCarrier(host).consume(token)
+        KexecCarrier(host).consume_one_shot(token)
     except (LoaderError, OSError):
         mark.unlink(missing_ok=True)
         unstage()

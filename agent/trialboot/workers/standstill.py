@@ -13,7 +13,7 @@ from typing import Final
 from trialboot.config import is_armed
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
-from trialboot.core.trial.standstill import StuckBootFacts, why_not_reboot_stalled_boot
+from trialboot.core.trial.standstill import StuckBootFacts, why_no_reboot_after_stall
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.host.door import Host
 from trialboot.loaders.one_shots.kexec import KexecCarrier
@@ -31,7 +31,7 @@ _DAEMON: Final = "trialbootd.service"
 
 def work(host: Host) -> None:
     """Announce the reboot, wait, and reboot; or print why there is no reboot."""
-    why = _why_not_reboot(host)
+    why = _why_reboot_not_allowed(host)
     if why:
         service.print_to_journal_and_console(
             f"this boot is stuck, and trialboot does nothing: {why}"
@@ -42,7 +42,7 @@ def work(host: Host) -> None:
         f"into the known-good. To stay here: systemctl stop {UNIT}"
     )
     host.sleep(GRACE)
-    why = _why_not_reboot(host)  # an operator may have solved the problem meanwhile
+    why = _why_reboot_not_allowed(host)  # an operator may have solved the problem meanwhile
     if why:
         service.print_to_journal_and_console(f"no reboot: {why}")
         return
@@ -50,32 +50,32 @@ def work(host: Host) -> None:
     power.reboot_without_logind(host)
 
 
-def _why_not_reboot(host: Host) -> str:
+def _why_reboot_not_allowed(host: Host) -> str:
     decision = store.read_decision(host)
     trial = decision.trial if isinstance(decision, Decision) else decision
     running = kernel.read_running_kernel_info(host)
     out_of_reach = None
-    if isinstance(trial, Trial) and way_back.unmounted_boot_partition(host):
+    if isinstance(trial, Trial) and way_back.find_unmounted_boot_partition(host):
         out_of_reach = way_back.why_rollback_unsafe_without_menu(host, trial.known_good)
     now = StuckBootFacts(
         armed=is_armed(host),
         trial=trial,
         kernel=running,
         by_kexec=_is_foreign_kexec_boot(host, running),
-        menu=way_back.read_menu_of_writable_loader(host),
-        boot_next=efi.read_boot_next(host),
+        menu=way_back.read_menu_if_loader_writable(host),
+        boot_next=efi.describe_efi_boot_next(host),
         judged_here=startup.is_unit_active(host, _DAEMON) is True,
         came_up=startup.has_finished_booting(host),
         password_asked=startup.is_password_prompt_pending(host),
-        at_work=_read_critical_work(host),
+        at_work=_describe_running_critical_work(host),
         out_of_reach=out_of_reach,
     )
-    return why_not_reboot_stalled_boot(now) or (
+    return why_no_reboot_after_stall(now) or (
         way_back.why_known_good_damaged(host, trial) if out_of_reach is None else ""
     )
 
 
-def _read_critical_work(host: Host) -> str | Unknown:
+def _describe_running_critical_work(host: Host) -> str | Unknown:
     """Return the work that a reset would interrupt; empty if there is none."""
     updating = startup.is_offline_update_boot(host)
     if isinstance(updating, Unknown):
@@ -87,7 +87,7 @@ def _is_foreign_kexec_boot(host: Host, running: Kernel | Unknown) -> bool | Unkn
     """Return whether a kexec that is not ours started this boot."""
     if isinstance(running, Unknown):
         return running
-    is_ours = KexecCarrier(host).has_started(running)
+    is_ours = KexecCarrier(host).has_started_kernel_by_kexec(running)
     return is_ours if isinstance(is_ours, Unknown) else running.by_kexec and not is_ours
 
 

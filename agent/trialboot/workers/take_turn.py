@@ -35,7 +35,7 @@ from trialboot.nextboot.boot_marks import (
 )
 from trialboot.nextboot.detail import HashingContext, read_boot_set
 from trialboot.nextboot.waiting import is_candidate_waiting, needs_fleet_permission
-from trialboot.readers.efi import read_boot_next
+from trialboot.readers.efi import describe_efi_boot_next
 from trialboot.readers.startup import read_next_boot_maintenance_task
 from trialboot.workers import service
 from trialboot.writers import hash_cache, store
@@ -51,20 +51,20 @@ def work(host: Host) -> None:
     found = read_writable_loader_and_menu(host)
     if isinstance(found, Unknown):
         asks, waits = needs_fleet_permission(host), is_candidate_waiting(host, decision.trial)
-        if shutdown.requires_readable_loader(decision, asks=asks, waits=waits):
+        if shutdown.must_loader_be_readable(decision, asks=asks, waits=waits):
             raise LoaderError(f"what this reboot boots is not known: {found.why}")
         return
     loader, menu = found
     if not has_unpin_action(decision.todo):
-        menu = ensure_known_good_default(host, loader, menu, decision.trial)
+        menu = ensure_known_good_is_default(host, loader, menu, decision.trial)
     menu = _clear_guard_if_entry_changed(host, loader, menu, decision.trial)
     menu = _update_candidate_one_shot(
         host, loader, menu, decision, answer if isinstance(answer, Asked) else None
     )
-    service.save_if_possible(lambda: _record_expected_boot(host, menu, decision.trial))
+    service.save_if_possible(lambda: _record_expected_next_boot(host, menu, decision.trial))
 
 
-def ensure_known_good_default(host: Host, loader: Loader, menu: Menu, trial: Trial) -> Menu:
+def ensure_known_good_is_default(host: Host, loader: Loader, menu: Menu, trial: Trial) -> Menu:
     """Restore the known-good as the default if that was changed; return the resulting menu.
 
     If restoring it fails, the shutdown continues, and the console shows why.
@@ -111,7 +111,9 @@ def _update_candidate_one_shot(
             decision=decision,
             answer=answer,
             once=resolve_one_shot_entry_id(menu),
-            against_default=shutdown.why_wrong_default(menu, decision.trial.known_good),
+            against_default=shutdown.why_default_may_not_be_known_good(
+                menu, decision.trial.known_good
+            ),
             loads=_candidate_entry_fingerprint(host, menu, candidate, answer),
             needed_by=_why_next_boot_is_reserved(host),
             learned=decision.trial.boot == host.boot_id(),
@@ -125,13 +127,13 @@ def _update_candidate_one_shot(
 
 def _why_next_boot_is_reserved(host: Host) -> str:
     """Return what needs the next boot for other work; empty if nothing does."""
-    by_firmware = read_boot_next(host)
+    by_firmware = describe_efi_boot_next(host)
     if isinstance(by_firmware, str) and by_firmware:
         return f"{by_firmware}, which the firmware starts first,"
     return read_next_boot_maintenance_task(host)
 
 
-def _record_expected_boot(host: Host, menu: Menu, trial: Trial) -> None:
+def _record_expected_next_boot(host: Host, menu: Menu, trial: Trial) -> None:
     """Store which entry should boot next, if that is known."""
     boot = host.boot_id()
     before = read_boot_prediction(host, boot)
@@ -141,9 +143,12 @@ def _record_expected_boot(host: Host, menu: Menu, trial: Trial) -> None:
     if foretold is None:
         FORETOLD.remove(host)
         return
-    behind = way_back.verified_fallback_fingerprint(host, menu, trial.known_good)
+    behind = way_back.fallback_fingerprint_if_intact(host, menu, trial.known_good)
     save_boot_prediction(
-        host, replace(foretold, behind=behind, partitions=way_back.boot_partitions(host))
+        host,
+        replace(
+            foretold, behind=behind, partitions=way_back.list_boot_partition_mount_points(host)
+        ),
     )
 
 

@@ -4,14 +4,14 @@ import sys
 
 from trialboot.host.door import Host
 from trialboot.workers import service
-from trialboot.workers.node import remove_labels_and_condition
+from trialboot.workers.node import remove_node_labels_and_condition
 from trialboot.workers.release_host import restore_host_configuration
 
 
 def work(host: Host) -> None:
     """Give the boot loader and autoremove back, then delete our labels."""
     restore_host_configuration(host)
-    remove_labels_and_condition(host)
+    remove_node_labels_and_condition(host)
 
 
 if __name__ == "__main__":

@@ -16,7 +16,11 @@ from trialboot.host.door import Host
 from trialboot.host.output import print_line
 from trialboot.host.records import Record
 from trialboot.readers.ebpf_objects import read_bpf_objects
-from trialboot.report.progress import VerifyProgress, delete_progress, write_progress
+from trialboot.report.progress import (
+    VerifyProgress,
+    delete_verification_progress,
+    write_verification_progress,
+)
 from trialboot.report.rows import sort_kernel_refusals_first
 from trialboot.verify import contract_store, verification
 from trialboot.workers import service
@@ -47,13 +51,15 @@ def work(host: Host) -> None:
         host, config, partial(report_progress, host)
     )
     with suppress(OSError):
-        delete_progress(host)
+        delete_verification_progress(host)
     if mistake and judgement.verdict.outcome is not Outcome.WORSE:
         raise mistake
     objects = read_bpf_objects(host)
     with_headroom = verification.with_verifier_limit_notes(judgement, objects)
     store.JUDGEMENT.save(host, with_headroom)
-    service.save_if_possible(lambda: _learn_contract(host, judgement, observation))
+    service.save_if_possible(
+        lambda: _learn_contract_or_record_reason(host, judgement, observation)
+    )
     service.save_if_possible(lambda: contract_store.store_proof_if_sound(host, judgement))
     service.save_if_possible(lambda: NETWORK.save(host, observation))
     service.save_if_possible(lambda: EBPF.save(host, objects))
@@ -72,10 +78,12 @@ def report_progress(host: Host, pending: verification.PendingVerdict) -> None:
         if check.reasons or not (check.idle or is_check_idle(check))
     }
     with suppress(OSError):  # on a full disk it is still in the journal
-        write_progress(host, VerifyProgress(sample.at, deadline, checks))
+        write_verification_progress(host, VerifyProgress(sample.at, deadline, checks))
 
 
-def _learn_contract(host: Host, judgement: Judgement, observation: Observation) -> None:
+def _learn_contract_or_record_reason(
+    host: Host, judgement: Judgement, observation: Observation
+) -> None:
     contract = contract_store.learn_and_store_contract(host, judgement, observation)
     if isinstance(contract, Unknown):
         print_line(f"nothing was learned from this boot: {contract.why}")

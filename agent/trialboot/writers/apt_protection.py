@@ -40,7 +40,7 @@ def protect_kernel_packages(host: Host, release: str) -> None:
     path = host.path(FILE)
     with reraise_oserror_as(HostError, FILE):
         content = format_apt_config(
-            release, _find_owning_packages(host.path(_PACKAGE_LISTS), release)
+            release, _find_packages_owning_kernel_files(host.path(_PACKAGE_LISTS), release)
         )
         if not path.is_file() or path.read_bytes() != content:
             write_durably(path, content, mode=0o644)
@@ -71,7 +71,7 @@ def _escape_regex(name: str) -> str:
     return re.sub(r"([.+])", r"[\1]", name)
 
 
-def _find_owning_packages(lists: Path, release: str) -> tuple[str, ...]:
+def _find_packages_owning_kernel_files(lists: Path, release: str) -> tuple[str, ...]:
     """Return the packages that contain a release's kernel or modules but are not named after it.
 
     Raises `OSError`.

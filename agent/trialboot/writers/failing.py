@@ -21,7 +21,7 @@ def trigger_kernel_panic(host: Host) -> None:
     raise HostError("the kernel did not panic: /proc/sysrq-trigger has done nothing")
 
 
-def stop_all_processes(host: Host) -> None:
+def freeze_all_processes(host: Host) -> None:
     """Stop all processes for good, this one last. Raises `HostError` if systemd does not stop.
 
     systemd is stopped first, so that it stops feeding the watchdog. Signals do not stop PID 1; the

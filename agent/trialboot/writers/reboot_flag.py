@@ -20,7 +20,7 @@ _PACKAGE: Final = "trialboot\n"
 
 def is_reboot_requested_by_others(host: Host) -> bool:
     """Return whether somebody else asks for a reboot."""
-    return _path_or_symlink_exists(host, FLAG) and not _file_has_content(host, FLAG, _MESSAGE)
+    return _path_or_symlink_exists(host, FLAG) and not _file_content_equals(host, FLAG, _MESSAGE)
 
 
 def set_reboot_required(host: Host) -> None:
@@ -35,11 +35,11 @@ def set_reboot_required(host: Host) -> None:
 
 def clear_reboot_required(host: Host) -> None:
     """Withdraw the reboot request if it is ours. Raises `HostError`."""
-    if not _file_has_content(host, FLAG, _MESSAGE):
+    if not _file_content_equals(host, FLAG, _MESSAGE):
         return
     with reraise_oserror_as(HostError, f"{FLAG} cannot be deleted"):
         host.path(FLAG).unlink(missing_ok=True)
-        if _file_has_content(host, PACKAGES, _PACKAGE):
+        if _file_content_equals(host, PACKAGES, _PACKAGE):
             host.path(PACKAGES).unlink(missing_ok=True)
 
 
@@ -48,7 +48,7 @@ def _path_or_symlink_exists(host: Host, path: str) -> bool:
     return os.path.lexists(host.path(path))
 
 
-def _file_has_content(host: Host, path: str, text: str) -> bool:
+def _file_content_equals(host: Host, path: str, text: str) -> bool:
     try:
         return host.read_text(path) == text
     except HostError:

@@ -14,7 +14,10 @@ from trialboot.core.errors import StoreError
 from trialboot.core.facts import ApiServer, BootId, Package, Unknown
 from trialboot.core.gate.board import Asked, Membership, Waiting
 from trialboot.core.regex import regex
-from trialboot.core.trial.after_downgrade import is_placeholder_record, restore_set_aside_decision
+from trialboot.core.trial.after_downgrade import (
+    is_placeholder_record,
+    restore_pre_downgrade_decision,
+)
 from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.downtime import Absence
 from trialboot.core.trial.events import Judgement
@@ -144,7 +147,7 @@ def load_boot_ends(host: Host) -> Ends | None:
     return ends if isinstance(ends, Ends) else None
 
 
-def load_decision(host: Host) -> Decision:
+def load_or_recover_decision(host: Host) -> Decision:
     """Return the last decision, or a new one if there is none.
 
     A damaged one is restored from its copy. If neither can be read, it is set aside. Then this
@@ -184,7 +187,7 @@ def _recover_set_aside_decision(host: Host, decision: Decision) -> Decision:
     older = records.load_record_without_backup(host.path(named[1]), Decision, named[1])
     if not isinstance(older, Decision):
         return decision
-    again = restore_set_aside_decision(older, host.timestamp(), host.boot_id())
+    again = restore_pre_downgrade_decision(older, host.timestamp(), host.boot_id())
     with suppress(StoreError):  # on a full disk the next start recalls it once more
         save_decision(host, again)
     return again
@@ -203,7 +206,9 @@ def read_trial(host: Host) -> Trial:
 
 def save_desired_state(host: Host, desired: DesiredState) -> None:
     """Store the Node's desired state, with the Events that were not delivered before."""
-    notices = {notice.key: notice for notice in (*pending_notices(host), *desired.notices)}
+    notices = {
+        notice.key: notice for notice in (*load_undelivered_notices(host), *desired.notices)
+    }
     DESIRED.save(host, replace(desired, notices=tuple(notices.values())))
 
 
@@ -212,7 +217,7 @@ def load_desired_state(host: Host) -> DesiredState | Unknown | None:
     return DESIRED.load(host)
 
 
-def pending_notices(host: Host) -> tuple[Notice, ...]:
+def load_undelivered_notices(host: Host) -> tuple[Notice, ...]:
     """Return the desired Events that are not known to be delivered."""
     desired, delivered = load_desired_state(host), load_delivered_state(host)
     if not isinstance(desired, DesiredState):

@@ -19,16 +19,18 @@ MODULES = (
 )
 TESTS = ("tests/unit/loaders", "tests/unit/writers")
 EQUIVALENT = {
-    "loaders.grub.Grub._update_carrier: has_changed -> True": _SLOWER,
+    "loaders.grub.Grub._switch_to_preferred_carrier: has_changed -> True": _SLOWER,
     "loaders.grub.Grub._regenerate_menu: not fingerprint -> True": (
         "a draft with our entry never has the hash of the host's own menu, so it stays as it is"
     ),
-    "loaders.grub.Grub._check_entry_unmodified: isinstance(menu, Menu) -> True": _FOR_MYPY,
+    (
+        "loaders.grub.Grub._require_unmodified_known_good_entry: isinstance(menu, Menu) -> True"
+    ): _FOR_MYPY,
     (
         "loaders.inherited._strip_arguments_from_entry_file: without isinstance(clean, Unknown)"
     ): _FOR_MYPY,
     (
-        "loaders.inherited._warn_of_arguments_in_ukis: not any((path_exists(host, "
+        "loaders.inherited._iter_warnings_for_ukis: not any((path_exists(host, "
         "f'{folder}/{_IMAGES}') for folder in ESP_OR_BOOT)) -> False"
     ): _SLOWER,
     (

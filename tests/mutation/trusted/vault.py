@@ -22,7 +22,7 @@ _FOR_MYPY = "a part that was not found counts as lost before; it only narrows a 
 _FALSE = "None is false as well"
 _ROOT = "an empty path is the root folder, which exists, and never has the hash of a kept tree"
 _EQUIVALENT = {
-    "boot_sets.keep_boot_set: fingerprint in list_kept_fingerprints(host) -> True": (
+    "boot_sets.store_boot_set_in_vault: fingerprint in list_kept_fingerprints(host) -> True": (
         "verify refuses a boot set that is not kept, and that error is suppressed"
     ),
     "fips.write_hmac_file: not is_fips_enabled(boot_set.command_line) -> False": _NOT_FIPS,

@@ -53,12 +53,14 @@ EQUIVALENT = {
         "an entry that was written has been read back"
     ),
     (
-        "workers.keeping.keep_entry_boot_set: boot_set.fingerprint in "
+        "workers.keeping.store_entry_boot_set_in_vault: boot_set.fingerprint in "
         "boot_sets.list_kept_fingerprints(host) -> True"
     ): ("verify refuses a boot set that is not kept, and that error is suppressed"),
-    "workers.keeping._kernel_and_initrd_paths: isinstance(path, str) -> True": _CHECKED,
-    "workers.keeping._boot_set_sources_on_host: isinstance(devicetree, str) -> True": _CHECKED,
-    "workers.keeping._boot_set_sources_on_host: without entry.devicetree": (
+    "workers.keeping._provide_kernel_and_initrd_files: isinstance(path, str) -> True": _CHECKED,
+    (
+        "workers.keeping._locate_boot_set_parts_on_host: isinstance(devicetree, str) -> True"
+    ): _CHECKED,
+    "workers.keeping._locate_boot_set_parts_on_host: without entry.devicetree": (
         "host_path finds no empty path"
     ),
     (

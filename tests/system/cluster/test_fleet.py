@@ -98,7 +98,7 @@ def test_recall_rolls_nodes_back_one_at_a_time_via_kured(cluster: Cluster) -> No
     assert [cluster.nodes[name].ask("next", "--exit-code")[0] for name in names] == [0, 0]
 
 
-def test_sole_control_plane_node_reserves_turn_and_reboots_once(cluster: Cluster) -> None:
+def test_sole_control_plane_node_uses_its_reservation_to_try_change(cluster: Cluster) -> None:
     release, node = cluster.new_release(), cluster.nodes["n3"]
     cluster.server.kubectl("label", "node", "n3", f"{CONTROL_PLANE}=")
     try:
@@ -139,7 +139,7 @@ def test_rollout_waits_while_first_node_is_frozen_during_soak(cluster: Cluster) 
     assert cluster.booted["n2"][-1] == release
 
 
-def test_volume_failures_block_soak_for_two_pods_but_not_for_one(
+def test_soak_is_blocked_only_if_at_least_two_pods_cannot_mount_volumes(
     cluster: Cluster,
 ) -> None:
     release, applications = cluster.new_release(), ("database", "queue")

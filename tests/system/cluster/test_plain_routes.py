@@ -10,7 +10,7 @@ from tests.system.cluster.trials import arm, follow
 pytestmark = pytest.mark.long
 
 
-def test_cross_node_traffic_loss_fails_only_the_faulty_kernel(
+def test_lost_cross_node_traffic_fails_trial_only_on_the_faulty_node(
     package: Path, tmp_path: Path
 ) -> None:
     with running.cluster(package, tmp_path, tunnel=False) as cluster:

@@ -123,7 +123,9 @@ def test_good_update_rolls_out_to_all_nodes_one_at_a_time(cluster: Cluster) -> N
 
 
 @pytest.mark.long
-def test_node_stays_cordoned_after_trial_if_pdb_blocks_drain(cluster: Cluster) -> None:
+def test_node_stays_cordoned_after_trial_if_disruption_budget_blocks_drain(
+    cluster: Cluster,
+) -> None:
     image = cluster.get("/api/v1/namespaces/default/pods/steady")["spec"]["containers"][0]["image"]
     spec = json.dumps({"spec": {"nodeName": "n3", "terminationGracePeriodSeconds": 1}})
     options = f"--image={image} --overrides='{spec}'"

@@ -38,7 +38,7 @@ def is_in_service(cluster: Cluster, name: str) -> bool:
 
 
 @pytest.mark.parametrize("name", ["n1", "n2"], ids=["cards-gone", "dns-dead"])
-def test_shared_fault_is_not_blamed_on_kernel_and_leaves_no_cordon(trials, name: str) -> None:
+def test_shared_fault_neither_blames_kernel_nor_leaves_node_cordoned(trials, name: str) -> None:
     trial = trials[name]
     assert trial.booted == [trial.release, trial.known_good]
     assert (trial.state["phase"], trial.control) == ("recovered", "elsewhere")

@@ -15,7 +15,7 @@ from tests.unit.boot_hosts import protected, systemd_boot
 from tests.unit.cli.shell import Shell
 from tests.unit.screens.reader import Terminal, as_nobody
 from trialboot.cli import commands as cli
-from trialboot.cli.arming import with_setting
+from trialboot.cli.arming import set_key_in_config_text
 from trialboot.config import DISARMED, DROP_INS, PATH, MinimumProtection, Mode, parse_config
 from trialboot.core.errors import ConfigError, HostError, LoaderError
 from trialboot.core.verify.unlearned import Unlearned
@@ -68,7 +68,7 @@ def test_arm_preserves_config_symlink_owner_and_mode(node: Shell) -> None:
     assert (status.st_mode & 0o777, status.st_uid, status.st_gid) == (0o604, 1234, 4321)
 
 
-def test_arm_does_not_overwrite_dev_null_behind_config_symlink(node: Shell) -> None:
+def test_arm_does_not_overwrite_dev_null_if_config_is_symlinked_to_it(node: Shell) -> None:
     nothing = node.root / "null"
     os.mknod(nothing, stat.S_IFCHR | 0o600, os.makedev(1, 3))
     node.host.path(DROP_INS).mkdir(parents=True)
@@ -108,7 +108,7 @@ def test_arm_removes_override_drop_in_written_by_disarm(node: Shell) -> None:
     assert node.config().mode is Mode.ARMED
 
 
-def test_arm_fails_and_names_drop_in_forcing_observe_mode(
+def test_arm_fails_and_names_the_drop_in_that_sets_observe_mode(
     node: Shell,
 ) -> None:
     node.configure("# mine\n")
@@ -128,7 +128,7 @@ def test_arm_writes_no_config_if_drop_in_already_sets_armed(node: Shell) -> None
     assert node.asked == ["Reload"]
 
 
-def test_accept_protection_fails_if_drop_in_sets_least_protection(node: Shell) -> None:
+def test_accept_protection_option_fails_if_drop_in_overrides_the_setting(node: Shell) -> None:
     node.write(DROP_IN, '[boot]\nleast_protection = "full"\n')
     assert node.run("arm", "--accept-protection", "panic-only") == 74
     assert 'write boot.least_protection = "panic-only" there' in node.err
@@ -223,7 +223,7 @@ def test_doctor_writes_nothing(node: Shell) -> None:
 # --- arm ----------------------------------------------------------------------------------------
 
 
-def test_arm_lists_unrecoverable_failure_types(node: Shell) -> None:
+def test_arm_lists_failure_types_that_host_cannot_recover_from(node: Shell) -> None:
     assert node.run("arm") == 0
     said = node.err
     assert "protection panic-only" in said
@@ -231,7 +231,7 @@ def test_arm_lists_unrecoverable_failure_types(node: Shell) -> None:
     assert node.config().mode is Mode.ARMED
 
 
-def test_arm_reports_expected_contract_learning_time(node: Shell) -> None:
+def test_arm_reports_when_contract_is_expected_to_be_learned(node: Shell) -> None:
     young = Unlearned(why="its agents are young", until="12:05 UTC")
     store.save(node.host, store.UNLEARNED, young)
     assert node.run("arm") == 0
@@ -283,7 +283,7 @@ def test_arm_fails_if_trialboot_grub_script_is_not_executable(
 ASKING: Final = '[boot]\nleast_protection = "full"\n[node]\nenabled = false\n'
 
 
-def test_arm_below_least_protection_fails_and_suggests_accept_option(node: Shell) -> None:
+def test_arm_fails_with_hint_if_protection_is_below_configured_minimum(node: Shell) -> None:
     node.configure(ASKING)
     assert node.run("arm") == 74
     said = node.err
@@ -292,7 +292,7 @@ def test_arm_below_least_protection_fails_and_suggests_accept_option(node: Shell
     assert node.file.read_text() == ASKING
 
 
-def test_accept_protection_lowers_least_protection_in_config(node: Shell) -> None:
+def test_accept_protection_option_lowers_configured_minimum(node: Shell) -> None:
     node.configure(ASKING)
     assert node.run("arm", "--accept-protection", "userspace-only") == 0
     config = node.config()
@@ -311,14 +311,14 @@ def test_arm_fails_if_protection_is_below_accepted_level(node: Shell) -> None:
     assert node.file.read_text() == ASKING
 
 
-def test_accept_protection_does_not_lower_already_met_minimum(node: Shell) -> None:
+def test_accept_protection_option_keeps_minimum_if_host_already_meets_it(node: Shell) -> None:
     node.configure('[boot]\nleast_protection = "panic-only"\n')
     assert node.run("arm", "--accept-protection", "userspace-only") == 0
     assert node.config().boot.least_protection is MinimumProtection.PANIC_ONLY
 
 
 @pytest.mark.parametrize(("answer", "code"), [("y\n", 0), ("Yes\n", 0), ("n\n", 74), ("", 74)])
-def test_arm_prompts_on_terminal_before_lowering_least_protection(
+def test_arm_prompts_on_terminal_before_lowering_minimum_protection(
     node: Shell, monkeypatch: pytest.MonkeyPatch, answer: str, code: int
 ) -> None:
     node.configure(ASKING)
@@ -335,7 +335,9 @@ def test_arm_prompts_on_terminal_before_lowering_least_protection(
 
 
 @pytest.mark.parametrize("word", ["disarm", "observe"])
-def test_disarm_reloads_daemon_and_lists_leftover_doctor_settings(shell: Shell, word: str) -> None:
+def test_disarm_reloads_daemon_and_lists_remaining_settings_made_by_doctor(
+    shell: Shell, word: str
+) -> None:
     systemd_boot(shell.root)
     shell.configure('mode = "armed"\n')
     shell.write("/etc/default/grub.d/trialboot-panic.cfg", "x")
@@ -369,8 +371,8 @@ def test_disarm_reloads_daemon_and_lists_leftover_doctor_settings(shell: Shell, 
         ('boot.least_protection = "panic-only"\n', 'boot.least_protection = "full"\n'),
     ],
 )
-def test_least_protection_is_written_into_boot_section(text: str, changed: str) -> None:
-    assert with_setting(text, LEAST, MinimumProtection.FULL) == changed
+def test_least_protection_setting_is_written_to_boot_section(text: str, changed: str) -> None:
+    assert set_key_in_config_text(text, LEAST, MinimumProtection.FULL) == changed
 
 
 @pytest.mark.parametrize(
@@ -381,9 +383,9 @@ def test_least_protection_is_written_into_boot_section(text: str, changed: str) 
         ("boot = {by_kexec = true}\n", "write least_protection .* by hand"),
     ],
 )
-def test_invalid_or_inline_table_config_is_not_edited(text: str, why: str) -> None:
+def test_editing_config_fails_if_it_is_invalid_or_uses_inline_table(text: str, why: str) -> None:
     with pytest.raises(ConfigError, match=why):
-        with_setting(text, LEAST, MinimumProtection.FULL)
+        set_key_in_config_text(text, LEAST, MinimumProtection.FULL)
 
 
 @given(
@@ -396,7 +398,9 @@ def test_editing_a_setting_preserves_all_other_config_lines(
     parts: list[str], least: MinimumProtection
 ) -> None:
     text = "".join(parts)
-    changed = with_setting(with_setting(text, "mode", Mode.ARMED), LEAST, least)
+    changed = set_key_in_config_text(
+        set_key_in_config_text(text, "mode", Mode.ARMED), LEAST, least
+    )
     config = parse_config(changed)
     assert (config.mode, config.boot.least_protection) == (Mode.ARMED, least)
     assert (config.verify.settle_seconds, config.node.name) == (3.0, "a")
@@ -411,7 +415,7 @@ def test_editing_arbitrary_config_sets_value_or_raises_config_error(
     text: str, least: MinimumProtection
 ) -> None:
     try:
-        changed = with_setting(text, LEAST, least)
+        changed = set_key_in_config_text(text, LEAST, least)
     except ConfigError:
         return
     assert parse_config(changed).boot.least_protection is least

@@ -52,7 +52,7 @@ def test_missing_state_file_exits_74_with_hint(
 
 
 @pytest.mark.parametrize(("command", "code"), [("status", 3), ("next", 2)], ids=["status", "next"])
-def test_missing_state_file_exits_as_unknown_with_exit_code_option(
+def test_exit_code_option_reports_unknown_if_state_file_is_missing(
     shell: Shell, command: str, code: int
 ) -> None:
     assert shell.run(command, "--exit-code") == code
@@ -76,11 +76,11 @@ def test_read_only_commands_print_output_without_dbus_calls(
     made = state(trial(Phase.ARMED, candidate=NEW))
     shell.knows(made)
     assert shell.run(command) == 0
-    assert shell.out.splitlines() == render_blocks(screen(made).blocks(), Style())
+    assert shell.out.splitlines() == render_blocks(screen(made).to_blocks(), Style())
     assert (shell.err, shell.calls) == ("", [])
 
 
-def test_status_hides_running_verification_if_daemon_is_stopped(shell: Shell) -> None:
+def test_status_does_not_show_checking_again_if_daemon_is_stopped(shell: Shell) -> None:
     shell.knows(state(trial(Phase.STEADY, judged=PROVEN), verifying=True))
     assert shell.run("status") == 0
     assert "sound: 1 check passed; checking again\n" in shell.out
@@ -211,7 +211,7 @@ def test_run_once_reports_unreadable_running_kernel(shell: Shell) -> None:
     assert "UNKNOWN: the next boot is not known" in out
 
 
-def test_next_now_option_reads_host_directly_without_saving_state(shell: Shell) -> None:
+def test_next_command_with_now_option_reads_host_without_saving_state(shell: Shell) -> None:
     host = debian(shell.root)
     assert shell.main(host.host, "next", "--now", "--exit-code") == 0
     assert shell.out.startswith("NO CHANGE: the next boot is the same as this boot, as far as")
@@ -241,7 +241,7 @@ def test_may_reboot_exit_code_shows_whether_reboot_is_safe(shell: Shell) -> None
     assert found == {"format": 1, "answer": False, "reasons": ["this boot is on trial"]}
 
 
-def test_may_reboot_fails_instead_of_using_stale_state_of_dead_daemon(shell: Shell) -> None:
+def test_may_reboot_fails_if_daemon_is_down_even_with_state_file(shell: Shell) -> None:
     shell.knows(state(trial(Phase.STEADY)))
     shell.broken = HostError("org.trialboot1 Status: nobody has the name")
     assert shell.run("may-reboot") == 74

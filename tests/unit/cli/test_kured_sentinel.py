@@ -12,7 +12,7 @@ from trialboot.core.words import Phase
 
 @pytest.mark.parametrize("against", [(), ("a package run is under way (apt)",)])
 @pytest.mark.parametrize("boots_another", [True, False, None])
-def test_sentinel_exits_0_only_if_reboot_is_safe_and_changes_boot_set(
+def test_sentinel_exits_0_only_if_reboot_is_safe_and_next_boot_differs(
     tmp_path: Path, against: tuple[str, ...], *, boots_another: bool | None
 ) -> None:
     made = state(trial(Phase.ARMED, candidate=NEW), against_reboot=against)

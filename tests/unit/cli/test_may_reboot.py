@@ -130,7 +130,7 @@ class ControlPlane(Shell):
         return json.dumps(state(armed, asked=self.answer, is_member=True))
 
 
-def test_may_reboot_reserves_turn_if_node_needs_a_reservation(tmp_path: Path) -> None:
+def test_may_reboot_makes_reservation_if_node_needs_one(tmp_path: Path) -> None:
     daemon = ControlPlane(tmp_path, reaches_board=True)
     assert daemon.run("may-reboot") == 0
     assert daemon.answer.reserved_at
@@ -143,7 +143,7 @@ def test_may_reboot_exits_1_if_reservation_fails(tmp_path: Path) -> None:
     assert "could not be reserved" in daemon.out
 
 
-def test_may_reboot_exits_3_while_node_awaits_its_rollback_turn(shell: Shell) -> None:
+def test_may_reboot_exits_3_while_node_waits_for_permission_to_roll_back(shell: Shell) -> None:
     wait = Permission(answer=Answer.WAIT, why="worker-1 is to be rebooted first")
     asked = Asked(at=shell.host.timestamp(), permission=wait, return_turn=wait)
     waiting = state(trial(Phase.STEADY), asked=asked, is_member=True, against_reboot=(wait.why,))

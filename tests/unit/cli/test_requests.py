@@ -24,7 +24,7 @@ NOW = datetime(2026, 12, 21, 13, 0, 0, tzinfo=timezone.utc)
 HOST = Host(root=Path("/nowhere"), now=lambda: NOW)
 
 
-def test_command_without_terminal_requires_yes_option(shell: Shell) -> None:
+def test_confirmation_needs_yes_option_if_there_is_no_terminal(shell: Shell) -> None:
     assert shell.run("hold", "freeze") == 74
     assert shell.asked == []
     assert shell.err == (
@@ -147,7 +147,7 @@ def test_status_shows_hold_reason_and_end_time(shell: Shell, until: str, ends: s
     assert f"  hold        {ends}holidays\n" in shell.out
 
 
-def test_go_alone_prompt_shows_overridden_fleet_denial(shell: Shell) -> None:
+def test_go_alone_prompt_shows_why_fleet_denied_permission(shell: Shell) -> None:
     armed = trial(Phase.ARMED, candidate=NEW)
     shell.knows(state(armed, no_permission="it failed on worker-1", is_member=True))
     assert shell.run("go-alone", "--yes", "a fix", "in a hurry") == 0

@@ -97,7 +97,7 @@ RED = "\x1b[31mno\x1b[m:\n  condemned: indented\nstranded: no way back\nnote: fi
         (StringIO(), "xterm", "", False),
     ],
 )
-def test_colour_requires_capable_terminal_and_unset_no_color_variable(
+def test_colour_is_used_only_on_capable_terminal_without_no_color(
     monkeypatch: pytest.MonkeyPatch,
     screen: StringIO,
     term: str,

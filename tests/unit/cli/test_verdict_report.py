@@ -59,7 +59,7 @@ def test_contract_lines_are_marked_as_pinned_ignored_or_added() -> None:
     ]
 
 
-def test_reached_ping_targets_are_listed_as_ignorable_contract_lines() -> None:
+def test_reached_ping_targets_are_listed_in_contract_and_can_be_ignored() -> None:
     reached = ("gateway", "ping api IPv4 connects", "ping dns IPv4 from any pod")
     amendments = Amendments(ignore=("reach: cluster DNS over IPv4",))
     assert format_contract_lines(contract(), amendments, reached)[-2:] == [

@@ -11,7 +11,7 @@ from tests.unit.screens.reader import Terminal
 from trialboot.cli import commands
 from trialboot.cli.terminal import open_progress_line
 from trialboot.core.words import Phase
-from trialboot.report.progress import FILE, VerifyProgress, write_progress
+from trialboot.report.progress import FILE, VerifyProgress, write_verification_progress
 
 ON_TRIAL = state(trial(Phase.TRIAL, running=NEW, candidate=NEW), verifying=True)
 BLESSED = state(trial(Phase.STEADY, running=NEW, known_good=NEW.boot_set, judged=PROVEN))
@@ -21,7 +21,9 @@ BLESSED = state(trial(Phase.STEADY, running=NEW, known_good=NEW.boot_set, judged
 def node(shell: Shell) -> Shell:
     """Return a node whose trial ends after three seconds."""
     shell.knows(ON_TRIAL)
-    write_progress(shell.host, VerifyProgress(134, 600, {"links": ("fail", "eth0 is down")}))
+    write_verification_progress(
+        shell.host, VerifyProgress(134, 600, {"links": ("fail", "eth0 is down")})
+    )
     shell.becomes = [ON_TRIAL, ON_TRIAL, BLESSED]
     return shell
 
@@ -44,7 +46,7 @@ def test_watch_redraws_terminal_until_verdict(
     assert "--watch" not in screen.getvalue()
 
 
-def test_watch_into_pipe_does_not_reprint_for_countdown_changes(node: Shell) -> None:
+def test_piped_watch_output_is_not_repeated_when_only_countdown_changes(node: Shell) -> None:
     assert node.run("status", "--watch") == 0
     assert (node.out.count("FAILING: "), node.out.count("OK: ")) == (1, 1)
     assert "\x1b" not in node.out
@@ -81,7 +83,7 @@ def test_progress_file_in_old_format_is_ignored(node: Shell) -> None:
         (StringIO(), "0:01  a\n0:03  b\\x1b\n"),
     ],
 )
-def test_progress_redraws_on_terminal_and_prints_only_changes_to_pipe(
+def test_progress_line_is_redrawn_on_terminal_but_appended_in_pipe(
     monkeypatch: pytest.MonkeyPatch, stream: StringIO, shown: str
 ) -> None:
     monkeypatch.setenv("TERM", "xterm")

@@ -57,7 +57,7 @@ def test_kubeconfig_with_inline_certificates_authenticates(
     kubelet.write(host, cluster=cluster, user=inline)
     with Api(host) as api:
         assert api.get(NODE)["kind"] == "Node"
-        assert api.common_name() == "system:node:node-a"
+        assert api.read_client_common_name() == "system:node:node-a"
 
 
 def test_token_file_is_reread_for_each_request(host: Host, server: ApiServer) -> None:
@@ -71,7 +71,7 @@ def test_token_file_is_reread_for_each_request(host: Host, server: ApiServer) ->
         del server.tokens["first"]
         token.write_text("second\n")
         assert api.get(NODE)["kind"] == "Node"
-        assert api.common_name() is None
+        assert api.read_client_common_name() is None
 
 
 def test_token_with_header_injection_is_rejected(host: Host, server: ApiServer) -> None:
@@ -215,7 +215,7 @@ def test_persistent_http_429_gives_up_within_20_seconds(
     ("error", "status"),
     [*((ClusterAwayError, s) for s in (500, 503, 504)), *((RefusedError, s) for s in (403, 422))],
 )
-def test_http_5xx_raises_cluster_away_error_and_4xx_refused_error(
+def test_http_5xx_raises_cluster_away_error_and_4xx_raises_refused_error(
     api: Api, server: ApiServer, error: type[ClusterError], status: int
 ) -> None:
     server.fail_next(status)

@@ -104,7 +104,7 @@ def test_credentials_writable_by_microk8s_group_are_trusted(microk8s: Host, grou
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a file to a group")
 @pytest.mark.parametrize("change", ["group", "mode", "place", "plugin"])
-def test_microk8s_group_trust_excludes_other_writers_paths_and_plugins(
+def test_microk8s_credential_is_untrusted_with_wrong_group_mode_path_or_plugin(
     microk8s: Host, change: str
 ) -> None:
     path = PurePosixPath("/var/snap/microk8s/current/credentials/kubelet.config")
@@ -123,7 +123,7 @@ def test_microk8s_group_trust_excludes_other_writers_paths_and_plugins(
         read_credential(microk8s, path)
 
 
-def test_ambiguous_kubeconfigs_raise_error_naming_config_key(bare: Host) -> None:
+def test_multiple_kubeconfigs_raise_error_that_names_the_setting(bare: Host) -> None:
     kubelet.write(bare, cluster=CLUSTER)
     kubelet.write(bare, cluster=CLUSTER, path="/var/lib/k0s/kubelet.conf")
     with pytest.raises(ClusterError, match=r"kubelet\.conf, /var/lib/k0s.*`kubeconfig`"):
@@ -136,7 +136,7 @@ def test_missing_kubeconfig_error_lists_searched_paths(bare: Host) -> None:
 
 
 @pytest.mark.parametrize("configured", ["/nowhere.conf", "relative.conf", "/etc"])
-def test_missing_relative_or_directory_kubeconfig_path_is_rejected(
+def test_kubeconfig_path_is_rejected_if_missing_relative_or_a_directory(
     bare: Host, configured: str
 ) -> None:
     bare.path("/etc").mkdir()
@@ -353,7 +353,7 @@ def test_renewed_kubelet_certificate_replaces_inline_certificate(bare: Host, key
 @pytest.mark.parametrize(
     ("named", "current"), [("client", "brief"), ("brief", ""), ("brief", "ghost")]
 )
-def test_older_missing_or_foreign_kubelet_certificate_is_ignored(
+def test_kubelet_certificate_is_ignored_if_older_missing_or_for_other_node(
     bare: Host, keys: PKI, named: str, current: str
 ) -> None:
     found = with_inline_pair(bare, keys, named, current)

@@ -92,7 +92,7 @@ def test_no_api_request_is_sent_without_uncordon_option(host, server) -> None:
     assert server.log == []
 
 
-def test_no_api_request_is_sent_if_node_enabled_is_false(host, server) -> None:
+def test_no_api_request_is_sent_if_node_updates_are_disabled(host, server) -> None:
     write(host.root, PATH, "node.enabled = false\n")
     cordon(server)
     wait(host, TRIAL, PROVEN)
@@ -106,7 +106,7 @@ def test_manual_kubectl_cordon_is_kept(host, server) -> None:
     assert is_cordoned(server)
 
 
-def test_kured_wait_succeeds_even_if_uncordon_fails(host, server, capsys) -> None:
+def test_kured_wait_command_succeeds_even_if_uncordon_fails(host, server, capsys) -> None:
     cordon(server)
     server.fail_next(500, path="nodes")
     wait(host, TRIAL, PROVEN)
@@ -114,7 +114,7 @@ def test_kured_wait_succeeds_even_if_uncordon_fails(host, server, capsys) -> Non
     assert "left to kured" in capsys.readouterr().err
 
 
-def test_kured_wait_returns_while_node_awaits_its_rollback_turn(host) -> None:
+def test_kured_wait_command_returns_while_rollback_awaits_permission(host) -> None:
     waits = {**state("steady", "sound", "n1 goes back"), "fleet": {"return_waits": "n1 goes back"}}
     assert wait(host, waits) == ["Status"]
 
@@ -129,7 +129,7 @@ def test_kured_wait_returns_while_node_awaits_its_rollback_turn(host) -> None:
         ([], NOW, False),
     ],
 )
-def test_cordon_counts_as_kureds_only_if_recent_and_solely_owned(
+def test_cordon_is_attributed_to_kured_only_if_recent_and_without_other_owner(
     managers, time, is_recent
 ) -> None:
     owned = {"f:spec": {"f:unschedulable": {}}}

@@ -74,7 +74,7 @@ def test_node_name_for_token_comes_from_selfsubjectreview(token: Api, server: Ap
     assert [request.path.rpartition("/")[2] for request in server.log] == ["selfsubjectreviews"]
 
 
-def test_node_name_for_token_fails_if_selfsubjectreview_is_forbidden(
+def test_resolving_node_name_fails_if_selfsubjectreview_is_forbidden(
     token: Api, server: ApiServer
 ) -> None:
     server.fail_next(403, path="selfsubjectreviews")
@@ -82,7 +82,7 @@ def test_node_name_for_token_fails_if_selfsubjectreview_is_forbidden(
         resolve_node_name(token)
 
 
-def test_node_name_fails_on_corrupt_client_certificate(host: Host) -> None:
+def test_resolving_node_name_fails_if_client_certificate_is_corrupt(host: Host) -> None:
     host.path("/var/lib/kubelet/pki/client.crt").write_text("scribble")
     with Api(host) as api, pytest.raises(ClusterError, match="certificates cannot be used"):
         resolve_node_name(api)
@@ -125,7 +125,7 @@ def test_trial_cordons_node_sets_condition_and_creates_event(api: Api, server: A
     assert event["involvedObject"]["uid"] == "node-a"
 
 
-def test_cordon_and_ownership_annotation_are_written_together_and_first(
+def test_first_write_sets_both_cordon_and_ownership_annotation(
     api: Api, server: ApiServer
 ) -> None:
     _send(api, replace(TRIAL, notices=(NOTICE,)))
@@ -157,7 +157,7 @@ def test_other_node_conditions_are_preserved(api: Api, server: ApiServer) -> Non
     assert kinds == {"Ready", CONDITION}
 
 
-def test_already_existing_kubernetes_event_counts_as_delivered(
+def test_already_existing_kubernetes_event_is_treated_as_delivered(
     api: Api, server: ApiServer
 ) -> None:
     desired = replace(TRIAL, notices=(NOTICE,))
@@ -166,7 +166,7 @@ def test_already_existing_kubernetes_event_counts_as_delivered(
     assert len(server.events) == 1
 
 
-def test_forbidden_event_does_not_affect_cordon_or_other_events(
+def test_http_403_for_one_event_does_not_affect_cordon_or_other_events(
     api: Api, server: ApiServer
 ) -> None:
     server.fail_next(403, method="POST")
@@ -206,14 +206,14 @@ def test_cordon_set_by_someone_else_is_kept(api: Api, server: ApiServer) -> None
     assert _node(server) == (True, None)
 
 
-def test_own_cordon_is_removed_after_sound_verdict(api: Api, server: ApiServer) -> None:
+def test_trialboot_cordon_is_removed_after_sound_verdict(api: Api, server: ApiServer) -> None:
     _send(api, TRIAL)
     delivered = _send(api, PROVEN)
     assert (delivered.cordoned, delivered.whose) == (False, "")
     assert _node(server) == (False, None)
 
 
-def test_own_cordon_is_removed_despite_redundant_manual_cordon(
+def test_trialboot_cordon_is_removed_even_if_operator_cordoned_again(
     api: Api, server: ApiServer
 ) -> None:
     _send(api, TRIAL)
@@ -240,7 +240,7 @@ def test_manual_cordon_after_manual_uncordon_is_kept(api: Api, server: ApiServer
     assert _node(server) == (True, None)
 
 
-def test_cordon_is_restored_twice_and_third_uncordon_is_respected(
+def test_cordon_is_restored_after_two_uncordons_but_not_after_third(
     api: Api, server: ApiServer
 ) -> None:
     _send(api, TRIAL)
@@ -262,7 +262,7 @@ def _take_off(api: Api, server: ApiServer, desired: DesiredState, *, times: int)
         _send(api, desired)
 
 
-def test_third_uncordon_is_respected_across_reboots_and_state_changes(
+def test_node_stays_uncordoned_across_reboots_after_third_manual_uncordon(
     api: Api, server: ApiServer
 ) -> None:
     """Not through other reasons, a boot into the known-good, or a cordon of his own."""
@@ -313,7 +313,7 @@ def test_uncordon_count_is_reset_on_each_boot(api: Api, server: ApiServer) -> No
             assert _send(api, failed, boot=boot).cordoned
 
 
-def test_own_cordon_is_set_after_kured_uncordons(api: Api, server: ApiServer) -> None:
+def test_trialboot_cordons_node_after_kured_uncordons_it(api: Api, server: ApiServer) -> None:
     server.cordon_as("kured")
     assert _send(api, TRIAL).whose
     server.uncordon_as("kured")
@@ -321,7 +321,7 @@ def test_own_cordon_is_set_after_kured_uncordons(api: Api, server: ApiServer) ->
     assert "again" not in json.loads(_node(server)[1] or "")
 
 
-def test_reregistered_node_gets_cordon_condition_and_event_again(
+def test_cordon_condition_and_event_are_resent_if_node_is_recreated(
     api: Api, server: ApiServer
 ) -> None:
     first = _send(api, TRIAL)
@@ -376,14 +376,16 @@ def test_sync_gives_up_after_five_conflicts(api: Api, server: ApiServer) -> None
     assert len(server.log) == 10
 
 
-def test_applied_patch_is_not_repeated_after_timeout(api: Api, server: ApiServer) -> None:
+def test_timed_out_patch_is_not_repeated_if_server_applied_it(api: Api, server: ApiServer) -> None:
     server.fail_next(504, method="PATCH", applied=True)
     assert _send(api, TRIAL).cordoned
     cordons = [one for one in server.writes if one.path.endswith("/node-a")]
     assert len(cordons) == 1
 
 
-def test_unapplied_patch_is_retried_once_after_timeout(api: Api, server: ApiServer) -> None:
+def test_timed_out_patch_is_retried_once_if_server_did_not_apply_it(
+    api: Api, server: ApiServer
+) -> None:
     server.fail_next(504, method="PATCH")
     assert _send(api, TRIAL).cordoned
     server.fail_next(504, method="PATCH", times=2)

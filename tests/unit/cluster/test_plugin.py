@@ -171,7 +171,7 @@ def test_client_certificate_from_gke_plugin_authenticates(node: Host, server: Ap
     name_plugin(node, server, command=GKE, args=["--cache-dir", str(node.path(CACHE))])
     with Api(node, timeout=5) as api:
         api.get(NODE)
-        assert api.common_name() == "system:node:node-a"
+        assert api.read_client_common_name() == "system:node:node-a"
     assert server.log[-1].user == "system:node:node-a"
 
 
@@ -264,7 +264,7 @@ def test_failing_plugin_raises_retryable_error_with_last_stderr_line(
 def test_server_address_is_available_even_if_plugin_fails(eks: Host, server: ApiServer) -> None:
     install(eks, AWS, "#!/bin/sh\nexit 1\n")
     with Api(eks) as api:
-        assert api.server == server.url
+        assert api.server_url == server.url
         with pytest.raises(ClusterAwayError, match="ended with 1: it said nothing"):
             api.get(NODE)
         assert not api.answered

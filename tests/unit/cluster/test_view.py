@@ -112,7 +112,7 @@ def parsed(one: Body) -> NodePod | None:
 DAEMON = {"ownerReferences": [{"kind": "DaemonSet", "name": "csi"}]}
 
 
-def test_static_pod_uses_mirror_hash_as_uid_and_drops_node_suffix() -> None:
+def test_static_pod_is_identified_by_mirror_hash_and_name_without_node() -> None:
     found = parsed(pod({"annotations": {"kubernetes.io/config.mirror": "hash"}}))
     assert (found.uid, found.workload) == ("hash", "static ns/etcd")
 
@@ -134,7 +134,7 @@ def test_pod_revision_depends_on_image_and_template_not_pod_identity() -> None:
         (pod(DAEMON, phase="Failed"), True),
     ],
 )
-def test_terminating_one_off_and_failed_non_daemonset_pods_are_skipped(
+def test_pod_is_skipped_if_terminating_one_off_or_failed_outside_daemonset(
     one: Body, counts: bool
 ) -> None:
     assert (parsed(one) is not None) is counts

@@ -41,7 +41,9 @@ def test_desired_state_from_another_boot_is_not_sent(host: Host, server: ApiServ
     assert not store.is_desired_state_delivered(host)
 
 
-def test_api_server_answered_flag_survives_later_outage(host: Host, server: ApiServer) -> None:
+def test_api_server_stays_recorded_as_having_answered_after_outage(
+    host: Host, server: ApiServer
+) -> None:
     node.work(host)
     server.refuse_connections()
     with pytest.raises(ClusterAwayError):
@@ -56,9 +58,7 @@ def test_http_403_marks_api_server_as_reachable(host: Host, server: ApiServer) -
     assert met(host) == Met(address=server.url, answered=True, is_own=True)
 
 
-def test_poll_of_unchanged_cordon_writes_neither_node_nor_disk(
-    host: Host, server: ApiServer
-) -> None:
+def test_worker_writes_nothing_if_cordon_is_unchanged(host: Host, server: ApiServer) -> None:
     store.save_desired_state(host, replace(TRIAL, notices=(NOTICE,)))
     node.work(host)
     record = host.path(store.STATE) / "delivered.json"
@@ -69,7 +69,7 @@ def test_poll_of_unchanged_cordon_writes_neither_node_nor_disk(
     assert record.stat().st_ino == written
 
 
-def test_giving_up_on_repeatedly_removed_cordon_is_logged_once(
+def test_worker_logs_once_when_it_stops_restoring_cordon(
     host: Host, server: ApiServer, capsys: pytest.CaptureFixture[str]
 ) -> None:
     node.work(host)
@@ -79,7 +79,7 @@ def test_giving_up_on_repeatedly_removed_cordon_is_logged_once(
     assert capsys.readouterr().err.count("it stays off until this node has proven itself") == 1
 
 
-def test_forbidden_event_is_retried_only_with_next_desired_state(
+def test_event_rejected_with_403_is_resent_only_with_next_desired_state(
     host: Host, server: ApiServer
 ) -> None:
     store.save_desired_state(host, replace(TRIAL, notices=(NOTICE,)))
@@ -115,7 +115,7 @@ def test_new_event_is_sent_once_even_if_list_of_sent_events_is_full(
     store.save_desired_state(host, replace(TRIAL, notices=(replace(NOTICE, key="0000-stranded"),)))
     node.work(host)
     assert len(server.events) == 1
-    assert store.pending_notices(host) == ()
+    assert store.load_undelivered_notices(host) == ()
 
 
 @pytest.mark.parametrize("status", [0, 500, 503])
@@ -180,7 +180,7 @@ def _prove(host: Host, server: ApiServer) -> tuple[bool, str]:
 
 
 @pytest.mark.parametrize("look", [True, False], ids=["seen meanwhile", "seen with the verdict"])
-def test_drain_during_trial_keeps_cordon_and_event_suggests_uncordon(
+def test_node_drained_during_trial_stays_cordoned_with_uncordon_hint(
     host: Host, server: ApiServer, cordoned: Pods, *, look: bool
 ) -> None:
     """The pods may be gone before anybody looks."""
@@ -225,7 +225,7 @@ def test_drain_blocked_by_disruption_budget_keeps_the_cordon(
     assert OWNERSHIP not in server.nodes["node-a"]["metadata"]["annotations"]
 
 
-def test_single_eviction_delays_uncordon_only_until_timeout(
+def test_node_is_uncordoned_after_timeout_if_only_one_pod_was_evicted(
     host: Host, server: ApiServer, cordoned: Pods
 ) -> None:
     _hold_up_drain(host, cordoned)
@@ -246,7 +246,7 @@ def test_manual_uncordon_ends_wait_for_blocked_drain(
     assert server.nodes["node-a"]["spec"] == {}
 
 
-def test_eviction_before_the_reboot_does_not_keep_cordon(
+def test_node_is_uncordoned_if_eviction_happened_before_reboot(
     host: Host, server: ApiServer, cordoned: Pods
 ) -> None:
     """Who rebooted the node has evicted its pods, and uncordoned it when it was back."""
@@ -257,7 +257,7 @@ def test_eviction_before_the_reboot_does_not_keep_cordon(
     assert not _prove(host, server)[0]
 
 
-def test_drain_during_the_reboot_keeps_cordon(host: Host, server: ApiServer) -> None:
+def test_node_stays_cordoned_if_drained_during_reboot(host: Host, server: ApiServer) -> None:
     """The kubelet ends the pods once it is back, maybe before the first look."""
     host.path("/proc/uptime").write_text("10.00 0.00\n")
     store.save(host, store.ABSENCE, Absence(boot="before", since="2026-12-22T12:00:00Z"))
@@ -272,7 +272,7 @@ def test_drain_during_the_reboot_keeps_cordon(host: Host, server: ApiServer) -> 
     assert _prove(host, server)[0]
 
 
-def test_pod_exiting_without_eviction_does_not_count_as_drain(
+def test_pod_exit_without_eviction_is_not_treated_as_drain(
     host: Host, server: ApiServer, cordoned: Pods
 ) -> None:
     cordoned.end("web")

@@ -25,7 +25,7 @@ def test_each_architecture_has_complete_and_distinct_fields(row: Architecture) -
             assert getattr(row, field.name) not in [getattr(each, field.name) for each in others]
 
 
-def test_unsupported_architecture_has_only_name() -> None:
+def test_lookup_of_unsupported_architecture_returns_name_and_empty_fields() -> None:
     other = lookup_architecture("riscv64")
     assert other == Architecture(name="riscv64")
     assert (other.exit(42), other.guest.qemu) == (b"", "")

@@ -35,19 +35,19 @@ def test_record_omits_devicetree_key_when_unset() -> None:
 
 def test_named_files_pairs_each_path_with_its_bls_key() -> None:
     kept = KeptBoot(boot_set=boot_set(), kernel="/k", initrds=("/a", "/b"), devicetree="/d")
-    assert kept.named_files == (
+    assert kept.files_with_bls_keys == (
         ("linux", "/k"), ("initrd", "/a"), ("initrd", "/b"), ("devicetree", "/d"),
     )  # fmt: skip
-    assert replace(kept, initrds=(), devicetree="").named_files == (("linux", "/k"),)
+    assert replace(kept, initrds=(), devicetree="").files_with_bls_keys == (("linux", "/k"),)
 
 
-def test_fingerprint_distinguishes_parts_with_same_concatenation() -> None:
+def test_fingerprints_differ_even_if_concatenated_parts_are_equal() -> None:
     one = replace(boot_set(), kernel="ab", initrd="c")
     other = replace(boot_set(), kernel="a", initrd="bc")
     assert one.fingerprint != other.fingerprint
 
 
-def test_fingerprint_is_stable_across_releases() -> None:
+def test_fingerprint_is_stable_across_trialboot_versions() -> None:
     assert short_fingerprint(boot_set().fingerprint) == "92f1d12e3dc6"
     assert len(boot_set().fingerprint) == 64
 
@@ -62,12 +62,12 @@ def test_fingerprint_is_stable_across_releases() -> None:
         (("a", "1"), ("b", "2"), ("c", "3")),
     ],
 )
-def test_tree_identity_changes_with_path_or_content(files: tuple[tuple[str, str], ...]) -> None:
+def test_file_tree_hash_changes_with_path_or_content(files: tuple[tuple[str, str], ...]) -> None:
     tree = Tree(files=(("a", "1"), ("b", "2")))
     assert hash_file_tree(Tree(files=files)) != hash_file_tree(tree)
 
 
-def test_tree_identity_ignores_change_time() -> None:
+def test_file_tree_hash_ignores_file_timestamps() -> None:
     files = (("a", "1"),)
     assert hash_file_tree(Tree(files=files, newest_change=7)) == hash_file_tree(Tree(files=files))
 
@@ -111,12 +111,12 @@ def test_non_utf8_names_and_cmdlines_can_be_hashed() -> None:
     assert replace(plain, command_line=odd).fingerprint != plain.fingerprint
 
 
-def test_initrd_identity_depends_on_hashes_and_their_order() -> None:
+def test_combined_initrd_hash_depends_on_each_hash_and_their_order() -> None:
     assert [combine_initrd_hashes(()), combine_initrd_hashes(["a"])] == ["", "a"]
     assert len({combine_initrd_hashes(names) for names in ("ab", "ba", "abc", "a")}) == 4
 
 
-def test_trialboot_arguments_of_kept_boot_do_not_change_its_boot_set() -> None:
+def test_trialboot_arguments_added_to_kept_entry_do_not_change_boot_set() -> None:
     whole, words = boot_set(), ("trialboot.boot=f", "trialboot.modules=/m")
     kept = KeptBoot(boot_set=whole, kernel="/k", words=words)
     assert kept.command_line == f"{whole.command_line} trialboot.boot=f trialboot.modules=/m"

@@ -30,6 +30,6 @@ def test_timestamp_is_formatted_in_utc_without_fractions():
     assert to_timestamp(datetime(2026, 1, 31, 12)) == NOON  # noqa: DTZ001  it has no zone
 
 
-def test_seconds_since_returns_difference_or_zero_if_time_is_unset():
+def test_seconds_between_returns_difference_or_zero_if_time_is_unset():
     assert seconds_between(NOON, Timestamp("2026-01-31T13:00:01Z")) == 3601
     assert seconds_between(NEVER, NOON) == 0

@@ -107,10 +107,10 @@ class Recorder:
         """The last recorded decision at each flush."""
         self.during_flush: Callable[[], object] = lambda: None
 
-    def record(self, decision: Decision, _outlook: Outlook | None) -> None:
+    def record_decision(self, decision: Decision, _outlook: Outlook | None) -> None:
         self.decisions.append(decision)
 
-    def flush(self) -> None:
+    def send_pending_notices(self) -> None:
         self.flushed.extend(self.decisions[-1:])
         self.during_flush()
 
@@ -140,7 +140,7 @@ class Rig:
         self.settings = CurrentConfig(host, self.publisher)
         bus: Any = self.bus
         tools = DaemonContext(host, loop, self.publisher, Jobs(host, bus, loop, self.publisher))
-        tools.jobs.watch()
+        tools.jobs.start_collecting_results()
         self.snapshots = SnapshotScheduler(tools)
         self.runner = TrialRunner(
             tools,
@@ -163,7 +163,7 @@ class Rig:
         )
 
     def _pin(self) -> str:
-        self.pinned.append(todo_of(store.load_decision(self.host)))
+        self.pinned.append(todo_of(store.load_or_recover_decision(self.host)))
         if not self.pin_errors:
             return "done"
         error = self.pin_errors.pop(0)
@@ -231,7 +231,7 @@ class Rig:
 
     @property
     def stored(self) -> Decision:
-        return store.load_decision(self.host)
+        return store.load_or_recover_decision(self.host)
 
     @property
     def state(self) -> dict[str, Any]:
@@ -239,7 +239,7 @@ class Rig:
 
     @property
     def troubles(self) -> dict[str, str]:
-        return dict(line.split(": ", 1) for line in self.publisher.trouble)
+        return dict(line.split(": ", 1) for line in self.publisher.trouble_lines)
 
 
 def outlook_of(running: Choice | Unknown, wanted: Choice | Unknown, **more: Any) -> Outlook:

@@ -199,7 +199,7 @@ def play(root: Path, scene: Scene, lost: str = "", **fault: Any) -> tuple[object
         for descriptor in {each.name for each in Path("/proc/self/fd").iterdir()} - opened:
             with suppress(OSError):  # the one of this list is closed already
                 os.close(int(descriptor))
-    trial = store.load_decision(host).trial
+    trial = store.load_or_recover_decision(host).trial
     marks = tuple(each.fingerprint for each in trial.condemned)
     # What was lost for good is told for a day; all else ends with its cause.
     now = () if machine.reboots else read_state(host)["trouble"]
@@ -222,7 +222,7 @@ def test_disk_error_never_crashes_daemon_or_changes_trial_outcome(
             return
 
 
-def test_missed_snapshot_job_completion_does_not_block_verdict(
+def test_verdict_is_reached_even_if_snapshot_completion_signal_is_lost(
     tmp_path: Path,
 ) -> None:
     scene = SCENES["a trial"]

@@ -63,7 +63,7 @@ def test_sound_verdict_blesses_candidate_and_stores_cni_programs(start, caplog) 
     assert rig.starts_after(TIMES.repeat_seconds, "verify")
 
 
-def test_worse_verdict_at_rest_only_takes_a_snapshot(start) -> None:
+def test_worse_verdict_at_rest_triggers_only_a_snapshot(start) -> None:
     rig = start(STEADY)
     verify(rig, WORSE)
     assert (rig.trial.judged, rig.snapshots.stale, rig.later()) == (WORSE, False, ["snapshot"])
@@ -96,7 +96,7 @@ def test_package_run_delays_a_repeated_verification_only_at_rest(start, trial, s
     assert rig.later() == started
 
 
-def test_boot_duration_ends_with_the_first_verdict(start) -> None:
+def test_boot_duration_is_measured_until_first_verdict(start) -> None:
     rig = start(STEADY)
     verify(rig, UNSURE)
     rig.later()
@@ -105,7 +105,7 @@ def test_boot_duration_ends_with_the_first_verdict(start) -> None:
     assert store.BOOT_DURATION.load(rig.host) == 105
 
 
-def test_unknown_boot_duration_does_not_lose_the_verdict(start, caplog) -> None:
+def test_verdict_is_recorded_even_if_boot_duration_is_unknown(start, caplog) -> None:
     rig = start(STEADY)
     rig.bus.before_kernel = None
     verify(rig, SOUND)
@@ -154,7 +154,7 @@ def test_second_consecutive_cancellation_gives_unsure_verdict(start) -> None:
     assert outcomes == [Outcome.SOUND, Outcome.SOUND, Outcome.SOUND, Outcome.UNSURE]
 
 
-def test_first_cancellation_after_worker_failure_gives_no_verdict_yet(start) -> None:
+def test_first_cancellation_after_worker_failure_does_not_produce_verdict(start) -> None:
     rig = start(TRYING)
     for result in ("failed", CANCELED):
         verify(rig, None, result)
@@ -164,7 +164,7 @@ def test_first_cancellation_after_worker_failure_gives_no_verdict_yet(start) -> 
     assert rig.trial.judged.outcome is Outcome.UNSURE
 
 
-def test_worse_verdict_during_a_shutdown_does_not_count(start, caplog) -> None:
+def test_worse_verdict_during_shutdown_is_ignored(start, caplog) -> None:
     rig = start(TRYING)
     rig.bus.leaving = True
     verify(rig, WORSE)
@@ -172,7 +172,7 @@ def test_worse_verdict_during_a_shutdown_does_not_count(start, caplog) -> None:
     assert "the system goes down: what was being verified is not judged" in caplog.messages
 
 
-def test_sound_verdict_during_a_shutdown_counts(start) -> None:
+def test_sound_verdict_during_shutdown_blesses_candidate(start) -> None:
     rig = start(TRYING)
     rig.bus.leaving = True
     verify(rig, SOUND)
@@ -237,7 +237,7 @@ def test_first_verification_waits_for_startup_without_delaying_verdict(start) ->
 
 
 @pytest.mark.parametrize(("starting", "running"), [(False, set()), (True, {"boot-check"})])
-def test_first_verification_starts_at_once_after_startup_or_in_boot_check(
+def test_first_verification_is_immediate_if_startup_is_done_or_boot_check_runs(
     start, starting, running
 ) -> None:
     rig = start(STEADY)

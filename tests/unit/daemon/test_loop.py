@@ -50,7 +50,9 @@ def test_timer_fires_once_after_its_delay(loop: Loop, clock: Clock) -> None:
     assert run_due(loop) == []
 
 
-def test_reset_timer_fires_later_and_cancelled_timer_never_fires(loop: Loop, clock: Clock) -> None:
+def test_rescheduled_timer_fires_later_and_cancelled_timer_never_fires(
+    loop: Loop, clock: Clock
+) -> None:
     first, second = loop.timer(lambda: "a"), loop.timer(lambda: "b")
     first.set(5)
     second.set(5)
@@ -93,7 +95,7 @@ def test_event_burst_postpones_timer_only_up_to_a_limit(loop: Loop, clock: Clock
         assert run_due(loop) == ["a"]
 
 
-def test_cancelling_timer_resets_its_burst_limit(loop: Loop, clock: Clock) -> None:
+def test_cancelling_timer_resets_its_debounce_limit(loop: Loop, clock: Clock) -> None:
     timer = loop.timer(print)
     timer.debounce(5)
     timer.cancel()
@@ -141,7 +143,7 @@ def test_drained_descriptor_wakes_loop_only_once(loop: Loop) -> None:
     loop.wait(0.0)
     assert heard == [True]
     os.write(writing, b"our own doing")
-    loop.discard(reading)
+    loop.drain_descriptor(reading)
     loop.wait(0.0)
     assert heard == [True]
     for descriptor in (reading, writing):

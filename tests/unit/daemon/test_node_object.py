@@ -71,13 +71,13 @@ def test_node_is_polled_frequently_while_cordon_is_desired(desk: NodeDesk, uptim
     assert desk.later(4 * SOON) == 4
 
 
-def test_polling_resumes_after_restart_and_slows_after_uncordon(
+def test_polling_resumes_after_daemon_restart_and_slows_after_uncordon(
     desk: NodeDesk,
 ) -> None:
     desk.node.set_desired_state(CORDON)
     desk.later(1)
     desk.begins()
-    desk.node.start()
+    desk.node.start_worker()
     assert desk.later(2 * SOON) == 2
     desk.node.set_desired_state(FREE)
     assert desk.later(1) == 1
@@ -151,7 +151,7 @@ def test_not_ready_node_is_polled_until_ready(desk: NodeDesk) -> None:
 
 def test_desired_state_from_another_boot_is_not_delivered(desk: NodeDesk) -> None:
     store.save_desired_state(desk.host, replace(FREE, boot="a"))
-    desk.node.start()
+    desk.node.start_worker()
     assert desk.later(2 * DAILY) == 0
 
 
@@ -187,11 +187,11 @@ def test_failed_node_poll_is_retried_and_reported(desk: NodeDesk) -> None:
     desk.later(1)
     desk.error = ClusterAwayError("it did not answer")
     desk.later(HOUR)
-    assert desk.publisher.trouble == ("node: it did not answer",)
+    assert desk.publisher.trouble_lines == ("node: it did not answer",)
     assert desk.later(60) == 1
     desk.error = None
     assert desk.later(60) == 1
-    assert desk.publisher.trouble == ()
+    assert desk.publisher.trouble_lines == ()
 
 
 def test_persistent_403_is_logged_once_and_retried_hourly(
@@ -217,7 +217,7 @@ def test_unchanged_desired_state_does_not_reset_retry_backoff(desk: NodeDesk) ->
     assert desk.later(1) == 1, "a cordon is news"
 
 
-def test_cordon_is_still_polled_if_condition_update_is_forbidden(desk: NodeDesk) -> None:
+def test_cordoned_node_is_still_polled_if_condition_update_is_forbidden(desk: NodeDesk) -> None:
     """Else nobody sees in time that the node is drained, or that the cordon is gone."""
     desk.node.set_desired_state(CORDON)
     desk.later(1)
@@ -248,7 +248,7 @@ def test_desired_state_changed_during_worker_run_is_sent_without_error(
     assert store.is_desired_state_delivered(desk.host)
 
 
-def test_polling_continues_after_pre_reboot_sync_if_no_reboot_follows(
+def test_polling_continues_if_node_was_updated_for_reboot_that_never_happens(
     desk: NodeDesk,
 ) -> None:
     desk.node.set_desired_state(CORDON)
@@ -260,11 +260,13 @@ def test_polling_continues_after_pre_reboot_sync_if_no_reboot_follows(
     assert desk.later(2 * SOON) == 2
 
 
-def test_unresponsive_systemd_does_not_block_pre_reboot_sync(desk: NodeDesk) -> None:
+def test_node_update_before_reboot_does_not_block_if_systemd_is_unresponsive(
+    desk: NodeDesk,
+) -> None:
     desk.node.set_desired_state(CORDON)
     desk.refuses_jobs = True
     desk.node.deliver_before_reboot()
-    assert desk.publisher.trouble == ("node: systemd does not answer",)
+    assert desk.publisher.trouble_lines == ("node: systemd does not answer",)
     assert desk.later(2 * SOON) == 0
     desk.refuses_jobs = False
     assert desk.later(SOON) == 1
@@ -276,4 +278,4 @@ def test_disabling_node_integration_stops_polling_and_clears_error(desk: NodeDes
     desk.later(10)
     desk.enabled = False
     assert desk.later(HOUR) == 0
-    assert desk.publisher.trouble == ()
+    assert desk.publisher.trouble_lines == ()

@@ -14,7 +14,7 @@ from trialboot.core.facts import BootId, Unknown
 from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.transaction import State
 from trialboot.daemon.package_runs import JOURNAL, MAX_BYTES, PackageRuns
-from trialboot.host.record_repair import read_record_loss_messages
+from trialboot.host.record_repair import read_lost_record_messages
 from trialboot.readers.spool import FOLDER
 from trialboot.writers import store
 
@@ -51,8 +51,8 @@ class Place:
 
 def is_running(runs: PackageRuns) -> bool:
     """Look at the processes once more, without a new note."""
-    runs.add_notes()
-    return bool(runs.manager)
+    runs.import_hook_notes()
+    return bool(runs.active_package_manager)
 
 
 @pytest.fixture
@@ -61,33 +61,33 @@ def place(tmp_path: Path) -> Place:
 
 
 def test_no_journal_is_written_without_hook_notes(place: Place) -> None:
-    assert place.runs().add_notes() == ()
+    assert place.runs().import_hook_notes() == ()
     assert not (place.root / JOURNAL.lstrip("/")).exists()
 
 
 def test_package_run_is_active_between_begin_and_end_notes(place: Place) -> None:
     runs = place.runs()
     place.note(300, "begin", KERNEL)
-    assert runs.add_notes()
-    assert runs.manager == "apt"
+    assert runs.import_hook_notes()
+    assert runs.active_package_manager == "apt"
     assert place.notes() == []
     place.note(310, "end")
-    assert len(runs.add_notes()) == 1
-    assert (runs.touches_boot, runs.manager) == (True, "")
+    assert len(runs.import_hook_notes()) == 1
+    assert (runs.last_run_affects_boot, runs.active_package_manager) == (True, "")
 
 
-def test_run_of_unrelated_packages_does_not_affect_boot(place: Place) -> None:
+def test_run_of_unrelated_packages_is_not_marked_as_affecting_boot(place: Place) -> None:
     runs = place.runs()
     place.note(300, "begin", "vim - - none < 9 amd64 none /vim.deb")
     place.note(310, "end")
-    runs.add_notes()
-    assert runs.touches_boot is False
+    runs.import_hook_notes()
+    assert runs.last_run_affects_boot is False
 
 
 def test_package_journal_survives_daemon_restart(place: Place) -> None:
     place.note(300, "begin", KERNEL)
-    place.runs().add_notes()
-    assert place.runs().manager == "apt"
+    place.runs().import_hook_notes()
+    assert place.runs().active_package_manager == "apt"
 
 
 def test_hook_notes_are_kept_while_package_journal_is_unwritable(place: Place) -> None:
@@ -95,17 +95,17 @@ def test_hook_notes_are_kept_while_package_journal_is_unwritable(place: Place) -
     place.note(300, "begin", KERNEL)
     (place.root / JOURNAL.lstrip("/")).mkdir()
     with pytest.raises(StoreError):
-        runs.add_notes()
+        runs.import_hook_notes()
     assert len(place.notes()) == 1
     (place.root / JOURNAL.lstrip("/")).rmdir()
-    assert runs.add_notes()
+    assert runs.import_hook_notes()
     assert place.notes() == []
 
 
 def test_run_is_marked_interrupted_when_apt_process_dies(place: Place) -> None:
     runs = place.runs()
     place.note(300, "begin", KERNEL)
-    runs.add_notes()
+    runs.import_hook_notes()
     assert is_running(runs)
     shutil.rmtree(place.root / f"proc/{APT}")
     assert not is_running(runs)
@@ -115,12 +115,12 @@ def test_run_is_marked_interrupted_when_apt_process_dies(place: Place) -> None:
 def test_run_without_known_process_ends_after_ten_idle_minutes(place: Place) -> None:
     runs = place.runs()
     place.note(300, "begin", KERNEL, chain="")
-    runs.add_notes()
+    runs.import_hook_notes()
     place.write("/proc/uptime", "899.00 1.00")
     assert is_running(runs)
     place.write("/proc/uptime", "901.00 1.00")
     assert not is_running(runs)
-    ended = runs.reconcile(outlook(), TIME)
+    ended = runs.reconcile_with_snapshot(outlook(), TIME)
     assert ended is not None
     assert ended.state is State.INTERRUPTED
 
@@ -131,39 +131,39 @@ DPKG = "var/lib/dpkg/lock"
 def test_run_of_killed_apt_stays_active_while_dpkg_lock_is_held(place: Place) -> None:
     runs = place.runs()
     place.note(300, "begin", KERNEL)
-    runs.add_notes()
+    runs.import_hook_notes()
     shutil.rmtree(place.root / f"proc/{APT}")
     with held(write(place.root, DPKG)):
         assert is_running(runs)
-        assert runs.reconcile(outlook(), TIME) is None
-        assert runs.manager == "apt"
+        assert runs.reconcile_with_snapshot(outlook(), TIME) is None
+        assert runs.active_package_manager == "apt"
     assert not is_running(runs)
     assert runs.journal[-1].why.endswith("is gone and never reported its end")
 
 
-def test_idle_run_ends_without_dpkg_lock_even_if_apt_is_alive(place: Place) -> None:
+def test_idle_run_ends_once_dpkg_lock_is_free_even_if_apt_is_alive(place: Place) -> None:
     runs = place.runs()
     place.note(300, "begin", KERNEL)
-    runs.add_notes()
+    runs.import_hook_notes()
     place.write("/proc/uptime", "901.00 1.00")
     with held(write(place.root, DPKG)):
         assert is_running(runs)
     assert not is_running(runs)
-    assert (runs.manager, runs.journal[-1].why) == ("", "it never reported its end")
+    assert (runs.active_package_manager, runs.journal[-1].why) == ("", "it never reported its end")
 
 
 def test_reconcile_closes_run_and_stores_new_package_list(place: Place) -> None:
     runs = place.runs()
     place.note(300, "begin", KERNEL)
     place.note(310, "end")
-    runs.add_notes()
+    runs.import_hook_notes()
     place.write(store.PACKAGES_SEEN, "newer")
-    ended = runs.reconcile(outlook(), TIME)
+    ended = runs.reconcile_with_snapshot(outlook(), TIME)
     assert ended is not None
     assert (ended.state, ended.settled) == (State.CLOSED, True)
     assert place.host.read_text(store.PACKAGES) == "newer"
     assert not place.host.exists(store.PACKAGES_SEEN)
-    assert runs.reconcile(outlook(), TIME) is None
+    assert runs.reconcile_with_snapshot(outlook(), TIME) is None
 
 
 NOT_READ = Unknown("the database cannot be read")
@@ -174,10 +174,10 @@ def test_new_package_list_is_stored_only_after_its_changes_are_recorded(place: P
     runs = place.runs()
     store.save(place.host, store.PACKAGES, ())
     place.write(store.PACKAGES_SEEN, "newer")
-    runs.reconcile(outlook(packages=NOT_READ), TIME)
+    runs.reconcile_with_snapshot(outlook(packages=NOT_READ), TIME)
     assert place.host.read_text(store.PACKAGES_SEEN) == "newer"
     change = PackageChange(name="a", architecture="all", before="1", after="2")
-    ended = runs.reconcile(outlook(packages=(change,)), TIME)
+    ended = runs.reconcile_with_snapshot(outlook(packages=(change,)), TIME)
     assert ended is not None
     assert ended.changes == (change,)
     assert place.host.read_text(store.PACKAGES) == "newer"
@@ -188,7 +188,7 @@ def test_first_package_list_becomes_the_baseline(place: Place, before: str | Non
     if before is not None:
         place.write(store.PACKAGES, before)
     place.write(store.PACKAGES_SEEN, "first")
-    place.runs().reconcile(outlook(packages=NOT_READ), TIME)
+    place.runs().reconcile_with_snapshot(outlook(packages=NOT_READ), TIME)
     assert place.host.read_text(store.PACKAGES) == "first"
 
 
@@ -197,10 +197,10 @@ def test_oversized_journal_is_moved_aside(place: Place) -> None:
     path = place.root / JOURNAL.lstrip("/")
     path.write_bytes(path.read_bytes().ljust(MAX_BYTES))
     place.runs()
-    assert read_record_loss_messages(place.host) == ()
+    assert read_lost_record_messages(place.host) == ()
     path.write_bytes(path.read_bytes() + b" ")
     place.runs()
-    assert f"has {MAX_BYTES + 1} bytes" in read_record_loss_messages(place.host)[0]
+    assert f"has {MAX_BYTES + 1} bytes" in read_lost_record_messages(place.host)[0]
     assert not path.exists()
 
 
@@ -208,7 +208,7 @@ def test_unreadable_journal_is_moved_aside(place: Place) -> None:
     place.write(JOURNAL, json.dumps({"format": 9}))
     runs = place.runs()
     assert runs.journal == ()
-    assert "it was set aside as" in read_record_loss_messages(place.host)[0]
+    assert "it was set aside as" in read_lost_record_messages(place.host)[0]
     assert list((place.root / "var/lib/trialboot").glob("transactions.json.unreadable-*"))
 
 
@@ -218,4 +218,4 @@ def test_failure_to_move_corrupt_journal_aside_does_not_crash(place: Place) -> N
     place.write(f"{JOURNAL}.unreadable-{stamp}/in-its-way", "")
     runs = place.runs()
     assert runs.journal == ()
-    assert f"{JOURNAL} cannot be set aside: " in read_record_loss_messages(place.host)[0]
+    assert f"{JOURNAL} cannot be set aside: " in read_lost_record_messages(place.host)[0]

@@ -78,15 +78,15 @@ class World:
     broken: dict[str, TrialbootError] = field(default_factory=dict)
     """What each hand raises instead of doing its work."""
 
-    def save(self, decision: Decision) -> None:
+    def persist_decision(self, decision: Decision) -> None:
         self._effect("save")
         self.disk, self.held = json.dumps(to_json_value(decision)), ""
 
-    def save_for_this_boot(self, decision: Decision) -> None:
+    def persist_decision_for_this_boot(self, decision: Decision) -> None:
         self._effect("hold")
         self.held = json.dumps(to_json_value(decision))
 
-    def pin(self, actions: Sequence[Action]) -> None:
+    def perform_pin_actions(self, actions: Sequence[Action]) -> None:
         # The pin worker reads them from the disk, so they must be the next ones there.
         assert tuple(actions) == self.stored().todo[: len(actions)]
         for action in actions:
@@ -279,7 +279,7 @@ def test_repeated_power_cuts_at_any_step_give_same_final_state(case: Case) -> No
 
 
 @pytest.mark.parametrize("power", [1, 2, 3, 4, 5])
-def test_rollback_after_power_cut_sets_default_without_rebooting(power: int) -> None:
+def test_rollback_resumed_after_power_cut_sets_default_without_rebooting(power: int) -> None:
     blessed = Trial(
         boot=NOW, running=NEW, known_good=NEW.boot_set, previous=GOOD.boot_set, pinned=True
     )

@@ -8,7 +8,7 @@ from trialboot.config import Mode
 from trialboot.core.errors import HostError, RebootDelayedError
 from trialboot.core.trial.actions import Reboot, Secure
 from trialboot.core.trial.inhibitors import PATIENCE
-from trialboot.core.trial.values import make_node_update
+from trialboot.core.trial.values import make_node_update_action
 from trialboot.daemon.trial import DELAYED, TRY_AGAIN
 
 ROLLBACK = (Secure(GOOD.boot_set), Reboot("verdict worse", HERE))
@@ -16,10 +16,12 @@ CHECK_LOCKS, SKIP_LOCKS = 1, 16
 """The flags of logind's RebootWithFlags."""
 
 
-def test_worse_verdict_checks_the_known_good_then_notifies_then_reboots(start, caplog) -> None:
+def test_worse_verdict_triggers_known_good_check_notification_and_reboot_in_order(
+    start, caplog
+) -> None:
     rig = start(TRYING)
     rig.observer.during_flush = lambda: rig.bus.started.append(f"{rig.bus.reboots} so far")
-    rig.runner.advance(judged(WORSE))
+    rig.runner.process_event(judged(WORSE))
     assert rig.bus.started == ["pin", "node", "[] so far"]
     assert rig.observer.flushed == [rig.stored]
     assert rig.bus.reboots == [CHECK_LOCKS]
@@ -29,7 +31,7 @@ def test_worse_verdict_checks_the_known_good_then_notifies_then_reboots(start, c
 
 def test_cancelled_reboot_is_retried_after_rechecking_known_good(start) -> None:
     rig = start(LEAVING, *ROLLBACK)
-    rig.runner.finish()
+    rig.runner.finish_pending_actions()
     assert (rig.later(), rig.stored.todo) == (["pin"], ROLLBACK)
     rig.bus.leaving = True
     assert rig.later(TRY_AGAIN) == []
@@ -38,17 +40,17 @@ def test_cancelled_reboot_is_retried_after_rechecking_known_good(start) -> None:
     assert rig.bus.reboots == [CHECK_LOCKS, CHECK_LOCKS]
 
 
-def test_external_shutdown_checks_known_good_but_requests_no_reboot(start) -> None:
+def test_external_shutdown_triggers_known_good_check_but_no_reboot_request(start) -> None:
     rig = start(LEAVING, *ROLLBACK)
     rig.bus.leaving = True
-    rig.runner.finish()
+    rig.runner.finish_pending_actions()
     assert (rig.later(), rig.bus.reboots, rig.stored.todo) == (["pin"], [], ROLLBACK)
 
 
 def test_disarming_during_reboot_preparation_blocks_reboot(start) -> None:
     rig = start(LEAVING, *ROLLBACK)
     rig.observer.during_flush = lambda: rig.configure("observe")
-    rig.runner.finish()
+    rig.runner.finish_pending_actions()
     assert rig.bus.reboots == []
     assert "the configuration says observe" in rig.troubles["decision"]
     rig.later()
@@ -60,21 +62,21 @@ def test_disarming_during_reboot_preparation_blocks_reboot(start) -> None:
 def test_reload_to_observe_mode_during_preparation_cancels_reboot(start) -> None:
     rig = start(LEAVING, *ROLLBACK)
     rig.observer.during_flush = lambda: rig.switch_to("observe")
-    rig.runner.finish()
+    rig.runner.finish_pending_actions()
     assert (rig.bus.reboots, rig.stored.todo) == ([], ())
 
 
 def test_sigterm_during_reboot_preparation_keeps_reboot_pending(start) -> None:
     rig = start(LEAVING, *ROLLBACK)
     rig.observer.during_flush = lambda: setattr(rig, "stopping", True)
-    rig.runner.finish()
+    rig.runner.finish_pending_actions()
     assert (rig.bus.reboots, rig.stored.todo) == ([], ROLLBACK)
     assert "trialbootd is being stopped" in rig.troubles["decision"]
 
 
 def test_stored_reboot_is_dropped_in_observe_mode(start, caplog) -> None:
     rig = start(LEAVING, *ROLLBACK, mode="observe")
-    rig.runner.finish()
+    rig.runner.finish_pending_actions()
     assert (rig.pinned, rig.bus.reboots, rig.stored.todo) == ([], [], ())
     assert rig.observer.flushed == []
     assert "not rebooting, because the operator chose to observe" in caplog.text
@@ -83,21 +85,21 @@ def test_stored_reboot_is_dropped_in_observe_mode(start, caplog) -> None:
 def test_broken_configuration_does_not_stop_a_rollback(start) -> None:
     rig = start(LEAVING, *ROLLBACK)
     rig.switch_to("neither")
-    rig.runner.finish()
+    rig.runner.finish_pending_actions()
     assert rig.bus.reboots == [CHECK_LOCKS]
 
 
 def test_failed_known_good_check_prevents_reboot(start) -> None:
     rig = start(LEAVING, *ROLLBACK)
     rig.pin_errors = [HostError("the default is another entry")]
-    rig.runner.finish()
+    rig.runner.finish_pending_actions()
     assert (rig.bus.reboots, rig.stored.todo) == ([], ROLLBACK)
 
 
 def test_inhibitor_lock_delays_the_reboot_until_the_timeout(start) -> None:
-    rig = start(LEAVING, make_node_update(LEAVING, AT, "TrialFailed", "worse"), *ROLLBACK)
+    rig = start(LEAVING, make_node_update_action(LEAVING, AT, "TrialFailed", "worse"), *ROLLBACK)
     rig.bus.locks = [BACKUP]
-    rig.runner.finish()
+    rig.runner.finish_pending_actions()
     assert rig.later() == ["pin"]
     assert "backup (process 42) blocks it" in rig.troubles["decision"]
     assert rig.starts_after(DELAYED, "pin")
@@ -119,10 +121,10 @@ def test_cancelled_reboot_does_not_count_towards_the_lock_timeout(start) -> None
         rig.runner.reboot("worse again")
 
 
-def test_package_run_with_unread_notes_delays_the_reboot(start) -> None:
+def test_package_run_delays_reboot_even_before_its_hook_notes_are_processed(start) -> None:
     rig = start(LEAVING, *ROLLBACK)
     rig.begin_package_run()
-    rig.runner.finish()
+    rig.runner.finish_pending_actions()
     assert rig.bus.reboots == []
     assert "a package run is under way (apt)" in rig.troubles["decision"]
 
@@ -130,14 +132,14 @@ def test_package_run_with_unread_notes_delays_the_reboot(start) -> None:
 def test_package_run_started_during_preparation_delays_reboot(start) -> None:
     rig = start(LEAVING, *ROLLBACK)
     rig.observer.during_flush = rig.begin_package_run
-    rig.runner.finish()
+    rig.runner.finish_pending_actions()
     assert (rig.bus.reboots, rig.stored.todo) == ([], ROLLBACK)
 
 
 def test_broken_disk_does_not_stop_a_rollback(start) -> None:
     rig = start(TRYING)
     rig.break_disk()
-    rig.runner.advance(judged(WORSE))
+    rig.runner.process_event(judged(WORSE))
     assert rig.bus.reboots == [CHECK_LOCKS]
     assert rig.pinned == [f"Secure good, Reboot {HERE}"]
     assert rig.troubles["record"] == "the disk accepts no record: this trial is kept in memory"

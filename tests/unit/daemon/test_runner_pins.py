@@ -43,9 +43,11 @@ HOLD = Held(at=AT, why="freeze")
 REFUSED = LoaderError("grubenv is read-only")
 
 
-def test_decision_is_stored_before_the_pin_worker_runs_and_published_after(start, caplog) -> None:
+def test_decision_is_stored_before_pin_worker_runs_and_is_published_afterwards(
+    start, caplog
+) -> None:
     rig = start(STEADY)
-    assert rig.runner.advance(seen(NEW))
+    assert rig.runner.process_event(seen(NEW))
     assert rig.pinned == [PIN_AND_TRY]
     assert (rig.stored.trial.phase, rig.stored.todo) == (Phase.ARMED, ())
     assert rig.observer.decisions == [rig.stored]
@@ -55,41 +57,41 @@ def test_decision_is_stored_before_the_pin_worker_runs_and_published_after(start
 
 def test_no_op_event_starts_no_worker_and_logs_nothing(start, caplog) -> None:
     rig = start(STEADY)
-    assert rig.runner.advance(seen(GOOD))
+    assert rig.runner.process_event(seen(GOOD))
     assert (rig.later(), caplog.messages) == ([], [])
 
 
 def test_trial_state_change_schedules_node_label_update(start) -> None:
     rig = start(STEADY)
-    rig.runner.advance(judged(SOUND))
+    rig.runner.process_event(judged(SOUND))
     rig.later()
-    rig.runner.advance(HOLD)
-    assert rig.runner.node.start in rig.loop.pop_due_timers()
+    rig.runner.process_event(HOLD)
+    assert rig.runner.node.start_worker in rig.loop.pop_due_timers()
 
 
 def test_stored_one_shot_is_not_set_in_observe_mode(start, caplog) -> None:
     rig = start(WAITING, *ARMING, mode="observe")
-    rig.runner.finish()
+    rig.runner.finish_pending_actions()
     assert ("pin" in rig.later(), rig.stored.todo) == (False, ())
     assert "not pinning, because the operator chose to observe meanwhile" in caplog.messages
 
 
 def test_guard_one_shot_is_still_deleted_in_observe_mode(start) -> None:
     rig = start(STEADY, ForgetOnce(), PinKnownGood(GOOD.boot_set), mode="observe")
-    rig.runner.finish()
+    rig.runner.finish_pending_actions()
     assert (rig.pinned, rig.stored.todo) == (["ForgetOnce"], ())
 
 
 def test_loader_is_unpinned_in_observe_mode(start) -> None:
     rig = start(STEADY, *GIVE_BACK, mode="observe")
-    rig.runner.finish()
+    rig.runner.finish_pending_actions()
     assert (rig.pinned, rig.stored.trial.pinned) == (["ForgetOnce, Unpin"], False)
 
 
-def test_nothing_is_armed_with_uncontrolled_boot_loader(start) -> None:
+def test_nothing_is_armed_if_boot_loader_is_unsupported(start) -> None:
     rig = start(STEADY)
     rig.runner.outlook = outlook_of(GOOD, NEW, controlled=False)
-    rig.runner.advance(seen(NEW))
+    rig.runner.process_event(seen(NEW))
     assert (rig.trial.phase, rig.trial.pinned) == (Phase.STEADY, False)
 
 
@@ -97,13 +99,13 @@ def test_nothing_is_armed_with_uncontrolled_boot_loader(start) -> None:
 def test_kexec_script_is_masked_only_when_setting_one_shot(start, todo, masked) -> None:
     rig = start(WAITING, *todo)
     write(rig.root, "/etc/init.d/kexec")
-    rig.runner.finish()
+    rig.runner.finish_pending_actions()
     assert rig.bus.masked == masked
 
 
 def test_drill_order_is_stored_on_disk(start) -> None:
     rig = start(replace(STEADY, judged=SOUND))
-    rig.runner.advance(DrillWanted(at=AT, boot=HERE, failure=Failure.PANIC))
+    rig.runner.process_event(DrillWanted(at=AT, boot=HERE, failure=Failure.PANIC))
     assert drill.read_drill_order(rig.host, rig.trial) is not None
 
 
@@ -113,7 +115,7 @@ def test_drill_order_is_stored_on_disk(start) -> None:
 def test_failed_pin_is_reported_and_retried(start) -> None:
     rig = start(STEADY)
     rig.pin_errors = [REFUSED]
-    assert rig.runner.advance(seen(NEW)), "the event is stored"
+    assert rig.runner.process_event(seen(NEW)), "the event is stored"
     assert rig.troubles == {"decision": "grubenv is read-only; tried again every 300 s"}
     assert (rig.later(), rig.stored.todo) == (["pin"], ARMING)
     assert rig.starts_after(TRY_AGAIN, "pin")
@@ -122,10 +124,10 @@ def test_failed_pin_is_reported_and_retried(start) -> None:
     assert rig.later() == ["snapshot"]
 
 
-def test_failed_retry_requests_no_snapshot(start) -> None:
+def test_failed_retry_of_pin_worker_requests_no_snapshot(start) -> None:
     rig = start(WAITING, *ARMING)
     rig.pin_errors = [REFUSED]
-    rig.runner.finish()
+    rig.runner.finish_pending_actions()
     assert rig.later() == ["pin"]
 
 
@@ -133,28 +135,28 @@ def test_stale_error_is_not_reported_for_a_killed_pin_worker(start) -> None:
     rig = start(WAITING, *ARMING)
     rig.leave_trouble("pin", VaultError("of last week"))
     rig.bus.workers["pin"] = lambda: "timeout"
-    rig.runner.finish()
+    rig.runner.finish_pending_actions()
     assert rig.troubles["decision"].startswith("trialboot-pin.service ended: timeout")
     assert rig.stored.todo == ARMING
 
 
 def test_unfinished_decision_is_completed_before_a_new_event(start) -> None:
     rig = start(WAITING, *ARMING)
-    assert rig.runner.advance(RETRY)
+    assert rig.runner.process_event(RETRY)
     assert (rig.pinned, rig.stored.trial.forgiven_at) == ([PIN_AND_TRY], AT)
 
 
 def test_event_is_dropped_while_previous_decision_is_stuck(start) -> None:
     rig = start(WAITING, *ARMING)
     rig.pin_errors = [REFUSED]
-    assert rig.runner.advance(HOLD) is False
+    assert rig.runner.process_event(HOLD) is False
     assert (rig.stored.trial, rig.stored.todo) == (WAITING, ARMING)
 
 
-def test_booted_candidate_preempts_its_unfinished_arming(start) -> None:
+def test_booted_candidate_starts_trial_even_if_arming_is_unfinished(start) -> None:
     rig = start(replace(WAITING, boot=LATER), *ARMING)
     rig.pin_errors = [REFUSED]
-    assert rig.runner.advance(booted(NEW, HERE))
+    assert rig.runner.process_event(booted(NEW, HERE))
     assert rig.trial.phase is Phase.TRIAL
     assert rig.pinned == [PIN_AND_TRY, "ForgetOnce, cordon"]
 
@@ -162,24 +164,24 @@ def test_booted_candidate_preempts_its_unfinished_arming(start) -> None:
 def test_arming_waits_until_decision_can_be_stored(start) -> None:
     rig = start(STEADY)
     rig.break_disk()
-    assert rig.runner.advance(seen(NEW)) is False
+    assert rig.runner.process_event(seen(NEW)) is False
     assert (rig.pinned, rig.trial, set(rig.troubles)) == ([], STEADY, {"record"})
     rig.repair_disk()
-    assert rig.runner.advance(seen(NEW))
+    assert rig.runner.process_event(seen(NEW))
     assert (rig.pinned, rig.troubles) == ([PIN_AND_TRY], {})
 
 
 def test_no_op_event_succeeds_on_broken_disk(start) -> None:
     rig = start(STEADY)
     rig.break_disk()
-    assert (rig.runner.advance(seen(GOOD)), rig.troubles) == (True, {})
+    assert (rig.runner.process_event(seen(GOOD)), rig.troubles) == (True, {})
 
 
 @pytest.mark.parametrize(("todo", "runs"), [(ARMING, 0), ((ForgetOnce(),), 1)])
-def test_broken_disk_blocks_setting_one_shot_but_not_deleting(start, todo, runs) -> None:
+def test_broken_disk_blocks_setting_one_shot_but_allows_deleting_it(start, todo, runs) -> None:
     rig = start(WAITING, *todo)
     rig.break_disk()
-    rig.runner.finish()
+    rig.runner.finish_pending_actions()
     assert len(rig.pinned) == runs
 
 
@@ -189,12 +191,12 @@ def test_broken_disk_blocks_setting_one_shot_but_not_deleting(start, todo, runs)
 def test_candidate_is_withdrawn_if_vault_copy_fails(start) -> None:
     rig = start(WAITING, *ARMING)
     rig.pin_errors = [VaultError("its initrd has changed")]
-    rig.runner.finish()
+    rig.runner.finish_pending_actions()
     assert (rig.trial.phase, rig.trial.lack) == (Phase.STEADY, None)
     assert rig.pinned == [PIN_AND_TRY, "ForgetOnce"]
     assert rig.troubles == {"vault": "its initrd has changed"}
     assert "snapshot" not in rig.later(), "it would arm the same candidate at once"
-    rig.runner.advance(RETRY)
+    rig.runner.process_event(RETRY)
     assert rig.troubles == {}
 
 
@@ -202,45 +204,45 @@ def test_candidate_is_withdrawn_if_vault_copy_fails(start) -> None:
 def test_vault_trouble_on_unpinned_host_persists_only_in_armed_mode(start, mode) -> None:
     rig = start(FRESH)
     rig.pin_errors = [VaultError("its initrd has changed")]
-    rig.runner.advance(judged(SOUND))
+    rig.runner.process_event(judged(SOUND))
     rig.switch_to(mode)
-    rig.runner.advance(RETRY)
+    rig.runner.process_event(RETRY)
     assert ("vault" in rig.troubles) is (mode == "armed")
 
 
-def test_full_vault_records_required_space(start) -> None:
+def test_required_space_is_recorded_if_vault_partition_is_full(start) -> None:
     rig, lacks = start(WAITING, *ARMING), 1 << 60
     rig.pin_errors = [VaultRoomError("no room", "/boot", lacks)]
-    rig.runner.finish()
+    rig.runner.finish_pending_actions()
     assert (rig.trial.lack.place, rig.trial.lack.enough > lacks) == ("/boot", True)
 
 
-def test_vault_at_its_size_limit_records_no_lack_of_space(start) -> None:
+def test_reaching_vault_size_limit_is_not_recorded_as_lack_of_disk_space(start) -> None:
     rig = start(WAITING, *ARMING)
     rig.pin_errors = [VaultRoomError("the vault is at its limit")]
-    rig.runner.finish()
+    rig.runner.finish_pending_actions()
     assert (rig.trial.phase, rig.trial.lack) == (Phase.STEADY, None)
 
 
 def test_failed_candidate_withdrawal_is_retried(start) -> None:
     rig = start(WAITING, *ARMING)
     rig.pin_errors = [VaultError("its initrd has changed"), REFUSED]
-    rig.runner.finish()
+    rig.runner.finish_pending_actions()
     assert (rig.later(), rig.stored.todo) == (["pin", "pin"], (ForgetOnce(),))
     assert rig.starts_after(TRY_AGAIN, "pin")
 
 
-def test_vault_error_while_only_setting_one_shot_is_retried(start) -> None:
+def test_one_shot_is_retried_after_vault_error_if_no_boot_set_was_being_stored(start) -> None:
     rig = start(WAITING, BootOnce(NEW.entry))
     rig.pin_errors = [VaultError("it cannot be tidied")]
-    rig.runner.finish()
+    rig.runner.finish_pending_actions()
     assert (rig.trial.phase, set(rig.troubles)) == (Phase.ARMED, {"decision"})
 
 
 def test_failed_repair_is_reported_and_leaves_no_pending_action(start) -> None:
     rig = start(STEADY)
     rig.pin_errors = [VaultError("no copy is left")]
-    rig.runner.advance(Damaged(at=AT, why=("its kernel is gone",)))
+    rig.runner.process_event(Damaged(at=AT, why=("its kernel is gone",)))
     assert rig.troubles == {"repair": "no copy is left; tried again with the next snapshot"}
     assert rig.stored.todo == ()
 
@@ -258,14 +260,14 @@ def test_failed_repair_is_reported_and_leaves_no_pending_action(start) -> None:
         ("observe", True, NotGivenBackError("update-grub fails"), True),
     ],
 )
-def test_failed_unpin_is_postponed_unless_one_shot_would_be_orphaned(
+def test_failed_unpin_is_postponed_unless_one_shot_is_pending_in_observe_mode(
     start, mode, once_pending, error, is_postponed
 ) -> None:
     rig = start(STEADY, *GIVE_BACK, mode=mode)
     if once_pending is not None:
         rig.runner.outlook = outlook_of(GOOD, GOOD, once_pending=once_pending)
     rig.pin_errors = [error]
-    rig.runner.finish()
+    rig.runner.finish_pending_actions()
     assert rig.stored.trial.pinned
     assert rig.stored.todo == (() if is_postponed else GIVE_BACK)
     assert set(rig.troubles) == {"boot loader" if is_postponed else "decision"}
@@ -274,7 +276,7 @@ def test_failed_unpin_is_postponed_unless_one_shot_would_be_orphaned(
 def postponed_give_back(start, mode):
     rig = start(STEADY, *GIVE_BACK, mode=mode)
     rig.pin_errors = [NotGivenBackError("update-grub fails")]
-    rig.runner.finish()
+    rig.runner.finish_pending_actions()
     rig.later()
     return rig
 
@@ -285,7 +287,7 @@ def test_postponed_unpin_schedules_snapshot_for_retry(start) -> None:
 
 def test_successful_unpin_clears_trouble_and_retry_timer(start) -> None:
     rig = postponed_give_back(start, "observe")
-    rig.runner.advance(seen(GOOD))
+    rig.runner.process_event(seen(GOOD))
     assert (rig.troubles, rig.later(GIVE_BACK_AGAIN)) == ({}, ["pin"])
 
 
@@ -293,7 +295,9 @@ def test_successful_unpin_clears_trouble_and_retry_timer(start) -> None:
     ("mode", "wanted", "stays"),
     [("armed", GOOD, False), ("armed", BLIND, True), ("observe", GOOD, True)],
 )
-def test_unpin_trouble_clears_when_armed_host_knows_next_boot(start, mode, wanted, stays) -> None:
+def test_unpin_error_is_cleared_in_armed_mode_once_wanted_boot_set_is_known(
+    start, mode, wanted, stays
+) -> None:
     rig = postponed_give_back(start, mode)
     rig.pin_errors = [NotGivenBackError("update-grub fails")]
     rig.runner.handle_wanted_boot_set(outlook_of(GOOD, wanted))

@@ -34,7 +34,7 @@ from trialboot.core.trial.values import (
     Hold,
     Probation,
     Trial,
-    make_node_update,
+    make_node_update_action,
 )
 from trialboot.core.words import Phase
 from trialboot.daemon.trial import MAX_UNKNOWN_SECONDS
@@ -63,7 +63,7 @@ def test_booted_candidate_begins_its_trial(start) -> None:
 
 def test_snapshot_is_retaken_if_one_shot_was_set_after_boot(start) -> None:
     rig = start(of_last_boot(WAITING), BootOnce(NEW.entry))
-    rig.runner.finish()
+    rig.runner.finish_pending_actions()
     rig.later()
     assert rig.runner.handle_running_boot_set(outlook_of(GOOD, NEW)) is False
     assert rig.later() == ["snapshot"]
@@ -81,13 +81,13 @@ def test_unfinished_decision_is_completed_before_the_booted_event(start) -> None
 def test_desired_state_is_renewed_once_the_running_boot_set_is_known(start, running, boot) -> None:
     rig = start(of_last_boot(STEADY))
     store.save_desired_state(
-        rig.host, make_node_update(rig.trial, AT, "BootProven", "sound").desired
+        rig.host, make_node_update_action(rig.trial, AT, "BootProven", "sound").desired
     )
     rig.runner.handle_running_boot_set(outlook_of(running, GOOD))
     assert store.load_desired_state(rig.host).boot == boot
 
 
-def test_placeholder_is_replaced_once_record_becomes_readable(start) -> None:
+def test_placeholder_record_is_replaced_once_real_record_becomes_readable(start) -> None:
     rig = start(Trial(report_only="the record cannot be read"))
     store.save_decision(rig.host, Decision(trial=STEADY))
     rig.runner.handle_running_boot_set(UNCHANGED)
@@ -111,7 +111,7 @@ def test_crash_of_previous_boot_counts_against_probation(start) -> None:
     assert rig.runner.probation_seconds == 7 * 86400
 
 
-def test_network_drill_boot_is_recorded_as_cut_off(start) -> None:
+def test_boot_of_network_drill_is_recorded_as_having_no_network(start) -> None:
     wanted = Drill(failure=Failure.NETWORK, at=AT, boot=LATER, entry=GOOD.entry)
     rig = start(of_last_boot(replace(STEADY, drill=wanted)))
     drill.ORDER.save(rig.host, Order(at=AT, boot=LATER, failed_at=AT, failed=HERE))
@@ -143,7 +143,7 @@ def test_nothing_is_armed_until_current_boot_is_recorded(start) -> None:
 
 
 @pytest.mark.parametrize("mode", ["armed", "observe"])
-def test_uncontrolled_loader_is_a_trouble_only_if_armed(start, mode) -> None:
+def test_unsupported_boot_loader_is_reported_as_trouble_only_in_armed_mode(start, mode) -> None:
     rig = start(STEADY, mode=mode)
     rig.runner.handle_wanted_boot_set(replace(UNCHANGED, controlled=False))
     assert ("loader" in rig.troubles) is (mode == "armed")
@@ -237,7 +237,7 @@ def test_hold_expires_only_with_synchronised_clock(start, is_synchronised) -> No
 # --- requests
 
 
-def test_only_a_drill_is_refused_during_a_package_run(start) -> None:
+def test_package_run_blocks_drill_request_but_not_hold_request(start) -> None:
     rig = start(replace(STEADY, judged=SOUND))
     wanted = DrillWanted(at=AT, boot=HERE, failure=Failure.PANIC)
     assert rig.runner.why_request_refused(wanted) == ""
@@ -252,15 +252,15 @@ def test_only_a_drill_is_refused_during_a_package_run(start) -> None:
     ("trial", "recalled", "changes"),
     [(BLESSED, NEW, True), (BLESSED, OTHER, False), (of_last_boot(BLESSED), NEW, False)],
 )
-def test_recall_applies_only_to_known_good_once_current_boot_is_known(
+def test_recall_applies_only_to_known_good_and_only_after_boot_is_identified(
     start, trial, recalled, changes
 ) -> None:
     rig = start(trial)
-    assert rig.runner.recall(recalled.boot_set.fingerprint, "it leaks") is changes
+    assert rig.runner.handle_recall(recalled.boot_set.fingerprint, "it leaks") is changes
     assert rig.later() == (["pin", "snapshot"] if changes else [])
 
 
-def test_retry_request_on_the_node_clears_the_failure_and_takes_a_snapshot(start) -> None:
+def test_retry_request_from_node_object_clears_failure_and_triggers_snapshot(start) -> None:
     rig = start(RECOVERED)
     store.RETRY_REQUEST.save(rig.host, AT)
     rig.runner.on_node_worker_ended("done")

@@ -48,7 +48,7 @@ def test_daemon_starts_despite_config_error_if_pinned_or_observing(
     assert start(trial, mode=mode).runner.mode is in_force
 
 
-def test_unreadable_config_file_fails_read_and_keeps_observe_mode(start, tmp_path) -> None:
+def test_unreadable_config_file_is_rejected_and_observe_mode_is_kept(start, tmp_path) -> None:
     (tmp_path / DROP_INS.lstrip("/") / "site.toml").mkdir(parents=True)
     rig = start(FRESH)
     assert rig.settings.read(rig.trial) is False

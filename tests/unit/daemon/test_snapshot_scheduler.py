@@ -5,7 +5,7 @@ import shutil
 from tests.unit.core.trial.samples import STEADY
 
 
-def test_snapshot_overlapping_package_run_is_disturbed_until_retaken(start) -> None:
+def test_snapshot_taken_during_package_run_is_marked_disturbed_until_retaken(start) -> None:
     rig = start(STEADY)
     snapshots = rig.snapshots
     snapshots.start()
@@ -13,17 +13,17 @@ def test_snapshot_overlapping_package_run_is_disturbed_until_retaken(start) -> N
 
     rig.begin_package_run()
     snapshots.process_hook_notes()
-    assert snapshots.runs.manager == "apt"
+    assert snapshots.runs.active_package_manager == "apt"
     shutil.rmtree(rig.root / "proc/777")
     snapshots.process_hook_notes()
-    assert not snapshots.runs.manager
+    assert not snapshots.runs.active_package_manager
 
     snapshots.start()  # the first one is still running
     assert rig.bus.started == ["snapshot"]
     assert snapshots.disturbed
-    assert snapshots.is_changing
+    assert snapshots.has_unsettled_changes
 
     snapshots.record_end()
     snapshots.start()
     assert not snapshots.disturbed
-    assert not snapshots.is_changing
+    assert not snapshots.has_unsettled_changes

@@ -55,36 +55,36 @@ def since(machine: Machine) -> object:
 def test_elapsed_time_is_counted_across_restarts_and_reboots(tmp_path: Path) -> None:
     machine = Machine(tmp_path)
     first = UnknownBootSetTimer(machine.host)
-    assert first.seconds() == 0
+    assert first.elapsed_seconds() == 0
     machine.passes(3600)
-    assert first.seconds() == 3600
+    assert first.elapsed_seconds() == 3600
     machine.uptime = 5.0
     machine.time += timedelta(hours=1)
-    assert UnknownBootSetTimer(machine.host).seconds() == 7200
+    assert UnknownBootSetTimer(machine.host).elapsed_seconds() == 7200
 
 
 def test_unsynchronised_clock_in_the_future_does_not_add_elapsed_time(tmp_path: Path) -> None:
     machine = Machine(tmp_path)
-    UnknownBootSetTimer(machine.host).seconds()
+    UnknownBootSetTimer(machine.host).elapsed_seconds()
     machine.uptime, machine.synchronised = 5.0, False
     machine.time += timedelta(days=4000)
     booted = UnknownBootSetTimer(machine.host)
-    assert booted.seconds() == 0
+    assert booted.elapsed_seconds() == 0
     machine.passes(30)
-    assert booted.seconds() == 30
+    assert booted.elapsed_seconds() == 30
     machine.time, machine.synchronised = NOON + timedelta(minutes=10), True
-    assert booted.seconds() == 600
+    assert booted.elapsed_seconds() == 600
 
 
 def test_clock_jump_from_1970_does_not_add_elapsed_time(tmp_path: Path) -> None:
     machine = Machine(tmp_path)
     machine.time, machine.synchronised = datetime(1970, 1, 1, tzinfo=timezone.utc), False
     unknown = UnknownBootSetTimer(machine.host)
-    assert unknown.seconds() == 0
+    assert unknown.elapsed_seconds() == 0
     assert since(machine) is None
     machine.passes(60)
     machine.time, machine.synchronised = NOON, True
-    assert unknown.seconds() == 60
+    assert unknown.elapsed_seconds() == 60
     assert since(machine) == "2026-03-01T11:59:00Z"
 
 
@@ -93,20 +93,20 @@ def test_stored_start_time_in_the_future_is_reset(
 ) -> None:
     machine = Machine(tmp_path)
     store.save(machine.host, store.UNKNOWN_SINCE, "2036-01-01T00:00:00Z")
-    assert UnknownBootSetTimer(machine.host).seconds() == 0
+    assert UnknownBootSetTimer(machine.host).elapsed_seconds() == 0
     assert since(machine) == "2026-03-01T12:00:00Z"
 
 
-def test_clock_is_trusted_after_six_hours_without_timedated(
+def test_clock_is_trusted_after_six_hours_if_systemd_timedated_is_unavailable(
     tmp_path: Path,
 ) -> None:
     machine = Machine(tmp_path)
     store.save(machine.host, store.UNKNOWN_SINCE, "2026-02-28T12:00:00Z")
     machine.synchronised = None
     unknown = UnknownBootSetTimer(machine.host)
-    assert unknown.seconds() == 0
+    assert unknown.elapsed_seconds() == 0
     machine.passes(6 * 3600)
-    assert unknown.seconds() == DAY + 6 * 3600
+    assert unknown.elapsed_seconds() == DAY + 6 * 3600
 
 
 def test_ntp_status_is_queried_again_only_after_clock_jump(tmp_path: Path) -> None:

@@ -130,7 +130,7 @@ def test_blocked_verification_starts_once_unblocked(desk: VerifyDesk) -> None:
     assert len(desk.starts) == 1
 
 
-def test_burst_of_service_restarts_causes_one_verification_when_quiet(desk: VerifyDesk) -> None:
+def test_burst_of_service_restarts_causes_one_verification_after_it_ends(desk: VerifyDesk) -> None:
     desk.judge()
     desk.later(SHORTEST_PAUSE)
     assert desk.hear("cron.service") == ""
@@ -146,7 +146,7 @@ def test_burst_of_service_restarts_causes_one_verification_when_quiet(desk: Veri
     assert len(desk.starts) == 1
 
 
-def test_starting_verification_clears_pending_service_restart_trigger(desk: VerifyDesk) -> None:
+def test_starting_verification_cancels_run_scheduled_by_service_restart(desk: VerifyDesk) -> None:
     desk.hear(NETWORKD)
     desk.verifications.start()
     desk.verifications.record_end(PAUSE)

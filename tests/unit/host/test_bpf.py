@@ -40,7 +40,7 @@ def test_all_objects_of_a_kind_are_listed(kind: bpf.ObjectKind) -> None:
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_object_kind_unsupported_by_kernel_lists_no_ids(kind: bpf.ObjectKind) -> None:
+def test_id_list_is_empty_if_kernel_does_not_support_object_kind(kind: bpf.ObjectKind) -> None:
     kernel = FakeKernel(refused={-kind.list: errno.EINVAL})
 
     assert list(bpf.iter_object_ids(kernel.syscall, kind)) == []
@@ -97,7 +97,10 @@ def test_descriptor_is_closed_when_read_info_fails() -> None:
     ],
 )
 def test_map_name_strips_numeric_suffix(told: bytes, base: str) -> None:
-    assert bpf.map_name_without_number(bytes(24) + told.ljust(16, b"\0") + bytes(48)) == base
+    assert (
+        bpf.read_map_name_without_numeric_suffix(bytes(24) + told.ljust(16, b"\0") + bytes(48))
+        == base
+    )
 
 
 def test_unknown_cpu_architecture_raises_enosys() -> None:

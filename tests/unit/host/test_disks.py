@@ -69,7 +69,7 @@ def test_no_backing_disks_on_host_without_block_devices(tmp_path: Path) -> None:
     assert list_underlying_disks(Host(root=tmp_path), mount) == ()
 
 
-def test_sectors_are_read_across_pages_and_up_to_the_end(tmp_path: Path) -> None:
+def test_sector_read_can_span_pages_and_stops_at_end_of_disk(tmp_path: Path) -> None:
     content = bytes(range(256)) * 64
     (tmp_path / "disk").write_bytes(content)
     host = Host(root=tmp_path)

@@ -72,14 +72,14 @@ def test_exists_is_false_for_overlong_name_and_symlink_loop(tmp_path: Path) -> N
     ],
     ids=["run", "run_check", "call", "now", "sleep", "monotonic"],
 )
-def test_fake_root_host_raises_if_dependency_was_not_injected(
+def test_host_with_fake_root_raises_if_dependency_was_not_injected(
     tmp_path: Path, ask: Callable[[Host], object]
 ) -> None:
     with pytest.raises(NotHandedInError):
         ask(Host(root=tmp_path))
 
 
-def test_fake_root_host_uses_injected_runner_and_clock(tmp_path: Path) -> None:
+def test_host_with_fake_root_uses_injected_runner_and_clock(tmp_path: Path) -> None:
     host = Host(root=tmp_path, run=lambda argv: argv[0], now=utc_now)
     assert host.run(["true"]) == "true"
     assert host.timestamp().endswith("Z")

@@ -52,7 +52,7 @@ def test_cached_hash_is_used_until_file_changes(tmp_path: Path) -> None:
     assert after["a"] == file_sha256(tmp_path / "a") != dict(before.files)["a"]
 
 
-def test_hard_link_cache_gives_same_result_as_uncached_read(tmp_path: Path) -> None:
+def test_hashes_cached_for_hard_linked_files_match_uncached_hashes(tmp_path: Path) -> None:
     (tmp_path / "one").mkdir()
     (tmp_path / "one/alone").write_text("1", encoding="utf-8")
     (tmp_path / "one/shared").write_text("2", encoding="utf-8")

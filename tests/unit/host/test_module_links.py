@@ -44,7 +44,7 @@ def test_symlink_out_of_module_tree_is_hashed_as_its_target(
     assert whole.links == ()
 
 
-def test_tree_without_external_module_symlinks_is_unchanged(tmp_path: Path) -> None:
+def test_tree_hash_is_unchanged_if_no_module_symlink_points_outside_tree(tmp_path: Path) -> None:
     write(tmp_path, "lib/modules/6.2/kernel/a.ko")
     write(tmp_path, "usr/src/headers/x.ko")
     for name, target in {

@@ -11,7 +11,7 @@ from trialboot.core.errors import HostError
 from trialboot.host.output import print_error, print_line
 
 
-def test_message_is_printed_on_one_line_with_controls_escaped(
+def test_message_is_printed_on_one_line_with_control_characters_escaped(
     capfd: pytest.CaptureFixture[str],
 ) -> None:
     print_line("a\nb\x1b[31m")

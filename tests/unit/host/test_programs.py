@@ -85,7 +85,7 @@ def is_alive(pid: int) -> bool:
         ("seq 100000; echo end; exit 2", 2, b"end\n"),
     ],
 )
-def test_run_check_returns_exit_code_and_output_tail(
+def test_check_program_result_has_exit_code_and_output_tail(
     script: str, code: int, output: bytes
 ) -> None:
     ran = checked(script)
@@ -108,7 +108,7 @@ def test_check_with_huge_output_uses_bounded_memory() -> None:
     assert resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before < 4096  # KiB
 
 
-def test_leftover_children_of_check_are_killed_without_waiting() -> None:
+def test_leftover_children_of_check_program_are_killed_immediately() -> None:
     ran = checked("sleep 60 & echo $!; (trap '' TERM; sleep 61) & echo $!; exit 0")
     assert (ran.code, ran.seconds < 3) == (0, True)
     pids = [int(word) for word in ran.output.split()]

@@ -83,7 +83,7 @@ def test_systemd_is_detected_by_run_directory(tmp_path: Path) -> None:
     assert is_booted_with_systemd(Host(root=tmp_path))
 
 
-def test_failure_reason_names_timeout_and_oom_kill() -> None:
+def test_failure_reason_is_given_for_timeout_and_oom_kill() -> None:
     assert "time limit" in why_unit_failed(Systemd(result="timeout").host, UNIT)
     assert "memory" in why_unit_failed(Systemd(result="oom-kill").host, UNIT)
     assert why_unit_failed(Systemd(result="exit-code").host, UNIT) == ""

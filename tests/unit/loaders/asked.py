@@ -13,7 +13,7 @@ def against(loader, entry):
 
 def protection_of(loader):
     menu = known(read_menu(loader.host))
-    return loader.protection(menu)
+    return loader.assess_host_protection(menu)
 
 
 def boots(loader):

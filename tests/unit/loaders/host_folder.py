@@ -172,7 +172,7 @@ def make_node(root, **mkconfig):
 def kept(node):
     """Keep the old kernel."""
     boot_set = node.boot_set()
-    boot_sets.keep_boot_set(node.host, boot_set, node.sources())
+    boot_sets.store_boot_set_in_vault(node.host, boot_set, node.sources())
     return parts.boot_files(node.host, boot_set.fingerprint)
 
 

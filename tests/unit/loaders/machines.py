@@ -46,7 +46,7 @@ class Machine:
 
     def kept(self) -> KeptBoot:
         """Keep the older kernel."""
-        boot_sets.keep_boot_set(self.host, self.boot_set, self.sources)
+        boot_sets.store_boot_set_in_vault(self.host, self.boot_set, self.sources)
         return self.files
 
     @property

@@ -61,7 +61,7 @@ def test_warning_names_different_next_boot_option(host, other):
     )
 
 
-def test_warning_if_fallback_loader_file_differs_or_is_missing(host):
+def test_warning_is_given_if_fallback_loader_file_differs_or_is_missing(host):
     start(host, LOADER, COPY)
     host.write(f"/boot/efi{COPY.file}", "GRUB")
     assert "may go on with «UEFI OS»" in told(host)
@@ -69,7 +69,7 @@ def test_warning_if_fallback_loader_file_differs_or_is_missing(host):
     assert "may go on with «UEFI OS»" in told(host)
 
 
-def test_warning_if_no_boot_option_follows_loader(host):
+def test_warning_is_given_if_loader_is_last_in_boot_order(host):
     start(host, LOADER)
     assert told(host).startswith("may have nothing else to start: ")
 
@@ -91,7 +91,9 @@ def test_unreadable_efi_variables_make_next_boot_option_unknown(host, name, valu
     ("setting", "reboots"),
     [("", False), ("auto", False), ("no", False), ("YES", True), ("yes\nreboot-on-error x", True)],
 )
-def test_reboot_on_error_is_advised_for_systemd_boot_258_unless_set(host, setting, *, reboots):
+def test_reboot_on_error_option_is_advised_on_systemd_boot_258_if_not_set(
+    host, setting, *, reboots
+):
     host.efi(LoaderInfo=NEWER)
     start(host, LOADER, OTHER)
     host.write("/boot/efi/loader/loader.conf", f"timeout 3\nreboot-on-error {setting}\n")

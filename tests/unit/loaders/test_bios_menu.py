@@ -8,7 +8,7 @@ from tests.fakes.boot_programs import SECTOR, boot_sector, core_image, installed
 from tests.unit.loaders.host_folder import UUID, make_node
 from trialboot.core.loaders.boot_path import MenuDiversion
 from trialboot.core.loaders.menu import Menu
-from trialboot.loaders.menu_files import find_menu_overriding_host_menu, read_menu
+from trialboot.loaders.menu_files import find_overriding_grub_menu, read_menu
 
 OTHER = "99999999-1111-2222-3333-444455556666"
 WINDOWS = b"\x33\xc0".ljust(SECTOR - 2, b"\0") + b"\x55\xaa"
@@ -43,10 +43,7 @@ def host(root, **disks):
 
 
 def is_own(node):
-    return (
-        isinstance(read_menu(node.host), Menu)
-        and find_menu_overriding_host_menu(node.host) is None
-    )
+    return isinstance(read_menu(node.host), Menu) and find_overriding_grub_menu(node.host) is None
 
 
 @pytest.mark.parametrize(
@@ -61,7 +58,7 @@ def is_own(node):
         bytes(40 * SECTOR),
     ],
 )
-def test_own_or_unknown_core_image_reports_no_menu_diversion(tmp_path, core):
+def test_host_menu_is_used_if_core_image_points_to_it_or_is_unrecognized(tmp_path, core):
     assert is_own(host(tmp_path, sda=installed(core)))
 
 
@@ -79,7 +76,7 @@ def test_grub_installed_by_another_system_is_detected(tmp_path, core, found_by, 
         f"GRUB reads {menu}, and not /boot/grub/grub.cfg", "grub-install /dev/sda"
     )
     node = host(tmp_path, **{"sda": installed(core), beside: EMPTY})
-    assert find_menu_overriding_host_menu(node.host) == told
+    assert find_overriding_grub_menu(node.host) == told
     # Where the image is the one in /boot, this host's own grub-install has written it.
     (tmp_path / "boot/grub/i386-pc").mkdir()
     (tmp_path / "boot/grub/i386-pc/core.img").write_bytes(core)
@@ -96,10 +93,10 @@ def test_foreign_grub_is_not_reported_if_another_disk_may_boot(tmp_path):
 
 
 @pytest.mark.parametrize("first", [WINDOWS, EMPTY, boot_sector(1 << 40), boot_sector(1 << 60)])
-def test_disk_without_valid_grub_reports_no_menu_diversion(tmp_path, first):
+def test_host_menu_is_used_if_disk_has_no_valid_grub(tmp_path, first):
     assert is_own(host(tmp_path, sda=first))
 
 
-def test_cd_and_loop_devices_do_not_count_as_boot_disks(tmp_path):
+def test_cd_and_loop_devices_are_not_treated_as_boot_disks(tmp_path):
     node = host(tmp_path, sda=installed(image("(,msdos5)/boot/grub")), sr0=WINDOWS, loop0=WINDOWS)
-    assert find_menu_overriding_host_menu(node.host) is not None
+    assert find_overriding_grub_menu(node.host) is not None

@@ -135,7 +135,7 @@ def test_booted_entry_is_unknown_after_tryboot(board):
     assert found == Unknown("this boot was started by tryboot.txt")
 
 
-def test_raspberry_pi_chainloading_u_boot_uses_extlinux_menu(board):
+def test_extlinux_menu_is_used_if_raspberry_pi_chainloads_u_boot(board):
     pi(board, "kernel=u-boot.bin\n")
     board.write("/boot/extlinux/extlinux.conf", LABEL.format(OLD))
     assert menu_of(board).loader == EXTLINUX

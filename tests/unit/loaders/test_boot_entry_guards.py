@@ -17,7 +17,10 @@ from tests.unit.loaders.systemd_boot_host import variable
 from trialboot.core.errors import LoaderError
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.loaders.systemd_boot import ENTRY_PREFERRED, LOADER_VENDOR, OURS
-from trialboot.loaders.inherited import inherited_argument_warnings, strip_inherited_arguments
+from trialboot.loaders.inherited import (
+    collect_inherited_argument_warnings,
+    strip_inherited_arguments,
+)
 
 BEFORE = "boot/efi/trialboot/systemd-boot-before.json"
 
@@ -34,7 +37,7 @@ def mount(root, line):
 # --- Fedora's GRUB ------------------------------------------------------------------------------
 
 
-def test_fallback_is_deleted_after_grub_has_cleared_the_one_shot(tmp_path):
+def test_fallback_variable_is_deleted_after_grub_has_cleared_the_one_shot(tmp_path):
     loader = fedora(tmp_path).loader
     write(tmp_path, "/boot/grub2/grubenv", block(next_entry="", fallback=KNOWN_GOOD))
     loader.clear_one_shot()
@@ -70,7 +73,7 @@ def test_known_good_entry_is_removed_even_if_menu_is_unreadable(tmp_path):
     assert not machine.entry.exists()
 
 
-def test_boot_path_prefix_ignores_entry_with_missing_kernel(tmp_path):
+def test_entry_with_missing_kernel_is_ignored_when_deriving_boot_path_prefix(tmp_path):
     machine = fedora(tmp_path)
     (tmp_path / f"boot/vmlinuz-{FEDORA_NEW}").unlink()
     machine.pin()
@@ -80,7 +83,7 @@ def test_boot_path_prefix_ignores_entry_with_missing_kernel(tmp_path):
 @pytest.mark.parametrize(
     ("kernel", "file"), [("/opt/vmlinuz", "/opt/vmlinuz"), ("/k@/vmlinuz", "/boot/k/vmlinuz")]
 )
-def test_install_fails_if_no_entry_reveals_grub_path_of_boot_folder(tmp_path, kernel, file):
+def test_install_fails_if_grub_path_of_boot_folder_cannot_be_determined(tmp_path, kernel, file):
     machine = fedora(tmp_path)
     loader, files = machine.install(), machine.files
     for release in (FEDORA_OLD, FEDORA_NEW):
@@ -95,7 +98,7 @@ def test_install_fails_if_no_entry_reveals_grub_path_of_boot_folder(tmp_path, ke
 # --- systemd-boot -------------------------------------------------------------------------------
 
 
-def test_no_default_backup_is_written_if_host_had_no_default(tmp_path):
+def test_default_entry_is_not_backed_up_if_host_had_none(tmp_path):
     machine = systemd_boot(tmp_path)
     machine.pin()
     assert not (tmp_path / BEFORE).exists()
@@ -136,7 +139,7 @@ def test_efi_variables_set_by_others_survive_loader_removal(tmp_path):
     assert [variable(machine.host, name) for name in names] == 2 * [machine.new]
 
 
-def test_removing_entry_on_read_only_boot_raises_loader_error(tmp_path):
+def test_removing_entry_from_read_only_boot_partition_raises_loader_error(tmp_path):
     loader = systemd_boot(tmp_path).install()
     read_only = refused_below(tmp_path / "boot", errno.EROFS)
     with read_only, pytest.raises(LoaderError, match=f"{OURS}: Read-only"):
@@ -183,7 +186,7 @@ def test_install_fails_unless_boot_partition_is_mounted_vfat(tmp_path, mounts):
 # --- our arguments in other entries -------------------------------------------------------------
 
 
-def test_inherited_argument_cleanup_skips_unreadable_files(tmp_path):
+def test_cleanup_of_inherited_kernel_arguments_skips_unreadable_files(tmp_path):
     machine = systemd_boot(tmp_path)
     entry = write(tmp_path, "/boot/efi/loader/entries/a.conf", "options trialboot.boot=c386\n")
     make_too_large(entry)
@@ -192,7 +195,9 @@ def test_inherited_argument_cleanup_skips_unreadable_files(tmp_path):
     (tmp_path / "boot/efi/EFI/Linux").mkdir(parents=True)
     make_unreadable(variable_file(tmp_path, "LoaderEntryDefault"))
     assert (
-        strip_inherited_arguments(machine.host) == inherited_argument_warnings(machine.host) == ()
+        strip_inherited_arguments(machine.host)
+        == collect_inherited_argument_warnings(machine.host)
+        == ()
     )
 
 
@@ -200,4 +205,4 @@ def test_known_good_entry_causes_no_inherited_argument_warning(tmp_path):
     machine = systemd_boot(tmp_path)
     machine.install()
     (tmp_path / "boot/efi/EFI/Linux").mkdir(parents=True)
-    assert inherited_argument_warnings(machine.host) == ()
+    assert collect_inherited_argument_warnings(machine.host) == ()

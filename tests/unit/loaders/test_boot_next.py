@@ -37,9 +37,12 @@ from trialboot.core.words import Level, Outcome, Phase
 from trialboot.host import efi_variables
 from trialboot.loaders.menu_files import read_menu
 from trialboot.loaders.one_shots.boot_next import BootNext
-from trialboot.loaders.one_shots.carriers import choose_carrier, find_installed_extra_carriers
+from trialboot.loaders.one_shots.carriers import (
+    choose_carrier,
+    find_installed_alternative_carriers,
+)
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
-from trialboot.readers.efi import read_boot_next
+from trialboot.readers.efi import describe_efi_boot_next
 from trialboot.workers import pin
 
 
@@ -49,7 +52,7 @@ def armed(root):
     return node, firmware, arm(node)
 
 
-def test_a_candidate_is_booted_once_by_a_second_copy_of_grub(tmp_path):
+def test_candidate_is_booted_once_through_second_copy_of_grub(tmp_path):
     node, firmware, _ = armed(tmp_path)
     names = sorted(path.name for path in (tmp_path / FOLDER).iterdir())
     assert names == ["grubx64.efi", "mmx64.efi", "shimx64.efi", "trial.env"]
@@ -60,7 +63,7 @@ def test_a_candidate_is_booted_once_by_a_second_copy_of_grub(tmp_path):
     # 2 is in the order though nothing has it: an entry of that number would stand in the order.
     assert firmware.entries()["Boot0003"] == OURS
     assert reached(node) == SIMPLE
-    assert read_boot_next(node.host) == ""
+    assert describe_efi_boot_next(node.host) == ""
 
 
 def test_candidate_boots_only_once_even_if_firmware_keeps_bootnext(tmp_path):
@@ -70,7 +73,7 @@ def test_candidate_boots_only_once_even_if_firmware_keeps_bootnext(tmp_path):
     assert reached(node) == KNOWN_GOOD
 
 
-def test_one_shot_is_unknown_without_esp_but_can_still_be_cleared(tmp_path):
+def test_one_shot_is_unknown_but_can_be_cleared_while_esp_is_unmounted(tmp_path):
     """The variable is the firmware's: what it would start lies on a partition out of reach."""
     node, firmware, grub = armed(tmp_path)
     node.write("/proc/self/mountinfo", MOUNTS.replace("/boot/efi", "/srv"))
@@ -153,7 +156,7 @@ def test_sound_trial_cleans_up_leftover_bootnext_and_bootorder_entry(tmp_path):
 
 
 @pytest.mark.parametrize("cut", range(8))
-def test_power_cut_during_cleanup_boots_known_good(tmp_path, cut):
+def test_known_good_boots_after_power_cut_during_cleanup(tmp_path, cut):
     node, firmware, grub = armed(tmp_path)
     grub_takes(node)
     firmware.put("BootOrder", encode_boot_order([3, 0, 1, 2, 1]))
@@ -170,13 +173,13 @@ def test_next_entry_in_unwritable_grubenv_is_ignored(tmp_path):
     node, _, grub = armed(tmp_path)
     EnvironmentBlock(node.host).set(OLD)
     assert reached(node) == SIMPLE
-    for carrier in find_installed_extra_carriers(node.host, grub.state()):
+    for carrier in find_installed_alternative_carriers(node.host, grub.state()):
         carrier.clear_one_shot()
     assert grub.state().once == ""
     assert reached(node) == KNOWN_GOOD
 
 
-def test_grub_update_invalidates_one_shot_until_grub_is_recopied(tmp_path):
+def test_grub_update_invalidates_one_shot_until_grub_copy_is_refreshed(tmp_path):
     node, _, grub = armed(tmp_path)
     (tmp_path / "boot/efi/EFI/debian/grubx64.efi").write_text("grubx64 2")
     assert reached(node) == KNOWN_GOOD
@@ -198,7 +201,7 @@ def test_grub_copy_is_replaced_when_host_boots_from_other_efi_path(tmp_path):
     assert reached(node) == SIMPLE
 
 
-def test_original_grub_stays_copy_source_during_trial_boot(tmp_path):
+def test_grub_is_copied_from_original_folder_even_during_trial_boot(tmp_path):
     node, firmware, grub = armed(tmp_path)
     firmware.put("BootCurrent", encode_boot_number(3))
     grub.boot_once(OLD)
@@ -282,7 +285,7 @@ def test_unreadable_efi_variables_raise_loader_error(tmp_path):
         with pytest.raises(LoaderError, match="Is a directory"):
             act()
     with pytest.raises(LoaderError, match="Is a directory"):
-        carrier.pending_entry()
+        carrier.read_one_shot_entry_or_raise()
 
 
 def test_esp_without_space_for_grub_copy_is_rejected(tmp_path):
@@ -302,7 +305,7 @@ def test_trial_env_of_wrong_size_is_rejected(tmp_path):
     firmware.put("Boot0003", encode_load_option(OURS))
     firmware.put("BootNext", encode_boot_number(3))
     with pytest.raises(LoaderError, match="not a file of 1024 bytes"):
-        carrier.pending_entry()
+        carrier.read_one_shot_entry_or_raise()
 
 
 def test_garbage_in_trial_env_is_treated_as_empty_and_overwritten(tmp_path):

@@ -69,7 +69,7 @@ def test_foreign_boot_next_is_neither_replaced_nor_deleted(tmp_path, value, name
     assert firmware.get("BootNext") == value
 
 
-def test_resetting_one_shot_removes_trial_entry_from_boot_order(tmp_path):
+def test_setting_one_shot_again_removes_trial_entry_from_boot_order(tmp_path):
     _, firmware, carrier = armed(uefi_node, tmp_path)
     firmware.put("BootOrder", encode_boot_order([int(our_name(firmware)[4:], 16), 0]))
     carrier.set(OLD)
@@ -123,20 +123,22 @@ def forget_source(node, carrier):
 def test_one_shot_is_not_pending_if_grub_copy_differs_from_source(tmp_path, harm):
     node, _, carrier = armed(uefi_node, tmp_path)
     harm(node, carrier)
-    assert carrier.pending_entry() == ""
+    assert carrier.read_one_shot_entry_or_raise() == ""
 
 
 @pytest.mark.parametrize(("make", "pending"), [(uefi_node, OLD), (boot_next_node, "")])
-def test_trial_entry_partition_is_checked_only_with_twin_esps(tmp_path, make, pending):
+def test_trial_entry_on_other_partition_invalidates_one_shot_only_with_twin_esps(
+    tmp_path, make, pending
+):
     _, firmware, carrier = armed(make, tmp_path)
     firmware.put(our_name(firmware), encode_load_option(ON_ANOTHER_DISK))
-    assert carrier.pending_entry() == pending
+    assert carrier.read_one_shot_entry_or_raise() == pending
 
 
-def test_one_shot_stays_pending_if_mounted_twin_esp_is_unknown(tmp_path):
+def test_one_shot_stays_pending_if_mounted_esp_cannot_be_identified(tmp_path):
     node, _, carrier = armed(boot_next_node, tmp_path)
     node.write("/run/udev/data/b8:1", "E:ID_FS_UUID=7B07-0071\n")
-    assert carrier.pending_entry() == OLD
+    assert carrier.read_one_shot_entry_or_raise() == OLD
 
 
 def test_one_shot_is_lost_if_bootnext_is_gone_but_trial_env_is_set(tmp_path):
@@ -155,7 +157,7 @@ def test_unreadable_bootnext_is_not_reported_as_lost_one_shot(tmp_path):
     assert "not mounted" in carrier.why_one_shot_uncertain()
 
 
-def test_consumed_one_shot_on_single_esp_is_not_lost_if_entry_is_gone(tmp_path):
+def test_consumed_one_shot_is_not_reported_as_lost_if_efi_entry_is_deleted(tmp_path):
     node, firmware, carrier = armed(uefi_node, tmp_path)
     firmware.start()
     grub_takes(node)
@@ -177,7 +179,7 @@ def test_one_shot_on_mirrored_esp_is_lost_only_if_boot_entry_is_missing(tmp_path
     assert carrier.why_one_shot_may_be_lost() == ""
 
 
-def test_free_space_check_counts_only_uncopied_grub_files(tmp_path, monkeypatch):
+def test_free_space_is_required_only_for_grub_files_not_yet_copied(tmp_path, monkeypatch):
     node, _, carrier = armed(uefi_node, tmp_path)
     spare = os.statvfs_result((4096, 1, 1 << 30, 1 << 20, 1 << 20, 0, 0, 0, 0, 255))
     monkeypatch.setattr(os, "statvfs", lambda _: spare)
@@ -190,4 +192,4 @@ def test_oversized_efi_file_invalidates_pending_one_shot(tmp_path):
     _, _, carrier = armed(uefi_node, tmp_path)
     for folder in (FOLDER, "boot/efi/EFI/debian"):
         os.truncate(tmp_path / folder / "grubx64.efi", 64 << 20)
-    assert carrier.pending_entry() == ""
+    assert carrier.read_one_shot_entry_or_raise() == ""

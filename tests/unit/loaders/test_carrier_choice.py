@@ -124,7 +124,7 @@ def test_removed_raid_member_marks_one_shot_as_possibly_lost(tmp_path):
     assert "has left its RAID" in why_one_shot_may_be_lost(node.host, grub.state(), SIMPLE)
 
 
-def test_bootnext_set_by_older_release_is_kept_until_next_one_shot(tmp_path):
+def test_bootnext_from_older_trialboot_is_kept_until_new_one_shot_is_set(tmp_path):
     node, firmware, grub, _ = armed_by_boot_next(tmp_path)
     assert reached(node) == SIMPLE
     grub.boot_once(SIMPLE)
@@ -134,7 +134,7 @@ def test_bootnext_set_by_older_release_is_kept_until_next_one_shot(tmp_path):
     assert not (tmp_path / "boot/efi/EFI/trialboot").exists()
 
 
-def test_installing_known_good_replaces_carrier_of_older_release(tmp_path):
+def test_installing_known_good_replaces_carrier_set_up_by_older_trialboot(tmp_path):
     node, firmware, grub, _ = armed_by_boot_next(tmp_path)
     grub.install(kept(node))
     assert (grub.state().carrier, reached(node)) == (ON_ESP, KNOWN_GOOD)
@@ -143,7 +143,7 @@ def test_installing_known_good_replaces_carrier_of_older_release(tmp_path):
 
 
 @pytest.mark.parametrize("is_taken_over", [False, True])
-def test_removal_fully_restores_host_armed_by_older_release(tmp_path, is_taken_over):
+def test_removal_fully_restores_host_armed_by_older_trialboot(tmp_path, is_taken_over):
     node, _, grub, before = armed_by_boot_next(tmp_path)
     if is_taken_over:
         grub.boot_once(SIMPLE)

@@ -45,7 +45,7 @@ def test_extra_carriers_are_detected_from_menu_and_leftover_files(tmp_path):
     node = raid_node(tmp_path, "".join(lines))
     for folder in folders:
         node.write(f"{folder}/trialboot/trial.env", "")
-    assert carriers.find_installed_extra_carriers(
+    assert carriers.find_installed_alternative_carriers(
         node.host, menu_of(Carrier(BOOT_NEXT, "/boot/efi"))
     ) == [
         PartitionCarrier(node.host, PLAIN),
@@ -63,7 +63,7 @@ def test_one_shot_in_grubenv_is_never_reported_as_lost(tmp_path):
     assert carriers.why_one_shot_may_be_lost(folder_host(tmp_path), menu_of(None), OLD) == ""
 
 
-def test_repeatedly_failed_carrier_moves_to_end_of_failed_list(tmp_path):
+def test_carrier_moves_to_end_of_failed_list_when_it_fails_again(tmp_path):
     host, first, second = folder_host(tmp_path), ON_RAID, Carrier(OWN_BLOCK, PLAIN)
     (tmp_path / "boot/trialboot").mkdir(parents=True)
     for carrier in (first, second, first):
@@ -84,7 +84,7 @@ def test_unknown_grubenv_path_is_an_obstacle(tmp_path):
     assert reasons[0].endswith(": a loop")
 
 
-def test_unreadable_grubenv_gives_no_second_block_obstacles():
+def test_unreadable_grubenv_gives_no_obstacles_for_second_env_block():
     assert second_block.find_second_env_block_obstacles(Unknown("I/O error")) == ()
 
 
@@ -121,14 +121,14 @@ def forget_second(host):
     second_block.clear_second_block_one_shot(host, "/boot/grub2/grub.cfg", {"env_block": "1+2"})
 
 
-def test_clearing_second_block_without_one_shot_writes_nothing(tmp_path):
+def test_clearing_second_env_block_writes_nothing_if_it_has_no_one_shot(tmp_path):
     host, device = with_second_block(tmp_path, other="a")
     before = device.read_bytes()
     forget_second(host)
     assert device.read_bytes() == before
 
 
-def test_silently_dropped_write_to_second_block_raises_loader_error(tmp_path, monkeypatch):
+def test_silently_dropped_write_to_second_env_block_raises_loader_error(tmp_path, monkeypatch):
     host, device = with_second_block(tmp_path, next_entry="a")
     before = device.read_bytes()
     Disk(monkeypatch).after_sync = lambda: device.write_bytes(before)
@@ -136,7 +136,7 @@ def test_silently_dropped_write_to_second_block_raises_loader_error(tmp_path, mo
         forget_second(host)
 
 
-def test_second_block_lookup_ignores_other_btrfs_but_needs_mountinfo(tmp_path):
+def test_second_env_block_lookup_ignores_other_btrfs_and_fails_without_mountinfo(tmp_path):
     host, _ = with_second_block(tmp_path)
     for disk in ("sdb", "sdc"):
         write(tmp_path, f"/sys/fs/btrfs/other/devices/{disk}")
@@ -166,13 +166,13 @@ def test_symlinked_trial_env_is_neither_followed_nor_replaced(tmp_path):
     link = carrier.host.path(carrier.place)
     link.parent.mkdir()
     link.symlink_to("elsewhere")
-    assert not carrier.has_entry()
+    assert not carrier.has_one_shot_entry()
     with pytest.raises(LoaderError, match="is a link"):
         carrier.set(OLD)
     assert link.is_symlink()
 
 
-def test_unconsumed_one_shot_counts_as_lost_only_after_reboot(tmp_path):
+def test_unconsumed_one_shot_is_reported_as_lost_only_after_reboot(tmp_path):
     carrier = PartitionCarrier(raid_node(tmp_path).host, PLAIN)
     carrier.set(OLD)
     assert not carrier.has_lost_one_shot()
@@ -223,13 +223,13 @@ def test_kexec_carrier_neither_sets_nor_clears_one_shot_marker(tmp_path):
     assert marker.exists()
 
 
-def test_boot_without_kexec_token_is_not_a_trial_even_if_env_is_unreadable(tmp_path):
+def test_boot_without_kexec_token_is_not_a_trial_even_if_trial_env_is_unreadable(tmp_path):
     make_unreadable(tmp_path / BLOCK)
     kernel = Kernel(release="6.12", version="", command_line="ro", boot="b", by_kexec=True)
-    assert KexecCarrier(folder_host(tmp_path)).has_started(kernel) is False
+    assert KexecCarrier(folder_host(tmp_path)).has_started_kernel_by_kexec(kernel) is False
 
 
-def test_last_load_kexec_setting_wins(tmp_path):
+def test_last_load_kexec_assignment_in_kexec_tools_config_takes_effect(tmp_path):
     host = folder_host(tmp_path)
     write(tmp_path, "/etc/default/kexec", "LOAD_KEXEC=true\n")
     assert why_kexec_tools_conflict(host) == ""

@@ -27,7 +27,7 @@ UNREADABLE = Unknown("the menu cannot be read")
 
 
 @pytest.mark.parametrize("make", MAKERS)
-def test_loader_is_found_by_its_menu(tmp_path, make):
+def test_loader_is_detected_from_its_menu(tmp_path, make):
     machine = make(tmp_path)
     assert read_writable_loader_and_menu(machine.host) == (machine.loader, machine.loader.state())
 
@@ -41,7 +41,7 @@ def test_loader_is_unknown_without_a_supported_menu(tmp_path):
     assert why_not(read_writable_loader_and_menu(host)) == NO_ENTRY
 
 
-def test_observe_only_loader_gives_unknown_with_reason(tmp_path):
+def test_loader_supported_only_in_observe_mode_gives_unknown_with_reason(tmp_path):
     host, menu = folder_host(tmp_path), Menu(entries=(), default_spec="", loader="extlinux")
     assert why_not(loader_for_menu(host, menu)).endswith("observe mode")
     assert why_not(loader_for_menu(host, replace(menu, untried="no one-shot"))).endswith(

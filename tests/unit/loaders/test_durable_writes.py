@@ -11,11 +11,11 @@ from tests.unit.loaders.host_folder import OLD, every_cut, install, kept, make_n
 from tests.unit.loaders.machines import MAKERS, fedora, systemd_boot
 from tests.unit.loaders.own_block_host import PLAIN, on_raid, raid_node
 from trialboot.core.errors import HostError, LoaderError
-from trialboot.loaders.entries import write_entry_or_restore_on_error
+from trialboot.loaders.entries import write_entry_with_undo_on_error
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.known_good_file import (
     remove_known_good_file,
-    write_known_good_file_for_hook,
+    write_known_good_sh_for_package_hook,
 )
 from trialboot.loaders.one_shots.boot_next import BootNext
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
@@ -31,7 +31,7 @@ def disk(monkeypatch):
     return Disk(monkeypatch)
 
 
-def test_grubenv_is_checkpointed_after_each_change(tmp_path, disk):
+def test_grubenv_is_synced_and_journal_checkpointed_after_each_change(tmp_path, disk):
     block, folder = EnvironmentBlock(make_node(tmp_path).host), tmp_path / "boot/grub"
     for change in (lambda: block.write(OURS), lambda: block.set(OLD), block.clear_one_shot):
         change()
@@ -55,12 +55,12 @@ def test_unchanged_grubenv_is_not_rewritten(tmp_path, disk):
     assert disk.syncs == 0
 
 
-def test_new_menu_is_synced_and_checkpointed(tmp_path, disk):
+def test_new_menu_is_synced_and_journal_is_checkpointed(tmp_path, disk):
     node, folder = make_node(tmp_path), tmp_path / "boot/grub"
     (folder / "grub.cfg").chmod(0o400)
     grub = install(node)
     disk.synced_files.clear()
-    grub.refresh()
+    grub.regenerate_menu_file()
     assert (folder / "grub.cfg").stat().st_ino in disk.synced_files
     assert (folder / "grub.cfg").stat().st_mode & 0o777 == 0o400
     assert disk.is_synced(folder)
@@ -68,7 +68,7 @@ def test_new_menu_is_synced_and_checkpointed(tmp_path, disk):
     assert disk.is_checkpointed(tmp_path / "boot/trialboot")
 
 
-def test_boot_entry_is_checkpointed_when_written_and_removed(tmp_path, disk):
+def test_journal_is_checkpointed_after_boot_entry_is_written_or_removed(tmp_path, disk):
     machine = fedora(tmp_path)
     loader = machine.install()
     assert disk.is_checkpointed(machine.entry.parent)
@@ -77,7 +77,7 @@ def test_boot_entry_is_checkpointed_when_written_and_removed(tmp_path, disk):
     assert disk.is_checkpointed(machine.entry.parent)
 
 
-def test_partition_carrier_block_is_checkpointed_and_removed_durably(tmp_path, disk):
+def test_partition_carrier_env_block_is_written_and_removed_durably(tmp_path, disk):
     node = raid_node(tmp_path)
     block, folder = PartitionCarrier(node.host, PLAIN), tmp_path / "boot/plain/trialboot"
     block.set(OLD)
@@ -102,7 +102,7 @@ def test_bootnext_trial_env_is_deleted_durably(tmp_path, disk):
 def test_new_entry_file_is_deleted_durably_after_an_error(tmp_path, disk):
     with (
         pytest.raises(LoaderError, match="left unchanged"),
-        write_entry_or_restore_on_error(tmp_path / "a", b"x"),
+        write_entry_with_undo_on_error(tmp_path / "a", b"x"),
     ):
         raise LoaderError("refused")
     assert list(tmp_path.iterdir()) == []
@@ -113,7 +113,7 @@ def test_unchanged_entry_file_is_neither_written_nor_restored(tmp_path, disk):
     (tmp_path / "a").write_bytes(b"x")
     with (
         pytest.raises(LoaderError, match="left unchanged"),
-        write_entry_or_restore_on_error(tmp_path / "a", b"x"),
+        write_entry_with_undo_on_error(tmp_path / "a", b"x"),
     ):
         raise LoaderError("refused")
     assert disk.syncs == 0
@@ -122,10 +122,10 @@ def test_unchanged_entry_file_is_neither_written_nor_restored(tmp_path, disk):
 def test_known_good_sh_is_rewritten_only_if_boot_set_changes(tmp_path, disk):
     node, file = make_node(tmp_path), tmp_path / "boot/trialboot/known-good.sh"
     for boot_set in (node.boot_set(), node.boot_set("6.12.117-amd64")):
-        write_known_good_file_for_hook(node.host, boot_set)
+        write_known_good_sh_for_package_hook(node.host, boot_set)
         assert boot_set.fingerprint in file.read_text()
         disk.syncs = 0
-        write_known_good_file_for_hook(node.host, boot_set)
+        write_known_good_sh_for_package_hook(node.host, boot_set)
         assert disk.syncs == 0
     remove_known_good_file(node.host)
     assert not file.parent.exists()
@@ -162,7 +162,7 @@ def test_silently_dropped_grubenv_write_raises_loader_error(tmp_path, monkeypatc
         block.set(OLD)
 
 
-def test_silently_dropped_bootnext_trial_env_write_raises_loader_error(tmp_path, monkeypatch):
+def test_silently_dropped_write_to_bootnext_trial_env_raises_loader_error(tmp_path, monkeypatch):
     lose_writes(monkeypatch, "trial.env")
     with pytest.raises(LoaderError, match="BootNext does not hold what was written"):
         BootNext(uefi_node(tmp_path)[0].host, "/boot/efi").set(OLD)
@@ -181,11 +181,13 @@ def test_consuming_kexec_one_shot_raises_if_write_is_silently_dropped(tmp_path, 
     kexec.write({"trialboot_once": OLD})
     lose_writes(monkeypatch, "trial.env")
     with pytest.raises(LoaderError, match="still has the one-shot"):
-        kexec.consume("token")
+        kexec.consume_one_shot("token")
 
 
 @pytest.mark.parametrize("make", [fedora, systemd_boot])
-def test_silently_dropped_known_good_entry_write_raises_loader_error(tmp_path, monkeypatch, make):
+def test_silently_dropped_write_of_known_good_entry_raises_loader_error(
+    tmp_path, monkeypatch, make
+):
     machine = make(tmp_path)
     files = machine.kept()
     with monkeypatch.context() as patch:
@@ -223,7 +225,7 @@ def test_lock_is_held_while_grub_cfg_is_generated(tmp_path):
         return text
 
     node.mkconfig.change = try_lock
-    Grub(node.host).refresh()
+    Grub(node.host).regenerate_menu_file()
     assert is_locked == [True]
 
 
@@ -251,7 +253,7 @@ def test_removal_deletes_files_left_by_power_cut(tmp_path):
     assert not (tmp_path / "boot/trialboot").exists()
 
 
-def test_grubenv_keeps_its_mode(tmp_path):
+def test_grubenv_keeps_its_file_permissions(tmp_path):
     node, file = make_node(tmp_path), tmp_path / "boot/grub/grubenv"
     grub = pinned(node)
     assert file.stat().st_mode & 0o777 == 0o644

@@ -64,7 +64,7 @@ def test_bootnext_uses_raid_member_that_firmware_booted_from(tmp_path):
     assert firmware.next_entry() == ON_SECOND
 
 
-def test_source_grub_is_identified_from_boot_entry_of_other_member(tmp_path):
+def test_grub_to_copy_is_found_through_boot_entry_of_other_raid_member(tmp_path):
     """In the trial itself, BootCurrent is ours, and BootOrder has an entry for one disk only."""
     node, firmware = mirrored(tmp_path)
     firmware.put("Boot0000", encode_load_option(ON_SECOND))
@@ -80,7 +80,7 @@ def take_out(node, name):
 
 
 @pytest.mark.parametrize("leave", [fail, take_out])
-def test_one_shot_on_failed_member_is_ignored_and_can_be_set_on_other(tmp_path, leave):
+def test_one_shot_on_failed_raid_member_is_ignored_and_can_be_set_on_another(tmp_path, leave):
     node, firmware, grub = armed(tmp_path)
     leave(node, "sda1")
     assert reached(node) == KNOWN_GOOD

@@ -12,7 +12,7 @@ from trialboot.core.errors import LoaderError, VaultError
 from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.core.loaders.menu import KNOWN_GOOD, resolve_wanted_entry
 from trialboot.loaders.choice import loader_for_menu
-from trialboot.loaders.entries import truncated_kernel_errors
+from trialboot.loaders.entries import find_truncated_kernel_errors
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_bls import GrubBls
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
@@ -91,7 +91,7 @@ def test_known_good_file_records_release_and_fingerprint(tmp_path, make):
 
 
 @every
-def test_vault_refuses_to_drop_boot_set_of_known_good_entry(tmp_path, make):
+def test_vault_refuses_to_delete_boot_set_used_by_known_good_entry(tmp_path, make):
     machine = make(tmp_path)
     machine.install()
     for _ in range(2):
@@ -104,7 +104,7 @@ def test_vault_refuses_to_drop_boot_set_of_known_good_entry(tmp_path, make):
 
 
 @every
-def test_installing_boot_set_missing_from_vault_is_refused(tmp_path, make):
+def test_install_is_refused_if_boot_set_is_missing_from_vault(tmp_path, make):
     machine = make(tmp_path)
     gone = KeptBoot(boot_set=machine.boot_set, kernel="/boot/trialboot/gone/vmlinuz")
     before = tree(tmp_path)
@@ -171,9 +171,11 @@ def test_one_shot_for_truncated_kernel_is_refused(tmp_path, make):
 def test_truncation_check_skips_missing_or_unreadable_kernel(tmp_path):
     machine = fedora(tmp_path)
     menu = machine.loader.state()
-    assert truncated_kernel_errors(machine.host, menu, "gone") == ()
+    assert find_truncated_kernel_errors(machine.host, menu, "gone") == ()
     entry = replace(menu.entries[0], kernel="/loader")
-    assert truncated_kernel_errors(machine.host, replace(menu, entries=(entry,)), entry.id) == ()
+    assert (
+        find_truncated_kernel_errors(machine.host, replace(menu, entries=(entry,)), entry.id) == ()
+    )
 
 
 # --- power --------------------------------------------------------------------------------------

@@ -65,7 +65,7 @@ OWN = generated("hd0,gpt2", "AAAA")
         "set root=(hd0,gpt2)\n search --part-uuid --set=root aaaa-part",
     ],
 )
-def test_own_disk_is_recognized_by_device_label_or_partuuid(tmp_path, find):
+def test_host_disk_is_recognized_by_device_name_label_or_partuuid(tmp_path, find):
     menu = OWN + generated("hd1,gpt1", "BBBB")
     assert doubt_of(tmp_path, menu, find, ("sda1", "sda2", "sdb1")) == ""
 

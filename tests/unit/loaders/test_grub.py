@@ -76,7 +76,7 @@ OF_DEBIAN = (
 )
 
 
-def test_removal_after_reboot_does_not_restore_old_one_shot(tmp_path):
+def test_removal_after_reboot_does_not_restore_stale_one_shot_of_host(tmp_path):
     node = make_node(tmp_path)
     (tmp_path / "boot/grub/grubenv").write_bytes(
         (OF_DEBIAN + b"prev_saved_entry=1\nsaved_entry=0\n").ljust(1024, b"#")
@@ -193,7 +193,7 @@ def test_failed_install_keeps_previous_known_good_entry(tmp_path):
     grub = pinned(node)
     old = node.boot_set().fingerprint
     new = node.boot_set("6.12.117-amd64")
-    boot_sets.keep_boot_set(node.host, new, node.sources("6.12.117-amd64"))
+    boot_sets.store_boot_set_in_vault(node.host, new, node.sources("6.12.117-amd64"))
     node.mkconfig.refuse = "grub-mkconfig"
     with pytest.raises(LoaderError):
         grub.install(parts.boot_files(node.host, new.fingerprint))

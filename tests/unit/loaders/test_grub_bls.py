@@ -46,7 +46,7 @@ def test_known_good_is_installed_as_bls_entry_and_saved_default(tmp_path):
 
 
 @pytest.mark.parametrize("length", range(16))
-def test_entry_avoids_lengths_misread_by_grub_2_14(tmp_path, length):
+def test_known_good_entry_avoids_lengths_that_grub_2_14_misreads(tmp_path, length):
     host = controlled_fedora(tmp_path, saved_entry=NEW)
     kept = of_fedora(host).kept()
     longer = replace(kept, words=(f"a={'b' * length}", *kept.words))
@@ -107,7 +107,7 @@ def test_entry_paths_have_boot_prefix_without_separate_boot_partition(tmp_path):
 # --- refusals -----------------------------------------------------------------------------------
 
 
-def test_make_default_is_refused_unless_grub_default_is_saved(tmp_path):
+def test_make_default_is_refused_unless_grub_cfg_uses_saved_entry(tmp_path):
     host = controlled_fedora(tmp_path)
     menu = tmp_path / "boot/grub2/grub.cfg"
     menu.write_text(menu.read_text().replace('default="${saved_entry}"', 'default="0"'))
@@ -118,7 +118,7 @@ def test_make_default_is_refused_unless_grub_default_is_saved(tmp_path):
     assert environment(host) == before
 
 
-def test_install_is_undone_if_menu_entry_with_same_id_shadows_known_good(tmp_path):
+def test_install_is_undone_if_known_good_is_shadowed_by_entry_with_same_id(tmp_path):
     """Somebody has an entry with our id in the menu, before those of loader/entries."""
     machine = of_fedora(controlled_fedora(tmp_path))
     words = f"ro trialboot.boot={machine.boot_set.fingerprint}"
@@ -133,7 +133,7 @@ def test_install_is_undone_if_menu_entry_with_same_id_shadows_known_good(tmp_pat
 # --- protection ---------------------------------------------------------------------------------
 
 
-def test_protection_notes_warn_loader_is_untested_on_fedora_and_rhel(tmp_path):
+def test_protection_notes_warn_that_loader_is_untested_on_fedora_and_rhel(tmp_path):
     found = protection_of(GrubBls(controlled_fedora(tmp_path).host))
     assert found.level is Level.USERSPACE_ONLY
     assert "not on Fedora, RHEL or Amazon Linux" in found.notes[0]

@@ -22,11 +22,11 @@ from trialboot.core.loaders.menu import KNOWN_GOOD, MenuEntry
 from trialboot.loaders import own_menu
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_bls import GrubBls
-from trialboot.loaders.grub_cfg import possible_menu_locales
+from trialboot.loaders.grub_cfg import list_possible_menu_locales
 from trialboot.loaders.known_good_file import (
     KNOWN_GOOD_FILE,
     format_known_good_file_for_grub,
-    replace_carrier_in_file_content,
+    replace_carrier_variables,
 )
 from trialboot.loaders.one_shots.kexec import KexecCarrier
 
@@ -63,7 +63,7 @@ def test_boot_once_clears_one_shot_of_other_carrier(tmp_path):
     node = make_node(tmp_path)
     KexecCarrier(node.host).write({"trialboot_once": SIMPLE})
     Grub(node.host).boot_once(OLD)
-    assert KexecCarrier(node.host).pending_entry() == ""
+    assert KexecCarrier(node.host).read_one_shot_entry_or_raise() == ""
 
 
 def test_one_shot_is_replaced_atomically(tmp_path, monkeypatch):
@@ -90,7 +90,7 @@ def test_install_restores_known_good_entry_in_overwritten_menu(tmp_path):
     assert install(node).state().known_good == node.boot_set().fingerprint
 
 
-def test_menu_with_known_good_entry_does_not_overwrite_host_menu_backup(tmp_path):
+def test_host_menu_backup_is_not_overwritten_by_menu_with_known_good_entry(tmp_path):
     node = make_node(tmp_path)
     install(node)
     node.host.path(KNOWN_GOOD_FILE).unlink()
@@ -106,7 +106,7 @@ def test_one_shot_is_set_even_if_known_good_sh_is_missing(tmp_path):
     assert reached(node) == OLD
 
 
-def test_boot_once_does_not_regenerate_menu_lacking_known_good_entry(tmp_path):
+def test_boot_once_does_not_regenerate_menu_if_it_has_no_known_good_entry(tmp_path):
     node = make_node(tmp_path)
     node.write(KNOWN_GOOD_FILE, "CARRIER=kexec:/boot/grub\n")
     Grub(node.host).boot_once(OLD)
@@ -122,9 +122,9 @@ def test_one_shot_is_not_written_to_grubenv_on_raid(tmp_path):
     assert "next_entry" not in grub.block.values()
 
 
-def test_unreadable_menu_is_regenerated_once_without_locale_retries(tmp_path):
+def test_unreadable_menu_is_regenerated_without_trying_other_locales(tmp_path):
     node = make_node(tmp_path)
-    assert possible_menu_locales(node.host) == ()
+    assert list_possible_menu_locales(node.host) == ()
     node.write("/etc/default/locale", "LANG=de_DE.UTF-8\n")
     make_too_large(tmp_path / CFG)
     install(node)
@@ -138,7 +138,7 @@ def test_known_good_is_pinned_even_if_host_default_is_ambiguous(tmp_path):
     assert not any("leaves out" in note for note in protection_of(grub).notes)
 
 
-def test_unevaluable_generated_menu_is_refused(tmp_path):
+def test_generated_menu_is_refused_if_it_cannot_be_evaluated(tmp_path):
     node = make_node(tmp_path, host_default=AMBIGUOUS)
     node.mkconfig.change = lambda text, _: text + UNEVALUABLE
     with pytest.raises(LoaderError, match="unevaluable"):
@@ -183,7 +183,9 @@ def test_removal_accepts_extra_host_lines_in_regenerated_menu(tmp_path, line):
     assert (tmp_path / CFG).read_text() == PLAIN + line
 
 
-def test_protection_has_no_notes_unless_boot_is_on_xfs_root(tmp_path, monkeypatch):
+def test_protection_has_no_notes_unless_boot_folder_is_on_xfs_root_filesystem(
+    tmp_path, monkeypatch
+):
     Disk(monkeypatch)
     node = make_node(tmp_path)
     grub = pinned(node)
@@ -192,12 +194,12 @@ def test_protection_has_no_notes_unless_boot_is_on_xfs_root(tmp_path, monkeypatc
     assert any("the log of xfs" in note for note in protection_of(grub).notes)
 
 
-def test_known_good_sh_omits_empty_device_tree_and_replaced_carrier(tmp_path):
+def test_known_good_sh_omits_device_tree_and_carrier_when_they_are_unset(tmp_path):
     script = format_known_good_file_for_grub(kept(make_node(tmp_path)))
     assert b"DEVICETREE" not in script
     assert (
-        replace_carrier_in_file_content(
-            replace_carrier_in_file_content(script, {"CARRIER": "kexec:/boot/grub"}), {}
+        replace_carrier_variables(
+            replace_carrier_variables(script, {"CARRIER": "kexec:/boot/grub"}), {}
         )
         == script
     )
@@ -209,7 +211,7 @@ BARE = MenuEntry(id="a", title="a", place=(0,), kernel="/vmlinuz", initrds=("/in
 EDITED = replace(BARE, initrds=("/microcode", "/initrd"), arguments="nosmt")
 
 
-def test_only_items_missing_from_the_new_entry_count_as_dropped():
+def test_only_args_and_initrds_missing_from_new_entry_are_listed_as_dropped():
     assert own_menu.find_dropped_args_and_initrds(EDITED, EDITED) == ()
     assert own_menu.find_dropped_args_and_initrds(EDITED, BARE) == (
         "/vmlinuz",
@@ -218,7 +220,7 @@ def test_only_items_missing_from_the_new_entry_count_as_dropped():
     )
 
 
-def test_dropped_items_are_reported_only_if_current_known_good_uses_them(tmp_path):
+def test_dropped_args_and_initrds_are_reported_only_if_known_good_uses_them(tmp_path):
     node = make_node(tmp_path)
     (tmp_path / "boot/trialboot").mkdir()
     without = node.boot_set()
@@ -246,10 +248,10 @@ def test_dropped_items_are_reported_only_if_current_known_good_uses_them(tmp_pat
 
 
 @pytest.mark.parametrize("made", [PLAIN, "without the edits"], ids=["unedited", "edited"])
-def test_outdated_menu_backup_is_kept_only_if_edited_by_hand(tmp_path, made):
+def test_outdated_menu_backup_is_kept_only_if_menu_was_edited_by_hand(tmp_path, made):
     node = make_node(tmp_path)
     (tmp_path / "boot/trialboot").mkdir()
-    assert own_menu.was_edited_by_hand(node.host) is False
+    assert own_menu.was_host_menu_edited_by_hand(node.host) is False
     own_menu.save_host_menu_backup(node.host, made, "", ())
     assert own_menu.choose_menu_content_to_restore(node.host, made) == PLAIN.encode()
     node.write(CFG, "a newer menu")

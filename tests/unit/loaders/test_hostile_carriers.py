@@ -20,7 +20,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import Menu
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.menu_files import read_menu
-from trialboot.readers.efi import read_boot_next
+from trialboot.readers.efi import describe_efi_boot_next
 
 VARIABLES = "sys/firmware/efi/efivars"
 ESP = "boot/efi/EFI"
@@ -106,7 +106,7 @@ def test_corrupt_file_causes_no_crash_and_no_write_to_foreign_files(place, harm,
     with spoiled(place, raw) as root:
         grub = Grub(folder_host(root))
         assert isinstance(read_menu(grub.host), Menu | Unknown)
-        assert isinstance(read_boot_next(grub.host), str | Unknown)
+        assert isinstance(describe_efi_boot_next(grub.host), str | Unknown)
         assert all(against(grub, SIMPLE))
         before = foreign(root)
         with suppress(LoaderError):

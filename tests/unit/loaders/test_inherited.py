@@ -13,7 +13,10 @@ from tests.unit.boot_hosts import (
 )
 from tests.unit.loaders.host_folder import refused_below
 from trialboot.core.errors import LoaderError
-from trialboot.loaders.inherited import inherited_argument_warnings, strip_inherited_arguments
+from trialboot.loaders.inherited import (
+    collect_inherited_argument_warnings,
+    strip_inherited_arguments,
+)
 
 WORDS = " trialboot.boot=c386 trialboot.firmware=/usr/lib/trialboot/kept/c386/firmware"
 
@@ -53,9 +56,9 @@ def test_unwritable_entry_raises_error_with_its_path(tmp_path):
 )
 def test_trialboot_arguments_in_config_files_are_reported_not_edited(tmp_path, path):
     host = systemd_boot(tmp_path)
-    assert inherited_argument_warnings(host.host) == ()
+    assert collect_inherited_argument_warnings(host.host) == ()
     file = host.write(path, f"root=UUID=a ro{WORDS}\n")
-    (told,) = inherited_argument_warnings(host.host)
+    (told,) = collect_inherited_argument_warnings(host.host)
     assert told.startswith(
         f"{path} has «trialboot.boot=», which is for the known-good's own entry"
     )
@@ -73,5 +76,5 @@ def test_uki_with_embedded_trialboot_arguments_is_reported(tmp_path):
             uname=b"6.1",
         )
         host.write(f"/boot/efi/EFI/Linux/{name}.efi", content)
-    (told,) = inherited_argument_warnings(host.host)
+    (told,) = collect_inherited_argument_warnings(host.host)
     assert told.startswith("the unified kernel image b.efi has «trialboot.boot=»")

@@ -52,10 +52,10 @@ def test_damaged_device_tree_is_detected_and_restored_from_host(tmp_path):
     file.write_text("damaged")
     with pytest.raises(VaultError, match=r"devicetree\.dtb is not what"):
         boot_sets.verify_kept_boot_set(host, boot_set.fingerprint)
-    places = (remains.boot_set_sources_in_vault(host, boot_set), machine.sources)
+    places = (remains.locate_boot_set_parts_in_vault(host, boot_set), machine.sources)
     found = known(remains.find_intact_sources(host, boot_set, places, {}))
     assert found.devicetree == TREE
-    boot_sets.keep_boot_set(host, boot_set, found)
+    boot_sets.store_boot_set_in_vault(host, boot_set, found)
     boot_sets.verify_kept_boot_set(host, boot_set.fingerprint)
     assert "device tree" in why_not(
         remains.find_intact_sources(

@@ -40,28 +40,30 @@ def test_kexec_one_shot_is_stored_in_trial_env_not_grubenv(tmp_path):
     assert reached(node) == SIMPLE
 
 
-def test_consumed_one_shot_is_cleared_and_trial_is_recognized_by_token(tmp_path):
+def test_kexec_one_shot_is_consumed_and_trial_is_recognized_by_its_token(tmp_path):
     node, grub = raid_alone(tmp_path)
     boot_once(grub)
-    KexecCarrier(node.host).consume(TRIAL)
+    KexecCarrier(node.host).consume_one_shot(TRIAL)
     assert reached(node) == KNOWN_GOOD
-    assert KexecCarrier(node.host).has_started(started_by_kexec(TRIAL)) is True
-    assert KexecCarrier(node.host).has_started(started_by_kexec("another")) is False
+    assert KexecCarrier(node.host).has_started_kernel_by_kexec(started_by_kexec(TRIAL)) is True
+    assert (
+        KexecCarrier(node.host).has_started_kernel_by_kexec(started_by_kexec("another")) is False
+    )
     # Forgetting what does not wait leaves the token of the trial that runs.
     grub.clear_one_shot()
-    assert KexecCarrier(node.host).has_started(started_by_kexec(TRIAL)) is True
+    assert KexecCarrier(node.host).has_started_kernel_by_kexec(started_by_kexec(TRIAL)) is True
     boot_once(grub)
-    assert KexecCarrier(node.host).has_started(started_by_kexec(TRIAL)) is False
+    assert KexecCarrier(node.host).has_started_kernel_by_kexec(started_by_kexec(TRIAL)) is False
 
 
 def test_boot_by_grub_or_manual_kexec_is_not_a_kexec_trial(tmp_path):
     node, _ = raid_alone(tmp_path)
-    KexecCarrier(node.host).consume(TRIAL)
+    KexecCarrier(node.host).consume_one_shot(TRIAL)
     told = started_by_kexec(TRIAL)
     by_grub = Kernel(release="6.12", version="", command_line=told.command_line, boot=told.boot)
     by_hand = Kernel(release="6.12", version="", command_line="ro", boot=told.boot, by_kexec=True)
-    assert KexecCarrier(node.host).has_started(by_grub) is False
-    assert KexecCarrier(node.host).has_started(by_hand) is False
+    assert KexecCarrier(node.host).has_started_kernel_by_kexec(by_grub) is False
+    assert KexecCarrier(node.host).has_started_kernel_by_kexec(by_hand) is False
 
 
 def test_unreadable_trial_env_gives_unknown(tmp_path):
@@ -70,13 +72,13 @@ def test_unreadable_trial_env_gives_unknown(tmp_path):
     block.parent.mkdir()
     block.mkdir()
     assert "not a file of 1024 bytes" in why_not(
-        KexecCarrier(node.host).has_started(started_by_kexec(TRIAL))
+        KexecCarrier(node.host).has_started_kernel_by_kexec(started_by_kexec(TRIAL))
     )
     block.rmdir()
     block.parent.rmdir()
     block.parent.symlink_to("trialboot")
     assert "levels of symbolic links" in why_not(
-        KexecCarrier(node.host).has_started(started_by_kexec(TRIAL))
+        KexecCarrier(node.host).has_started_kernel_by_kexec(started_by_kexec(TRIAL))
     )
 
 
@@ -88,7 +90,7 @@ def test_foreign_next_entry_in_unwritable_grubenv_is_ignored(tmp_path):
     block.write_bytes(format_environment({**words, "next_entry": OLD}))
     assert (grub.state().once, reached(node)) == ("", KNOWN_GOOD)
     boot_once(grub)
-    KexecCarrier(node.host).consume(TRIAL)
+    KexecCarrier(node.host).consume_one_shot(TRIAL)
     assert (grub.state().once, reached(node)) == ("", KNOWN_GOOD)
 
 
@@ -147,7 +149,7 @@ def test_unusable_kexec_gives_reason_and_refuses_one_shot(tmp_path, harm, why):
     assert reached(node) == KNOWN_GOOD
 
 
-def test_protection_suggests_by_kexec_setting_if_no_other_carrier_works(tmp_path):
+def test_protection_suggests_enabling_kexec_if_no_other_carrier_works(tmp_path):
     node, grub = raid_alone(tmp_path)
     node.write(CONFIG, 'mode = "armed"\n')
     assert "so does boot.by_kexec = true in trialboot.toml" in protection_of(grub).reasons[1]
@@ -159,7 +161,7 @@ def test_power_cut_while_setting_or_consuming_one_shot_keeps_host_bootable(tmp_p
         node, grub = raid_alone(cut.root)
         with cut.power():
             boot_once(grub)
-            KexecCarrier(node.host).consume(TRIAL)
+            KexecCarrier(node.host).consume_one_shot(TRIAL)
         assert reached(node) in {KNOWN_GOOD, SIMPLE}
         boot_once(grub)
         assert reached(node) == SIMPLE

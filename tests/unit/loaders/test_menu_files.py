@@ -30,7 +30,7 @@ from trialboot.core.loaders.menu import (
     resolve_wanted_entry,
 )
 from trialboot.core.loaders.systemd_boot import LOADER_VENDOR
-from trialboot.loaders.choice import is_writable_loader, loader_for_menu
+from trialboot.loaders.choice import can_trialboot_write_loader, loader_for_menu
 from trialboot.loaders.menu_files import menu_path_to_host_path, read_menu
 
 FEDORA_LINE = "root=/dev/mapper/fedora-root ro rhgb quiet skew_tick=1"
@@ -112,13 +112,13 @@ def test_full_grub_cfg_on_esp_is_used_only_under_uefi(
     assert chosen(resolve_next_boot_entry(menu_of(host))).id == f"{MACHINE}-{release}"
 
 
-def test_grub2_without_bls_is_read_but_reported_as_not_controlled(tmp_path):
+def test_grub2_without_bls_is_read_but_reported_as_not_writable(tmp_path):
     """/boot/grub2 without boot entries, as on openSUSE and CentOS 7."""
     host = fedora(tmp_path)
     entry = "menuentry 'One' --id one {\n\tlinux /vmlinuz ro\n}\n"
     host.write("/boot/grub2/grub.cfg", f"set timeout=1\n{entry}")
     menu = menu_of(host)
-    assert not is_writable_loader(menu)
+    assert not can_trialboot_write_loader(menu)
     named = "GRUB in /boot/grub2 without boot entries: its menu is read and not controlled yet"
     assert named in why_not(loader_for_menu(host.host, menu))
     assert loader_for_menu(host.host, Unknown("torn")) == Unknown("torn")
@@ -126,7 +126,7 @@ def test_grub2_without_bls_is_read_but_reported_as_not_controlled(tmp_path):
 
 
 @pytest.mark.parametrize("folder", ["/boot", "/efi", "/boot/efi"])
-def test_entry_paths_are_relative_to_partition_of_entry(tmp_path, folder):
+def test_entry_paths_are_relative_to_partition_containing_the_entry(tmp_path, folder):
     host = systemd_boot(tmp_path, folder)
     host.write(f"/boot/loader/entries/{MACHINE}-9.conf", "linux /gone\nsort-key a\n")
     assert (
@@ -240,7 +240,7 @@ def test_loader_is_unknown_if_two_are_installed_and_efivars_is_empty(tmp_path):
     assert menu_of(host).loader == "grub"
 
 
-def test_no_fallback_to_systemd_boot_if_loaderinfo_names_grub(tmp_path):
+def test_systemd_boot_is_not_used_as_fallback_if_loaderinfo_names_grub(tmp_path):
     host = systemd_boot(tmp_path)
     host.efi(LoaderInfo="GRUB 2.12")
     assert why(host).startswith("/boot/grub/grub.cfg: No such file")
@@ -252,7 +252,7 @@ def test_unsupported_loader_is_named_in_reason(tmp_path):
     assert why(host) == "the boot loader «rEFInd 0.14.2» is not understood"
 
 
-def test_missing_loader_reason_lists_searched_paths(tmp_path):
+def test_reason_lists_searched_paths_if_no_loader_is_found(tmp_path):
     said = why(BootHost(tmp_path))
     for path in ("/boot/grub/grub.cfg", "/boot/grub2/grub.cfg", "/boot/loader/loader.conf"):
         assert path in said

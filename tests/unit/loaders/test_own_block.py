@@ -62,7 +62,7 @@ def test_menu_drops_carrier_when_grubenv_becomes_writable(tmp_path):
     assert not (tmp_path / TRIAL).exists()
 
 
-def test_partition_mounted_after_pinning_carries_next_one_shot(tmp_path):
+def test_partition_mounted_after_pinning_becomes_carrier_of_next_one_shot(tmp_path):
     node = raid_node(tmp_path, MOUNTS.replace("/boot/plain", "/srv"))
     grub = pinned(node)
     assert grub.state().carrier is None
@@ -191,7 +191,7 @@ def test_consumed_or_cleared_one_shot_does_not_need_mounted_carrier(tmp_path, cl
     grub.clear_one_shot()
 
 
-def test_one_shot_is_not_set_if_run_marker_cannot_be_written(tmp_path):
+def test_one_shot_is_not_set_if_marker_file_in_run_cannot_be_written(tmp_path):
     node, grub = on_raid(tmp_path)
     shutil.rmtree(tmp_path / "run/trialboot")
     node.write("/run/trialboot", "a file")

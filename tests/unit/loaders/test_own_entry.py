@@ -76,7 +76,7 @@ def test_known_good_edits_are_detected_on_btrfs_and_raid_layouts(tmp_path, make)
 
 
 @pytest.mark.parametrize("make", MAKERS)
-def test_whitespace_and_comments_do_not_count_as_edits(tmp_path, make):
+def test_whitespace_and_comment_changes_are_not_reported_as_edits(tmp_path, make):
     machine = armed(make, tmp_path)
     change(machine.entry, " panic=10", "   panic=10")
     change(machine.entry, "linux", "# by hand\nlinux")
@@ -93,7 +93,7 @@ def test_whitespace_and_comments_do_not_count_as_edits(tmp_path, make):
         (systemd_boot, "devicetree /x\nlinux", "loads the device tree /boot/efi/x"),
     ],
 )
-def test_added_command_or_line_is_reported_and_removed(tmp_path, make, line, told):
+def test_line_added_to_known_good_entry_is_reported_and_removed(tmp_path, make, line, told):
     machine = armed(make, tmp_path)
     if make is debian:
         change(machine.entry, "linux\t/trialboot", f"{line}\t/trialboot")
@@ -149,13 +149,13 @@ def test_edited_known_good_sh_is_reported_and_restored(tmp_path, before, after, 
     assert (edits(machine), machine.host.path(KNOWN_GOOD_FILE).read_text()) == ((), written)
 
 
-def test_missing_vault_file_does_not_count_as_edit(tmp_path):
+def test_missing_vault_file_is_not_reported_as_edit(tmp_path):
     machine = armed(debian, tmp_path)
     machine.host.path(machine.files.kernel).unlink()
     assert edits(machine) == ()
 
 
-def test_menu_without_known_good_entry_has_no_edits(tmp_path):
+def test_no_edits_are_reported_if_menu_has_no_known_good_entry(tmp_path):
     machine = debian(tmp_path)
     machine.kept()
     assert edits(machine) == ()

@@ -137,7 +137,7 @@ def test_manual_grub_cfg_edits_are_reported_and_restored_on_removal(tmp_path):
     grub = Grub(node.host)
     grub.install(kept(node))
     assert (tmp_path / COPY).read_bytes() == edited
-    notes = grub.protection(grub.state()).notes
+    notes = grub.assess_host_protection(grub.state()).notes
     assert "which update-grub would not make" in notes[0]
     grub.boot_once(SIMPLE)
     for _ in range(2):
@@ -173,7 +173,7 @@ def test_manual_additions_to_default_entry_are_reported_and_restored(
     grub.install(kept(node))
     grub.make_default(KNOWN_GOOD)
     state = grub.state()
-    notes = grub.protection(state).notes
+    notes = grub.assess_host_protection(state).notes
     assert (told in " ".join(notes), "leaves out" in " ".join(notes)) == (True, bool(told))
     answer = resolve_wanted_entry(state)
     assert bool(read_dropped_args_and_initrds(node.host, answer.entry)) == bool(told)
@@ -186,7 +186,7 @@ def test_manual_additions_to_default_entry_are_reported_and_restored(
     assert read_dropped_args_and_initrds(node.host, answer.entry) == ()
 
 
-def test_removal_keeps_newer_generated_menu_and_backup_of_edited_menu(tmp_path):
+def test_removal_keeps_newer_generated_menu_and_retains_backup_of_manual_edits(tmp_path):
     """A kernel has come: the old menu does not have it. The edits are left in the copy."""
     node = make_node(tmp_path)
     edited = (PLAIN + EXTRA).encode()
@@ -200,14 +200,14 @@ def test_removal_keeps_newer_generated_menu_and_backup_of_edited_menu(tmp_path):
     assert (tmp_path / COPY).read_bytes() == edited
 
 
-def test_menu_generated_before_package_install_does_not_count_as_edited(tmp_path):
+def test_menu_generated_before_package_install_is_not_treated_as_edited(tmp_path):
     """Since then grub-mkconfig names our script, also while that writes nothing."""
     node, newer = make_node(tmp_path), ""
     named = "\n### BEGIN /etc/grub.d/09_trialboot ###\n### END /etc/grub.d/09_trialboot ###\n"
     node.mkconfig.change = lambda text, _: text + named + newer if text == PLAIN else text
     grub = Grub(node.host)
     grub.install(kept(node))
-    assert grub.protection(grub.state()).notes == ()
+    assert grub.assess_host_protection(grub.state()).notes == ()
     newer = "# and a newer kernel\n"
     grub.remove()
     assert newer in (tmp_path / CFG).read_text()
@@ -219,7 +219,7 @@ def test_removal_regenerates_menu_when_no_backup_exists(tmp_path):
     grub = Grub(node.host)
     grub.install(kept(node))
     (tmp_path / COPY).unlink()
-    assert grub.protection(grub.state()).notes == ()
+    assert grub.assess_host_protection(grub.state()).notes == ()
     grub.remove()
     assert (tmp_path / CFG).read_text() == PLAIN
 
@@ -277,7 +277,7 @@ def test_hand_written_or_symlinked_grub_cfg_is_not_replaced(tmp_path, spoil, why
     assert (tmp_path / CFG).read_bytes() == before
 
 
-def test_regeneration_is_blocked_by_unreadable_but_not_missing_grub_cfg(tmp_path):
+def test_unreadable_grub_cfg_blocks_regeneration_but_missing_grub_cfg_does_not(tmp_path):
     node = make_node(tmp_path)
     (tmp_path / CFG).unlink()
     assert find_menu_regeneration_obstacles(node.host) == ()

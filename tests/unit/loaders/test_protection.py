@@ -91,7 +91,7 @@ def test_unarmed_watchdog_gives_panic_only_protection(tmp_path, usec):
     assert "RuntimeWatchdogSec" in found.reasons[0]
 
 
-def test_unreadable_host_data_gives_protection_none(tmp_path):
+def test_protection_is_none_if_host_data_is_unreadable(tmp_path):
     host = node_host(tmp_path)
     (tmp_path / "sys/dev/block/8:2").unlink()
     (tmp_path / "proc/cmdline").unlink()
@@ -125,7 +125,7 @@ def test_failed_journal_checkpoint_returns_note():
     assert "could not be checkpointed" in checkpoint_file_system_journal(Host(), Path("/proc"))
 
 
-def test_journal_checkpoint_does_not_freeze_boot_unless_mount_point(tmp_path):
+def test_journal_checkpoint_freezes_boot_folder_only_if_it_is_a_mount_point(tmp_path):
     host = folder_host(tmp_path)
     host.path("/boot").mkdir()
     host.path("/proc/self").mkdir(parents=True)
@@ -137,7 +137,7 @@ def test_journal_checkpoint_does_not_freeze_boot_unless_mount_point(tmp_path):
     ("version", "seconds"),
     [("249.11-0ubuntu3.16", 0.0), ("250", math.inf), ("257.9-1~deb13u1", math.inf), ("", 0.0)],
 )
-def test_infinite_watchdog_timeout_counts_as_off_before_systemd_250(tmp_path, version, seconds):
+def test_infinite_watchdog_timeout_means_disabled_before_systemd_250(tmp_path, version, seconds):
     def call(*words):
         return version if words[-1] == "Version" else (1 << 64) - 1
 

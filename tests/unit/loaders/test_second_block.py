@@ -70,20 +70,20 @@ def chosen(host):
         ({"next_entry": ENTRIES[FEDORA_OLD]}, {"next_entry": ""}, (FEDORA_NEW, FEDORA_NEW)),
     ],
 )
-def test_second_block_overrides_grubenv(tmp_path, file, values, found):
+def test_second_env_block_overrides_grubenv(tmp_path, file, values, found):
     host = fedora(tmp_path, env_block="512+1", **file)
     with_second(tmp_path, **values)
     assert chosen(host) == tuple(ENTRIES[name] for name in found)
 
 
-def test_zeroed_second_block_is_treated_as_empty(tmp_path):
+def test_zeroed_second_env_block_is_treated_as_empty(tmp_path):
     host = fedora(tmp_path, env_block="512+1", saved_entry=ENTRIES[FEDORA_OLD])
     device = with_second(tmp_path)
     device.write_bytes(bytes(PLACE))
     assert chosen(host)[0] == ENTRIES[FEDORA_OLD]
 
 
-def test_second_block_is_ignored_if_grub_cfg_does_not_use_it(tmp_path):
+def test_second_env_block_is_ignored_if_grub_cfg_does_not_use_it(tmp_path):
     host = fedora(tmp_path, env_block="512+1")
     file = tmp_path / "boot/grub2/grub.cfg"
     file.write_text(file.read_text().replace("env_block", "other"), encoding="utf-8")
@@ -97,7 +97,7 @@ def test_second_block_is_ignored_if_grub_cfg_does_not_use_it(tmp_path):
         ("(hd0)512+1", r"env_block=\(hd0\)512\+1: where"),
     ],
 )
-def test_inaccessible_second_block_makes_menu_unknown(tmp_path, place, why):
+def test_inaccessible_second_env_block_makes_menu_unknown(tmp_path, place, why):
     host = fedora(tmp_path, env_block=place)
     with_second(tmp_path).unlink()
     menu = read_menu(host.host)
@@ -106,7 +106,7 @@ def test_inaccessible_second_block_makes_menu_unknown(tmp_path, place, why):
     GrubBls(host.host).clear_one_shot()
 
 
-def test_second_grubenv_block_on_multi_device_btrfs_makes_menu_unknown(tmp_path):
+def test_second_env_block_on_multi_device_btrfs_makes_menu_unknown(tmp_path):
     host = fedora(tmp_path, env_block="512+1")
     with_second(tmp_path)
     host.write("/sys/fs/btrfs/5f0c/devices/vda2")
@@ -117,7 +117,7 @@ def test_second_grubenv_block_on_multi_device_btrfs_makes_menu_unknown(tmp_path)
     assert "one disk of several" in menu.why
 
 
-def test_one_shot_in_second_block_can_be_cleared_but_not_set(tmp_path):
+def test_one_shot_in_second_env_block_can_be_cleared_but_not_set(tmp_path):
     host = controlled_fedora(tmp_path, env_block="512+1")
     device = with_second(tmp_path, other="a", next_entry=ENTRIES[FEDORA_OLD], last="b")
     file, size = (tmp_path / "boot/grub2/grubenv").read_bytes(), device.stat().st_size
@@ -131,7 +131,7 @@ def test_one_shot_in_second_block_can_be_cleared_but_not_set(tmp_path):
     assert chosen(host)[0] == ENTRIES[FEDORA_NEW]
 
 
-def test_one_shot_in_second_block_is_honored_despite_other_carrier(tmp_path):
+def test_one_shot_in_second_env_block_is_honored_despite_other_carrier(tmp_path):
     node = make_node(tmp_path)
     node.write(
         "/boot/grub/grub.cfg", f"{PLAIN}# env_block\nset trialboot_carrier=kexec:/boot/grub\n"
@@ -149,7 +149,7 @@ def test_one_shot_in_second_block_is_honored_despite_other_carrier(tmp_path):
     assert second(device) == {"next_entry": ""}
 
 
-def test_damaged_second_block_is_not_written(tmp_path):
+def test_damaged_second_env_block_is_not_written(tmp_path):
     host = fedora(tmp_path, env_block="512+1")
     device = with_second(tmp_path, next_entry="x", odd=512 * "y")
     before = device.read_bytes()

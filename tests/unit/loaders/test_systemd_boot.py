@@ -84,7 +84,7 @@ def test_preferred_entry_is_overridden_by_pin_and_restored_on_removal(tmp_path):
         assert variable(host, "LoaderEntryPreferred") == OLD_ENTRY
 
 
-def test_preferred_entry_unset_by_operator_is_not_restored(tmp_path):
+def test_preferred_entry_is_not_restored_if_operator_has_unset_it(tmp_path):
     host = controlled_systemd_boot(
         tmp_path, LoaderEntryDefault=OLD_ENTRY, LoaderEntryPreferred=NEW_ENTRY
     )
@@ -158,7 +158,7 @@ def test_known_good_overrides_default_pattern_in_loader_conf(tmp_path):
     ("version", "names"),
     [("257.9-1~deb13u1", f"{MACHINE}-{NEW}*.conf"), ("249.11-0ubuntu3.12", "")],
 )
-def test_one_shot_follows_entry_whose_boot_counter_changes(tmp_path, version, names):
+def test_one_shot_still_selects_entry_after_its_boot_counter_changes(tmp_path, version, names):
     """systemd-boot 249 follows no patterns."""
     host = controlled_systemd_boot(tmp_path)
     host.efi(LoaderInfo=f"systemd-boot {version}")
@@ -170,7 +170,7 @@ def test_one_shot_follows_entry_whose_boot_counter_changes(tmp_path, version, na
         assert boots(host).id == NEW_ENTRY
 
 
-def test_one_shot_is_refused_while_menu_waits_for_key(tmp_path):
+def test_one_shot_is_refused_if_menu_is_configured_to_wait_for_keypress(tmp_path):
     host = controlled_systemd_boot(tmp_path)
     host.write("/boot/efi/loader/loader.conf", "timeout menu-force\n")
     loader = SystemdBoot(host.host)
@@ -227,7 +227,7 @@ def test_efi_variable_access_failure_raises_loader_error(tmp_path):
             act()
 
 
-def test_corrupt_variable_backup_blocks_pin_and_removal(tmp_path):
+def test_corrupt_backup_of_efi_variables_blocks_pinning_and_removal(tmp_path):
     host = controlled_systemd_boot(tmp_path)
     install(host).make_default(KNOWN_GOOD)
     host.write("/boot/efi/trialboot/systemd-boot-before.json", "{}")
@@ -317,7 +317,7 @@ def mounts(old, new):
         (mounts("vfat", "ext4"), "not a mounted partition"),
     ],
 )
-def test_unusable_one_shot_gives_protection_none(tmp_path, spoil, why):
+def test_protection_is_none_if_one_shot_cannot_be_used(tmp_path, spoil, why):
     host = controlled_systemd_boot(tmp_path)
     loader = SystemdBoot(host.host)
     assert against(loader, NEW_ENTRY) == ()

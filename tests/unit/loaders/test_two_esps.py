@@ -79,7 +79,7 @@ class Server:
 
 
 @pytest.mark.parametrize("after", ESPS)
-def test_raid_member_carries_one_shot_regardless_of_mounted_esp(tmp_path, after):
+def test_raid_member_is_carrier_regardless_of_which_esp_is_mounted(tmp_path, after):
     server = Server(tmp_path)
     grub = arm(server.node)
     assert isinstance(choose_carrier(server.node.host), RaidMemberCarrier)
@@ -92,7 +92,7 @@ def test_raid_member_carries_one_shot_regardless_of_mounted_esp(tmp_path, after)
 
 
 @pytest.mark.parametrize("mounted", ESPS)
-def test_bootnext_copies_grub_selected_by_shim_fallback(tmp_path, mounted):
+def test_bootnext_carrier_copies_the_grub_that_shim_fallback_would_start(tmp_path, mounted):
     server = Server(tmp_path, mounted, OLD_BYTES)
     arm(server.node)
     assert isinstance(choose_carrier(server.node.host), BootNext)
@@ -104,7 +104,7 @@ def test_bootnext_copies_grub_selected_by_shim_fallback(tmp_path, mounted):
     ("missing", "why"),
     [("grubx64.efi", "has no grubx64.efi beside it"), ("BOOTX64.CSV", "fbx64.efi chooses among")],
 )
-def test_no_carrier_if_shim_fallback_finds_no_grub(tmp_path, missing, why):
+def test_no_carrier_is_available_if_shim_fallback_finds_no_grub(tmp_path, missing, why):
     server = Server(tmp_path, sectors=OLD_BYTES)
     (tmp_path / "boot/efi/EFI/ubuntu" / missing).unlink()
     found = choose_carrier(server.node.host)
@@ -115,7 +115,7 @@ def test_no_carrier_if_shim_fallback_finds_no_grub(tmp_path, missing, why):
 
 @pytest.mark.parametrize("after", ESPS)
 @pytest.mark.parametrize("keeps_entry", [True, False])
-def test_unstarted_one_shot_is_possibly_lost_regardless_of_mounted_esp(
+def test_unconsumed_one_shot_is_reported_as_possibly_lost_on_either_esp(
     tmp_path, after, keeps_entry
 ):
     """The other ESP has the cleared block of an earlier trial."""

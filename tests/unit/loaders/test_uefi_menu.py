@@ -21,7 +21,7 @@ from trialboot.core.loaders.efi import (
     encode_load_option,
 )
 from trialboot.core.loaders.menu import Menu
-from trialboot.loaders.menu_files import find_menu_overriding_host_menu, read_menu
+from trialboot.loaders.menu_files import find_overriding_grub_menu, read_menu
 
 CFG = "/boot/efi/EFI/debian/grub.cfg"
 OTHER = "99999999-1111-2222-3333-444455556666"
@@ -64,10 +64,7 @@ def host(root, on_esp="", image=SIGNED):
 
 
 def is_own(node):
-    return (
-        isinstance(read_menu(node.host), Menu)
-        and find_menu_overriding_host_menu(node.host) is None
-    )
+    return isinstance(read_menu(node.host), Menu) and find_overriding_grub_menu(node.host) is None
 
 
 @pytest.mark.parametrize(
@@ -86,48 +83,46 @@ def is_own(node):
         "configfile $cmdpath/grub.cfg\n",
     ],
 )
-def test_own_or_unresolvable_esp_stub_reports_no_menu_diversion(tmp_path, on_esp):
+def test_host_menu_is_used_if_esp_stub_points_to_it_or_is_unresolvable(tmp_path, on_esp):
     assert is_own(host(tmp_path, on_esp))
 
 
 def test_full_menu_on_esp_is_reported_as_overriding_host_menu(tmp_path):
     node = host(tmp_path, WHOLE)
-    assert find_menu_overriding_host_menu(node.host) == WHOLE_ON_ESP
+    assert find_overriding_grub_menu(node.host) == WHOLE_ON_ESP
     why = f"{WHOLE_ON_ESP.found}; «grub-install» changes that"
     assert read_menu(node.host) == Unknown(why)
 
 
 def test_unevaluable_menu_on_esp_is_reported_as_overriding_host_menu(tmp_path):
-    found = find_menu_overriding_host_menu(
+    found = find_overriding_grub_menu(
         host(tmp_path, "set default=$grub_cpu\nmenuentry a { linux /a }\n").host
     )
     assert f"GRUB reads {CFG}, of which it is not known what it boots (unevaluable" in found.found
 
 
 def test_esp_entry_without_kernel_is_reported_by_title(tmp_path):
-    found = find_menu_overriding_host_menu(host(tmp_path, "menuentry 'Set-up' { fwsetup }\n").host)
+    found = find_overriding_grub_menu(host(tmp_path, "menuentry 'Set-up' { fwsetup }\n").host)
     assert f"{CFG}, which boots «Set-up»," in found.found
 
 
 def test_esp_stub_pointing_to_another_disk_is_reported(tmp_path):
-    assert find_menu_overriding_host_menu(host(tmp_path, leads_to(OTHER)).host) == other_system(
-        OTHER
-    )
+    assert find_overriding_grub_menu(host(tmp_path, leads_to(OTHER)).host) == other_system(OTHER)
 
 
 def test_esp_stub_searching_by_uuid_is_followed(tmp_path):
     node = host(tmp_path, "search -u --set=root 7b07-0071\nconfigfile /EFI/own/grub.cfg\n")
     assert is_own(node)
     node.write("/boot/efi/EFI/own/grub.cfg", WHOLE)
-    found = find_menu_overriding_host_menu(node.host)
+    found = find_overriding_grub_menu(node.host)
     assert found.found.startswith(
         "GRUB reads /boot/efi/EFI/own/grub.cfg, which boots /vmlinuz-6.1"
     )
 
 
-def test_menu_hidden_under_boot_mount_is_reported_as_foreign(tmp_path):
+def test_menu_shadowed_by_boot_mount_point_is_reported_as_foreign(tmp_path):
     """update-grub was once run while /boot was not mounted."""
-    found = find_menu_overriding_host_menu(host(tmp_path, leads_to(ROOT, "/boot/grub")).host)
+    found = find_overriding_grub_menu(host(tmp_path, leads_to(ROOT, "/boot/grub")).host)
     assert found == other_system(f"{ROOT}, below what is mounted there")
 
 
@@ -143,16 +138,14 @@ def test_menu_hidden_under_boot_mount_is_reported_as_foreign(tmp_path):
         grub_image("(memdisk)/boot/grub"),
     ],
 )
-def test_esp_grub_cfg_is_ignored_if_image_has_other_embedded_prefix(tmp_path, image):
+def test_esp_grub_cfg_is_ignored_if_prefix_in_grub_image_points_elsewhere(tmp_path, image):
     """grub-install without shim builds the way into the image, and writes no file beside it."""
     assert is_own(host(tmp_path, WHOLE, image))
 
 
-def test_image_prefix_on_another_partition_is_reported(tmp_path):
+def test_grub_image_with_prefix_on_another_partition_is_reported(tmp_path):
     """A second system on this disk has installed its own GRUB over this one."""
-    found = find_menu_overriding_host_menu(
-        host(tmp_path, image=grub_image("(,gpt4)/boot/grub")).host
-    )
+    found = find_overriding_grub_menu(host(tmp_path, image=grub_image("(,gpt4)/boot/grub")).host)
     image = "/boot/efi/EFI/debian/grubx64.efi"
     assert found == MenuDiversion(
         f"GRUB reads the menu of another system (partition 4), to which {image} leads, "
@@ -169,7 +162,7 @@ def test_partition_number_in_prefix_is_ignored_when_boot_is_on_raid(tmp_path):
 
 def test_grub_cfg_next_to_fedora_style_image_is_read(tmp_path):
     assert (
-        find_menu_overriding_host_menu(host(tmp_path, WHOLE, grub_image("/EFI/debian")).host)
+        find_overriding_grub_menu(host(tmp_path, WHOLE, grub_image("/EFI/debian")).host)
         == WHOLE_ON_ESP
     )
 
@@ -182,10 +175,10 @@ def test_menu_in_boot_grub2_is_used_if_esp_stub_points_there(tmp_path):
     node.write("/boot/grub2/grub.cfg", "set timeout=5\nmenuentry 'Only here' { linux /a }\n")
     menu = read_menu(node.host)
     assert [entry.title for entry in menu.entries] == ["Only here"]
-    assert find_menu_overriding_host_menu(node.host) is None
+    assert find_overriding_grub_menu(node.host) is None
 
 
-def test_removable_path_uses_own_grub_cfg_unless_shim_fallback_exists(tmp_path):
+def test_grub_cfg_in_efi_boot_folder_is_used_unless_shim_fallback_exists(tmp_path):
     node = host(tmp_path, leads_to(UUID))
     Firmware(tmp_path).put(
         "Boot0000", encode_load_option(LoadOption(description="disk", partition=ESP))
@@ -195,7 +188,7 @@ def test_removable_path_uses_own_grub_cfg_unless_shim_fallback_exists(tmp_path):
     signed = grub_image("/boot/grub", "normal (memdisk)/grub.cfg\n")
     (tmp_path / "boot/efi/EFI/BOOT/grubx64.efi").write_bytes(signed)
     node.write("/boot/efi/EFI/BOOT/grub.cfg", leads_to(OTHER))
-    found = find_menu_overriding_host_menu(node.host)
+    found = find_overriding_grub_menu(node.host)
     led_by = "/boot/efi/EFI/BOOT/grub.cfg"
     assert found == other_system(OTHER, led_by)._replace(remedy="grub-install --removable")
     # shim prefers this program, which starts what a CSV file names: here Debian's own folder.
@@ -203,19 +196,19 @@ def test_removable_path_uses_own_grub_cfg_unless_shim_fallback_exists(tmp_path):
     node.write("/boot/efi/EFI/debian/BOOTX64.CSV", "")
     assert is_own(node)
     node.write(CFG, WHOLE)
-    assert find_menu_overriding_host_menu(node.host) == WHOLE_ON_ESP
+    assert find_overriding_grub_menu(node.host) == WHOLE_ON_ESP
     node.write("/boot/efi/EFI/ubuntu/BOOTX64.CSV", "")
     assert is_own(node)
 
 
-def test_bootorder_identifies_loader_after_boot_through_trial_entry(tmp_path):
+def test_loader_is_found_in_bootorder_if_host_booted_through_trial_entry(tmp_path):
     node, firmware = host(tmp_path, WHOLE), Firmware(tmp_path)
     ours = LoadOption(
         description="trialboot trial", partition=ESP, file="/EFI/trialboot/shimx64.efi"
     )
     firmware.put("Boot0007", encode_load_option(ours))
     firmware.put("BootCurrent", encode_boot_number(7))
-    assert find_menu_overriding_host_menu(node.host) == WHOLE_ON_ESP
+    assert find_overriding_grub_menu(node.host) == WHOLE_ON_ESP
     firmware.put("BootOrder", encode_boot_order([]))
     assert is_own(node)
 
@@ -231,7 +224,7 @@ def test_esp_menu_is_ignored_after_boot_from_other_esp_or_network(tmp_path):
     node.write("/run/udev/data/b8:1", UDEV.replace("UUID=03020100", "UUID=99020100"))
     assert is_own(node)
     node.write("/run/udev/data/b8:1", UDEV)
-    assert find_menu_overriding_host_menu(node.host) == WHOLE_ON_ESP
+    assert find_overriding_grub_menu(node.host) == WHOLE_ON_ESP
     card = bytes.fromhex("030b2500") + bytes(33) + bytes.fromhex("7fff0400")
     firmware.put("Boot0000", b"\1\0\0\0" + bytes([len(card), 0]) + b"P\0\0\0" + card)
     assert is_own(node)
@@ -251,7 +244,7 @@ def test_unprivileged_user_gets_host_menu_when_esp_is_root_only():
         (node.root / "boot/efi").chmod(0o700)
         with as_nobody():
             assert is_own(node)
-        assert find_menu_overriding_host_menu(node.host) == WHOLE_ON_ESP
+        assert find_overriding_grub_menu(node.host) == WHOLE_ON_ESP
 
 
 def test_host_menu_is_used_when_bootcurrent_is_unreadable(tmp_path):
@@ -268,7 +261,7 @@ def test_btrfs_uuid_is_looked_up_through_backing_partition(tmp_path, device, nam
     node.write("/proc/self/mountinfo", MOUNTS.replace(MOUNTS.splitlines()[1], boot))
     assert is_own(node)
     node.write(f"/sys/class/block/{name}/dev", "8:2\n")
-    assert find_menu_overriding_host_menu(node.host) == other_system(OTHER)
+    assert find_overriding_grub_menu(node.host) == other_system(OTHER)
 
 
 # --- what to do ---------------------------------------------------------------------------------
@@ -277,10 +270,10 @@ def test_btrfs_uuid_is_looked_up_through_backing_partition(tmp_path, device, nam
 def test_advised_repair_command_depends_on_distribution(tmp_path):
     node = host(tmp_path, WHOLE)
     (tmp_path / "boot/grub").rename(tmp_path / "boot/grub2")
-    found = find_menu_overriding_host_menu(node.host)
+    found = find_overriding_grub_menu(node.host)
     assert found.remedy == f"mv {CFG} /root/ && dnf reinstall grub2-common"
     node.write("/usr/sbin/shim-install", "")
-    found = find_menu_overriding_host_menu(node.host)
+    found = find_overriding_grub_menu(node.host)
     assert found.remedy == "shim-install"
 
 
@@ -307,7 +300,7 @@ def test_fedora_esp_stub_resolves_to_host_menu(tmp_path):
     lines = "set prefix=($dev)/grub2\nexport $prefix\nconfigfile $prefix/grub.cfg\n"
     started_by(tmp_path, "fedora", search + lines)
     assert isinstance(read_menu(fedora.host), Menu)
-    assert find_menu_overriding_host_menu(fedora.host) is None
+    assert find_overriding_grub_menu(fedora.host) is None
 
 
 def test_rhel_8_menu_on_esp_is_accepted_as_host_menu(tmp_path):
@@ -318,7 +311,7 @@ def test_rhel_8_menu_on_esp_is_accepted_as_host_menu(tmp_path):
     (tmp_path / "etc/grub2-efi.cfg").symlink_to(tmp_path / "boot/efi/EFI/redhat/grub.cfg")
     rhel.write("/boot/efi/EFI/redhat/user.cfg", "GRUB2_PASSWORD=grub.pbkdf2.sha512.1\n")
     assert known(read_menu(rhel.host)).asks_password
-    assert find_menu_overriding_host_menu(rhel.host) is None
+    assert find_overriding_grub_menu(rhel.host) is None
 
 
 def test_opensuse_stub_resolves_to_host_menu_on_btrfs_subvolume(tmp_path):
@@ -332,4 +325,4 @@ def test_opensuse_stub_resolves_to_host_menu_on_btrfs_subvolume(tmp_path):
     relative = 'set btrfs_relative_path="yes"\n'
     started_by(tmp_path, "opensuse", f"{relative}search --fs-uuid --set=root {UUID}\n{lines}")
     assert isinstance(read_menu(opensuse.host), Menu)
-    assert find_menu_overriding_host_menu(opensuse.host) is None
+    assert find_overriding_grub_menu(opensuse.host) is None

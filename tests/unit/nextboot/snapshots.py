@@ -78,7 +78,7 @@ def keep(host: Debian, boot_set: BootSet, release: str = OLD, modules: str = "")
         firmware="/lib/firmware",
         modules=modules,
     )
-    boot_sets.keep_boot_set(host.host, boot_set, sources)
+    boot_sets.store_boot_set_in_vault(host.host, boot_set, sources)
 
 
 def boot_kept(host: Debian, more: str = "", modules: str = "") -> tuple[BootSet, Trial]:

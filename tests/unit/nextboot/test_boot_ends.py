@@ -79,7 +79,7 @@ def test_panic_log_archived_twice_is_counted_once(tmp_path: Path) -> None:
     ]
 
 
-def test_pstore_counts_as_available_only_with_a_backend(tmp_path: Path) -> None:
+def test_pstore_is_available_only_if_it_has_a_backend(tmp_path: Path) -> None:
     write(tmp_path, "/sys/module/pstore/parameters/backend", "(null)\n")
     assert read_crash_capture_support(folder_host(tmp_path)) == Keepers()
     write(tmp_path, "/sys/module/pstore/parameters/backend", "erst\n")

@@ -48,7 +48,7 @@ def test_running_boot_set_is_unknown_after_fallback_to_initrd(tmp_path: Path) ->
 
 
 @pytest.mark.parametrize("loaded", ["nf_tables", "nf_tables bnx2"])
-def test_missing_firmware_tree_counts_as_empty_unless_a_module_needs_it(
+def test_missing_firmware_tree_is_treated_as_empty_unless_a_module_needs_it(
     tmp_path: Path, loaded: str
 ) -> None:
     """Our own package changes /usr/lib, and only its time tells that no firmware has gone."""
@@ -64,7 +64,9 @@ def test_missing_firmware_tree_counts_as_empty_unless_a_module_needs_it(
         assert set_of(running).firmware == hash_file_tree(Tree(files=()))
 
 
-def test_switch_to_initrdless_boot_objects_and_names_grub_force_partuuid(tmp_path: Path) -> None:
+def test_switch_to_initrdless_boot_gives_objection_naming_grub_force_partuuid(
+    tmp_path: Path,
+) -> None:
     """The setting of a cloud image came later than the boot that runs."""
     host = debian(tmp_path)
     host.boots(OLD)

@@ -12,7 +12,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.trial.actions import BootOnce, Keep, PinKnownGood
 from trialboot.core.trial.events import Judgement, Seen
 from trialboot.core.trial.machine import step
-from trialboot.core.trial.outlook import to_booted_event
+from trialboot.core.trial.outlook import make_booted_event
 from trialboot.core.trial.values import Choice, Policy, Trial
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
@@ -39,7 +39,7 @@ def assert_first_reboot_is_a_trial(host: Node, trial: Trial) -> None:
     """Decide as the daemon does, and keep the known-good from the files that are there now."""
     outlook = host.look()
     assert f"{OLD} runs, but has never booted with its present files" in outlook.provisional
-    trial = step(trial, to_booted_event(outlook), ARMED).trial
+    trial = step(trial, make_booted_event(outlook), ARMED).trial
     verdict = Verdict(outcome=Outcome.SOUND, reasons=())
     pinned = step(trial, Judgement(at=outlook.taken_at, boot=trial.boot, verdict=verdict), ARMED)
     keep = pinned.todo[0]
@@ -51,7 +51,7 @@ def assert_first_reboot_is_a_trial(host: Node, trial: Trial) -> None:
         firmware="/lib/firmware",
         modules=f"/lib/modules/{OLD}",
     )
-    boot_sets.keep_boot_set(host.host, keep.boot_set, sources)
+    boot_sets.store_boot_set_in_vault(host.host, keep.boot_set, sources)
     host.remember(pinned.trial)
     outlook = host.look()
     assert outlook.provisional in outlook.not_seen
@@ -63,27 +63,31 @@ def assert_first_reboot_is_a_trial(host: Node, trial: Trial) -> None:
     assert (armed.todo[0], armed.todo[-1]) == (PinKnownGood(keep.boot_set), BootOnce(wanted.entry))
 
 
-def test_host_updated_before_trialboot_install_tries_new_kernel(tmp_path: Path) -> None:
+def test_new_kernel_is_tried_on_host_updated_before_trialboot_was_installed(
+    tmp_path: Path,
+) -> None:
     host = updated_before_installation(tmp_path).install_next()
     host.arm()
     assert_first_reboot_is_a_trial(host, Trial())
 
 
-def test_host_updated_in_observe_mode_tries_new_kernel(tmp_path: Path) -> None:
+def test_new_kernel_is_tried_on_host_updated_in_observe_mode(tmp_path: Path) -> None:
     host = updated_while_observed(tmp_path).install_next()
     observed = host.look()
     assert not observed.provisional, "an observed host reports all that has changed since its boot"
     host.arm()
-    assert_first_reboot_is_a_trial(host, step(Trial(), to_booted_event(observed), Policy()).trial)
+    assert_first_reboot_is_a_trial(
+        host, step(Trial(), make_booted_event(observed), Policy()).trial
+    )
 
 
-def test_kernel_installed_after_arming_in_same_boot_is_tried(tmp_path: Path) -> None:
+def test_kernel_installed_between_arming_and_reboot_is_tried(tmp_path: Path) -> None:
     host = updated_before_installation(tmp_path)
     host.arm()
     before = host.look()
     assert isinstance(before.running, Unknown)
     host.install_next()
-    assert_first_reboot_is_a_trial(host, step(Trial(), to_booted_event(before), ARMED).trial)
+    assert_first_reboot_is_a_trial(host, step(Trial(), make_booted_event(before), ARMED).trial)
 
 
 def test_rebuilt_running_kernel_cannot_be_provisional_known_good(tmp_path: Path) -> None:

@@ -90,14 +90,14 @@ def test_dangling_module_symlink_is_reported_as_missing_module(
     assert (Kind.MODULE_MISSING, "loaded", "missing") in rows(made.look())
 
 
-def test_old_known_good_with_module_symlink_is_repaired_without_trial(made: Node) -> None:
+def test_known_good_with_bare_module_symlink_is_repaired_without_trial(made: Node) -> None:
     """Its identity has the text of the link."""
     running = made.look().running
     assert isinstance(running, Choice)
     tree = hash_tree(made.host.path(f"/lib/modules/{NEW}"), endings=MODULE_ENDINGS)
     earlier = replace(running.boot_set, modules=hash_file_tree(tree))
     assert earlier != running.boot_set
-    boot_sets.keep_boot_set(made.host, earlier, SOURCES)
+    boot_sets.store_boot_set_in_vault(made.host, earlier, SOURCES)
     made.arm()
     made.remember(Trial(known_good=earlier, pinned=True, running=running))
     outlook = made.look()

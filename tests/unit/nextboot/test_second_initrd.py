@@ -73,7 +73,7 @@ def damage(host: BootHost, trial: Trial) -> tuple[str, ...]:
 
 
 @pytest.mark.parametrize("power_cut", [False, True])
-def test_repair_compresses_firmware_cpio_left_unaligned_by_systemd_boot(
+def test_repair_compresses_firmware_cpio_if_systemd_boot_would_misalign_it(
     tmp_path: Path, power_cut
 ) -> None:
     host = controlled_systemd_boot(tmp_path)

@@ -177,7 +177,9 @@ fi
 
 
 @pytest.mark.parametrize("once", ["memtest", "windows", "uefi-firmware", "1st", ENTRY_OF_OLD])
-def test_foreign_one_shot_is_kept_even_if_its_entry_is_unreadable(host: Debian, once: str) -> None:
+def test_foreign_one_shot_is_not_replaced_even_if_its_entry_is_unreadable(
+    host: Debian, once: str
+) -> None:
     _, trial = boot_kept(host)
     upgrade(host)
     (host.root / f"boot/vmlinuz-{OLD}").unlink()
@@ -223,7 +225,9 @@ def test_file_changed_since_boot_makes_running_boot_set_unknown(
     assert set_of(outlook.wanted).release == OLD
 
 
-def test_running_boot_set_stays_known_after_purge_and_reinstall(host: Debian) -> None:
+def test_running_boot_set_stays_known_after_trialboot_is_purged_and_reinstalled(
+    host: Debian,
+) -> None:
     """The vault's hard links have changed the ctime of all files by then."""
     boot_after_all(host)
     before = look(host).running
@@ -250,7 +254,7 @@ def test_running_boot_set_is_unknown_if_no_menu_entry_matches(
     assert told in why(look(host).running)
 
 
-def test_missing_firmware_directory_counts_as_empty_tree(host: Debian) -> None:
+def test_missing_firmware_directory_is_treated_as_empty_tree(host: Debian) -> None:
     shutil.rmtree(host.root / "lib/firmware")
     boot_after_all(host)
     assert set_of(look(host).running).firmware == hash_file_tree(Tree(files=(), newest_change=0))
@@ -404,7 +408,7 @@ def test_protection_below_configured_minimum_is_an_obstacle(
     assert "; ".join(against).startswith(told)
 
 
-def test_try_read_turns_loader_error_into_unknown() -> None:
+def test_try_read_converts_loader_error_to_unknown() -> None:
     def ask() -> str:
         raise LoaderError("no menu")
 
@@ -707,7 +711,7 @@ def test_unwritable_hash_cache_raises_error_with_its_path(host: Debian) -> None:
         look(host)
 
 
-def test_outlook_with_remember_false_writes_no_state(host: Debian) -> None:
+def test_outlook_writes_no_state_if_remember_is_false(host: Debian) -> None:
     taken = snapshot.take_snapshot(host.host, {})
     first = read_outlook(host.host, Trial(), taken, {}, remember=False)
     assert not (host.root / "var/lib/trialboot").exists()
@@ -753,7 +757,7 @@ def test_booted_candidate_is_recognized_even_if_its_files_changed(
     assert set_of(look(host, trial).running) == trial.candidate.boot_set
 
 
-def test_candidate_is_unproven_if_another_entry_was_next_at_shutdown(
+def test_boot_failure_is_unproven_if_shutdown_predicted_another_entry(
     host: Debian,
 ) -> None:
     trial = armed_and_booted(host)

@@ -46,7 +46,7 @@ def test_replaced_boot_loader_is_reported_until_next_boot(host: Node) -> None:
     assert kinds(host) == []
 
 
-def test_grub_core_and_module_mismatch_is_not_reported_after_reboot(host: Node) -> None:
+def test_mismatch_between_grub_core_and_modules_is_reported_until_next_boot(host: Node) -> None:
     """Else a reboot daemon that asks `next --exit-code` reboots for ever."""
     install(host, "2.04", boot_sectors=False)
     assert kinds(host) == [Kind.GRUB_MISFIT]
@@ -72,7 +72,7 @@ def test_loader_replaced_before_first_snapshot_is_not_recorded_as_booted(host: N
     assert stored.boot == NEXT_BOOT
 
 
-def test_unsigned_kernel_after_signed_kernel_is_reported_with_secure_boot(host: Node) -> None:
+def test_change_from_signed_to_unsigned_kernel_is_reported_under_secure_boot(host: Node) -> None:
     """GRUB's first entry has one id, whichever kernel is the newest."""
     host.efi(SecureBoot=b"\1")
     for release, signature in ((OLD, 8), (NEW, 0)):

@@ -32,13 +32,13 @@ def show_again(node: Node) -> None:
     node.write("/proc/modules", "".join(lines))
 
 
-def test_kernel_lacking_only_unused_or_pod_loaded_modules_is_tried(node: Node) -> None:
+def test_kernel_is_tried_if_its_missing_modules_are_unused_or_loaded_by_pods(node: Node) -> None:
     trial = node.prove()
     node.install_next(without=("coretemp",), other={"nvme_tcp": NVME_TCP})
     assert node.decide(trial).phase is Phase.ARMED
 
 
-def test_kernel_lacking_used_module_is_refused_until_module_is_installed(
+def test_kernel_is_refused_until_missing_in_use_module_is_installed(
     node: Node,
 ) -> None:
     trial = node.prove()
@@ -48,7 +48,7 @@ def test_kernel_lacking_used_module_is_refused_until_module_is_installed(
 
 
 @pytest.mark.parametrize("is_loaded", [True, False])
-def test_kernel_lacking_recently_used_module_is_refused_after_drain(
+def test_kernel_missing_recently_used_module_is_refused_even_after_drain(
     node: Node, *, is_loaded: bool
 ) -> None:
     trial = node.prove()

@@ -49,7 +49,7 @@ def test_waiting_candidate_is_reported_as_pending_one_shot(host, trial):
     assert (gone.once, gone.once_pending) == (None, False)
 
 
-def test_foreign_one_shot_is_reported_once_current_boot_is_recorded(host, trial):
+def test_foreign_one_shot_is_reported_only_after_current_boot_is_recorded(host, trial):
     host.write("/boot/grub/grubenv", format_environment({"next_entry": ENTRY_OF_OLD}))
     assert look(host, trial).once == trial.candidate
     assert look(host, learned(trial)).once.entry == ENTRY_OF_OLD
@@ -72,7 +72,7 @@ def test_grub_fallback_is_not_attributed_to_waiting_candidate(host, trial):
 # --- what others know it by ---------------------------------------------------------------------
 
 
-def test_fleet_like_config_key_changes_cohort_but_not_candidate_parts(host, trial):
+def test_like_setting_in_fleet_config_changes_cohort_but_not_candidate_parts(host, trial):
     candidate = to_fleet_candidate(look(host, trial))
     assert candidate.parts == (f"kernel {NEW} #1 SMP",)
     host.write("/etc/trialboot/trialboot.toml", '[fleet]\nlike = "gpu"\n')
@@ -81,7 +81,7 @@ def test_fleet_like_config_key_changes_cohort_but_not_candidate_parts(host, tria
     assert labelled.like != candidate.like
 
 
-def test_node_with_cni_but_no_contract_has_empty_cohort(host, trial):
+def test_cohort_is_empty_on_node_with_cni_but_no_contract(host, trial):
     host.write("/etc/cni/net.d/05-cilium.conflist", '{"plugins": [{"type": "cilium-cni"}]}')
     candidate = to_fleet_candidate(look(host, trial))
     assert candidate.parts

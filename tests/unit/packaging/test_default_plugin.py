@@ -47,7 +47,7 @@ def run_plugin(host: BootHost, verb: str = "add") -> None:
     assert run(DASH, "-uc", text, *words, PATH=path) == SILENT
 
 
-def test_kernel_install_keeps_known_good_default_and_marks_new_kernel_wanted(
+def test_installed_kernel_becomes_wanted_while_known_good_stays_default(
     host: BootHost,
 ) -> None:
     loader = install(host)
@@ -63,7 +63,9 @@ def test_kernel_install_keeps_known_good_default_and_marks_new_kernel_wanted(
     assert environment(host) == left, "the daemon has nothing to add"
 
 
-def test_last_plugin_restores_known_good_default_overwritten_by_fedora(host: BootHost) -> None:
+def test_final_plugin_resets_default_to_known_good_after_fedora_overwrites_it(
+    host: BootHost,
+) -> None:
     loader = install(host)
     loader.make_default(KNOWN_GOOD)
     for plugin in (PLUGIN, LAST_PLUGIN):
@@ -85,7 +87,9 @@ def test_plugin_leaves_default_alone_when_known_good_is_not_pinned(host: BootHos
     assert environment(host) == {"boot_success": "1", "saved_entry": NEW}
 
 
-def test_plugin_is_noop_on_remove_or_without_known_good_entry_or_grub(host: BootHost) -> None:
+def test_plugin_does_nothing_on_kernel_removal_or_without_known_good_or_grub(
+    host: BootHost,
+) -> None:
     install(host).make_default(KNOWN_GOOD)
     entry = host.root / f"boot/loader/entries/{KNOWN_GOOD}.conf"
     entry.rename(entry.with_suffix(".away"))

@@ -30,7 +30,7 @@ def test_board_configmap_name_and_namespace_match_the_code() -> None:
     assert found["ConfigMap"].keys() == {"apiVersion", "kind", "metadata"}
 
 
-def test_all_nodes_may_read_and_change_the_board_and_nothing_else() -> None:
+def test_nodes_may_only_get_and_patch_the_rollout_board() -> None:
     found = objects()
     assert found["Role"]["rules"] == [
         {

@@ -47,7 +47,7 @@ def test_apt_config_registers_hook_and_notice_in_order(tmp_path: Path) -> None:
     ], "the notice comes after the end of what it tells of"
 
 
-def test_apt_hook_lines_begin_with_program_path_and_tolerate_its_absence(
+def test_apt_hook_commands_start_with_program_path_and_tolerate_missing_program(
     tmp_path: Path,
 ) -> None:
     dump = apt_configuration(tmp_path)
@@ -60,7 +60,7 @@ def test_apt_hook_lines_begin_with_program_path_and_tolerate_its_absence(
         assert run("/bin/sh", "-c", absent) == SILENT
 
 
-def test_apt_config_file_sorts_before_other_packages_hooks() -> None:
+def test_apt_config_file_sorts_before_hook_files_of_other_packages() -> None:
     (name,) = (path.name for path in (ROOT / "packaging/apt").iterdir())
     assert all(name < other for other in ("05etckeeper", "20packagekit", "99needrestart"))
 
@@ -111,7 +111,7 @@ def furnish(place: Path, known_good: str = WHOLE, **contents: str) -> None:
         ("", {}, THEIRS),
     ],
 )
-def test_grub_defaults_are_overridden_only_with_complete_known_good(
+def test_grub_defaults_are_overridden_only_if_known_good_is_complete(
     tmp_path: Path, known_good: str, contents: dict[str, str], settings: list[str]
 ) -> None:
     furnish(tmp_path, known_good, **contents)

@@ -69,7 +69,9 @@ def test_initrd_is_copied_only_if_free_space_is_twice_its_size(
     assert place.is_own() is is_own
 
 
-def test_hook_syncs_only_copied_initrd(place: Place, tmp_path: Path) -> None:
+def test_hook_syncs_only_the_initrd_copy_and_not_whole_filesystems(
+    place: Place, tmp_path: Path
+) -> None:
     place.dracut.touch()
     write_program(place.bin / "sync", f'echo "$1" >>{tmp_path}/said')
     place.run("dpkg-begin")

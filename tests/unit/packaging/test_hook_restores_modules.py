@@ -113,7 +113,9 @@ def test_restore_does_not_overwrite_existing_modules(place: Place) -> None:
 
 
 @pytest.mark.parametrize("event", ENDS)
-def test_complete_module_tree_spawns_no_restore_process(place: Place, event: str) -> None:
+def test_no_restore_process_is_spawned_if_module_tree_is_complete(
+    place: Place, event: str
+) -> None:
     assert place.count_processes(event) == 1  # the mv of the note
     assert not (place.root / "kept" / FINGERPRINT / "modules-restored").exists()
 
@@ -127,7 +129,7 @@ def test_complete_module_tree_spawns_no_restore_process(place: Place, event: str
         ("dpkg-end", "kernel:postrm.d/zzz-trialboot:6.1.0-56-amd64"),
     ],
 )
-def test_modules_are_not_restored_before_package_run_ends(
+def test_modules_are_not_restored_until_package_manager_has_finished(
     purged: Place, event: str, action: str
 ) -> None:
     purged.run(event, env={"DPKG_HOOK_ACTION": action})
@@ -156,7 +158,7 @@ def test_dpkg_called_by_apt_does_not_restore_modules(purged: Place) -> None:
         "\x00\xff\n" * 5,
     ],
 )
-def test_invalid_known_good_file_restores_nothing(purged: Place, lines: str) -> None:
+def test_nothing_is_restored_if_known_good_file_is_invalid(purged: Place, lines: str) -> None:
     purged.pin(lines.format(purged.root))
     before = sorted(purged.root.rglob("*"))
     purged.run("end")
@@ -188,7 +190,7 @@ def test_modules_are_restored_at_startup_before_boot_partition_is_mounted(purged
     assert list(purged.spool.iterdir()) == []
 
 
-def test_unwritable_marker_does_not_prevent_restore_or_spool_note(
+def test_modules_are_restored_and_event_is_spooled_even_if_marker_is_unwritable(
     purged: Place,
 ) -> None:
     """Many hosts have /usr read-only again when the hook runs."""
@@ -218,7 +220,9 @@ def test_temp_trees_of_interrupted_restores_are_removed(place: Place, *, whole: 
 
 
 @pytest.mark.parametrize("release", [RELEASE, f"'{RELEASE}'"])
-def test_restore_works_without_spool_and_with_quoted_values(purged: Place, release: str) -> None:
+def test_restore_works_without_spool_folder_and_with_quoted_known_good_values(
+    purged: Place, release: str
+) -> None:
     purged.spool.rmdir()
     purged.pin(f"RELEASE={release}\nFINGERPRINT='{FINGERPRINT}'\n")
     purged.run("end")

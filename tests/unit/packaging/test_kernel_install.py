@@ -96,7 +96,7 @@ def test_unrelated_or_clean_entries_are_not_rewritten(
     assert (entry.read_text(), entry.stat().st_ino) == (text, before.st_ino)
 
 
-def test_only_second_initrd_script_reads_firmware_parameter() -> None:
+def test_only_the_script_in_second_initrd_reads_firmware_parameter() -> None:
     """It is loaded by the known-good's entry: in another one the words do nothing."""
     files = [path for path in (ROOT / "packaging").rglob("*") if path.is_file()]
     reading = {path for path in files if b"trialboot.firmware=" in path.read_bytes()}

@@ -88,7 +88,7 @@ def test_no_mark_is_added_once_sixteen_exist(root: Path) -> None:
 
 
 @pytest.mark.parametrize("spoilt", ["folder", "boot"])
-def test_missing_folder_or_invalid_boot_id_exits_silently_without_mark(
+def test_script_exits_without_mark_if_folder_is_missing_or_boot_id_is_invalid(
     root: Path, spoilt: str
 ) -> None:
     if spoilt == "folder":

@@ -47,7 +47,7 @@ def place(tmp_path: Path) -> Place:
     return Place(tmp_path)
 
 
-def test_spool_note_records_event_time_and_caller(place: Place) -> None:
+def test_spool_file_records_event_time_and_caller(place: Place) -> None:
     place.run("end", env={"SUDO_USER": "ann", "DPKG_HOOK_ACTION": "install"})
     note = place.note()
     values = dict(line.split("=", 1) for line in note[:-1])
@@ -64,7 +64,7 @@ def test_spool_note_records_event_time_and_caller(place: Place) -> None:
     assert place.names() == [name]
 
 
-def test_note_stores_package_plan_but_not_apt_configuration(place: Place) -> None:
+def test_spool_file_stores_package_plan_but_not_apt_configuration(place: Place) -> None:
     place.run("begin", CONFIGURATION + ACT + "\n" + ACT)
     assert place.note().count(f"pkg={ACT.strip()}") == 2
     assert "secret" not in "".join(place.note())
@@ -106,7 +106,7 @@ def test_unwritable_spool_does_not_fail_hook(place: Place, event: str, spool: st
     assert not Path("/nothing").exists()
 
 
-def test_full_disk_leaves_no_partial_note(place: Place) -> None:
+def test_full_disk_leaves_no_partial_spool_file(place: Place) -> None:
     mounted = 'mount -t tmpfs -o size=8k tmpfs "$0" && dash "$1" begin && ls "$0"'
     own = ["/usr/bin/unshare", "--mount", "--map-root-user", "/bin/sh", "-c", mounted]
     done = run(*own, place.spool, place.script, given=CONFIGURATION + ACT * 1000)
@@ -115,7 +115,7 @@ def test_full_disk_leaves_no_partial_note(place: Place) -> None:
     assert done == SILENT, "nor one that counts against the spool's limit"
 
 
-def test_spool_is_capped_at_2000_notes(place: Place) -> None:
+def test_spool_is_capped_at_2000_files(place: Place) -> None:
     for number in range(1999):
         (place.spool / f"{number}.ev").touch()
     place.run("end")
@@ -125,12 +125,12 @@ def test_spool_is_capped_at_2000_notes(place: Place) -> None:
 
 
 @pytest.mark.parametrize("event", EVENTS)
-def test_run_with_dpkg_root_writes_no_note(place: Place, event: str) -> None:
+def test_no_spool_file_is_written_if_dpkg_root_is_set(place: Place, event: str) -> None:
     place.run(event, CONFIGURATION + ACT, {"DPKG_ROOT": "/target"})
     assert place.names() == []
 
 
-def test_dpkg_called_by_apt_writes_no_note(place: Place) -> None:
+def test_dpkg_called_by_apt_writes_no_spool_file(place: Place) -> None:
     for event in ("dpkg-begin", "dpkg-end"):
         place.run(event, env={"DPKG_FRONTEND_LOCKED": "true"})
     assert place.names() == []
@@ -139,13 +139,15 @@ def test_dpkg_called_by_apt_writes_no_note(place: Place) -> None:
 
 
 @pytest.mark.parametrize("event", EVENTS)
-def test_note_is_written_with_standard_descriptors_closed(place: Place, event: str) -> None:
+def test_spool_file_is_written_even_if_standard_streams_are_closed(
+    place: Place, event: str
+) -> None:
     closed = 'exec dash "$0" "$1" <&- >&- 2>&-'
     assert run("/bin/sh", "-c", closed, place.script, event) == SILENT
     assert place.note()[-1] == "end"
 
 
-def test_newline_in_environment_value_cannot_inject_note_lines(place: Place) -> None:
+def test_newline_in_environment_value_cannot_inject_lines_into_spool_file(place: Place) -> None:
     place.run("end", env={"DPKG_HOOK_ACTION": "a\npkg=evil", "SUDO_USER": "b\nend"})
     assert place.note()[-3:] == ["action=", "sudo_user=", "end"]
 
@@ -177,7 +179,7 @@ def status(name: str, parent: object) -> str:
     return f"Name:\t{name}\nUmask:\t0022\nState:\tS (sleeping)\nPPid:\t{parent}\nUid:\t0\n"
 
 
-def test_note_lists_ancestor_processes_starting_with_parent(place: Place) -> None:
+def test_spool_file_lists_ancestor_processes_starting_with_parent(place: Place) -> None:
     place.run("end")
     found = chain(place).split()
     own = Path("/proc/self/comm").read_text().strip()
@@ -225,7 +227,7 @@ def test_cyclic_ancestor_chain_stops_at_eight_entries(place: Place, tmp_path: Pa
     assert chain(place).split() == [f"{os.getpid()}:sh"] * 8
 
 
-def test_note_is_complete_without_proc(place: Place, tmp_path: Path) -> None:
+def test_spool_file_is_complete_even_if_proc_is_missing(place: Place, tmp_path: Path) -> None:
     place.move(processes=tmp_path / "nothing")
     place.run("begin", CONFIGURATION + ACT)
     assert chain(place) == f"{os.getpid()}:"
@@ -270,7 +272,7 @@ def test_hook_spawns_only_one_awk_and_one_mv(place: Place, tmp_path: Path) -> No
     assert said.read_text().split() == ["awk", "mv", "mv"]
 
 
-def test_note_is_written_without_plan_if_awk_is_missing(place: Place) -> None:
+def test_spool_file_is_written_without_package_plan_if_awk_is_missing(place: Place) -> None:
     place.move(PATH=place.bin)
     (place.bin / "mv").symlink_to("/bin/mv")
     place.run("begin", CONFIGURATION + ACT)
@@ -302,25 +304,27 @@ def test_hook_and_daemon_use_same_boot_package_patterns() -> None:
         ),
     ],
 )
-def test_boot_flag_is_set_only_for_plan_with_boot_package(place: Place, name: str) -> None:
+def test_boot_flag_file_is_created_only_if_plan_has_boot_related_package(
+    place: Place, name: str
+) -> None:
     plan = f"{CONFIGURATION}{ACT}{name} 1 amd64 same < 2 amd64 same /l.deb\n{ACT}"
     place.run("begin", plan)
     assert place.mark.exists() is has_boot_package([name])
     assert len(place.note()) == 9 + 3 + 1
 
 
-def test_boot_flag_depends_on_package_name_not_file_name(place: Place) -> None:
+def test_boot_flag_file_depends_on_package_name_not_deb_file_name(place: Place) -> None:
     place.run("begin", f"{CONFIGURATION}libc6 1 amd64 same < 2 amd64 same /linux-image-6.1.deb\n")
     assert not place.mark.exists()
 
 
-def test_stale_boot_flag_is_removed_by_next_run(place: Place) -> None:
+def test_stale_boot_flag_file_is_removed_by_next_run(place: Place) -> None:
     place.mark.touch()
     place.run("begin", CONFIGURATION + ACT)
     assert not place.mark.exists()
 
 
-def test_end_event_refreshes_mtime_of_existing_boot_flag(place: Place) -> None:
+def test_end_event_refreshes_mtime_of_existing_boot_flag_file(place: Place) -> None:
     place.run("end")
     assert not place.mark.exists()
     place.mark.touch()
@@ -333,7 +337,7 @@ def test_end_event_refreshes_mtime_of_existing_boot_flag(place: Place) -> None:
 
 
 @pytest.mark.parametrize("event", EVENTS)
-def test_missing_run_folder_skips_boot_flag_but_writes_note(place: Place, event: str) -> None:
+def test_only_spool_file_is_written_if_run_folder_is_missing(place: Place, event: str) -> None:
     place.mark.parent.rmdir()
     place.run(event, CONFIGURATION + "linux-image-1 1 a s < 2 a s /l.deb\n")
     assert len(place.names()) == 1

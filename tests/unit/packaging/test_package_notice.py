@@ -169,7 +169,9 @@ def test_directory_in_place_of_notice_prints_nothing(place: Place) -> None:
 
 @pytest.mark.parametrize("answered", [True, False])
 @pytest.mark.parametrize("end", ["", ">/dev/full", ">&-", "<&- >&- 2>&-", "| true"])
-def test_closed_or_full_stdout_still_exits_zero(place: Place, end: str, *, answered: bool) -> None:
+def test_script_exits_zero_even_if_stdout_is_closed_or_full(
+    place: Place, end: str, *, answered: bool
+) -> None:
     place.answer(newer=answered)
     place.on_sleep("1099.00")
     line = f"{{ {DASH} {place.script}; echo $? >{place.folder}/code; }} {end}"

@@ -54,7 +54,7 @@ def before_removal(root: Path, name: str, release: str) -> tuple[int, str, str]:
         (("boot/efi/trialboot/aa/linux",), True),
     ],
 )
-def test_removal_restores_boot_loader_only_if_it_may_have_been_changed(
+def test_removal_restores_boot_loader_only_if_trialboot_may_have_changed_it(
     tmp_path: Path,
     name: str,
     there: tuple[str, ...],

@@ -135,7 +135,7 @@ def test_dnf5_action_letters_map_to_dnf4_action_names(
         _reply("a").replace('"I"', "7"),
     ],
 )
-def test_invalid_dnf5_reply_writes_note_with_empty_plan(place: Place, reply: str) -> None:
+def test_spool_file_has_empty_plan_if_dnf5_reply_is_invalid(place: Place, reply: str) -> None:
     assert _dnf5(place, "begin", reply) == (QUESTION, "")
     (note,) = place.notes()
     assert (note.event, note.whole, note.packages) == ("begin", True, ())
@@ -251,7 +251,7 @@ def test_dnf4_plugin_parses_as_python_3_7_and_imports_only_stdlib_and_dnf() -> N
     }
 
 
-def test_dnf4_plugin_writes_begin_note_with_plan_and_end_note(place: Place) -> None:
+def test_dnf4_plugin_spools_begin_event_with_plan_and_then_end_event(place: Place) -> None:
     assert _dnf4(place, PLAN) == "look\nnoise\n"
     begin, end = place.notes()
     assert (begin.event, begin.whole) == ("begin", True)
@@ -263,7 +263,7 @@ def test_dnf4_plugin_writes_begin_note_with_plan_and_end_note(place: Place) -> N
     assert (end.event, end.whole, end.packages) == ("end", True, ())
 
 
-def test_failed_dnf4_transaction_still_writes_end_note(place: Place) -> None:
+def test_failed_dnf4_transaction_still_spools_end_event(place: Place) -> None:
     assert _dnf4(place, PLAN, ends=False) == "look\nnoise\n"
     assert [note.event for note in place.notes()] == ["begin", "end"]
 
@@ -273,7 +273,7 @@ def test_failed_dnf4_transaction_still_writes_end_note(place: Place) -> None:
     [([], "/"), (PLAN[-1:], "/"), (PLAN, "/mnt/image")],
     ids=["nothing planned", "a changed reason alone", "another root than this host's"],
 )
-def test_dnf4_transaction_without_host_changes_writes_no_note(
+def test_dnf4_transaction_without_host_changes_writes_no_spool_file(
     place: Place, items: list[_Item], root: str
 ) -> None:
     assert _dnf4(place, items, root=root) == ""
@@ -302,7 +302,7 @@ def test_dnf4_plugin_tolerates_malformed_transaction_items(place: Place) -> None
 
 
 @pytest.mark.parametrize(("name", "boots"), NAMES)
-def test_boot_flag_is_set_only_for_plan_with_boot_package(
+def test_boot_flag_file_is_created_only_if_plan_has_boot_related_package(
     place: Place, name: str, boots: bool
 ) -> None:
     _dnf4(place, [("Install", "kubelet", 0, "1", "1", "x"), ("Install", name, 0, "1", "1", "x")])

@@ -181,7 +181,7 @@ def test_unit_runs_existing_python_module_in_isolated_mode(name: str) -> None:
     ],
 )
 @pytest.mark.parametrize("place", ["/var/lib/trialboot", "/run/trialboot"])
-def test_shutdown_units_start_python_only_if_trial_requires_it(
+def test_shutdown_units_start_python_only_if_trial_state_requires_it(
     tmp_path: Path, place: str, trial: Trial | None, starts: list[str]
 ) -> None:
     if trial:
@@ -200,7 +200,7 @@ def test_shutdown_units_start_python_only_if_trial_requires_it(
         pytest.param(None, True, id="no daemon"),
     ],
 )
-def test_before_reboot_worker_runs_unless_next_boot_is_known_unchanged(
+def test_before_reboot_worker_is_skipped_only_if_next_boot_is_known_to_be_unchanged(
     tmp_path: Path, view: dict[str, Any] | None, *, starts: bool
 ) -> None:
     if view:
@@ -257,7 +257,7 @@ def test_pin_unit_sandbox_keeps_vault_and_package_files_on_same_mount() -> None:
 
 
 @pytest.mark.parametrize("name", sorted({*SERVICES} - {"trialboot-metrics.service"}))
-def test_unit_avoids_options_requiring_free_disk_space(name: str) -> None:
+def test_unit_uses_no_options_that_require_free_disk_space(name: str) -> None:
     """systemd makes folders below /tmp and /var/tmp for these, and fails (226/NAMESPACE).
 
     The metrics alone may be missing there: DynamicUser implies PrivateTmp.
@@ -268,7 +268,7 @@ def test_unit_avoids_options_requiring_free_disk_space(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", SERVICES)
-def test_unit_does_not_override_protect_proc_invisible(name: str) -> None:
+def test_protectproc_stays_set_to_invisible_in_every_service(name: str) -> None:
     """With «default» it gets the host's /proc: mounted with hidepid= and gid= that hides dpkg."""
     assert _options(name).get("ProtectProc", ["invisible"]) == ["invisible"]
 
@@ -289,14 +289,16 @@ def test_late_start_and_standstill_units_do_not_depend_on_base_system(name: str)
 
 
 @pytest.mark.parametrize("name", ["trialboot-snapshot.service", "trialboot-pin.service"])
-def test_snapshot_and_pin_units_start_after_but_do_not_require_boot_mount(name: str) -> None:
+def test_snapshot_and_pin_units_are_ordered_after_boot_mount_without_requiring_it(
+    name: str,
+) -> None:
     unit = configparser.ConfigParser(strict=False, interpolation=None)
     unit.read(SYSTEMD / name)
     assert "boot.mount" in unit["Unit"]["After"].split()
     assert not {"Requires", "RequiresMountsFor"} & set(unit["Unit"])
 
 
-def test_late_start_timer_fires_before_and_after_startup_time_limit() -> None:
+def test_late_start_timer_fires_once_before_and_once_after_startup_time_limit() -> None:
     timer = (SYSTEMD / "trialboot-late-start.timer").read_text()
     minutes = re.findall(r"^OnBootSec=(\d+)min$", timer, re.MULTILINE)
     assert [int(minute) * 60 > LONGEST_START for minute in minutes] == [False, True]

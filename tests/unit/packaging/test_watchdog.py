@@ -193,7 +193,7 @@ def test_watchdog_is_armed_kept_alive_and_handed_over_to_systemd(initrd: Initrd)
 
 
 @pytest.mark.parametrize("gone", [SWITCH, CONFIGURATION])
-def test_watchdog_is_disarmed_if_root_system_would_not_take_over(
+def test_watchdog_is_disarmed_if_systemd_on_real_root_would_not_take_it_over(
     initrd: Initrd, gone: str
 ) -> None:
     """Also in the initrd of a known-good that was kept long ago."""

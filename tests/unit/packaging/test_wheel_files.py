@@ -82,7 +82,7 @@ def by_wheel(tmp_path: Path) -> set[tuple[str, str]]:
     host = folder_host(tmp_path, run=lambda *_, **__: "5.3.0")
     return {
         (str(path.relative_to(ROOT)), target[1:])
-        for place in local_files._iter_file_placements_for_host(host)
+        for place in local_files._iter_applicable_placements(host)
         for path, target in local_files._iter_source_and_target_paths(host, ROOT, place)
     }
 

@@ -28,10 +28,10 @@ from trialboot.core.formats.rpm_header import parse_header
 from trialboot.core.nextboot.kernel_config import parse_relevant_kernel_options
 from trialboot.features.doctor import safeguards
 from trialboot.features.load_test.rules.bpf_object import patch_object_for_libbpf
-from trialboot.features.load_test.rules.iproute2_object import parse_object
+from trialboot.features.load_test.rules.iproute2_object import parse_iproute2_object
 from trialboot.host import rtnetlink
 from trialboot.readers import ebpf, evidence, kernel, modules, packages, settings, spool
-from trialboot.readers.cni.configuration import parse_configuration
+from trialboot.readers.cni.configuration import parse_cni_configuration
 from trialboot.readers.cni.containers import (
     parse_cgroup_membership,
     parse_container_name_and_image,
@@ -50,7 +50,7 @@ def text(parse: Callable[[str], object]) -> Parse:
 
 
 def module_file(raw: bytes) -> object:
-    return modules.parse_module(lambda length, at: raw[at : at + length], len(raw))
+    return modules.parse_module_file(lambda length, at: raw[at : at + length], len(raw))
 
 
 def uefi_file(raw: bytes) -> object:
@@ -108,9 +108,12 @@ PARSERS: dict[str, tuple[Parse, bytes]] = {
         text(lambda table: interfaces.parse_default_route_links(table, table)),
         ROUTES,
     ),
-    "sysctl.d": (text(settings.parse_sysctl), b"-net/ipv4/ip_forward = 1\n"),
-    "modprobe.d": (text(settings.parse_modprobe), b"install a /bin/false\noptions b c=1 \\\n d\n"),
-    "a CNI configuration": (partial(parse_configuration, "a.conflist"), CALICO),
+    "sysctl.d": (text(settings.parse_sysctl_conf), b"-net/ipv4/ip_forward = 1\n"),
+    "modprobe.d": (
+        text(settings.parse_modprobe_conf),
+        b"install a /bin/false\noptions b c=1 \\\n d\n",
+    ),
+    "a CNI configuration": (partial(parse_cni_configuration, "a.conflist"), CALICO),
     "devlink's devices": (
         lambda raw: read_devlink_firmware_versions(kernel_of(FOUND + ended(2), raw)),
         WAITING,
@@ -118,7 +121,7 @@ PARSERS: dict[str, tuple[Parse, bytes]] = {
     "control groups": (text(parse_cgroup_membership), b"0::/kubepods/pod" + CILIUM.encode()),
     "a container's log": (text(partial(parse_refusals, boot=BOOT)), LOG),
     "an object": (patch_object_for_libbpf, build("cilium")),
-    "an object of iproute2": (parse_object, build("iproute2")),
+    "an object of iproute2": (parse_iproute2_object, build("iproute2")),
     "the loaded modules": (text(modules.parse_proc_modules), b"ext4 999424 2 a,b, Live 0x0\n"),
     "modules.dep": (text(modules.parse_modules_dep), b"kernel/plain.ko:\n"),
     "modules.builtin": (text(modules.parse_modules_builtin), b"kernel/plain.ko\n"),

@@ -11,7 +11,7 @@ from trialboot.core.verify.peers import Peer
 from trialboot.readers.cilium_nodes import PATH, parse_nodes, read_cilium_nodes
 
 
-def test_peer_has_router_and_health_ips_but_not_node_ip(tmp_path: Path) -> None:
+def test_peer_addresses_include_router_and_health_ips_but_not_node_ip(tmp_path: Path) -> None:
     addresses = [
         {"Type": "InternalIP", "IP": "10.0.2.13"},
         {"Type": "CiliumInternalIP", "IP": "10.244.1.80"},

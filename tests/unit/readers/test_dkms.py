@@ -30,7 +30,7 @@ def test_builds_are_listed_sorted_with_kernel_release(tmp_path: Path) -> None:
     )
 
 
-def test_added_only_or_failed_builds_are_not_listed(tmp_path: Path) -> None:
+def test_unbuilt_modules_and_failed_builds_are_not_listed(tmp_path: Path) -> None:
     built(tmp_path, "zfs", "2.2.2", "6.12", "log")
     (tmp_path / "var/lib/dkms/zfs/2.2.2/build/make").mkdir(parents=True)
     (tmp_path / "var/lib/dkms/mok.key").write_text("a file beside them")

@@ -37,7 +37,7 @@ MOUNTINFO = """\
 """
 
 
-def test_only_ebpf_tc_filters_yield_a_program() -> None:
+def test_program_is_parsed_only_from_ebpf_tc_filters() -> None:
     assert ebpf.parse_tc_bpf_filter(bpf_filter(42, "name")) == (42, "name")
     assert ebpf.parse_tc_bpf_filter(tc(2, "bpf")) is None
     assert ebpf.parse_tc_bpf_filter(tc(2, "bpf", options=attribute(7, b"classic\0"))) is None
@@ -67,7 +67,7 @@ def read(tmp_path: Path) -> Callable[[FakeKernel], tuple[Attachment, ...] | Unkn
 
     def reading(kernel: FakeKernel) -> tuple[Attachment, ...] | Unknown:
         host = Host(root=tmp_path, sleep=lambda _seconds: None)
-        return ebpf.read_attachments(host, syscall=kernel.syscall, exchange=kernel.netlink)
+        return ebpf.read_bpf_attachments(host, syscall=kernel.syscall, exchange=kernel.netlink)
 
     return reading
 
@@ -99,7 +99,7 @@ def test_cgroup_tc_tcx_netkit_xdp_and_netns_attachments_are_read(read: Read) -> 
     )
 
 
-def test_no_attachments_yield_empty_result_not_unknown(read: Read) -> None:
+def test_kernel_without_attachments_yields_empty_result_not_unknown(read: Read) -> None:
     assert read(FakeKernel()) == ()
 
 
@@ -112,7 +112,7 @@ def test_no_attachments_yield_empty_result_not_unknown(read: Read) -> None:
         ("", "cilium-eth0", "cilium-eth0"),
     ],
 )
-def test_filter_name_with_elf_section_is_preferred_to_program_name(
+def test_tc_filter_name_overrides_program_name_if_it_includes_elf_section(
     read: Read, kernel_name: str, filter_name: str, expected: str
 ) -> None:
     kernel = FakeKernel(
@@ -170,7 +170,7 @@ def test_attach_point_removed_during_read_is_skipped(read: Read, gone: int) -> N
 
 @pytest.mark.parametrize("command", [bpf.PROG_QUERY, bpf.PROG_GET_FD_BY_ID, 15])
 @pytest.mark.parametrize("number_", [errno.EPERM, errno.EACCES])
-def test_permission_error_is_unknown_and_names_needed_capabilities(
+def test_permission_error_gives_unknown_with_required_capabilities_in_reason(
     read: Read, command: int, number_: int
 ) -> None:
     kernel = FakeKernel({2: "in"}, attached={TCX_INGRESS: [2]}, refused={-command: number_})
@@ -208,7 +208,7 @@ def test_device_removed_during_read_yields_no_filters(read: Read, gone: int) -> 
 def test_unreadable_mountinfo_makes_attachments_unknown(tmp_path: Path) -> None:
     kernel = FakeKernel()
 
-    found = ebpf.read_attachments(
+    found = ebpf.read_bpf_attachments(
         Host(root=tmp_path), syscall=kernel.syscall, exchange=kernel.netlink
     )
 
@@ -243,7 +243,7 @@ def test_netkit_hooks_of_non_primary_device_are_skipped(read: Read, refusal: int
 SK_MSG_VERDICT, SK_SKB_STREAM_VERDICT, SK_SKB_VERDICT = 7, 5, 38
 
 
-def test_sockmap_programs_are_read_and_other_maps_not_queried(read: Read) -> None:
+def test_sockmap_programs_are_read_and_other_maps_are_not_queried(read: Read) -> None:
     kernel = FakeKernel(
         {2: "redirect", 3: "verdict"},
         maps={1: (1, "a_hash"), 5: (15, "cilium_sock_ops"), 6: (18, "sock_hash_0012")},

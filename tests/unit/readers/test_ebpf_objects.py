@@ -59,7 +59,7 @@ def link(kind: int) -> bytes:
     return struct.pack("=I60x", kind)
 
 
-def test_no_objects_yield_empty_result_not_unknown(read: Read) -> None:
+def test_kernel_without_bpf_objects_yields_empty_result_not_unknown(read: Read) -> None:
     assert read(FakeKernel()) == BpfObjects(programs=0, largest=(), maps=(), links=(), pins=())
 
 
@@ -120,7 +120,7 @@ def test_non_utf8_pin_name_is_decoded_with_replacement(read: Read, tmp_path: Pat
     assert read(FakeKernel()).pins == ("/sys/fs/bpf/\ufffd\x01",)
 
 
-def test_pin_list_is_truncated_at_entry_limit(read: Read, tmp_path: Path) -> None:
+def test_list_of_bpffs_pins_is_truncated_at_maximum_length(read: Read, tmp_path: Path) -> None:
     pinned(tmp_path, "first")
     folder = os.open(tmp_path / "sys/fs/bpf", os.O_RDONLY)
     for n in range(MAX_PINS):

@@ -7,7 +7,7 @@ import pytest
 
 from trialboot.core.facts import Unknown
 from trialboot.host.door import Host
-from trialboot.readers.efi import read_boot_next
+from trialboot.readers.efi import describe_efi_boot_next
 
 GUID = "8be4df61-93ca-11d2-aa0d-00e098032b8c"
 WINDOWS = struct.pack("<IH", 1, 4) + "Windows Boot Manager\0".encode("utf-16-le") + b"\x7f\xff\4\0"
@@ -26,33 +26,33 @@ def number(value: int) -> bytes:
 
 
 def test_boot_next_is_empty_without_efi(tmp_path: Path) -> None:
-    assert read_boot_next(Host(root=tmp_path)) == ""
+    assert describe_efi_boot_next(Host(root=tmp_path)) == ""
 
 
 def test_unset_boot_next_is_empty(tmp_path: Path) -> None:
-    assert read_boot_next(firmware(tmp_path, BootCurrent=number(1))) == ""
+    assert describe_efi_boot_next(firmware(tmp_path, BootCurrent=number(1))) == ""
 
 
-def test_boot_next_for_other_loader_includes_description(tmp_path: Path) -> None:
+def test_boot_next_of_other_loader_is_reported_with_its_description(tmp_path: Path) -> None:
     host = firmware(tmp_path, BootNext=number(0x1A), BootCurrent=number(1), Boot001A=WINDOWS)
-    assert read_boot_next(host) == "Boot001A «Windows Boot Manager»"
+    assert describe_efi_boot_next(host) == "Boot001A «Windows Boot Manager»"
 
 
 def test_boot_next_equal_to_boot_current_is_ignored(tmp_path: Path) -> None:
     host = firmware(tmp_path, BootNext=number(3), BootCurrent=number(3), Boot0003=WINDOWS)
-    assert read_boot_next(host) == ""
+    assert describe_efi_boot_next(host) == ""
 
 
 def test_boot_next_is_reported_when_boot_current_is_missing(
     tmp_path: Path,
 ) -> None:
     host = firmware(tmp_path, BootNext=number(3), Boot0003=WINDOWS)
-    assert read_boot_next(host) == "Boot0003 «Windows Boot Manager»"
+    assert describe_efi_boot_next(host) == "Boot0003 «Windows Boot Manager»"
 
 
 def test_boot_option_without_description_is_named_by_number(tmp_path: Path) -> None:
     host = firmware(tmp_path, BootNext=number(3), Boot0003=struct.pack("<IHH", 1, 0, 0))
-    assert read_boot_next(host) == "Boot0003"
+    assert describe_efi_boot_next(host) == "Boot0003"
 
 
 @pytest.mark.parametrize(
@@ -78,9 +78,9 @@ def test_boot_option_without_description_is_named_by_number(tmp_path: Path) -> N
 def test_malformed_boot_next_or_boot_option_is_unknown(
     tmp_path: Path, variables: dict[str, bytes], why: str
 ) -> None:
-    assert read_boot_next(firmware(tmp_path, **variables)) == Unknown(why)
+    assert describe_efi_boot_next(firmware(tmp_path, **variables)) == Unknown(why)
 
 
 def test_unreadable_efi_variable_makes_boot_next_unknown(tmp_path: Path) -> None:
     (tmp_path / f"sys/firmware/efi/efivars/BootNext-{GUID}").mkdir(parents=True)
-    assert read_boot_next(Host(root=tmp_path)) == Unknown("EFI variables: Is a directory")
+    assert describe_efi_boot_next(Host(root=tmp_path)) == Unknown("EFI variables: Is a directory")

@@ -10,7 +10,7 @@ from tests.fakes.boot_programs import sbat, sbat_level, uefi_program
 from tests.unit.loaders.efi_host import DEBIAN, Firmware, uefi_node
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.efi import encode_load_option
-from trialboot.core.loaders.grub_image import efi_image_build_hash
+from trialboot.core.loaders.grub_image import hash_grub_kernel_in_efi_image
 from trialboot.core.nextboot.boot_programs import BootPrograms
 from trialboot.host.door import Host
 from trialboot.readers.boot_programs import has_pe_signature, read_esp_programs
@@ -66,21 +66,21 @@ def test_shim_and_grub_versions_and_sbat_generations_are_read(tmp_path: Path) ->
     ]
 
 
-def test_unsigned_grub_has_same_build_as_modules_in_boot(tmp_path: Path) -> None:
+def test_unsigned_grub_build_id_matches_modules_in_boot_folder(tmp_path: Path) -> None:
     host, _ = esp_host(tmp_path, grub=PLAIN)
     (tmp_path / "boot/grub/x86_64-efi").mkdir(parents=True)
     (tmp_path / "boot/grub/x86_64-efi/normal.mod").write_bytes(b"normal")
     (tmp_path / "boot/grub/x86_64-efi/core.efi").write_bytes(PLAIN)
     found = read(host)
-    assert found.programs[1].build == found.modules.build == efi_image_build_hash(PLAIN)
+    assert found.programs[1].build == found.modules.build == hash_grub_kernel_in_efi_image(PLAIN)
 
 
-def test_monolithic_grub_has_no_module_build_to_match(tmp_path: Path) -> None:
+def test_monolithic_grub_has_empty_build_id(tmp_path: Path) -> None:
     host, _ = esp_host(tmp_path, grub=uefi_program(__text=b"grub", mods=bytes(1 << 20)))
     assert read(host).programs[1].build == ""
 
 
-def test_truncated_signature_counts_as_damage_only_with_secure_boot(tmp_path: Path) -> None:
+def test_truncated_signature_is_reported_as_damage_only_with_secure_boot(tmp_path: Path) -> None:
     host, firmware = esp_host(tmp_path, grub=SIGNED[:-10])
     assert read(host).programs[1].damage == ""
     firmware.put("SecureBoot", b"\1")
@@ -113,7 +113,7 @@ VERIFIED = {
 
 
 @pytest.mark.parametrize(("secure", "insecure", "is_verified"), VERIFIED.values(), ids=VERIFIED)
-def test_secure_boot_counts_as_on_unless_shim_validation_is_disabled(
+def test_secure_boot_is_reported_as_off_if_shim_validation_is_disabled(
     tmp_path: Path,
     secure: bytes,
     insecure: bytes,

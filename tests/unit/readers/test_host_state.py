@@ -96,7 +96,7 @@ def test_pci_and_virtio_devices_are_read_but_not_usb(tmp_path: Path) -> None:
         ("OE", "updates/dkms/zfs.ko:", True),
     ],
 )
-def test_driver_without_module_file_on_host_is_attributed_to_pod(
+def test_driver_is_attributed_to_a_pod_if_host_lacks_its_module_file(
     tmp_path: Path, taint: str, index: str, is_from_pod: bool
 ) -> None:
     state = state_of(tmp_path, {**gpu_files(taint), "lib/modules/6.1.0/modules.dep": index})
@@ -203,7 +203,7 @@ def test_unreadable_part_is_unknown_and_others_are_still_read(tmp_path: Path) ->
     assert (state.raids, state.boot_raids, state.boot_mounts) == ((), (), ())
 
 
-def test_only_mounts_are_read_inside_container(tmp_path: Path) -> None:
+def test_host_state_in_a_container_includes_only_mounts(tmp_path: Path) -> None:
     files = {
         **gpu_files(""),
         **array_files(),

@@ -114,7 +114,7 @@ def test_empty_or_truncated_initrd_is_detected_and_result_cached(
     assert isinstance(why_initrd_damaged(host.host, "/gone", cache), Unknown)
 
 
-def test_microcode_over_read_limit_is_unknown(tmp_path: Path) -> None:
+def test_microcode_is_unknown_if_it_exceeds_size_limit(tmp_path: Path) -> None:
     host = BootHost(tmp_path)
     place = host.write(PATH, early(intel=b""))
     size = 65 * 1024 * 1024
@@ -142,7 +142,7 @@ def test_large_unrelated_archive_member_is_skipped(tmp_path: Path) -> None:
     assert read_microcode_hashes(host.host, PATH) == (("GenuineIntel.bin", sha256(b"i")),)
 
 
-def test_archive_with_too_many_members_is_unknown(tmp_path: Path) -> None:
+def test_archive_with_too_many_members_makes_microcode_unknown(tmp_path: Path) -> None:
     one = build_archive({"a": (0o644, b"")}).partition(b"TRAILER!!!")[0][: 110 + 2]
     assert "more than 100000 members" in microcode(tmp_path, one * 100_001).why
 

@@ -76,7 +76,7 @@ def test_malformed_proc_uptime_raises_error_with_path(tmp_path: Path, text: str)
 
 
 @pytest.mark.parametrize("release", ["6" * 65, "../6.1", "6.1/x"])
-def test_overlong_kernel_release_or_one_with_slash_is_unknown(release: str) -> None:
+def test_kernel_release_is_unknown_if_too_long_or_containing_slash(release: str) -> None:
     assert isinstance(parsed(version=f"Linux version {release} (x) #1 SMP"), Unknown)
 
 
@@ -149,5 +149,5 @@ def test_kexec_boot_is_detected_from_device_tree_on_arm64(tmp_path: Path) -> Non
         ("", ""),
     ],
 )
-def test_build_string_is_parsed_alike_from_proc_and_image_banner(version: str, build: str) -> None:
+def test_proc_version_and_image_banner_yield_same_build_string(version: str, build: str) -> None:
     assert parse_kernel_build_string(version) == build

@@ -109,7 +109,7 @@ def test_kernel_config_is_found_in_boot_or_module_tree(tmp_path: Path, path: str
     assert read_kernel_config_options(host, RELEASE) == (("BPF", "y"), ("VXLAN", "m"))
 
 
-def test_kernel_config_in_boot_takes_precedence(tmp_path: Path) -> None:
+def test_kernel_config_in_boot_folder_takes_precedence_over_module_tree(tmp_path: Path) -> None:
     with_file(tmp_path, f"lib/modules/{RELEASE}/config", b"CONFIG_BPF=m\n")
     host = with_file(tmp_path, f"boot/config-{RELEASE}", b"CONFIG_BPF=y\n")
     assert read_kernel_config_options(host, RELEASE) == (("BPF", "y"),)

@@ -139,7 +139,7 @@ def test_damaged_module_file_makes_firmware_list_unknown(tmp_path: Path) -> None
         ("kernel/drivers/nvidia-wmi.ko", b"\x01\xab", False),
     ],
 )
-def test_module_file_with_name_suffix_is_matched_by_build_id(
+def test_renamed_dkms_module_file_is_matched_by_build_id(
     tmp_path: Path, path: str, build_id: bytes, *, is_its_file: bool
 ) -> None:
     install(tmp_path, OLD, {path: ICE})
@@ -199,7 +199,7 @@ def test_module_path_check_accepts_ko_files_but_not_depmod_output() -> None:
     )
 
 
-def test_module_tree_lists_all_names_but_details_only_for_used_modules(tmp_path: Path) -> None:
+def test_module_tree_has_details_only_for_modules_in_use(tmp_path: Path) -> None:
     files = {"kernel/ice.ko": ICE, "updates/b-b.ko": module("license=GPL"), "kernel/a.ko": b"?"}
     install(tmp_path, OLD, files, "kernel/fs/ext4.ko\n")
     assert tree_of(tmp_path, "ice", "b_b", "ext4", "gone") == ModuleTree(
@@ -339,7 +339,7 @@ def test_module_details_are_cached_until_file_changes(tmp_path: Path) -> None:
     assert tree_of(tmp_path, "ice", cache=kept).used[0].version == first.used[0].version
 
 
-def test_hard_linked_files_are_two_modules_with_one_cache_entry(tmp_path: Path) -> None:
+def test_hard_linked_module_files_share_one_cache_entry(tmp_path: Path) -> None:
     tree = install(tmp_path, OLD, {"kernel/ice.ko": ICE})
     os.link(tree / "kernel/ice.ko", tree / "kernel/twin.ko")
     (tree / "modules.dep").write_text("kernel/ice.ko:\nkernel/twin.ko:\n")
@@ -401,7 +401,9 @@ def test_drivers_are_looked_up_once_per_distinct_modalias(tmp_path: Path) -> Non
     )
 
 
-def test_missing_binary_index_makes_only_drivers_unknown(tmp_path: Path) -> None:
+def test_missing_modules_dep_bin_makes_drivers_unknown_but_not_module_names(
+    tmp_path: Path,
+) -> None:
     install(tmp_path, OLD, {"kernel/ice.ko": ICE})
     found = modules.read_module_tree(Host(root=tmp_path), OLD, (), ("x",))
     assert found.names == ("ice",)
@@ -459,7 +461,7 @@ def test_missing_sys_devices_makes_modaliases_unknown(tmp_path: Path) -> None:
     assert found == Unknown(f"{tmp_path}/sys/devices: No such file or directory")
 
 
-def test_too_deeply_nested_device_tree_is_unknown(tmp_path: Path) -> None:
+def test_too_deeply_nested_sys_devices_makes_modaliases_unknown(tmp_path: Path) -> None:
     device(tmp_path, "a/" * 40, "x\n")
     found = modules.read_modaliases(Host(root=tmp_path))
     assert found.why.endswith("devices are nested too deeply")

@@ -159,7 +159,7 @@ def test_hardware_address_of_any_length_is_read_as_hex(size: int) -> None:
         (FORWARDING, "tunnels", neighbour({1: b"odd"}, family=7)),
     ],
 )
-def test_undecodable_message_makes_its_part_unknown(
+def test_undecodable_netlink_message_makes_affected_network_field_unknown(
     subject: Subject, part: str, body: bytes
 ) -> None:
     why = Unknown(f"netlink {subject.name}: the answer is cut short")
@@ -195,13 +195,13 @@ def test_link_up_reflects_iff_up_flag(flags: int, up: bool) -> None:
     ids=["the own end of a point-to-point address counts", "an IPv6 address has only the one",
          "its link went away", "a family that nobody asked for"],
 )  # fmt: skip
-def test_address_message_yields_local_address_or_is_skipped(
+def test_local_address_is_parsed_and_unknown_links_or_families_are_skipped(
     body: bytes, expected: list[str]
 ) -> None:
     assert [one.address for one in read_with(ADDRESSES, body).addresses] == expected
 
 
-def test_deprecated_address_is_marked() -> None:
+def test_deprecated_address_gets_deprecated_flag() -> None:
     body = struct.pack("=BBBBI", 2, 24, 0xA0, 0, 2) + attributes({2: ip("10.0.0.1")})
     assert [one.deprecated for one in read_with(ADDRESSES, body).addresses] == [True]
 
@@ -254,7 +254,7 @@ MESSAGES = {
 
 
 @pytest.mark.parametrize(("body", "expected"), MESSAGES.values(), ids=MESSAGES)
-def test_route_message_yields_expected_route_or_none(
+def test_route_message_is_parsed_into_route_or_skipped(
     body: bytes, expected: facts.Route | None
 ) -> None:
     assert parse_route(body, NAMES) == ((expected,) if expected else ())
@@ -279,7 +279,7 @@ def test_multipath_route_yields_one_route_per_hop() -> None:
     )
 
 
-def test_multipath_hops_keep_their_own_attributes() -> None:
+def test_each_multipath_hop_keeps_its_per_hop_attributes() -> None:
     hops = hop(2, {21: struct.pack("=H", 5)}) + hop(3, {5: ip("10.0.0.1")})
     shown = parse_route(route({9: hops, 8: attribute(2, struct.pack("=I", 1400))}), NAMES)
     assert [one.more for one in shown] == [("mtu 1400", "encap seg6"), ("mtu 1400",)]
@@ -364,7 +364,7 @@ def test_missing_rule_priority_defaults_to_zero() -> None:
     assert (found.priority, found.table, found.mark, found.source) == (0, 255, "", "")
 
 
-def test_rule_mask_without_fwmark_is_parsed_as_mark_zero() -> None:
+def test_rule_with_mask_but_no_fwmark_gets_fwmark_zero() -> None:
     assert parse_rule(rule({16: 0xF}), NAMES)[0].mark == "0x0/0xf"
 
 
@@ -459,7 +459,7 @@ def read(netlink: FakeNetlink) -> facts.Network:
     return read_network(HOST, NO_ATTACHMENTS, exchange=netlink)
 
 
-def test_read_network_returns_all_parts_and_dumps_links_last() -> None:
+def test_read_network_fills_all_fields_and_queries_links_last() -> None:
     netlink = FakeNetlink()
 
     network = read(netlink)
@@ -501,7 +501,9 @@ def test_routes_are_returned_sorted() -> None:
         (FORWARDING, {"tunnels"}),
     ],
 )
-def test_failed_dump_makes_only_dependent_parts_unknown(subject: Subject, parts: set[str]) -> None:
+def test_failed_netlink_dump_makes_only_dependent_fields_unknown(
+    subject: Subject, parts: set[str]
+) -> None:
     netlink = FakeNetlink()
     netlink.answers[subject] = [[refusal(errno.EPERM)]]
 
@@ -640,7 +642,7 @@ def test_route_is_resolved_through_nexthop_object(
     assert netlink.asked.count(NEXT_HOPS) == 1
 
 
-def test_nexthop_objects_are_not_dumped_if_route_includes_gateway() -> None:
+def test_nexthop_objects_are_not_queried_if_route_includes_gateway() -> None:
     netlink = FakeNetlink()
     netlink.answers[NEXT_HOPS] = [OBJECTS]
     netlink.answers[ROUTES] = [whole(route({30: 1, 4: 2, 5: ip("10.0.0.1")}))]

@@ -87,7 +87,7 @@ def test_only_network_modules_are_listed(tmp_path: Path, module: str, *, counts:
     assert read_network_modules(Host(root=tmp_path)) == ((module,) if counts else ())
 
 
-def test_missing_proc_modules_is_empty_but_unreadable_is_unknown(tmp_path: Path) -> None:
+def test_module_list_is_empty_if_file_is_missing_and_unknown_if_unreadable(tmp_path: Path) -> None:
     assert read_network_modules(Host(root=tmp_path)) == ()
     (tmp_path / "proc/modules").mkdir(parents=True)
     assert read_network_modules(Host(root=tmp_path)).why.startswith("/proc/modules: ")

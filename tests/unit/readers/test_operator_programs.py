@@ -22,7 +22,7 @@ def test_missing_folders_yield_no_checks_or_notifiers(tmp_path: Path) -> None:
     assert notifiers(tmp_path) == []
 
 
-def test_checks_are_sorted_required_first_then_by_name(tmp_path: Path) -> None:
+def test_required_checks_are_listed_first_and_sorted_by_name(tmp_path: Path) -> None:
     for name, folder in (("20-b", REQUIRED), ("00-w", WANTED), ("10-a", REQUIRED)):
         operator_program(tmp_path, name, folder)
     operator_program(tmp_path, ".10-a.swp")

@@ -71,7 +71,7 @@ def test_empty_dpkg_status_yields_no_packages(text: str) -> None:
     assert parse_dpkg_status(text.encode()) == ((), ())
 
 
-def test_read_database_returns_packages_and_dpkg_condition(tmp_path: Path) -> None:
+def test_dpkg_database_includes_packages_and_dpkg_health_details(tmp_path: Path) -> None:
     host = dpkg(tmp_path)
     condition = Condition(half_done=HALF_DONE, updates=(), history=None)
     assert read_dpkg_database(host) == DpkgDatabase(packages=PACKAGES, condition=condition)
@@ -115,7 +115,9 @@ def test_reading_50000_packages_stays_below_64_mib(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("path", [STATUS, UPDATES, HISTORY])
-def test_wrong_file_type_makes_only_affected_part_unknown(tmp_path: Path, path: str) -> None:
+def test_wrong_type_of_dpkg_file_makes_only_affected_field_unknown(
+    tmp_path: Path, path: str
+) -> None:
     host = dpkg(tmp_path, status=None)
     place = tmp_path / path.lstrip("/")
     if path == UPDATES:

@@ -18,7 +18,7 @@ def test_checksum_matches_rfc_1071() -> None:
     assert internet_checksum(b"") == 0xFFFF
 
 
-def test_accepted_and_refused_tcp_connections_count_as_reached() -> None:
+def test_accepted_or_refused_tcp_connection_means_target_is_reachable() -> None:
     with socket.create_server(("127.0.0.1", 0)) as server, socket.socket() as unused:
         unused.bind(("127.0.0.1", 0))
         ways = [
@@ -28,7 +28,7 @@ def test_accepted_and_refused_tcp_connections_count_as_reached() -> None:
         assert probe_addresses(Host(), ways, NOWHERE, 5.0) == dict.fromkeys(ways, "")
 
 
-def test_unknown_service_or_gateway_address_fails_without_waiting() -> None:
+def test_probe_fails_immediately_if_service_or_gateway_address_is_unknown() -> None:
     began = time.monotonic()
     results = probe_addresses(
         Host(), [Way(means=Means.SERVICE), Way(means=Means.GATEWAY)], NOWHERE, 30.0

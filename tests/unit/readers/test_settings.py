@@ -11,9 +11,9 @@ from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.facts import Setting
 from trialboot.host.door import Host
 from trialboot.readers.settings import (
-    parse_modprobe,
-    parse_modules_load,
-    parse_sysctl,
+    parse_modprobe_conf,
+    parse_modules_load_conf,
+    parse_sysctl_conf,
     read_boot_time_settings,
 )
 
@@ -55,7 +55,7 @@ def test_host_without_config_files_yields_no_settings(tmp_path: Path) -> None:
 def test_sysctl_lines_are_parsed_with_systemd_syntax(
     text: str, rows: tuple[tuple[str, str], ...]
 ) -> None:
-    assert parse_sysctl(text) == rows
+    assert parse_sysctl_conf(text) == rows
 
 
 def test_alphabetically_last_sysctl_file_wins_across_folders(tmp_path: Path) -> None:
@@ -89,7 +89,9 @@ def test_same_named_sysctl_files_follow_folder_precedence(
     assert (len(found), found[0]) == (2, ("a.b", winner, f"/{winner}/sysctl.d/50-a.conf"))
 
 
-def test_dev_null_link_dangling_link_or_empty_file_masks_vendor_file(tmp_path: Path) -> None:
+def test_vendor_file_is_masked_by_dev_null_link_dangling_link_or_empty_file(
+    tmp_path: Path,
+) -> None:
     made = host(tmp_path, {f"usr/lib/sysctl.d/{name}.conf": "a.b=1\n" for name in "xyz"})
     (tmp_path / "etc/sysctl.d").mkdir(parents=True)
     (tmp_path / "etc/sysctl.d/x.conf").symlink_to("/dev/null")
@@ -130,7 +132,7 @@ def test_only_non_hidden_conf_files_in_sysctl_d_are_read(tmp_path: Path) -> None
 def test_modprobe_blacklist_install_and_options_lines_are_parsed(
     text: str, rules: tuple[tuple[str, str, str], ...]
 ) -> None:
-    assert parse_modprobe(text) == rules
+    assert parse_modprobe_conf(text) == rules
 
 
 def test_modprobe_rules_are_merged_across_files(tmp_path: Path) -> None:
@@ -148,7 +150,7 @@ def test_modprobe_rules_are_merged_across_files(tmp_path: Path) -> None:
 
 
 def test_modules_load_d_entries_are_listed(tmp_path: Path) -> None:
-    assert parse_modules_load("# a\n; b\nbr-netfilter \n\noverlay\n") == (
+    assert parse_modules_load_conf("# a\n; b\nbr-netfilter \n\noverlay\n") == (
         ("br_netfilter", "load"),
         ("overlay", "load"),
     )
@@ -185,7 +187,7 @@ def test_boot_and_network_config_files_are_hashed_recursively(tmp_path: Path) ->
     ]
 
 
-def test_symlink_target_is_hashed_and_fifo_or_dangling_link_is_skipped(tmp_path: Path) -> None:
+def test_hashing_follows_symlinks_and_skips_fifos_and_dangling_links(tmp_path: Path) -> None:
     made = host(tmp_path, {"etc/other": "x"})
     folder = tmp_path / "etc/netplan"
     folder.mkdir()

@@ -58,7 +58,7 @@ def test_all_fields_of_hook_note_are_parsed() -> None:
     "text",
     ["", "\n", "event=begin\n", "event=begin\nboot=a\npkg=linux-im", "end\nevent=begin\n", "end"],
 )
-def test_note_without_end_line_is_incomplete(text: str) -> None:
+def test_note_without_end_marker_is_parsed_as_incomplete(text: str) -> None:
     assert not spool.parse_package_hook_note(text).whole
 
 
@@ -150,7 +150,7 @@ def test_note_with_invalid_utf8_is_still_read(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("ending", "whole"), [("end\n", True), ("", False), ("xend\n", False)])
-def test_huge_note_is_truncated_but_its_end_line_is_checked(
+def test_end_marker_is_still_checked_when_huge_note_is_truncated(
     tmp_path: Path, ending: str, *, whole: bool
 ) -> None:
     steps = "".join(f"pkg=package{n} 1.0 amd64 same < 1.1 amd64 same\n" for n in range(200_000))
@@ -212,7 +212,7 @@ def test_zombie_exited_or_reused_pid_is_not_reported_alive(
     assert found == (frozenset({100}) if alive else frozenset())
 
 
-def test_process_with_unreadable_stat_counts_as_alive(tmp_path: Path) -> None:
+def test_process_with_unreadable_stat_is_assumed_alive(tmp_path: Path) -> None:
     (tmp_path / "proc/100/stat").mkdir(parents=True)
     assert spool.find_live_pids(Host(root=tmp_path), [(100, 50.0)]) == {100}
 
@@ -264,7 +264,7 @@ def test_missing_package_database_is_not_locked(tmp_path: Path) -> None:
     assert not spool.is_package_database_locked(Host(root=tmp_path))
 
 
-def test_unopenable_lock_file_counts_as_locked(tmp_path: Path) -> None:
+def test_package_database_is_assumed_locked_if_lock_file_cannot_be_opened(tmp_path: Path) -> None:
     path = tmp_path / LOCKS[0]
     path.parent.mkdir(parents=True)
     path.symlink_to(path.name)

@@ -109,7 +109,7 @@ def test_only_matching_journal_lines_are_returned_newest_first() -> None:
     assert refusals(["a"], a=log) == ("failed to probe 2", "failed to probe 1")
 
 
-def test_conclusive_bpf_load_error_is_listed_first_even_from_long_line() -> None:
+def test_conclusive_bpf_load_error_is_extracted_from_long_line_and_listed_first() -> None:
     later = "".join(f"failed to probe {number}\n" for number in range(5))
     log = f"{'field=value ' * 50}BPF program is too large\n{later}"
     assert refusals(["a"], a=log)[0] == "BPF program is too large"

@@ -18,12 +18,12 @@ def lines_of(blocks: Iterable[Block]) -> list[str]:
 def status(
     state: Mapping[str, Any], progress: VerifyProgress | None = None, *, verbose: bool = False
 ) -> list[str]:
-    return lines_of(build_status_screen(state, progress, verbose=verbose).blocks())
+    return lines_of(build_status_screen(state, progress, verbose=verbose).to_blocks())
 
 
 def following(state: Mapping[str, Any], *, verbose: bool = False) -> list[str]:
-    return lines_of(build_next_boot_screen(state, verbose=verbose).blocks())
+    return lines_of(build_next_boot_screen(state, verbose=verbose).to_blocks())
 
 
 def why(state: Mapping[str, Any], *, verbose: bool = False) -> list[str]:
-    return lines_of(build_why_screen(state, verbose=verbose).blocks())
+    return lines_of(build_why_screen(state, verbose=verbose).to_blocks())

@@ -8,7 +8,7 @@ from trialboot.core.words import Said
 from trialboot.report.fleet_state import MAX_ENTRIES, fleet_answer_to_json
 
 
-def test_fleet_state_has_answer_and_node_entries_worst_first() -> None:
+def test_fleet_state_contains_answer_and_lists_worst_nodes_first() -> None:
     state = fleet_answer_to_json(ASKED)
     assert state is not None
     said = [(entry["node"], entry["says"]) for entry in state.pop("entries")]
@@ -29,7 +29,7 @@ def test_fleet_state_has_answer_and_node_entries_worst_first() -> None:
     }
 
 
-def test_large_fleet_has_full_counts_but_capped_entry_list() -> None:
+def test_large_fleet_has_truncated_entry_list_but_complete_counts() -> None:
     proofs = tuple(says(f"worker-{number}", Said.SOUND) for number in range(1000, 6000))
     state = fleet_answer_to_json(replace(ASKED, entries=(*proofs, FAILED)))
     assert state is not None
@@ -37,7 +37,7 @@ def test_large_fleet_has_full_counts_but_capped_entry_list() -> None:
     assert state["entries"][0]["node"] == "worker-9"
 
 
-def test_trying_since_is_start_of_oldest_trial_even_in_large_fleet() -> None:
+def test_trying_since_field_holds_start_of_oldest_trial_in_large_fleet() -> None:
     failed = tuple(says(f"worker-{number}", Said.WORSE) for number in range(100, 130))
     trying = (says("worker-1", Said.TRYING, 5), says("worker-2", Said.TRYING, 2))
     state = fleet_answer_to_json(replace(ASKED, entries=(*failed, *trying)))
@@ -55,7 +55,7 @@ def test_fleet_member_before_first_poll_has_null_answer() -> None:
     assert (state["at"], state["answer"], state["entries"]) == (None, None, [])
 
 
-def test_trying_since_of_soaking_node_is_end_of_soak_time() -> None:
+def test_soaking_node_is_reported_silent_once_soak_time_has_passed() -> None:
     soaking = (replace(says("worker-1", Said.SOUND), soaking=True),)
     states = (
         fleet_answer_to_json(replace(ASKED, at=at(minute), soak=soak, entries=soaking))

@@ -31,7 +31,7 @@ SCREEN: list[Block] = [
 ]
 
 
-def test_pipe_gets_unwrapped_aligned_lines_without_color() -> None:
+def test_piped_output_is_aligned_but_not_wrapped_or_colored() -> None:
     assert render_blocks(SCREEN, Style()) == [
         "FAILING: trial of 7.2.13",
         "",
@@ -79,7 +79,7 @@ def test_long_cell_is_truncated_at_line_limit() -> None:
     assert render_blocks([table], Style(40)) == ["  why  word word word word word word …"]
 
 
-def test_blank_lines_of_empty_sections_are_dropped() -> None:
+def test_empty_sections_leave_no_extra_blank_lines() -> None:
     assert render_blocks(["", "a", "", Table([]), "", "b", ""], Style()) == ["a", "", "b"]
 
 
@@ -96,7 +96,7 @@ def test_untrusted_text_is_escaped_in_every_block() -> None:
     assert all(line.isprintable() and "a\\x1b[2J b" in line for line in lines)
 
 
-def test_edit_hook_is_applied_to_quoted_commands_before_wrapping() -> None:
+def test_style_edit_callback_rewrites_commands_before_wrapping() -> None:
     style = Style(24, edit=lambda text: text.replace("«", "«sudo "))
     assert render_blocks(["then type «trialboot arm»", Command("trialboot arm")], style) == [
         "then type",

@@ -73,7 +73,7 @@ FULL: Final = state(
 
 
 @pytest.mark.parametrize("phase", Phase)
-def test_phase_metric_lists_all_phases_with_exactly_one_set(phase: Phase) -> None:
+def test_phase_metric_is_one_for_current_phase_and_zero_for_others(phase: Phase) -> None:
     found = of(samples(state(Trial(phase=phase))), "trialboot_phase")
     assert (len(found), sum(found.values()), found[phase]) == (len(Phase), 1, 1)
 
@@ -139,14 +139,14 @@ def test_boot_set_info_lists_only_newest_failed_releases() -> None:
     assert set(found) == {f"6.{minor}/condemned" for minor in newest}
 
 
-def test_next_boot_unknown_metric_is_set_only_on_pinned_host() -> None:
+def test_unknown_next_boot_is_flagged_in_metrics_only_on_pinned_host() -> None:
     seen = replace(OUTLOOK, wanted=Unknown("no menu"), changes=Unknown("no menu"))
     for pinned in (False, True):
         found = samples(state(Trial(known_good=GOOD.boot_set, pinned=pinned), outlook=seen))
         assert of(found, "trialboot_next_boot_unknown") == {"": pinned}
 
 
-def test_metrics_expose_damage_refused_candidate_and_may_reboot() -> None:
+def test_damage_refusal_and_reboot_safety_are_exported_as_metrics() -> None:
     refused = Refused(
         fingerprint=GOOD.boot_set.fingerprint, release="6.1", objections=("ice",), at=AT
     )
@@ -181,7 +181,7 @@ def test_counters_are_exported_as_zero_initially() -> None:
     assert of(found, "trialboot_package_transactions_total") == {"": 0}
 
 
-def test_only_counters_have_total_suffix_and_all_counters_do() -> None:
+def test_metric_name_ends_in_total_exactly_if_it_is_a_counter() -> None:
     page = render_metrics_page(FULL, 1.0).decode()
     for family in text_string_to_metric_families(page):
         for sample in family.samples:
@@ -190,14 +190,14 @@ def test_only_counters_have_total_suffix_and_all_counters_do() -> None:
         assert family.documentation
 
 
-def test_crash_metric_is_per_kernel_and_omitted_for_older_state_file() -> None:
+def test_crash_metric_is_exported_per_kernel_if_state_file_has_crashes() -> None:
     crashed = state(ends=Ends(boot=BootId("b"), crashes=(Crashes(release="7.0", count=2),)))
     assert of(samples(crashed), "trialboot_crashes_total") == {"7.0": 2}
     older = {key: value for key, value in crashed.items() if key not in {"crashes", "probation"}}
     assert of(samples(older), "trialboot_crashes_total") == {}
 
 
-def test_empty_state_exports_all_but_data_dependent_metrics() -> None:
+def test_empty_state_omits_only_metrics_that_need_data() -> None:
     found = samples(state())
     assert {name for name, _ in found} == {name for name, _ in samples(FULL)} - {
         "trialboot_check_success",
@@ -237,7 +237,7 @@ def asked(answer: board.Answer, *, trying_since: str = "") -> dict[str, Any]:
     return state(asked=last, is_member=True)
 
 
-def test_fleet_metric_sets_exactly_one_of_five_answers() -> None:
+def test_fleet_metric_is_one_for_current_answer_and_zero_for_others() -> None:
     found = of(samples(asked(board.Answer.WAIT)), "trialboot_fleet")
     assert found == {"go": 0, "wait": 1, "failed": 0, "away": 0, "off": 0}
     assert of(samples(state()), "trialboot_fleet")["off"] == 1
@@ -250,7 +250,7 @@ def test_fleet_metric_is_all_zero_before_first_poll() -> None:
     assert set(of(samples(older), "trialboot_fleet").values()) == {0}
 
 
-def test_fleet_silent_seconds_is_measured_at_time_of_last_poll() -> None:
+def test_fleet_silence_metric_measures_time_up_to_last_poll() -> None:
     name = "trialboot_fleet_silent_seconds"
     silent = asked(board.Answer.WAIT, trying_since="2026-01-01T00:30:00Z")
     assert of(samples(silent), name) == {"": 5400}

@@ -15,7 +15,7 @@ from trialboot.report.metrics_server import (
     MAX_REQUEST,
     PATIENCE,
     handle_http_request,
-    serve,
+    serve_metrics_forever,
 )
 
 PAGE = b"# HELP a b\na 1\n"
@@ -96,7 +96,7 @@ def served(read_page: Callable[[], bytes]) -> Iterator[Port]:
     """Serve in a child, as systemd does: serving never ends by itself."""
     with socket.create_server(("127.0.0.1", 0)) as listener:
         child = multiprocessing.get_context("fork").Process(
-            target=serve, args=(listener, read_page), daemon=True
+            target=serve_metrics_forever, args=(listener, read_page), daemon=True
         )
         child.start()
         yield listener.getsockname()

@@ -41,7 +41,7 @@ def test_next_boot_is_unknown_before_the_first_snapshot() -> None:
     ]
 
 
-def test_failed_pre_check_on_unpinned_host_shows_boot_without_trial() -> None:
+def test_unpinned_host_with_failed_pre_check_shows_no_trial_headline() -> None:
     lines = following(state(trial(Phase.STEADY, refused=REFUSED, pinned=False)))
     assert lines[:2] == [
         "NO TRIAL: the next boot is 6.1-new, without a trial",
@@ -50,14 +50,14 @@ def test_failed_pre_check_on_unpinned_host_shows_boot_without_trial() -> None:
     assert lines[-1] == "To do: install what is missing before the next reboot"
 
 
-def test_earlier_failure_of_retried_change_is_shown_in_next_and_status() -> None:
+def test_next_and_status_screens_show_earlier_failure_of_retried_change() -> None:
     found = state(trial(Phase.ARMED, candidate=NEW, forgiven=condemned()))
     row = "retry it has failed here before: verdict worse: eBPF a is missing"
     assert row in following(found)
     assert row in status(found)
 
 
-def test_trial_of_no_longer_wanted_candidate_shows_known_good_as_next() -> None:
+def test_known_good_is_shown_as_next_boot_if_candidate_is_no_longer_wanted() -> None:
     calm = outlook(changes=(), sentence="The next boot changes nothing.", wanted=GOOD)
     found = state(trial(Phase.TRIAL, running=NEW, candidate=NEW), outlook=calm)
     assert following(found) == [f"GOES BACK: {KNOWN_GOOD}"]
@@ -186,7 +186,7 @@ def test_damaged_known_good_shows_danger_headline(made: Trial) -> None:
     assert lines[1] == "damage the known-good: /lib/modules/6.1-good is gone"
 
 
-def test_trial_risk_ignores_missing_panic_argument_of_running_kernel() -> None:
+def test_risk_row_omits_missing_panic_argument_of_running_kernel() -> None:
     reasons = ("panic= is not on the running command line: a panic waits for somebody",)
     seen = outlook(protection=Protection(level=Level.USERSPACE_ONLY, reasons=reasons))
     armed = trial(Phase.ARMED, candidate=NEW)
@@ -194,7 +194,7 @@ def test_trial_risk_ignores_missing_panic_argument_of_running_kernel() -> None:
     assert not any("panic" in line for line in following(state(armed, outlook=seen)))
 
 
-def test_waiting_change_with_same_release_is_labelled_apart_from_known_good() -> None:
+def test_waiting_change_is_distinguished_from_known_good_of_same_release() -> None:
     rebuilt = replace(NEW, boot_set=replace(NEW.boot_set, release=GOOD.boot_set.release))
     waiting = state(
         trial(Phase.ARMED, candidate=rebuilt),
@@ -204,7 +204,7 @@ def test_waiting_change_with_same_release_is_labelled_apart_from_known_good() ->
     assert following(waiting)[1] == "reason the changed 6.1-good waits: worker-1 tries it first"
 
 
-def test_change_waiting_for_contract_shows_when_the_wait_ends() -> None:
+def test_screen_shows_how_long_change_will_wait_for_contract() -> None:
     lines = following(state(WAITING))
     assert lines[1] == f"reason 6.1-new waits for this node's contract {UNTIL}: w"
     assert not any("cannot try" in line for line in lines)

@@ -42,7 +42,7 @@ STAYS: Final = f"The next boot stays on the known-good {GOOD_SHOWN}"
 # --- notices ------------------------------------------------------------------------------------
 
 
-def test_notice_warns_that_unpinned_host_boots_despite_failed_pre_check() -> None:
+def test_login_notice_warns_that_failed_pre_check_cannot_stop_unpinned_host() -> None:
     found = state(trial(Phase.STEADY, refused=REFUSED, pinned=False))
     assert build_login_notice_lines(found)[1] == (
         "trialboot: A pre-check failed, and nothing holds it back here: ice is missing"
@@ -75,7 +75,7 @@ def test_login_notice_is_empty_if_nothing_changes() -> None:
     assert build_login_notice_lines(state(trial(Phase.STEADY), outlook=None)) == []
 
 
-def test_may_reboot_warns_of_reduced_protection_before_a_trial() -> None:
+def test_may_reboot_command_warns_of_reduced_protection_before_a_trial() -> None:
     armed = state(trial(Phase.ARMED), outlook=outlook(protection=Protection(level=Level.FULL)))
     assert screens.format_may_reboot_answer(armed) == ["yes: nothing speaks against a reboot"]
     weak = state(trial(Phase.ARMED))
@@ -192,7 +192,7 @@ def test_candidate_waiting_for_fleet_is_reported_as_held_back() -> None:
 HELD = f"{STAYS}: 6.1-new waits for this node's contract {UNTIL}: w."
 
 
-def test_login_notice_shows_end_of_wait_for_contract() -> None:
+def test_login_notice_shows_how_long_change_will_wait_for_contract() -> None:
     found = state(WAITING)
     assert UNTIL in " ".join(
         " ".join(build_login_notice_lines(found)).replace("trialboot:", "").split()
@@ -200,7 +200,7 @@ def test_login_notice_shows_end_of_wait_for_contract() -> None:
     assert "cannot try" not in "\n".join(build_login_notice_lines(found))
 
 
-def test_may_reboot_shows_end_of_contract_wait_and_advises_no_action() -> None:
+def test_may_reboot_command_shows_how_long_change_will_wait_for_contract() -> None:
     held_back = state(WAITING)["next"]["held_back"]
     assert screens.format_may_reboot_answer(state(WAITING, against_reboot=(held_back,))) == [
         "no: a reboot is safe, but tries no change",

@@ -56,7 +56,7 @@ def test_foreign_cordon_is_shown_with_last_seen_time() -> None:
     assert "seen 12-22 12:05 UTC" in status(found)
 
 
-def test_status_without_known_good_names_boot_to_be_blessed() -> None:
+def test_status_says_which_boot_will_become_the_first_known_good() -> None:
     fresh = trial(Phase.STEADY, known_good=None, pinned=False)
     this = "known-good none yet: this boot becomes it when its checks next pass"
     assert this in status(state(fresh))
@@ -75,19 +75,19 @@ def test_two_boot_sets_of_one_release_are_shown_with_fingerprints() -> None:
     assert lines[2] == f"known-good {GOOD_SHOWN}"
 
 
-def test_armed_node_with_worse_verdict_advises_repair_before_reboot() -> None:
+def test_status_advises_repair_before_reboot_if_armed_node_has_worse_verdict() -> None:
     judged = Verdict(outcome=Outcome.WORSE, reasons=("testcni.service is inactive",))
     lines = status(state(trial(Phase.ARMED, candidate=NEW, judged=judged)))
     assert lines[0].startswith("NEEDS YOU: ")
     assert "To do: repair it before the reboot, or the change may be blamed" in lines
 
 
-def test_disarmed_host_shows_waiting_until_boot_loader_is_restored() -> None:
+def test_status_says_waiting_after_disarm_until_boot_loader_is_restored() -> None:
     found = state(trial(Phase.ARMED, candidate=NEW), mode="observe")
     assert status(found)[0] == "WAITING: the boot loader is being given back to this host"
 
 
-def test_status_advises_no_reboot_until_boot_loader_is_set() -> None:
+def test_status_advises_against_reboot_until_boot_loader_is_configured() -> None:
     why = "the boot loader is not set"
     stuck = state(trial(Phase.ARMED, candidate=NEW), unfinished=True, against_reboot=(why,))
     assert status(stuck)[0] == "WAITING: 6.1-new is to be tried"
@@ -111,7 +111,7 @@ def test_daemon_trouble_always_adds_to_do_line(made: Any, word: str) -> None:
     ]
 
 
-def test_verdict_shows_checking_again_during_verification() -> None:
+def test_verdict_row_indicates_that_checks_are_running_again() -> None:
     judged = trial(Phase.STEADY, judged=PROVEN)
     assert "verdict sound: 1 check passed" in status(state(judged))
     assert "verdict sound: 1 check passed; checking again" in status(state(judged, verifying=True))
@@ -156,7 +156,7 @@ def test_fleet_answer_about_an_earlier_candidate_is_ignored() -> None:
     ],
     ids=["kernel", "undo", "state of 0.3.0"],
 )
-def test_status_after_rollback_shows_stored_advice_or_fallback(
+def test_status_after_rollback_shows_stored_or_default_advice(
     advice: str | None, undo: str, end: list[str]
 ) -> None:
     found = state(trial(Phase.RECOVERED, condemned=condemned("r")))
@@ -194,13 +194,13 @@ def test_trial_status_with_all_checks_fits_80x24_console(failing: int) -> None:
         for place, name in enumerate(CheckName)
     }
     lines = render_blocks(
-        build_status_screen(ON_TRIAL, VerifyProgress(200, 600, checks)).blocks(), Style(80)
+        build_status_screen(ON_TRIAL, VerifyProgress(200, 600, checks)).to_blocks(), Style(80)
     )
     assert len(lines) < 24
     assert sum("FAIL " in line for line in lines) == failing
 
 
-def test_boot_without_trial_lists_only_pending_checks() -> None:
+def test_status_outside_a_trial_lists_only_pending_checks() -> None:
     progress = VerifyProgress(50, 600, {"links": ("pass", ""), "roles": ("fail", "r")})
     assert "verdict none yet; waiting for roles" in status(state(trial(Phase.STEADY)), progress)
 
@@ -221,7 +221,7 @@ def test_status_warns_if_known_good_entry_was_never_booted(
     assert [line for line in lines if line.startswith("kept entry")] == rows
 
 
-def test_stranded_node_running_failed_boot_set_advises_reboot() -> None:
+def test_status_advises_reboot_if_stranded_node_runs_failed_boot_set() -> None:
     stranded = state(trial(Phase.STRANDED, running=NEW, candidate=NEW, condemned=condemned()))
     assert stranded["meaning"] == "the known-good has not booted: this node needs a human"
     screen = " ".join(status(stranded))

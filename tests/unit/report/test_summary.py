@@ -55,7 +55,7 @@ HALF = HalfDone(name="libc6", architecture="amd64", state="unpacked")
         (Trial(), {}, "steady: what runs is not known, no verdict yet", FINE),
     ],
 )
-def test_each_state_has_expected_short_line_and_exit_code(
+def test_each_state_gives_expected_one_line_status_and_exit_code(
     made: Trial, other: dict[str, Any], line: str, level: int
 ) -> None:
     found = state(made, **other)

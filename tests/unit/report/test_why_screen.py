@@ -14,7 +14,7 @@ from trialboot.core.words import Phase
 from trialboot.writers.store import Delivered
 
 
-def test_why_reports_that_no_trial_has_run_yet() -> None:
+def test_why_screen_reports_that_no_trial_has_run_yet() -> None:
     assert "No trial has run on this host yet." in why(state(Trial()))
 
 
@@ -74,7 +74,7 @@ def test_long_timeline_shows_only_latest_events_unless_verbose() -> None:
     max_examples=60, suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large]
 )
 @given(st.from_type(Trial), st.from_type(Outlook), st.sampled_from(["observe", "armed"]))
-def test_every_screen_starts_with_uppercase_status_for_any_state(
+def test_every_screen_starts_with_uppercase_status_word_in_any_state(
     made: Trial, seen: Outlook, mode: str
 ) -> None:
     found = state(made, outlook=seen, mode=mode)

@@ -24,5 +24,5 @@ def look(host: Node) -> int:
     with suppress(TrialbootError):
         snapshot.work(host.host)
     with suppress(TrialbootError):
-        PackageRuns(host.host, BootId("b")).add_notes()
+        PackageRuns(host.host, BootId("b")).import_hook_notes()
     return code

@@ -329,7 +329,7 @@ class Node(Debian):
             firmware="/lib/firmware",
             modules=f"/lib/modules/{release}",
         )
-        boot_sets.keep_boot_set(self.host, running.boot_set, sources)
+        boot_sets.store_boot_set_in_vault(self.host, running.boot_set, sources)
         trial = Trial(known_good=running.boot_set, pinned=True, running=running)
         self.remember(trial)
         return trial

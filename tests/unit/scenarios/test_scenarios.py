@@ -665,7 +665,7 @@ pytestmark = REQUIREMENTS
 
 
 @pytest.mark.parametrize("name", STORIES)
-def test_next_output_and_exit_code_match_recorded_text(
+def test_next_command_matches_recorded_output_and_exit_code(
     name: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     host = STORIES[name](tmp_path)
@@ -705,5 +705,5 @@ def code_of(said: str) -> int:
     return 0 if boots.startswith("the same as this boot") or "the known-good" in boots else 1
 
 
-def test_recorded_text_files_match_the_set_of_scenarios() -> None:
+def test_scenarios_and_recorded_text_files_match_one_to_one() -> None:
     assert {path.stem for path in HERE.glob("*.txt")} == set(STORIES)

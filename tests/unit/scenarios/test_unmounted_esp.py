@@ -28,8 +28,8 @@ def test_directory_watches_start_without_error_if_esp_is_unmountable(tmp_path: P
     desk = Desk(_Path(tmp_path))
     for path in ("/boot/grub/grub.cfg", "/var/lib/trialboot/spool/1.ev"):
         desk.write(path, "")
-    SnapshotScheduler(desk.begins()).watch()
-    assert desk.publisher.trouble == ()
+    SnapshotScheduler(desk.begins()).watch_boot_and_package_files()
+    assert desk.publisher.trouble_lines == ()
 
 
 def test_running_boot_set_is_identified_if_esp_is_unmountable(tmp_path: Path) -> None:

@@ -27,7 +27,7 @@ from trialboot.core.trial.actions import Action, Keep, Repair
 from trialboot.core.trial.events import Damaged, Event, Judgement, KeepFailed, Seen
 from trialboot.core.trial.may_reboot import reboot_obstacles
 from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.outlook import Outlook, to_booted_event
+from trialboot.core.trial.outlook import Outlook, make_booted_event
 from trialboot.core.trial.requests import why_request_refused
 from trialboot.core.trial.values import Decision, Policy, Trial
 from trialboot.core.verify.judging import Sample
@@ -36,7 +36,7 @@ from trialboot.core.words import Said
 from trialboot.daemon import performing
 from trialboot.daemon.package_runs import PackageRuns
 from trialboot.daemon.requests import request_to_event
-from trialboot.features.fleet.rules.decision import entry_concerns_parts
+from trialboot.features.fleet.rules.decision import is_entry_about_change_parts
 from trialboot.features.fleet.rules.own_entry import ThisNode
 from trialboot.features.fleet.rules.poll import decide_entry_and_permission
 from trialboot.features.history.history_file import read_last_sound_boot_time
@@ -262,7 +262,7 @@ class Life(Node):
             fingerprint=trial.candidate.boot_set.fingerprint if trial.candidate else None,
             candidate=wanted,
             entries=tuple(
-                entry for entry in self.board.entries if entry_concerns_parts(entry, parts)
+                entry for entry in self.board.entries if is_entry_about_change_parts(entry, parts)
             ),
         )
 
@@ -270,7 +270,7 @@ class Life(Node):
 
     def start_daemon(self) -> None:
         """Start the daemon anew: it reads its record, and looks at the host."""
-        self.decision, self.outlook = store.load_decision(self.host), None
+        self.decision, self.outlook = store.load_or_recover_decision(self.host), None
         self._look()
 
     def write_packages(self) -> None:
@@ -296,7 +296,7 @@ class Life(Node):
             )
             self.write(note, text)
             self.date(note, int(now.timestamp()))
-        PackageRuns(self.host, self.boot).add_notes()
+        PackageRuns(self.host, self.boot).import_hook_notes()
         self.install_kernel(release)
         self.menu(release)
 
@@ -328,13 +328,13 @@ class Life(Node):
         self.outlook = seen
         at = seen.taken_at
         ends = store.load_boot_ends(self.host)
-        self.happens(replace(to_booted_event(seen), ends=ends.ends if ends else ()))
+        self.happens(replace(make_booted_event(seen), ends=ends.ends if ends else ()))
         if seen.damage:
             self.trouble = (f"known-good: it is not whole: {'; '.join(seen.damage)}",)
             self.happens(Damaged(at=at, why=seen.damage))
         self.happens(Seen(at=at, wanted=seen.wanted, once=seen.once))
         runs = PackageRuns(self.host, self.boot)
-        runs.reconcile(seen, at)
+        runs.reconcile_with_snapshot(seen, at)
         self.journal = runs.journal
         self.publish()
 
@@ -429,14 +429,14 @@ class Life(Node):
     def boot(self) -> BootId:
         return BootId((self.root / "proc/sys/kernel/random/boot_id").read_text().strip())
 
-    def save(self, decision: Decision) -> None:
+    def persist_decision(self, decision: Decision) -> None:
         store.save_decision(self.host, decision)
         self.decision = decision
 
-    def save_for_this_boot(self, decision: Decision) -> None:
+    def persist_decision_for_this_boot(self, decision: Decision) -> None:
         raise AssertionError(f"the disk of this node is never full: {decision}")
 
-    def pin(self, actions: Sequence[Action]) -> None:
+    def perform_pin_actions(self, actions: Sequence[Action]) -> None:
         assert self.decision.todo[: len(actions)] == tuple(actions)
         try:
             pin.work(self.host)

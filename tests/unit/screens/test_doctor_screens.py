@@ -118,7 +118,7 @@ def test_verbose_doctor_screen_matches_recorded_text() -> None:
 
 
 @pytest.mark.parametrize("name", HOSTS)
-def test_no_finding_is_printed_twice_and_verbose_omits_none(name: str) -> None:
+def test_each_finding_is_printed_at_most_once_and_always_in_verbose_mode(name: str) -> None:
     short, full = ("\n".join(screen(HOSTS[name], 999, verbose=each)) for each in (False, True))
     for row in diagnose(HOSTS[name]).rows:
         assert full.count(f"  {row.subject}: ") == 1

@@ -77,7 +77,7 @@ def test_disarm_removes_known_good_entry_despite_stale_menu_on_esp(tmp_path: Pat
     assert KNOWN_GOOD not in (tmp_path / CFG).read_text()
 
 
-def test_esp_stub_pointing_to_boot_grub_makes_next_boot_known_again(tmp_path: Path) -> None:
+def test_next_boot_becomes_known_once_esp_menu_redirects_to_main_menu(tmp_path: Path) -> None:
     node = frozen(tmp_path)
     lines = f"search.fs_uuid {UUID} root\nset prefix=($root)'/boot/grub'\n"
     node.write(ON_ESP, f"{lines}configfile $prefix/grub.cfg\n")

@@ -770,7 +770,7 @@ CLAIMS: Final[Mapping[str, Callable[[Life, Load, re.Match[str]], bool]]] = {
 """What the first line of `next` can claim, and whether GRUB's files make it true."""
 
 
-def test_next_now_shows_same_fleet_answer_as_the_daemon(root: Path) -> None:
+def test_next_command_shows_same_fleet_answer_with_and_without_now_option(root: Path) -> None:
     node = armed_while_another_node_tries_it(root)
     store.save(node.host, store.ASKED, node.asked())
     now, daemon = (run(node, command).splitlines()[1:] for command in ("next --now", "next"))
@@ -802,7 +802,7 @@ def test_no_screen_blames_kernel_for_possibly_shared_fault(make: Story, root: Pa
         assert blame not in said
 
 
-def test_why_lists_only_packages_changed_since_last_sound_boot(root: Path) -> None:
+def test_why_screen_lists_only_packages_changed_since_last_sound_boot(root: Path) -> None:
     node = steady_with_a_known_good(root)
     node.packages["runc"] = "1.1.5"
     node.upgrade(NEW)
@@ -818,7 +818,7 @@ def test_why_lists_only_packages_changed_since_last_sound_boot(root: Path) -> No
     assert "not rolled back: iptables 1.8.8-1\n" in said
 
 
-def test_why_hides_old_failure_reason_after_a_later_trial(root: Path) -> None:
+def test_why_screen_hides_old_failure_reason_after_a_later_trial(root: Path) -> None:
     node = recovered(root)
     assert "the kernel refused a program" in run(node, "why")
     assert json.loads(run(node, "why --json").partition("\n")[2])["failure"]["release"] == NEW
@@ -834,7 +834,7 @@ def test_why_hides_old_failure_reason_after_a_later_trial(root: Path) -> None:
     assert json.loads(run(node, "why --json").partition("\n")[2])["failure"] is None
 
 
-def test_why_still_shows_failure_cause_after_many_later_events(root: Path) -> None:
+def test_why_screen_still_shows_failure_cause_after_many_later_events(root: Path) -> None:
     node = recovered(root)
     for _ in range(MAX_MOMENTS):
         node.happens(Held(at=node.host.timestamp(), why="until Monday"))
@@ -853,5 +853,5 @@ def test_verify_as_non_root_returns_unsure_and_suggests_sudo(root: Path) -> None
     assert said.endswith("'sudo trialboot verify'\n[ends with 2]\n")
 
 
-def test_recorded_text_files_match_the_set_of_scenarios() -> None:
+def test_scenarios_and_recorded_text_files_match_one_to_one() -> None:
     assert {path.stem for path in HERE.glob("*.txt")} == {*STORIES, *VARIANTS}

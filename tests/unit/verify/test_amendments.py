@@ -56,7 +56,7 @@ def test_invalid_amendment_is_reported_with_line_number(
     assert str(told.value).startswith(f"{PATH}:2: {words}")
 
 
-def test_invalid_item_in_multiline_list_gets_its_own_line_number() -> None:
+def test_error_in_multiline_list_points_to_line_of_invalid_item() -> None:
     document = parse_document(b'add = [\n  "link: wg0",\n  "link",\n]\n')
     (mistake,) = parse_contract_amendments(document)[1]
     assert mistake.line == 3

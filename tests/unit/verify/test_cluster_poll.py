@@ -70,20 +70,24 @@ def reboot_into(host: Host, server: ApiServer, trial: Trial, last_delivery: str)
     store.save(host, store.API_SERVER, facts.ApiServer(address=server.url, answered=False))
 
 
-def test_sound_verdict_adds_node_ready_to_older_contract(host: Host) -> None:
+def test_sound_verdict_adds_node_readiness_to_older_contract(host: Host) -> None:
     assert not contract_store.load_newest_contract(host).node_ready
     assert verify(host).outcome is Outcome.SOUND
     assert contract_store.load_newest_contract(host).node_ready
 
 
-def test_verification_outside_a_trial_sends_three_requests(host: Host, server: ApiServer) -> None:
+def test_verification_outside_a_trial_sends_only_three_api_requests(
+    host: Host, server: ApiServer
+) -> None:
     verify(host)
     server.log.clear()
     assert verify(host).outcome is Outcome.SOUND
     assert [request.method for request in server.log] == ["GET"] * 3
 
 
-def test_no_request_is_sent_if_node_enabled_is_false(host: Host, server: ApiServer) -> None:
+def test_no_api_request_is_sent_if_node_integration_is_disabled(
+    host: Host, server: ApiServer
+) -> None:
     assert verify(host, replace(CONFIG, node=NodeConfig(enabled=False))).outcome is Outcome.SOUND
     assert not server.log
 
@@ -118,7 +122,7 @@ def failed(*faults: str) -> Trial:
         (Trial(), AHEAD, Outcome.SOUND),
     ],
 )
-def test_api_server_outage_fails_trial_only_if_reachable_at_shutdown(
+def test_api_outage_fails_trial_only_if_server_was_reachable_before_reboot(
     host: Host, server: ApiServer, trial: Trial, last_delivery: str, outcome: Outcome
 ) -> None:
     verify(host)
@@ -128,7 +132,7 @@ def test_api_server_outage_fails_trial_only_if_reachable_at_shutdown(
     assert (verdict.outcome, verdict.elsewhere) == (outcome, outcome is Outcome.WORSE)
 
 
-def test_successful_poll_counts_as_api_server_reachable(host: Host, server: ApiServer) -> None:
+def test_trial_is_sound_if_api_server_poll_succeeds(host: Host, server: ApiServer) -> None:
     reboot_into(host, server, Trial(phase=Phase.TRIAL), AHEAD)
     assert verify(host).outcome is Outcome.SOUND
 

@@ -36,7 +36,7 @@ def put(host: Host, script: str | bytes, name: str = "10-a", level: str = REQUIR
 
 def run(host: Host, seconds: float = 20.0) -> tuple[OperatorCheck, ...]:
     config = Config(verify=VerifyConfig(check_seconds=seconds))
-    return operator_checks.run_checks(host, config, list_check_programs(host))
+    return operator_checks.run_operator_checks(host, config, list_check_programs(host))
 
 
 @pytest.mark.parametrize(
@@ -63,7 +63,7 @@ def run(host: Host, seconds: float = 20.0) -> tuple[OperatorCheck, ...]:
         ),
     ],
 )
-def test_check_exit_status_and_output_give_answer_and_reason(
+def test_check_answer_and_reason_come_from_exit_status_and_output(
     host: Host, script: str | bytes, answer: CheckAnswer, why: str
 ) -> None:
     put(host, script)
@@ -129,7 +129,7 @@ def test_checks_share_a_total_time_limit(host: Host) -> None:
 def test_check_results_are_returned_and_stored_with_mode_600(host: Host) -> None:
     put(host, "echo away; exit 2")
     put(host, "echo poor; exit 2", "10-b", WANTED)
-    found = operator_checks.run_checks_in_service(host)
+    found = operator_checks.run_checks_via_systemd_service(host)
     assert isinstance(found, tuple)
     check = combine_operator_checks(found)
     assert check.reasons == ("required.d/10-a said «away» (exit 2)",)
@@ -144,7 +144,9 @@ def test_no_service_is_started_without_operator_checks(tmp_path: Path) -> None:
         raise AssertionError
 
     assert (
-        operator_checks.run_checks_in_service(Host(root=tmp_path, call=never, run_check=never))
+        operator_checks.run_checks_via_systemd_service(
+            Host(root=tmp_path, call=never, run_check=never)
+        )
         is None
     )
 
@@ -153,7 +155,7 @@ def test_unreadable_checks_directory_gives_unknown(tmp_path: Path) -> None:
     place = tmp_path / "etc/trialboot/checks.d"
     place.mkdir(parents=True)
     (place / "required.d").touch()
-    found = operator_checks.run_checks_in_service(Host(root=tmp_path))
+    found = operator_checks.run_checks_via_systemd_service(Host(root=tmp_path))
     assert found == Unknown("/etc/trialboot/checks.d/required.d: Not a directory")
 
 

@@ -39,7 +39,7 @@ def host_that_reaches(root: Path, *, in_time: bool = True) -> Host:
     return host
 
 
-def test_reach_service_returns_results_from_pod_network_namespace(tmp_path: Path) -> None:
+def test_probe_service_returns_results_from_pod_network_namespace(tmp_path: Path) -> None:
     host = host_that_reaches(tmp_path)
     found = probe_from_namespace(
         host, Namespace(77, own_namespace_inode(host)), DOOR, [GATEWAY, GATEWAY], 1.0
@@ -50,7 +50,7 @@ def test_reach_service_returns_results_from_pod_network_namespace(tmp_path: Path
     )
 
 
-def test_reach_service_exiting_without_result_gives_unknown(tmp_path: Path) -> None:
+def test_result_is_unknown_if_probe_service_exits_without_one(tmp_path: Path) -> None:
     host = host_that_reaches(tmp_path, in_time=False)
     found = probe_from_namespace(
         host, Namespace(77, own_namespace_inode(host)), DOOR, [GATEWAY], 1.0
@@ -58,7 +58,7 @@ def test_reach_service_exiting_without_result_gives_unknown(tmp_path: Path) -> N
     assert found == Unknown("trialboot-reach@77.service: no result, it ended with «exit-code»")
 
 
-def test_reach_worker_refuses_without_request_or_in_wrong_namespace(tmp_path: Path) -> None:
+def test_probe_worker_fails_without_request_or_in_wrong_namespace(tmp_path: Path) -> None:
     host = host_that_reaches(tmp_path, in_time=False)
     with pytest.raises(HostError, match="nothing is asked"):
         probe_requested_addresses(host, BytesIO())

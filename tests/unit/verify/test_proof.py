@@ -30,27 +30,33 @@ def refuse(*words: Any, **_: Any) -> Any:
 def test_nothing_is_sent_if_pings_are_disabled(tmp_path: Path) -> None:
     (tmp_path / "run/systemd/system").mkdir(parents=True)
     silent = Config(prove=ProveConfig(pings=False))
-    assert proving.run_proof_in_service(Host(root=tmp_path), silent, PingOrder()) is None
+    assert proving.run_proof_via_systemd_service(Host(root=tmp_path), silent, PingOrder()) is None
 
 
 def test_no_pings_are_sent_without_systemd(tmp_path: Path) -> None:
-    assert proving.run_proof_in_service(Host(root=tmp_path), Config(), PingOrder()) is None
+    assert (
+        proving.run_proof_via_systemd_service(Host(root=tmp_path), Config(), PingOrder()) is None
+    )
 
 
 def test_active_proof_result_is_unknown_if_its_service_cannot_start(tmp_path: Path) -> None:
     (tmp_path / "run/systemd/system").mkdir(parents=True)
-    found = proving.run_proof_in_service(Host(root=tmp_path, call=refuse), ASKED, PingOrder())
+    found = proving.run_proof_via_systemd_service(
+        Host(root=tmp_path, call=refuse), ASKED, PingOrder()
+    )
     assert found == Unknown("StartUnit trialboot-prove.service: no")
 
 
-def test_failure_to_start_default_pings_does_not_fail_proof_check(tmp_path: Path) -> None:
+def test_proof_check_does_not_fail_if_ping_service_cannot_start(tmp_path: Path) -> None:
     (tmp_path / "run/systemd/system").mkdir(parents=True)
-    found = proving.run_proof_in_service(Host(root=tmp_path, call=refuse), Config(), PingOrder())
+    found = proving.run_proof_via_systemd_service(
+        Host(root=tmp_path, call=refuse), Config(), PingOrder()
+    )
     assert found == Proof(pods=(), untried="StartUnit trialboot-prove.service: no")
     assert check_active_proof(found, ("gateway",)).answer is CheckAnswer.PASS
 
 
-def test_reached_targets_are_stored_and_survive_an_empty_proof(tmp_path: Path) -> None:
+def test_stored_reached_targets_are_not_erased_by_proof_without_pods(tmp_path: Path) -> None:
     host = Host(root=tmp_path)
     assert proving.load_reached_targets(host) is None
     proving.store_reached_targets(host, PROOF)

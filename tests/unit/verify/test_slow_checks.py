@@ -129,7 +129,7 @@ def test_skipped_pings_and_proofs_are_reported_with_reason(
         (ProveConfig(pings=False), "all of «prove» is off"),
     ],
 )
-def test_disabled_proof_passes_as_idle_with_reason(
+def test_disabled_proof_check_passes_and_reports_why_it_is_idle(
     tmp_path: Path, asked: ProveConfig, why: str
 ) -> None:
     off = proof_of(SlowChecks(Host(root=tmp_path), Config(prove=asked)))
@@ -200,7 +200,7 @@ def test_dns_failure_is_cleared_once_service_has_no_backends(tmp_path: Path) -> 
     assert (check.answer, check.broken) == (CheckAnswer.PASS, ())
 
 
-def test_api_service_failure_becomes_no_verdict_if_api_server_is_down(tmp_path: Path) -> None:
+def test_failed_api_ping_becomes_no_verdict_if_api_server_is_down(tmp_path: Path) -> None:
     slow_checks = SlowChecks(host_with_services(tmp_path, (silent(API), DNS), ()), Config())
     assert slow_checks.run_if_due((), CLUSTER)[1].answer is CheckAnswer.FAIL
     undecided = Check(name="cluster", answer=CheckAnswer.NO_VERDICT, reasons=("away",))
@@ -208,7 +208,9 @@ def test_api_service_failure_becomes_no_verdict_if_api_server_is_down(tmp_path: 
 
 
 @pytest.mark.parametrize("broken", [DNS_SUBJECT, "tunnel of another node over IPv4"])
-def test_ignored_or_obsolete_failure_is_not_carried_over(tmp_path: Path, broken: str) -> None:
+def test_earlier_proof_failure_is_dropped_if_now_ignored_or_obsolete(
+    tmp_path: Path, broken: str
+) -> None:
     host = host_with_services(tmp_path, (API,))
     write(tmp_path, "/etc/trialboot/contract.toml", 'ignore = ["reach: cluster DNS*"]')
     failed = Check(name="proof", answer=CheckAnswer.FAIL, broken=(broken,))

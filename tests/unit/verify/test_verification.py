@@ -82,7 +82,7 @@ def test_contract_is_learned_from_sound_boot(host: Host) -> None:
     assert learning.load_newest_contract(host) == learned
 
 
-def test_pod_still_being_created_is_left_out_of_contract(host: Host) -> None:
+def test_pod_under_creation_is_excluded_from_contract(host: Host) -> None:
     links = NETWORK.links
     assert not isinstance(links, Unknown)
     making = links[-1].name
@@ -142,7 +142,7 @@ def test_corrupt_contract_file_is_not_overwritten_by_learning(
 
 
 @pytest.mark.parametrize("content", [None, "", "{", '{"format": 2, "value": []}'])
-def test_lost_contract_is_read_and_restored_from_backup_copy(
+def test_lost_contract_is_restored_from_backup_copy(
     tmp_path: Path, host: Host, content: str | None
 ) -> None:
     learned = learning.learn_and_store_contract(host, judgement(), SEEN)
@@ -166,14 +166,14 @@ def test_forgotten_contract_is_not_restored_from_backup_copy(host: Host) -> None
 # --- what is lost -------------------------------------------------------------------------------
 
 
-def test_unrecoverable_contract_is_reported_until_contract_forget(
+def test_unrecoverable_contract_is_reported_until_operator_runs_forget(
     tmp_path: Path, host: Host
 ) -> None:
     learning.learn_and_store_contract(host, judgement(), SEEN)
     for name in ("contracts.json", "copies/contracts.json"):
         (tmp_path / "var/lib/trialboot" / name).write_text("{")
     learning.repair_contract_records(host)
-    (told,) = record_repair.read_record_loss_messages(host)
+    (told,) = record_repair.read_lost_record_messages(host)
     assert "is lost, and there is no copy (/var/lib/trialboot/contracts.json: " in told
     for command in ("bless REASON", "roll-back REASON", "contract --forget"):
         assert f"«trialboot {command}»" in told
@@ -181,7 +181,7 @@ def test_unrecoverable_contract_is_reported_until_contract_forget(
         host, judgement(), SEEN
     ) == learning.load_newest_contract(host)
     standalone.contract_command(host, as_json=False, forget=True)
-    assert record_repair.read_record_loss_messages(host) == ()
+    assert record_repair.read_lost_record_messages(host) == ()
 
 
 def test_backup_copy_is_used_if_contract_cannot_be_restored(tmp_path: Path, host: Host) -> None:
@@ -200,11 +200,11 @@ def ask(
 ) -> dict[str, Check]:
     config = Config(verify=VerifyConfig(**verify))  # type: ignore[arg-type]  # a table of any keys
     promise = verification.Baseline(contract=known, amendments=Amendments())
-    checks, _ = verification.run_sample_checks(host.host, config, promise, observation(network))
+    checks, _ = verification.run_checks_on_sample(host.host, config, promise, observation(network))
     return {check.name: check for check in checks}
 
 
-def test_runs_with_and_without_contract_cover_all_fast_checks(tmp_path: Path) -> None:
+def test_all_fast_checks_are_run_either_with_or_without_a_contract(tmp_path: Path) -> None:
     host = debian(tmp_path)
     compared, first = ask(host, contract()), ask(host, None)
     slow = {CheckName.OPERATOR, CheckName.PROOF}
@@ -223,7 +223,7 @@ def test_cluster_check_has_no_verdict_before_first_api_request(host: Host) -> No
     promise = verification.Baseline(
         contract=contract(), amendments=Amendments(), asks_cluster=True
     )
-    checks, _ = verification.run_sample_checks(host, Config(), promise, SEEN)
+    checks, _ = verification.run_checks_on_sample(host, Config(), promise, SEEN)
     cluster = next(check for check in checks if check.name == "cluster")
     assert cluster.answer is CheckAnswer.NO_VERDICT
     assert cluster.reasons[0].endswith("nobody has asked it yet")
@@ -261,7 +261,7 @@ WAITS: Final = Check(name="pods", answer=CheckAnswer.NO_VERDICT, waits=True)
         ((PASSES, Check(name="links", answer=CheckAnswer.FAIL)), False),
     ],
 )
-def test_slow_checks_run_only_once_other_checks_pass_or_wait(
+def test_slow_checks_run_only_if_all_other_checks_pass_or_are_waiting(
     host: Host, others: tuple[Check, ...], *, asked: bool
 ) -> None:
     slow_checks = SlowChecks(host, Config())
@@ -310,13 +310,13 @@ def test_no_contract_is_learned_if_node_readiness_record_is_corrupt(
     assert learned.why.startswith("it is not known whether this node is Ready: ")
 
 
-def test_trial_requires_cluster_check_if_delivery_record_is_corrupt(
+def test_trial_includes_cluster_check_if_delivered_state_is_corrupt(
     tmp_path: Path, host: Host
 ) -> None:
     store.save_decision(host, Decision(trial=Trial(phase=Phase.TRIAL)))
-    assert not verification.read_baseline(host, Config()).asks_cluster
+    assert not verification.read_verification_baseline(host, Config()).asks_cluster
     (tmp_path / "var/lib/trialboot/delivered.json").write_text("{")
-    assert verification.read_baseline(host, Config()).asks_cluster
+    assert verification.read_verification_baseline(host, Config()).asks_cluster
 
 
 @pytest.mark.parametrize(("age", "learns"), [(299.0, False), (300.0, True)])
@@ -348,7 +348,7 @@ def test_missing_contract_reason_is_not_stored_without_pod_network(host: Host) -
 
 
 @pytest.mark.parametrize(("phase", "judged"), [(Phase.TRIAL, False), (Phase.CONDEMNED, True)])
-def test_missing_contract_blocks_verdict_on_candidate_but_not_known_good(
+def test_missing_contract_prevents_verdict_only_for_a_candidate(
     host: Host, phase: Phase, *, judged: bool
 ) -> None:
     promise = verification.Baseline(
@@ -356,12 +356,12 @@ def test_missing_contract_blocks_verdict_on_candidate_but_not_known_good(
     )
     agent = Agent(name="kubelet", age=60.0, restarts=0, image="")
     seen = observation(cni=Cni(configuration=None, agents=(agent,)))
-    (first, *_), _ = verification.run_sample_checks(host, Config(), promise, seen)
+    (first, *_), _ = verification.run_checks_on_sample(host, Config(), promise, seen)
     assert (first.name == "healthy") is judged
     if not judged:
         assert first.answer is CheckAnswer.NO_VERDICT
         assert first.reasons[0].startswith("nothing was learned before this trial")
-    without_pods, _ = verification.run_sample_checks(host, Config(), promise, SEEN)
+    without_pods, _ = verification.run_checks_on_sample(host, Config(), promise, SEEN)
     assert without_pods[0].name == "healthy"
 
 
@@ -505,7 +505,7 @@ def test_network_that_comes_up_late_still_gets_sound_verdict(tmp_path: Path) -> 
 
 
 @pytest.mark.host
-def test_new_node_without_default_route_is_unsure_at_deadline(tmp_path: Path) -> None:
+def test_new_node_without_default_route_gets_unsure_verdict_at_deadline(tmp_path: Path) -> None:
     found, clock = watching(tmp_path, lambda watched: (watched.judge(), watched.clock), "")
     assert found.verdict.outcome is Outcome.UNSURE
     assert found.verdict.reasons == (NO_WAY_OUT,)
@@ -547,7 +547,7 @@ def test_losing_learned_default_route_gives_worse_verdict_at_deadline(tmp_path: 
         (Phase.TRIAL, "", Outcome.WORSE),
     ],
 )
-def test_changed_cni_is_accepted_only_outside_trial_and_with_pinned_routes(
+def test_cni_change_is_accepted_only_outside_trial_if_no_pinned_route_is_lost(
     tmp_path: Path, phase: Phase, pinned: str, outcome: Outcome
 ) -> None:
     configuration = tmp_path / "etc/cni/net.d/10-a.conflist"
@@ -573,7 +573,7 @@ def test_changed_cni_is_accepted_only_outside_trial_and_with_pinned_routes(
 
 
 @pytest.mark.host
-def test_invalid_config_gives_no_sound_verdict_but_still_detects_worse(tmp_path: Path) -> None:
+def test_verdict_can_be_worse_but_never_sound_with_invalid_config(tmp_path: Path) -> None:
     def flow(watched: Watched) -> Verdict:
         worked(watched.host)
         configuration = tmp_path / PATH.lstrip("/")
@@ -604,7 +604,7 @@ def test_broken_network_is_never_sound_even_if_contract_is_lost(tmp_path: Path) 
             found.append(
                 (
                     verdict,
-                    record_repair.read_record_loss_messages(host),
+                    record_repair.read_lost_record_messages(host),
                     learning.load_contracts(host) == learned,
                 )
             )
@@ -621,7 +621,9 @@ def test_broken_network_is_never_sound_even_if_contract_is_lost(tmp_path: Path) 
 
 
 @pytest.mark.host
-def test_deleting_failed_pod_leaves_verdict_unsure_until_a_pod_passes(tmp_path: Path) -> None:
+def test_verdict_is_unsure_after_failed_pod_is_deleted_until_new_pod_passes(
+    tmp_path: Path,
+) -> None:
     def flow(watched: Watched) -> list[Verdict]:
         watched.learn()
         found = []
@@ -745,7 +747,7 @@ def test_unreadable_contract_gives_unsure_verdict_in_any_phase(
 
 
 @pytest.mark.host
-def test_corrupt_decision_and_contract_give_unsure_and_decision_is_kept(
+def test_corrupt_decision_and_contract_files_give_unsure_verdict(
     tmp_path: Path,
 ) -> None:
     decision = tmp_path / "var/lib/trialboot/decision.json"

@@ -17,7 +17,7 @@ from trialboot.workers import drill
 from trialboot.writers import failing
 
 
-def test_panic_drill_is_recorded_first_and_triggered_only_once(
+def test_panic_drill_is_recorded_before_it_is_triggered_and_runs_only_once(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     made = make(tmp_path, Failure.PANIC)
@@ -54,11 +54,11 @@ def test_hang_drill_freezes_nothing_if_systemd_cannot_be_frozen(tmp_path: Path) 
     made = make(tmp_path, Failure.HANG)
     made.node.write("/sys/fs/cgroup/init.scope/cgroup.events", "populated 1\nfrozen 0\n")
     with pytest.raises(HostError, match="systemd did not stop"):
-        failing.stop_all_processes(made.host)
+        failing.freeze_all_processes(made.host)
     assert {made.text(f"sys/fs/cgroup/{name}/cgroup.freeze") for name in GROUPS} == {"0"}
     (tmp_path / "sys/fs/cgroup/init.scope/cgroup.freeze").unlink()
     with pytest.raises(HostError, match="cannot freeze"):
-        failing.stop_all_processes(made.host)
+        failing.freeze_all_processes(made.host)
 
 
 def test_network_drill_unbinds_drivers_of_all_physical_nics(tmp_path: Path) -> None:
@@ -109,7 +109,7 @@ def test_hang_drill_is_skipped_without_active_systemd_watchdog(
 
 
 @pytest.mark.parametrize("damage", ["another entry", "the known-good", "its files", "the record"])
-def test_drill_is_skipped_on_wrong_entry_damaged_known_good_or_bad_record(
+def test_drill_is_skipped_if_wrong_entry_runs_or_rollback_data_is_damaged(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], damage: str
 ) -> None:
     made = make(tmp_path, Failure.PANIC)
@@ -131,7 +131,7 @@ def test_drill_is_skipped_on_wrong_entry_damaged_known_good_or_bad_record(
     assert made.failed_at() == ""
 
 
-def test_drill_order_file_exists_only_while_drill_is_pending(tmp_path: Path) -> None:
+def test_drill_request_file_exists_only_while_drill_is_pending(tmp_path: Path) -> None:
     made = make(tmp_path, Failure.PANIC)
     path = tmp_path / order.ORDER.lstrip("/")
     failed = json.loads(path.read_text())

@@ -26,7 +26,7 @@ def test_hang_drill_waits_for_late_loading_watchdog_driver(tmp_path):
     assert made.text("sys/fs/cgroup/init.scope/cgroup.freeze") == "1"
 
 
-def test_drill_is_skipped_if_running_kernel_is_unreadable(tmp_path, capsys):
+def test_drill_is_skipped_if_running_kernel_cannot_be_identified(tmp_path, capsys):
     made = make(tmp_path, Failure.PANIC)
     made.node.write("/proc/version", "odd")
     drill.work(made.host)

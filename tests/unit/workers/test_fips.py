@@ -88,7 +88,7 @@ def test_arming_is_refused_until_the_hmac_is_intact(machine: Machine, file: str)
     assert fips_refusals(machine) == []
 
 
-def test_missing_hmac_is_no_obstacle_if_initrd_skips_fips_check(machine: Machine) -> None:
+def test_missing_hmac_does_not_block_arming_if_initrd_skips_fips_check(machine: Machine) -> None:
     assert fips_refusals(machine) == []
     write(machine.host.root, CHECKER, "")
     assert fips_refusals(machine, "fips=1 rd.fips.skipkernel") == []
@@ -96,13 +96,13 @@ def test_missing_hmac_is_no_obstacle_if_initrd_skips_fips_check(machine: Machine
     assert fips_refusals(machine) == []
 
 
-def test_broken_hmac_is_no_obstacle_once_the_kernel_is_kept(machine: Machine) -> None:
+def test_broken_host_hmac_does_not_block_arming_once_kernel_is_in_vault(machine: Machine) -> None:
     with_fips(machine, BESIDE).pin()
     write(machine.host.root, BESIDE, "")
     assert fips_refusals(machine) == []
 
 
-def test_keep_fails_if_required_hmac_is_missing(machine: Machine) -> None:
+def test_storing_boot_set_fails_if_required_hmac_is_missing(machine: Machine) -> None:
     write(machine.host.root, CHECKER, "")
     with pytest.raises(VaultError, match="would halt in FIPS mode"):
         with_fips(machine).pin()
@@ -117,7 +117,7 @@ def test_kept_kernel_passes_dracut_fips_hmac_check(machine: Machine, file: str) 
 
 
 @pytest.mark.parametrize(("word", "files"), [("fips=0", [BESIDE]), ("fips=1", [])])
-def test_no_hmac_is_kept_if_fips_is_off_or_host_has_none(
+def test_hmac_is_not_stored_if_fips_is_off_or_host_has_no_hmac_file(
     machine: Machine, word: str, files: list[str]
 ) -> None:
     machine = with_fips(machine, *files, word=word)
@@ -126,7 +126,7 @@ def test_no_hmac_is_kept_if_fips_is_off_or_host_has_none(
     assert not kept_hmac(machine).exists()
 
 
-def test_hmac_file_without_file_name_is_copied_unchanged(machine: Machine) -> None:
+def test_hmac_file_containing_only_a_hash_is_copied_unchanged(machine: Machine) -> None:
     write(machine.host.root, BESIDE, f"{'a' * 64}\n")
     machine = with_fips(machine)
     machine.pin()
@@ -141,7 +141,7 @@ def test_boot_set_with_a_broken_hmac_is_not_kept(machine: Machine, text: str) ->
     assert boot_sets.list_kept_fingerprints(machine.host) == ()
 
 
-def test_corrupt_kept_hmac_is_detected_and_repaired_without_kernel_package(
+def test_corrupt_hmac_in_vault_is_repaired_without_kernel_package(
     machine: Machine,
 ) -> None:
     machine = with_fips(machine, BESIDE, IN_TREE)
@@ -184,9 +184,9 @@ def test_fips_with_systemd_boot_and_dracut_is_refused(tmp_path: Path) -> None:
     machine = with_fips(systemd_boot(tmp_path))
     write(tmp_path, "/proc/cmdline", "ro fips=1\n")
     loader = machine.loader
-    assert "FIPS" not in " ".join(loader.protection(loader.state()).reasons)
+    assert "FIPS" not in " ".join(loader.assess_host_protection(loader.state()).reasons)
     write(tmp_path, "/usr/bin/dracut", "")
-    assert "FIPS" in " ".join(loader.protection(loader.state()).reasons)
+    assert "FIPS" in " ".join(loader.assess_host_protection(loader.state()).reasons)
     with pytest.raises(LoaderError, match="FIPS"):
         machine.pin()
     assert not machine.entry.exists()

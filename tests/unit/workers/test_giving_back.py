@@ -74,7 +74,7 @@ def test_boot_loader_is_restored_even_with_unparsable_menu(
 
 
 @every_unknown
-def test_uninstall_keeps_one_shot_set_by_someone_else(
+def test_uninstall_preserves_one_shot_not_set_by_trialboot(
     tmp_path: Path, path: str, text: str
 ) -> None:
     node = held_node(tmp_path, path, text)
@@ -131,5 +131,5 @@ def test_bls_known_good_entry_is_removed_even_with_unparsable_menu(tmp_path: Pat
         assert not entry.exists()
 
 
-def test_loader_to_restore_is_unknown_on_host_without_boot_loader(tmp_path: Path) -> None:
+def test_loader_lookup_for_unpinning_gives_unknown_without_boot_loader(tmp_path: Path) -> None:
     assert isinstance(find_loader_to_unpin(Host(root=tmp_path), Unknown("")), Unknown)

@@ -15,24 +15,24 @@ from trialboot.core.trial.values import Choice
 from trialboot.host.hashes import file_sha256, hash_tree
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.systemd_boot import SystemdBoot
-from trialboot.workers.keeping import keep_entry_boot_set, repair_kept_boot_set
+from trialboot.workers.keeping import repair_kept_boot_set, store_entry_boot_set_in_vault
 from trialboot.writers import store
 from trialboot.writers.vault import boot_sets, parts
 
 
-def test_device_tree_of_the_entry_is_kept(node):
+def test_device_tree_of_boot_entry_is_stored_in_vault(node):
     tree = node.write("/boot/board.dtb", "tree")
     menu = node.host.read_text("/boot/grub/grub.cfg")
     node.write("/boot/grub/grub.cfg", menu.replace("initrd\t", "devicetree /board.dtb\ninitrd\t"))
     boot_set = replace(node.boot_set(), devicetree=file_sha256(tree))
-    keep_entry_boot_set(
+    store_entry_boot_set_in_vault(
         node.host, Grub(node.host), Choice(entry=EntryId(OLD), boot_set=boot_set), {}
     )
     kept = parts.boot_files(node.host, boot_set.fingerprint)
     assert node.host.read_text(kept.devicetree) == "tree"
 
 
-def test_uki_is_kept_despite_leftover_unpacked_files(tmp_path):
+def test_uki_is_stored_in_vault_despite_leftover_unpacked_files(tmp_path):
     made = controlled_systemd_boot(tmp_path)
     image = image_parts(linux=b"kernel", initrd=b"initrd", cmdline=b"ro\0", osrel=b"ID=debian\n")
     made.write("/boot/efi/EFI/Linux/a.efi", image)
@@ -45,15 +45,17 @@ def test_uki_is_kept_despite_leftover_unpacked_files(tmp_path):
         firmware=hash_file_tree(hash_tree(tmp_path / "lib/firmware")),
         command_line="ro",
     )
-    keep_entry_boot_set(
+    store_entry_boot_set_in_vault(
         made.host, SystemdBoot(made.host), Choice(entry=EntryId("a.efi"), boot_set=boot_set), {}
     )
     assert boot_sets.list_kept_fingerprints(made.host) == (boot_set.fingerprint,)
 
 
-def test_boot_set_is_rebuilt_from_vault_files_and_hashes_are_cached(node):
+def test_repair_rebuilds_boot_set_from_vault_files_and_caches_hashes(node):
     boot_set, grub, cache = node.boot_set(), Grub(node.host), {}
-    keep_entry_boot_set(node.host, grub, Choice(entry=EntryId(OLD), boot_set=boot_set), {})
+    store_entry_boot_set_in_vault(
+        node.host, grub, Choice(entry=EntryId(OLD), boot_set=boot_set), {}
+    )
     (parts.kept_boot_files_folder(node.host, boot_set.fingerprint) / parts.SECOND).unlink()
     for kernel in (node.root / "boot").glob("vmlinuz-*"):
         kernel.unlink()
@@ -64,10 +66,10 @@ def test_boot_set_is_rebuilt_from_vault_files_and_hashes_are_cached(node):
 
 def test_boot_set_is_evicted_only_on_out_of_space_error(node):
     other, changed = node.boot_set("6.12.117-amd64"), node.boot_set()
-    boot_sets.keep_boot_set(node.host, other, node.sources(other.release))
+    boot_sets.store_boot_set_in_vault(node.host, other, node.sources(other.release))
     node.write(f"/boot/vmlinuz-{changed.release}", "replaced after the snapshot")
     with pytest.raises(VaultError, match="it changed"):
-        keep_entry_boot_set(
+        store_entry_boot_set_in_vault(
             node.host, Grub(node.host), Choice(entry=EntryId(OLD), boot_set=changed), {}
         )
     assert boot_sets.list_kept_fingerprints(node.host) == (other.fingerprint,)

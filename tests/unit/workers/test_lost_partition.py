@@ -19,7 +19,10 @@ from trialboot.core.trial.values import Decision
 from trialboot.core.words import Phase
 from trialboot.loaders.one_shots.efi_variable import set_systemd_boot_variable
 from trialboot.nextboot.boot_marks import MARKS, read_boot_prediction
-from trialboot.nextboot.way_back import boot_partitions, unmounted_boot_partition
+from trialboot.nextboot.way_back import (
+    find_unmounted_boot_partition,
+    list_boot_partition_mount_points,
+)
 from trialboot.workers import snapshot, standstill, take_turn
 from trialboot.writers import store
 from trialboot.writers.vault import parts
@@ -102,7 +105,7 @@ def test_stalled_candidate_without_boot_partition_is_rebooted_only_once(node, ca
     assert "this may not be the first boot since" in capsys.readouterr().out
 
 
-def test_shutdown_without_boot_partition_keeps_earlier_boot_prediction(node, capsys):
+def test_shutdown_without_boot_partition_preserves_earlier_boot_prediction(node, capsys):
     node.decide("secure")
     before = read_boot_prediction(node.host, BootId("next"))
     take_turn.work(node.host)
@@ -205,21 +208,21 @@ def test_rollback_proceeds_if_efivarfs_is_unavailable(tmp_path):
 def test_boot_menu_and_vault_may_be_on_separate_partitions(tmp_path):
     """With UEFI, RHEL 8 has it on the ESP."""
     node = armed(machines.fedora, tmp_path)
-    assert boot_partitions(node.host) == ("/boot",)
+    assert list_boot_partition_mount_points(node.host) == ("/boot",)
     (tmp_path / "boot/efi/EFI/redhat").mkdir(parents=True)
     (tmp_path / "boot/grub2/grub.cfg").rename(tmp_path / "boot/efi/EFI/redhat/grub.cfg")
     (tmp_path / "etc/grub2-efi.cfg").symlink_to("../boot/efi/EFI/redhat/grub.cfg")
-    assert boot_partitions(node.host) == ("/boot", "/boot/efi")
+    assert list_boot_partition_mount_points(node.host) == ("/boot", "/boot/efi")
 
 
-def test_failed_automount_counts_as_lost_partition(tmp_path):
+def test_partition_is_reported_as_unmounted_if_its_automount_fails(tmp_path):
     node = armed(machines.systemd_boot, tmp_path)
     take_turn.work(node.host)
     start(node, "boot/efi")
     mounts = (tmp_path / MOUNTS[1:]).read_text()
     write(tmp_path, MOUNTS, f"{mounts}30 22 0:30 / /boot/efi rw - autofs systemd-1 rw\n")
-    assert unmounted_boot_partition(node.host) == "/boot/efi"
+    assert find_unmounted_boot_partition(node.host) == "/boot/efi"
     write(tmp_path, MOUNTS, "")
-    assert unmounted_boot_partition(node.host) == "", (
+    assert find_unmounted_boot_partition(node.host) == "", (
         "where no mounts can be read nothing is known"
     )

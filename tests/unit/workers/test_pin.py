@@ -96,7 +96,7 @@ class Recorder:
     def remove(self) -> None:
         self.done.append(("remove",))
 
-    def protection(self) -> Protection:
+    def assess_host_protection(self) -> Protection:
         return Protection(level=Level.FULL)
 
 
@@ -112,7 +112,7 @@ def keep(node: Node) -> Keep:
     return Keep(node.boot_set(), EntryId(OLD))
 
 
-def test_keep_stores_files_in_vault_and_can_be_repeated_without_menu(
+def test_keep_action_stores_files_in_vault_and_needs_no_menu_when_repeated(
     node: Node,
 ) -> None:
     wanted = keep(node)
@@ -123,7 +123,7 @@ def test_keep_stores_files_in_vault_and_can_be_repeated_without_menu(
         (node.root / "boot/grub/grub.cfg").unlink(missing_ok=True)
 
 
-def test_keep_fails_if_existing_vault_copy_is_damaged(node: Node) -> None:
+def test_keep_action_fails_if_existing_vault_copy_is_damaged(node: Node) -> None:
     wanted = keep(node)
     perform(node, wanted)
     kept = node.root / "boot/trialboot" / wanted.boot_set.fingerprint / "vmlinuz"
@@ -132,7 +132,7 @@ def test_keep_fails_if_existing_vault_copy_is_damaged(node: Node) -> None:
         perform(node, wanted)
 
 
-def test_keep_fails_if_initrd_changed_since_snapshot(node: Node) -> None:
+def test_keep_action_fails_if_initrd_changed_since_snapshot(node: Node) -> None:
     wanted = keep(node)
     node.write("/boot/initrd.img-6.1.0-56-amd64", "rebuilt")
     with pytest.raises(VaultError, match=r"initrd\.img is not what the boot set"):
@@ -140,12 +140,12 @@ def test_keep_fails_if_initrd_changed_since_snapshot(node: Node) -> None:
     assert boot_sets.list_kept_fingerprints(node.host) == ()
 
 
-def test_keep_fails_naming_the_entry_if_menu_entry_is_missing(node: Node) -> None:
+def test_keep_action_fails_with_entry_name_if_menu_entry_is_missing(node: Node) -> None:
     with pytest.raises(VaultError, match="has no entry «gone» any more: nothing to keep"):
         perform(node, Keep(node.boot_set(), EntryId("gone")))
 
 
-def test_keep_fails_if_kernel_file_is_missing(node: Node) -> None:
+def test_keep_action_fails_if_kernel_file_is_missing(node: Node) -> None:
     wanted = keep(node)
     (node.root / "boot/vmlinuz-6.1.0-56-amd64").unlink()
     with pytest.raises(VaultError, match="neither below /boot nor below /"):
@@ -168,7 +168,7 @@ def test_pin_fails_if_boot_set_is_not_in_vault(node: Node) -> None:
 
 
 @pytest.mark.parametrize("action", [PinKnownGood, Secure])
-def test_damaged_boot_set_is_neither_pinned_nor_rolled_back_to(
+def test_pin_and_rollback_reject_damaged_boot_set(
     node: Node, action: type[PinKnownGood | Secure]
 ) -> None:
     good = pinned(node)
@@ -227,7 +227,7 @@ def full_disk(node: Node, monkeypatch: pytest.MonkeyPatch, filled_by: str) -> Di
     return disk
 
 
-def test_keep_deletes_older_boot_set_when_disk_is_full(
+def test_keep_action_deletes_older_boot_set_when_disk_is_full(
     node: Node, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     older = node.boot_set()
@@ -244,7 +244,7 @@ def test_keep_deletes_older_boot_set_when_disk_is_full(
     )
 
 
-def test_keep_on_full_disk_spares_known_good_and_leaves_no_partial_copy(
+def test_keep_action_on_full_disk_fails_cleanly_without_deleting_known_good(
     node: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     good = node.boot_set()
@@ -290,7 +290,7 @@ def pinned(node: Node) -> BootSet:
     return wanted.boot_set
 
 
-def test_rollback_resets_changed_default_and_one_shot(node: Node) -> None:
+def test_rollback_restores_known_good_as_default_and_clears_one_shot(node: Node) -> None:
     good = pinned(node)
     Grub(node.host).make_default(EntryId(OLD))
     Grub(node.host).boot_once(EntryId(SIMPLE))
@@ -300,7 +300,7 @@ def test_rollback_resets_changed_default_and_one_shot(node: Node) -> None:
 
 
 @pytest.mark.parametrize("block", [None, b"", b"garbage", "as it was"])
-def test_read_only_grubenv_does_not_block_rollback_if_known_good_boots(
+def test_read_only_grubenv_does_not_block_rollback_if_known_good_boots_next(
     node: Node, capsys: pytest.CaptureFixture[str], block: bytes | str | None
 ) -> None:
     good = pinned(node)
@@ -337,7 +337,7 @@ def test_rollback_is_refused_if_known_good_entry_has_missing_files(node: Node) -
         pin.perform_action(node.host, Recorder(node), Secure(good), {})
 
 
-def test_rollback_rewrites_edited_known_good_entry_or_is_refused(node: Node) -> None:
+def test_rollback_proceeds_only_if_edited_known_good_entry_can_be_rewritten(node: Node) -> None:
     """It is written again, also where the environment block takes no write."""
     good = pinned(node)
     menu = node.root / "boot/grub/grub.cfg"
@@ -351,7 +351,7 @@ def test_rollback_rewrites_edited_known_good_entry_or_is_refused(node: Node) -> 
     assert menu.read_text() == whole
 
 
-def test_edited_menu_source_script_does_not_block_rollback(node: Node) -> None:
+def test_edited_known_good_script_does_not_block_rollback(node: Node) -> None:
     good = pinned(node)
     script = node.root / "boot/trialboot/known-good.sh"
     script.write_text(script.read_text().replace("panic=10", "panic=10 mem=64M"))
@@ -374,14 +374,14 @@ def keep_with_modules(node: Node) -> Keep:
     return Keep(replace(node.boot_set(), modules=hash_file_tree(tree)), EntryId(OLD))
 
 
-def test_keep_stores_module_tree_in_vault(node: Node) -> None:
+def test_keep_action_stores_module_tree_in_vault(node: Node) -> None:
     wanted = keep_with_modules(node)
     perform(node, wanted)
     kept = node.root / layout.kept_modules_path(wanted.boot_set).lstrip("/")
     assert sorted(path.name for path in kept.iterdir()) == ["kernel", "modules.dep"]
 
 
-def test_repair_restores_modules_entry_and_default_idempotently(
+def test_repair_idempotently_restores_modules_boot_entry_and_default(
     node: Node, capsys: pytest.CaptureFixture[str]
 ) -> None:
     wanted = keep_with_modules(node)
@@ -489,7 +489,7 @@ def test_failed_repair_lists_all_unrecoverable_parts(node: Node) -> None:
         perform(node, Repair(wanted.boot_set))
 
 
-def test_restored_modules_are_deleted_with_boot_set_after_second_repair(
+def test_deleting_boot_set_removes_restored_modules_even_after_second_repair(
     node: Node,
 ) -> None:
     wanted = keep_with_modules(node)
@@ -642,8 +642,8 @@ def test_known_good_initrd_is_copied_before_others_when_space_is_low(
     trial = Trial(known_good=second, previous=first)
     store.save_decision(node.host, Decision(trial=trial, todo=(ForgetOnce(),)))
     pin.work(node.host)
-    assert own_files.hard_linked_initrds(node.host, second.fingerprint) == ()
-    assert len(own_files.hard_linked_initrds(node.host, first.fingerprint)) == 1
+    assert own_files.find_hard_linked_initrds(node.host, second.fingerprint) == ()
+    assert len(own_files.find_hard_linked_initrds(node.host, first.fingerprint)) == 1
 
 
 def test_give_up_action_deletes_boot_set_unless_menu_still_uses_it(node: Node) -> None:
@@ -654,7 +654,7 @@ def test_give_up_action_deletes_boot_set_unless_menu_still_uses_it(node: Node) -
     assert reached(node) == KNOWN_GOOD
 
 
-def test_non_utf8_kernel_argument_does_not_block_dropping_boot_set(node: Node) -> None:
+def test_non_utf8_kernel_argument_does_not_block_deleting_boot_set(node: Node) -> None:
     pinned(node)
     other = Keep(node.boot_set(NEW), EntryId(SIMPLE))
     perform(node, other)
@@ -700,7 +700,7 @@ def test_host_default_is_restored_if_known_good_kernel_is_unrecoverable(node: No
 
 
 @pytest.mark.parametrize("drill", [None, Drill(failure=Failure.PANIC, at="t", boot=BootId("b"))])
-def test_restoring_host_default_clears_only_a_drill_one_shot(
+def test_restoring_host_default_clears_one_shot_only_if_set_by_a_drill(
     node: Node, drill: Drill | None
 ) -> None:
     good = pinned(node)
@@ -746,7 +746,7 @@ def test_host_default_is_not_restored_during_trial_or_after_failure(
     assert reached(node) == KNOWN_GOOD
 
 
-def test_damaged_but_present_known_good_stays_default(node: Node) -> None:
+def test_known_good_stays_default_if_its_kernel_is_damaged_but_present(node: Node) -> None:
     good = pinned(node)
     lose_kernel(node, good)
     node.write(f"/boot/trialboot/{good.fingerprint}/vmlinuz", "damaged")
@@ -754,7 +754,7 @@ def test_damaged_but_present_known_good_stays_default(node: Node) -> None:
     assert reached(node) == KNOWN_GOOD
 
 
-def test_host_default_is_not_restored_if_it_cannot_boot_either(node: Node) -> None:
+def test_host_default_is_not_restored_if_it_is_also_unbootable(node: Node) -> None:
     good = pinned(node)
     lose_kernel(node, good)
     (node.root / f"boot/initrd.img-{NEW}").unlink()
@@ -788,7 +788,7 @@ def test_hard_linked_initrds_become_copies_once_dracut_is_installed(node: Node) 
     assert kept.samefile(host_file)
 
 
-def test_cleanup_after_trial_keeps_one_shot_set_by_someone_else(node: Node) -> None:
+def test_cleanup_after_trial_preserves_one_shot_not_set_by_trialboot(node: Node) -> None:
     wanted = keep(node)
     work(node, wanted, PinKnownGood(wanted.boot_set))
     EnvironmentBlock(node.host).set(EntryId(OLD))
@@ -896,12 +896,12 @@ def test_pin_worker_stops_at_first_action_meant_for_another_worker(node: Node) -
 
 def test_worker_deletes_unreferenced_boot_sets_from_vault(node: Node) -> None:
     old = keep(node)
-    boot_sets.keep_boot_set(node.host, old.boot_set, node.sources())
+    boot_sets.store_boot_set_in_vault(node.host, old.boot_set, node.sources())
     good, candidate, stranger = (
         replace(node.boot_set("6.12.117-amd64"), modules=name) for name in ("g", "c", "s")
     )
     for boot_set in (good, candidate, stranger):
-        boot_sets.keep_boot_set(node.host, boot_set, node.sources("6.12.117-amd64"))
+        boot_sets.store_boot_set_in_vault(node.host, boot_set, node.sources("6.12.117-amd64"))
     trial = Trial(
         known_good=good,
         previous=old.boot_set,
@@ -916,15 +916,15 @@ def test_worker_deletes_unreferenced_boot_sets_from_vault(node: Node) -> None:
 def test_worker_does_not_modify_decision_record(node: Node) -> None:
     wanted = keep(node)
     decide(node, wanted)
-    before = store.load_decision(node.host)
+    before = store.load_or_recover_decision(node.host)
     pin.work(node.host)
-    assert store.load_decision(node.host) == before
+    assert store.load_or_recover_decision(node.host) == before
 
 
 @pytest.mark.parametrize(
     ("record", "why"), [(None, "there is no record of what to do"), ("{", "decision.json")]
 )
-def test_missing_or_corrupt_record_deletes_nothing_from_vault(
+def test_vault_is_not_pruned_if_decision_record_is_missing_or_corrupt(
     node: Node, record: str | None, why: str
 ) -> None:
     """It may be of a version that this worker does not know: the daemon still runs the other."""
@@ -942,7 +942,7 @@ def test_missing_or_corrupt_record_deletes_nothing_from_vault(
     assert place.exists() is (record is not None)
 
 
-def test_failed_keep_stops_worker_before_boot_loader_is_changed(node: Node) -> None:
+def test_failed_keep_action_stops_worker_before_boot_loader_is_changed(node: Node) -> None:
     other = replace(node.boot_set(), kernel="0" * 64)
     decide(node, Keep(other, EntryId(OLD)), PinKnownGood(other), BootOnce(EntryId(SIMPLE)))
     with pytest.raises(VaultError):
@@ -951,7 +951,7 @@ def test_failed_keep_stops_worker_before_boot_loader_is_changed(node: Node) -> N
     assert node.mkconfig.ran == []
 
 
-def test_hash_cache_stays_valid_after_keep(node: Node) -> None:
+def test_hash_cache_stays_valid_after_boot_set_is_stored(node: Node) -> None:
     wanted = keep_with_modules(node)
     before: dict[str, str] = {}
     hash_tree(node.root / TREE, cache=before, endings=MODULE_ENDINGS)
@@ -963,7 +963,7 @@ def test_hash_cache_stays_valid_after_keep(node: Node) -> None:
     assert after.items() <= hash_cache.load(node.host).items()
 
 
-def test_unwritable_hash_cache_does_not_fail_keep(node: Node) -> None:
+def test_keep_action_succeeds_even_if_hash_cache_is_unwritable(node: Node) -> None:
     (node.root / "var/lib/trialboot/content-cache.json/x").mkdir(parents=True)
     work(node, keep(node))
     assert boot_sets.list_kept_fingerprints(node.host) == (node.boot_set().fingerprint,)
@@ -1026,7 +1026,7 @@ def test_uninstall_leaves_record_unchanged_if_nothing_is_pinned(node: Node) -> N
     assert store.read_decision(node.host) == record
 
 
-def test_uninstall_keeps_one_shot_set_by_someone_else(node: Node) -> None:
+def test_uninstall_preserves_one_shot_not_set_by_trialboot(node: Node) -> None:
     wanted = keep(node)
     work(node, wanted, PinKnownGood(wanted.boot_set))
     decide(node)
@@ -1048,7 +1048,7 @@ def test_uninstall_changes_no_file_on_unarmed_bls_or_systemd_boot_host(
     assert menu_of(host).known_good == ""
 
 
-def test_uki_is_kept_as_separate_kernel_and_initrd_files(tmp_path: Path) -> None:
+def test_uki_is_stored_in_vault_as_separate_kernel_and_initrd_files(tmp_path: Path) -> None:
     made = controlled_systemd_boot(tmp_path)
     image = image_parts(
         linux=b"kernel", initrd=b"initrd" * 999, cmdline=b"root=UUID=a ro\0", osrel=b"ID=debian\n"

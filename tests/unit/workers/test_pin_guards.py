@@ -90,7 +90,7 @@ def test_rollback_is_refused_while_package_manager_is_running(armed):
     assert node.boots() == SIMPLE
 
 
-def test_running_dpkg_does_not_block_one_shot_cleanup_without_boot_partition(node, capsys):
+def test_one_shot_cleanup_without_boot_partition_succeeds_while_dpkg_runs(node, capsys):
     good = node.boot_set()
     lose_boot_partition(node, good)
     start_dpkg(node)
@@ -124,7 +124,7 @@ def test_unpin_deletes_boot_marks_folder(armed):
     assert not node.host.exists(MARKS)
 
 
-def test_waiting_record_survives_other_actions_of_an_armed_trial(tmp_path):
+def test_repair_while_armed_leaves_waiting_record_unchanged(tmp_path):
     node = armed_node(tmp_path)
     trial = node.arm(seen=True)
     waiting = node.waiting()
@@ -174,7 +174,7 @@ def test_failed_pin_leaves_known_good_as_default(node):
     assert reached(node) == KNOWN_GOOD
 
 
-def test_repair_recovers_tree_left_under_temp_name_by_power_cut(armed):
+def test_repair_recovers_temporarily_renamed_tree_after_power_cut(armed):
     """It may hold the only copy of the known-good's firmware."""
     node, trial = armed
     tree = parts.kept_trees_folder(node.host, trial.known_good.fingerprint)

@@ -31,14 +31,14 @@ def node(tmp_path: Path) -> Any:
     return made
 
 
-def test_shutdown_keeps_one_shot_of_probation_guard(
+def test_shutdown_preserves_one_shot_of_probation_guard(
     node: Any, capsys: pytest.CaptureFixture[str]
 ) -> None:
     take_turn.work(node.host)
     assert (node.boots(), capsys.readouterr().out) == (SIMPLE, "")
 
 
-def test_shutdown_clears_guard_one_shot_if_entry_files_changed(node: Any) -> None:
+def test_shutdown_clears_probation_one_shot_if_its_boot_files_changed(node: Any) -> None:
     node.node.write("/boot/initrd.img-6.12.117-amd64", "another one")
     take_turn.work(node.host)
     assert node.boots() == KNOWN_GOOD

@@ -92,7 +92,7 @@ def down(tmp_path: Path) -> Down:
     return Down(node)
 
 
-def test_reboot_stages_candidate_consumes_one_shot_and_writes_marker(
+def test_reboot_stages_candidate_for_kexec_and_consumes_one_shot(
     down: Down, capsys: pytest.CaptureFixture[str]
 ) -> None:
     down.goes()
@@ -152,7 +152,7 @@ def test_nothing_is_staged_unless_shutdown_is_a_reboot(
         ("/var/lib/trialboot/decision.json", "{", "decision.json"),
     ],
 )
-def test_unmet_precondition_stages_nothing_and_keeps_one_shot(
+def test_kexec_is_skipped_and_one_shot_preserved_if_a_precondition_fails(
     down: Down, file: str, content: str, why: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     down.node.write(file, content)
@@ -187,7 +187,7 @@ def test_kernel_is_unstaged_if_marker_cannot_be_written(down: Down) -> None:
     assert down.is_untouched()
 
 
-def test_missing_initrd_stages_nothing_and_keeps_one_shot(
+def test_kexec_is_skipped_and_one_shot_preserved_if_initrd_is_missing(
     down: Down, capsys: pytest.CaptureFixture[str]
 ) -> None:
     (down.node.root / f"boot/initrd.img-{KERNEL}").unlink()
@@ -196,7 +196,7 @@ def test_missing_initrd_stages_nothing_and_keeps_one_shot(
     assert f"initrd.img-{KERNEL}" in capsys.readouterr().out
 
 
-def test_rejected_kexec_file_load_keeps_one_shot(down: Down) -> None:
+def test_one_shot_is_preserved_if_kexec_file_load_fails(down: Down) -> None:
     down.linux.refuses = True
     with pytest.raises(HostError, match="Key was rejected by service"):
         down.goes()
@@ -216,7 +216,7 @@ def test_kernel_is_unstaged_if_grubenv_cannot_be_written(
 
 
 @pytest.mark.parametrize("cut", range(6))
-def test_power_cut_during_staging_leaves_known_good_or_candidate_next(
+def test_next_boot_is_known_good_or_candidate_after_power_cut_during_staging(
     down: Down, cut: int
 ) -> None:
     try:

@@ -56,7 +56,7 @@ def standing(tmp_path: Path) -> Standing:
 # --- leaving ------------------------------------------------------------------------------------
 
 
-def test_stalled_trial_prints_cancel_hint_waits_and_reboots(
+def test_stalled_trial_is_rebooted_after_warning_and_grace_period(
     standing: Standing, capsys: pytest.CaptureFixture[str]
 ) -> None:
     record = (standing.node.root / "var/lib/trialboot/decision.json").read_bytes()
@@ -138,7 +138,7 @@ def stays(standing: Standing, capsys: pytest.CaptureFixture[str], why: str) -> N
 
 
 @pytest.mark.parametrize(("files", "why"), FILES.values(), ids=FILES)
-def test_no_reboot_if_unarmed_or_state_is_unreadable_or_host_is_busy(
+def test_no_reboot_if_host_is_unarmed_or_busy_or_its_state_is_unreadable(
     standing: Standing, capsys: pytest.CaptureFixture[str], files: dict[str, str | None], why: str
 ) -> None:
     for path, content in files.items():
@@ -205,7 +205,7 @@ def late(standing: Standing, **properties: str) -> list[str]:
     return standing.systemd.done
 
 
-def test_daemon_blocked_by_other_units_is_started_ignoring_dependencies(
+def test_daemon_blocked_by_other_units_is_started_without_its_dependencies(
     standing: Standing,
 ) -> None:
     assert late(standing, daemon="inactive", job="12", base="active") == [START_ANYWAY]
@@ -225,14 +225,14 @@ def test_late_start_timer_is_stopped_once_daemon_runs(standing: Standing) -> Non
         {"daemon": "inactive", "job": "12", "base": "inactive", "finished": "0"},
     ],
 )
-def test_late_start_does_nothing_without_queued_job_or_before_sysinit(
+def test_daemon_is_not_force_started_without_queued_job_or_before_sysinit(
     standing: Standing, properties: dict[str, str]
 ) -> None:
     assert late(standing, **properties) == []
 
 
 @pytest.mark.parametrize("base", ["active", "inactive"])
-def test_boot_unfinished_after_30_minutes_starts_standstill_service(
+def test_standstill_service_starts_if_boot_is_unfinished_after_30_minutes(
     standing: Standing, base: str
 ) -> None:
     standing.node.write("/proc/uptime", "1801.00 1.00\n")
@@ -240,7 +240,7 @@ def test_boot_unfinished_after_30_minutes_starts_standstill_service(
 
 
 @pytest.mark.parametrize("finished", ["123", ""])
-def test_finished_or_unknown_boot_does_not_start_standstill_service(
+def test_standstill_service_is_not_started_if_boot_state_is_finished_or_unknown(
     standing: Standing, finished: str
 ) -> None:
     standing.node.write("/proc/uptime", "1801.00 1.00\n")

@@ -43,7 +43,7 @@ def test_reboot_is_announced_on_the_console(stuck, capsys):
     assert capsys.readouterr().out.endswith("trialboot: rebooting into the known-good\n")
 
 
-def test_unreadable_kernel_prevents_the_reboot(stuck, capsys):
+def test_no_reboot_if_running_kernel_cannot_be_identified(stuck, capsys):
     stuck.write("/proc/version", "odd")
     assert commands(stuck) == []
     assert "/proc/version does not begin with" in capsys.readouterr().out
@@ -51,7 +51,7 @@ def test_unreadable_kernel_prevents_the_reboot(stuck, capsys):
 
 @pytest.mark.parametrize(("token", "done"), [("ours", [REBOOT]), ("another", [])])
 def test_stalled_kexec_boot_is_rebooted_only_with_matching_token(stuck, token, done):
-    KexecCarrier(stuck.host).consume("ours")
+    KexecCarrier(stuck.host).consume_one_shot("ours")
     start_by_kexec(stuck, token)
     assert commands(stuck) == done
 

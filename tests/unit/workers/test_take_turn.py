@@ -61,7 +61,7 @@ def test_known_good_boots_if_permission_was_not_requested(node, capsys):
     assert "the next boot is the known-good" in capsys.readouterr().out
 
 
-def test_one_shot_set_before_joining_fleet_is_cleared_if_told_to_wait(tmp_path, capsys):
+def test_one_shot_set_before_joining_fleet_is_cleared_if_permission_is_denied(tmp_path, capsys):
     node = armed_node(tmp_path)
     trial = node.arm(seen=False)
     take_turn.work(node.host)
@@ -94,7 +94,7 @@ def test_candidate_waits_even_if_waiting_record_cannot_be_written(tmp_path):
     assert is_candidate_waiting(node.host, trial)
 
 
-def test_one_shot_set_by_someone_else_is_kept(node, capsys):
+def test_one_shot_not_set_by_trialboot_is_preserved(node, capsys):
     EnvironmentBlock(node.host).set(EntryId(OLD))
     for permission in (GO, WAIT):
         node.is_told(permission)
@@ -129,7 +129,7 @@ def test_candidate_with_missing_file_is_not_booted(node, capsys, file, words):
 
 def test_candidate_is_not_booted_while_loader_actions_are_pending(node, capsys):
     node.is_told(GO)
-    decision = store.load_decision(node.host)
+    decision = store.load_or_recover_decision(node.host)
     store.save_decision(node.host, replace(decision, todo=(BootOnce(EntryId(SIMPLE)),)))
     take_turn.work(node.host)
     assert node.boots() == KNOWN_GOOD
@@ -138,7 +138,7 @@ def test_candidate_is_not_booted_while_loader_actions_are_pending(node, capsys):
 
 def test_nothing_is_changed_or_printed_without_armed_candidate(node, capsys):
     node.is_told(GO)
-    decision = store.load_decision(node.host)
+    decision = store.load_or_recover_decision(node.host)
     trial = replace(decision.trial, phase=Phase.TRIAL)
     store.save_decision(node.host, Decision(trial=trial))
     take_turn.work(node.host)
@@ -186,7 +186,7 @@ def test_candidate_is_not_booted_if_waiting_record_cannot_be_deleted(node):
 
 @pytest.mark.parametrize("seen", [True, False])
 @pytest.mark.parametrize("permission", [GO, WAIT])
-def test_candidate_still_waits_or_boots_after_any_power_cut(tmp_path, seen, permission):
+def test_power_cut_during_shutdown_never_loses_the_candidate(tmp_path, seen, permission):
     node = armed_node(tmp_path)
     trial = node.arm(seen=seen)
     fingerprint = node.candidate.boot_set.fingerprint
@@ -260,7 +260,7 @@ def test_expected_boot_entry_is_recorded_at_shutdown(tmp_path):
 
 
 @pytest.mark.parametrize("learns", [True, False])
-def test_early_reboot_preserves_record_of_candidate_start(tmp_path, learns):
+def test_early_reboot_after_fallback_still_records_that_candidate_was_booted(tmp_path, learns):
     """Else one that has panicked would count as never started, and be tried again."""
     node = armed_node(tmp_path)
     trial = node.arm(seen=False)
@@ -320,7 +320,7 @@ def misled(tmp_path):
 def keep(misled, trial):
     loader = Grub(misled.host)
     assert (
-        take_turn.ensure_known_good_default(misled.host, loader, loader.state(), trial)
+        take_turn.ensure_known_good_is_default(misled.host, loader, loader.state(), trial)
         == loader.state()
     )
 
@@ -337,7 +337,7 @@ def test_changed_default_is_reset_to_known_good_and_reported_once(misled, capsys
     assert said == "trialboot: the boot loader had another default: it is the known-good again\n"
 
 
-def test_restoring_default_keeps_the_one_shot(misled):
+def test_restoring_default_entry_preserves_the_one_shot(misled):
     Grub(misled.host).boot_once(EntryId(SIMPLE))
     keep(misled, store.read_trial(misled.host))
     menu = Grub(misled.host).state()
@@ -376,8 +376,8 @@ class Fading(Grub):
         self.host.path("/boot/grub/grub.cfg").unlink()
 
 
-def test_unreadable_menu_after_restoring_default_is_only_reported(misled, capsys):
+def test_unreadable_menu_after_restoring_default_is_logged_without_raising(misled, capsys):
     loader, trial = Fading(misled.host), store.read_trial(misled.host)
     menu = loader.state()
-    assert take_turn.ensure_known_good_default(misled.host, loader, menu, trial) == menu
+    assert take_turn.ensure_known_good_is_default(misled.host, loader, menu, trial) == menu
     assert "may not be the known-good: " in capsys.readouterr().out

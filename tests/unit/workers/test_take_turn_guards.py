@@ -57,7 +57,7 @@ def test_prediction_is_deleted_if_the_next_entry_is_unknown(node):
     assert not node.host.exists(FORETOLD)
 
 
-def test_changed_guard_entry_is_reported_and_default_is_predicted(node, capsys):
+def test_shutdown_predicts_default_entry_if_probation_entry_has_changed(node, capsys):
     armed = node.arm(seen=False)
     new = armed.candidate
     probation = Probation(blessed=new, since=NEVER, guard=new.entry)
@@ -79,14 +79,14 @@ def test_uefi_boot_next_postpones_trial(node, capsys):
     assert "«U», which the firmware starts first, needs this boot" in capsys.readouterr().out
 
 
-def test_unreadable_boot_next_does_not_withdraw_the_one_shot(node):
+def test_one_shot_stays_set_if_uefi_boot_next_is_unreadable(node):
     node.arm(seen=False)
     set_boot_next(node.node.root, exists=False)
     take_turn.work(node.host)
     assert node.boots() == SIMPLE
 
 
-def test_offline_update_does_not_postpone_trial_if_boot_is_unidentified(node):
+def test_offline_update_does_not_postpone_candidate_that_may_already_be_running(node):
     """The candidate may be running, and must not wait again."""
     trial = node.arm(seen=False)
     Grub(node.host).clear_one_shot()
@@ -114,7 +114,7 @@ def test_granted_permission_deletes_marks_of_earlier_boots(node):
     assert not mark.exists()
 
 
-def test_corrupt_permission_record_boots_known_good(node, capsys):
+def test_known_good_boots_if_permission_record_is_corrupt(node, capsys):
     node.arm(seen=True)
     node.is_told(GO)
     node.host.path(store.PERMISSION).write_text("{")

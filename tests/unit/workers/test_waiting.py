@@ -19,7 +19,9 @@ from trialboot.writers import store
         ("mode =\n", False, False),
     ],
 )
-def test_permission_is_needed_with_fleet_lock_or_rollout_board(tmp_path, config, seen, asks):
+def test_permission_is_needed_if_fleet_lock_or_rollout_board_is_in_use(
+    tmp_path, config, seen, asks
+):
     host = folder_host(tmp_path)
     write(tmp_path, "/etc/trialboot/trialboot.toml", config)
     store.MEMBERSHIP.save(host, Membership(seen=seen))

@@ -25,7 +25,7 @@ def test_missing_known_good_is_reported_as_damage(node, trial):
 def test_known_good_damage_check_ignores_previous_boot_set(node, damaged):
     kept = {"known_good": node.boot_set("6.12.117-amd64"), "previous": node.boot_set()}
     for boot_set in kept.values():
-        boot_sets.keep_boot_set(node.host, boot_set, node.sources(boot_set.release))
+        boot_sets.store_boot_set_in_vault(node.host, boot_set, node.sources(boot_set.release))
     node.write(parts.boot_files(node.host, kept[damaged].fingerprint).kernel, "damaged")
     why = way_back.why_known_good_damaged(node.host, Trial(**kept))
     assert bool(why) is (damaged == "known_good")
@@ -38,37 +38,37 @@ def test_known_good_damage_check_ignores_previous_boot_set(node, damaged):
         (False, "BootNext names Boot0007, which the firmware does not have"),
     ],
 )
-def test_uefi_boot_next_makes_rollback_without_boot_partition_unsafe(node, exists, why):
+def test_rollback_without_boot_partition_is_unsafe_if_uefi_boot_next_is_set(node, exists, why):
     lose_boot_partition(node, node.boot_set())
     assert way_back.why_rollback_unsafe_without_menu(node.host, node.boot_set()) == ""
     set_boot_next(node.root, exists=exists)
     assert way_back.why_rollback_unsafe_without_menu(node.host, node.boot_set()) == why
 
 
-def test_fallback_is_verified_only_if_known_good_is_kept_and_default(tmp_path):
+def test_fallback_is_verified_only_if_known_good_is_in_vault_and_is_default(tmp_path):
     node = armed_node(tmp_path)
     good = node.arm(seen=False).known_good
     menu = Grub(node.host).state()
-    assert way_back.verified_fallback_fingerprint(node.host, menu, good) == good.fingerprint
-    assert way_back.verified_fallback_fingerprint(node.host, menu, None) is None
+    assert way_back.fallback_fingerprint_if_intact(node.host, menu, good) == good.fingerprint
+    assert way_back.fallback_fingerprint_if_intact(node.host, menu, None) is None
     assert (
-        way_back.verified_fallback_fingerprint(
+        way_back.fallback_fingerprint_if_intact(
             node.host, replace(menu, saved=EntryId(SIMPLE)), good
         )
         is None
     )
     (parts.kept_boot_files_folder(node.host, good.fingerprint) / "manifest.json").unlink()
-    assert way_back.verified_fallback_fingerprint(node.host, menu, good) is None
+    assert way_back.fallback_fingerprint_if_intact(node.host, menu, good) is None
 
 
 def test_boot_partition_list_is_empty_if_mounts_are_unreadable(node):
     node.write("/proc/self/mountinfo", "")
-    assert way_back.boot_partitions(node.host) == ()
+    assert way_back.list_boot_partition_mount_points(node.host) == ()
 
 
-def test_automount_is_triggered_before_a_partition_counts_as_lost(node, monkeypatch):
+def test_automount_is_triggered_before_partition_is_reported_as_unmounted(node, monkeypatch):
     lose_boot_partition(node, node.boot_set())
-    assert way_back.unmounted_boot_partition(node.host) == "/boot"
+    assert way_back.find_unmounted_boot_partition(node.host) == "/boot"
     mounts, scandir = node.host.read_text("/proc/self/mountinfo"), os.scandir
 
     def mount_and_list(path):
@@ -77,4 +77,4 @@ def test_automount_is_triggered_before_a_partition_counts_as_lost(node, monkeypa
         return scandir(path)
 
     monkeypatch.setattr(os, "scandir", mount_and_list)
-    assert way_back.unmounted_boot_partition(node.host) == ""
+    assert way_back.find_unmounted_boot_partition(node.host) == ""

@@ -162,7 +162,9 @@ def test_boot_check_passes_immediately_in_observe_mode(tmp_path: Path) -> None:
     assert host.clock == 0
 
 
-def test_boot_check_passes_if_grub_requires_it_and_boot_counting_is_off(tmp_path: Path) -> None:
+def test_worse_boot_passes_boot_check_if_grub_depends_on_it_without_boot_counting(
+    tmp_path: Path,
+) -> None:
     host = armed(tmp_path)
     judge(host, Outcome.WORSE)
     unit = "/usr/lib/systemd/system/grub2-common.service"

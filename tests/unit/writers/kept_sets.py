@@ -26,7 +26,7 @@ def keep_with_modules(node):
     (node.host.path(TREE) / "alias").symlink_to("modules.dep")
     tree = hash_tree(node.host.path(TREE), endings=MODULE_ENDINGS)
     boot_set = replace(node.boot_set(), modules=hash_file_tree(tree))
-    boot_sets.keep_boot_set(node.host, boot_set, replace(node.sources(), modules=TREE))
+    boot_sets.store_boot_set_in_vault(node.host, boot_set, replace(node.sources(), modules=TREE))
     return boot_set
 
 

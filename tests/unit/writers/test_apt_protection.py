@@ -190,7 +190,7 @@ NAMES = {
 
 
 @needs_apt
-def test_autoremove_keeps_all_package_name_variants_of_release(host: Host) -> None:
+def test_autoremove_spares_all_package_name_variants_of_protected_release(host: Host) -> None:
     names = {name.format(RELEASE): stays for name, stays in NAMES.items()}
     # Two newer ones, which apt keeps by itself.
     newer = {f"linux-image-{release}": version for release, version in NEWER.items()}

@@ -9,9 +9,7 @@ from trialboot.writers.dropins import DROP_INS, MARK, DoctorSetting
 
 
 @pytest.mark.parametrize("setting", DoctorSetting)
-def test_drop_in_has_header_and_write_and_remove_are_idempotent(
-    host: Host, setting: DoctorSetting
-) -> None:
+def test_writing_and_removing_drop_in_are_idempotent(host: Host, setting: DoctorSetting) -> None:
     assert not dropins.drop_in_exists(host, setting)
     assert dropins.write_drop_in(host, setting)
     assert not dropins.write_drop_in(host, setting), "twice is once"

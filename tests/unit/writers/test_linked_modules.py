@@ -57,7 +57,9 @@ class Host:
 
     def identity(self) -> str:
         kept = boot_sets.list_kept_fingerprints(self.node.host)
-        return linked_modules.module_tree_identity(self.node.host, kept, RELEASE, *self.read())
+        return linked_modules.compute_module_tree_identity(
+            self.node.host, kept, RELEASE, *self.read()
+        )
 
     def damage(self, boot_set: BootSet) -> str:
         tree = hash_tree(self.kept(boot_set, ""), endings=MODULE_ENDINGS)
@@ -81,7 +83,7 @@ def host(tmp_path: Path) -> Host:
 def earlier(host: Host) -> BootSet:
     """A known-good that an earlier release has kept, with the bare link."""
     boot_set = host.earlier()
-    boot_sets.keep_boot_set(host.node.host, boot_set, host.sources())
+    boot_sets.store_boot_set_in_vault(host.node.host, boot_set, host.sources())
     assert host.kept(boot_set).is_symlink()
     path = host.node.root / "boot/trialboot" / boot_set.fingerprint / "manifest.json"
     values = json.loads(path.read_text())
@@ -92,7 +94,7 @@ def earlier(host: Host) -> BootSet:
 
 def test_vault_stores_symlink_target_and_omits_dangling_symlink(host: Host) -> None:
     boot_set = host.boot_set()
-    boot_sets.keep_boot_set(host.node.host, boot_set, host.sources())
+    boot_sets.store_boot_set_in_vault(host.node.host, boot_set, host.sources())
     assert host.kept(boot_set).samefile(host.module)
     assert not host.kept(boot_set).is_symlink()
     assert not host.kept(boot_set, STALE).is_symlink()
@@ -110,7 +112,7 @@ def test_linked_module_on_other_filesystem_is_copied(host: Host) -> None:
         host.module.unlink()
         host.module.symlink_to(elsewhere)
         boot_set = host.boot_set()
-        boot_sets.keep_boot_set(host.node.host, boot_set, host.sources())
+        boot_sets.store_boot_set_in_vault(host.node.host, boot_set, host.sources())
     assert host.kept(boot_set).read_text() == "module nic 1"
 
 
@@ -118,15 +120,15 @@ def test_linked_module_replaced_since_hashing_is_rejected(host: Host) -> None:
     boot_set = host.boot_set()
     host.replace_module("module nic 2")
     with pytest.raises(VaultError, match="module tree"):
-        boot_sets.keep_boot_set(host.node.host, boot_set, host.sources())
+        boot_sets.store_boot_set_in_vault(host.node.host, boot_set, host.sources())
 
 
 def test_restoring_purged_tree_includes_linked_module(host: Host) -> None:
     boot_set = host.boot_set()
-    boot_sets.keep_boot_set(host.node.host, boot_set, host.sources())
+    boot_sets.store_boot_set_in_vault(host.node.host, boot_set, host.sources())
     shutil.rmtree(host.node.root / "lib/modules")
     (host.node.root / "lib/modules").mkdir()
-    told = module_trees.restore_modules(host.node.host, boot_set)
+    told = module_trees.restore_missing_modules(host.node.host, boot_set)
     assert told == f"{TREE} was gone and is put back: 2 modules"
     assert (host.node.root / TREE.lstrip("/") / NIC).read_text() == "module nic 1"
     assert host.boot_set() == boot_set
@@ -135,12 +137,12 @@ def test_restoring_purged_tree_includes_linked_module(host: Host) -> None:
 @pytest.mark.parametrize("lost", ["the vault's", "the host's"])
 def test_repair_uses_intact_module_tree_from_host_or_vault(host: Host, lost: str) -> None:
     boot_set = host.boot_set()
-    boot_sets.keep_boot_set(host.node.host, boot_set, host.sources())
+    boot_sets.store_boot_set_in_vault(host.node.host, boot_set, host.sources())
     if lost == "the vault's":
         host.kept(boot_set).unlink()
     else:
         host.replace_module("module nic 2")
-    places = (remains.boot_set_sources_in_vault(host.node.host, boot_set), host.sources())
+    places = (remains.locate_boot_set_parts_in_vault(host.node.host, boot_set), host.sources())
     sources = remains.find_intact_sources(host.node.host, boot_set, places, {})
     assert isinstance(sources, BootSetSources)
     assert (sources.modules == TREE) == (lost == "the vault's")
@@ -149,7 +151,7 @@ def test_repair_uses_intact_module_tree_from_host_or_vault(host: Host, lost: str
 # --- what earlier releases have kept ------------------------------------------------------------
 
 
-def test_legacy_boot_set_with_symlink_verifies_and_keeps_identity(
+def test_legacy_boot_set_with_symlink_still_verifies_with_same_module_hash(
     host: Host, earlier: BootSet
 ) -> None:
     boot_sets.verify_kept_boot_set(host.node.host, earlier.fingerprint)
@@ -164,7 +166,7 @@ def test_adding_linked_module_to_legacy_boot_set_keeps_fingerprint(
 ) -> None:
     assert host.damage(earlier) == f"the kept {NIC} is only a link to a module of another kernel"
     for _ in range(2):
-        linked_modules.keep_symlinked_modules(host.node.host, earlier, {})
+        linked_modules.add_symlinked_modules_to_vault(host.node.host, earlier, {})
         assert host.kept(earlier).samefile(host.module)
         assert host.damage(earlier) == ""
         boot_sets.verify_kept_boot_set(host.node.host, earlier.fingerprint)
@@ -179,8 +181,8 @@ def test_adding_linked_module_to_legacy_boot_set_keeps_fingerprint(
 def test_legacy_boot_set_is_repaired_from_vault_or_unchanged_host_module(
     host: Host, earlier: BootSet
 ) -> None:
-    linked_modules.keep_symlinked_modules(host.node.host, earlier, {})
-    vault = remains.boot_set_sources_in_vault(host.node.host, earlier)
+    linked_modules.add_symlinked_modules_to_vault(host.node.host, earlier, {})
+    vault = remains.locate_boot_set_parts_in_vault(host.node.host, earlier)
 
     def left(*places: BootSetSources) -> object:
         return remains.find_intact_sources(host.node.host, earlier, places, {})
@@ -192,13 +194,13 @@ def test_legacy_boot_set_is_repaired_from_vault_or_unchanged_host_module(
     assert isinstance(sources, BootSetSources)
     assert sources.modules == vault.modules
     (host.node.root / "boot/trialboot" / earlier.fingerprint / "vmlinuz").unlink()
-    boot_sets.keep_boot_set(host.node.host, earlier, sources)
+    boot_sets.store_boot_set_in_vault(host.node.host, earlier, sources)
     boot_sets.verify_kept_boot_set(host.node.host, earlier.fingerprint)
     assert host.kept(earlier).read_text() == "module nic 1"
 
 
-def test_loss_of_added_linked_module_is_detected(host: Host, earlier: BootSet) -> None:
-    linked_modules.keep_symlinked_modules(host.node.host, earlier, {})
+def test_loss_of_linked_module_added_to_vault_is_detected(host: Host, earlier: BootSet) -> None:
+    linked_modules.add_symlinked_modules_to_vault(host.node.host, earlier, {})
     host.kept(earlier).unlink()
     assert host.damage(earlier) == "the kept modules have changed since they were kept"
     with pytest.raises(VaultError, match="module tree"):
@@ -210,17 +212,17 @@ def test_dangling_symlink_in_legacy_boot_set_is_left_unchanged(
 ) -> None:
     host.module.unlink()
     assert host.damage(earlier) == ""
-    linked_modules.keep_symlinked_modules(host.node.host, earlier, {})
+    linked_modules.add_symlinked_modules_to_vault(host.node.host, earlier, {})
     assert host.kept(earlier).is_symlink()
     boot_sets.verify_kept_boot_set(host.node.host, earlier.fingerprint)
 
 
-def test_keep_linked_modules_skips_boot_set_or_tree_missing_from_vault(
+def test_linked_modules_are_not_added_if_boot_set_or_tree_is_not_in_vault(
     host: Host, earlier: BootSet
 ) -> None:
-    linked_modules.keep_symlinked_modules(host.node.host, host.boot_set(), {})
+    linked_modules.add_symlinked_modules_to_vault(host.node.host, host.boot_set(), {})
     shutil.rmtree(host.kept(earlier, ""))
-    linked_modules.keep_symlinked_modules(host.node.host, earlier, {})
+    linked_modules.add_symlinked_modules_to_vault(host.node.host, earlier, {})
     assert not host.kept(earlier, "").exists()
 
 
@@ -229,12 +231,12 @@ def test_vault_is_repairable_after_power_cut_while_adding_linked_module(
     host: Host, earlier: BootSet, effects: int
 ) -> None:
     with suppress(PowerCutError), power_for(effects, host.node.root):
-        linked_modules.keep_symlinked_modules(host.node.host, earlier, {})
+        linked_modules.add_symlinked_modules_to_vault(host.node.host, earlier, {})
     try:
         boot_sets.verify_kept_boot_set(host.node.host, earlier.fingerprint)
     except VaultError:  # the stale link is gone, the other one is not: kept anew
-        boot_sets.keep_boot_set(host.node.host, earlier, host.sources())
-    linked_modules.keep_symlinked_modules(host.node.host, earlier, {})
+        boot_sets.store_boot_set_in_vault(host.node.host, earlier, host.sources())
+    linked_modules.add_symlinked_modules_to_vault(host.node.host, earlier, {})
     assert host.damage(earlier) == ""
     assert host.kept(earlier).read_text() == "module nic 1"
     boot_sets.verify_kept_boot_set(host.node.host, earlier.fingerprint)

@@ -63,7 +63,7 @@ def test_reboot_is_aborted_if_masking_kexec_units_fails(manager: Manager, refuse
     assert "RebootWithFlags" not in [words[0] for words in manager.asked]
 
 
-def test_refused_reboot_is_not_retried_ignoring_inhibitors(manager: Manager) -> None:
+def test_refused_reboot_is_not_retried_with_inhibitors_disabled(manager: Manager) -> None:
     manager.refuses = "RebootWithFlags"
     with pytest.raises(HostError, match="RebootWithFlags: Access denied"):
         request_reboot_from_logind(manager.host)

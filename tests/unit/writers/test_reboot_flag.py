@@ -38,7 +38,7 @@ def test_reboot_required_files_are_created_and_removed_idempotently(host: Host) 
     clear_reboot_required(host)
 
 
-def test_flag_created_by_package_is_left_unchanged(host: Host) -> None:
+def test_reboot_required_file_created_by_package_is_left_unchanged(host: Host) -> None:
     host.path(FLAG).write_text(THEIRS)
     assert is_reboot_requested_by_others(host)
     set_reboot_required(host)
@@ -57,7 +57,7 @@ def test_lines_added_by_packages_to_pkgs_file_are_kept(host: Host) -> None:
     assert host.read_text(PACKAGES) == "trialboot\nlinux-image-6.12\n"
 
 
-def test_broken_symlink_as_flag_is_treated_as_foreign(host: Host) -> None:
+def test_broken_reboot_required_symlink_is_treated_as_third_party_request(host: Host) -> None:
     host.path(FLAG).symlink_to(FLAG.rpartition("/")[2])
     assert is_reboot_requested_by_others(host)
     set_reboot_required(host)

@@ -66,17 +66,17 @@ FULL: Final = Decision(
 )
 
 
-def test_decision_desired_state_and_delivery_records_round_trip(host: Host) -> None:
+def test_decision_desired_state_and_delivered_state_survive_save_and_load(host: Host) -> None:
     store.save_decision(host, FULL)
     store.save_desired_state(host, wish_of("a", "b"))
     store.save_delivered_state(host, delivered(wish_of("a", "b"), "a", "b"))
-    assert store.load_decision(host) == FULL
+    assert store.load_or_recover_decision(host) == FULL
     assert store.load_desired_state(host) == wish_of("a", "b")
     assert store.load_delivered_state(host) == delivered(wish_of("a", "b"), "a", "b")
 
 
 def test_empty_store_loads_defaults_without_writing(host: Host) -> None:
-    assert store.load_decision(host) == Decision(trial=Trial())
+    assert store.load_or_recover_decision(host) == Decision(trial=Trial())
     assert store.load_desired_state(host) is None
     assert store.load_delivered_state(host) is None
     assert store.is_desired_state_delivered(host)
@@ -91,12 +91,12 @@ def test_volatile_decision_overrides_stored_decision_until_next_save(
     )
     store.save_decision(host, first)
     store.save_volatile_decision(host, held)
-    assert store.load_decision(host) == store.read_decision(host) == held
+    assert store.load_or_recover_decision(host) == store.read_decision(host) == held
     store.save_decision(host, last)
-    assert store.load_decision(host) == last
+    assert store.load_or_recover_decision(host) == last
     store.save_volatile_decision(host, held)
     (host.root / "run/trialboot/decision.json").write_text("half")
-    assert store.load_decision(host) == last, "what is on disk still counts"
+    assert store.load_or_recover_decision(host) == last, "what is on disk still counts"
 
 
 def test_record_has_format_version_and_mode_0600(host: Host) -> None:
@@ -143,7 +143,7 @@ UNREADABLE: Final = {
 
 def test_uncorrupted_fixture_record_loads(host: Host) -> None:
     place(host.root, WHOLE)
-    assert store.load_decision(host) == Decision(trial=Trial())
+    assert store.load_or_recover_decision(host) == Decision(trial=Trial())
 
 
 def place(root: Path, content: bytes) -> Path:
@@ -154,11 +154,11 @@ def place(root: Path, content: bytes) -> Path:
 
 
 @pytest.mark.parametrize("content", UNREADABLE.values(), ids=UNREADABLE)
-def test_unreadable_decision_is_set_aside_and_enables_report_only(
+def test_unreadable_decision_is_moved_aside_and_report_only_mode_is_enabled(
     host: Host, content: bytes
 ) -> None:
     file = place(host.root, content)
-    found = store.load_decision(host)
+    found = store.load_or_recover_decision(host)
     aside = file.with_name("decision.json.unreadable-20260101T120000Z")
     assert aside.read_bytes() == content
     assert store.read_decision(host) == found, "no fresh start after a restart"
@@ -172,13 +172,13 @@ def test_worse_verdict_causes_no_action_after_unreadable_decision(
     host: Host,
 ) -> None:
     place(host.root, b"garbage")
-    trial = store.load_decision(host).trial
+    trial = store.load_or_recover_decision(host).trial
     verdict = Verdict(outcome=Outcome.WORSE, reasons=("gone",))
     event = Judgement(at=AT, boot=trial.boot, verdict=verdict)
     assert step(trial, event, Policy(armed=True)).todo == ()
 
 
-def test_unreadable_decision_is_set_aside_even_on_full_disk(
+def test_unreadable_decision_is_moved_aside_even_on_full_disk(
     host: Host, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     place(host.root, b"garbage")
@@ -187,15 +187,15 @@ def test_unreadable_decision_is_set_aside_even_on_full_disk(
         raise OSError(28, "No space left on device")
 
     monkeypatch.setattr("trialboot.host.records.write_durably", full)
-    assert "set aside" in store.load_decision(host).trial.report_only
+    assert "set aside" in store.load_or_recover_decision(host).trial.report_only
 
 
-def test_failure_to_set_aside_decision_keeps_file_and_does_not_raise(
+def test_failure_to_move_decision_aside_is_reported_without_raising(
     host: Host,
 ) -> None:
     file = place(host.root, b"garbage")
     (file.parent / "decision.json.unreadable-20260101T120000Z/in-its-way").mkdir(parents=True)
-    assert "cannot be set aside: " in store.load_decision(host).trial.report_only
+    assert "cannot be set aside: " in store.load_or_recover_decision(host).trial.report_only
     assert file.read_bytes() == b"garbage"
 
 
@@ -208,14 +208,14 @@ def test_read_trial_does_not_move_unreadable_decision(host: Host) -> None:
     assert store.read_trial(host) == Trial()
 
 
-def test_report_only_reason_survives_next_save(host: Host) -> None:
+def test_reason_for_report_only_mode_survives_next_save(host: Host) -> None:
     place(host.root, b"garbage")
-    found = store.load_decision(host)
+    found = store.load_or_recover_decision(host)
     store.save_decision(host, found)
-    assert store.load_decision(host) == found
+    assert store.load_or_recover_decision(host) == found
 
 
-def test_failed_set_aside_raises_error_naming_file(host: Host) -> None:
+def test_failure_to_move_record_aside_raises_error_with_file_name(host: Host) -> None:
     with pytest.raises(StoreError, match=r"/var/lib/trialboot/wish\.json cannot be set aside: No"):
         store.set_aside(host, store.DESIRED)
 
@@ -246,7 +246,7 @@ def test_damaged_decision_is_restored_from_copy(host: Host, damage: str | None) 
     store.save_decision(host, FULL)
     file.unlink() if damage is None else file.write_text(damage)
     assert store.read_trial(host) != FULL.trial, "workers do nothing until it is whole"
-    assert store.load_decision(host) == FULL
+    assert store.load_or_recover_decision(host) == FULL
     assert store.read_trial(host) == FULL.trial
 
 
@@ -255,7 +255,7 @@ def test_decision_is_loaded_from_copy_when_it_cannot_be_restored(host: Host) -> 
     store.save_decision(host, FULL)
     file.unlink()
     file.with_name(".decision.json.draft").mkdir()
-    assert store.load_decision(host) == FULL
+    assert store.load_or_recover_decision(host) == FULL
     assert not file.exists()
 
 
@@ -276,26 +276,26 @@ def downgrade(host: Host, present: Trial | None = None) -> None:
     shutil.rmtree(host.root / "var/lib/trialboot/copies")
 
 
-def test_decision_set_aside_by_downgrade_is_restored_after_upgrade(host: Host) -> None:
+def test_decision_moved_aside_after_downgrade_is_restored_after_upgrade(host: Host) -> None:
     downgrade(host)
-    found = store.load_decision(host).trial
+    found = store.load_or_recover_decision(host).trial
     assert (found.phase, found.known_good, found.pinned) == (Phase.STEADY, boot_set("old"), True)
     assert found.report_only == ""
     assert store.read_trial(host) == found, "the next start finds it too"
     assert (host.root / OLDER.lstrip("/")).exists(), "nothing that was set aside is deleted"
 
 
-def test_newer_known_good_takes_precedence_over_set_aside_decision(host: Host) -> None:
+def test_old_decision_is_not_restored_if_a_newer_known_good_exists(host: Host) -> None:
     since = Trial(known_good=boot_set("new"), pinned=True)  # after «trialboot retry»
     downgrade(host, since)
-    assert store.load_decision(host).trial == since
+    assert store.load_or_recover_decision(host).trial == since
 
 
-def test_only_set_aside_file_named_in_record_is_restored(host: Host) -> None:
+def test_old_decision_is_restored_only_from_file_named_in_current_record(host: Host) -> None:
     downgrade(host)
     (host.root / OLDER.lstrip("/")).rename((host.root / OLDER.lstrip("/")).with_suffix(".mine"))
     store.save(host, OLDER.replace("2025", "2019"), FULL)
-    assert store.load_decision(host).trial.known_good is None
+    assert store.load_or_recover_decision(host).trial.known_good is None
 
 
 # --- a disk that refuses ------------------------------------------------------------------------
@@ -321,11 +321,11 @@ def test_full_disk_leaves_old_record_intact(host: Host, room: int) -> None:
         files_no_larger_than(room),
     ):
         store.save_decision(host, FULL)
-    assert store.load_decision(host) == before
+    assert store.load_or_recover_decision(host) == before
     assert not list((host.root / DECISION).parent.glob(".*.draft"))
 
 
-def test_failed_save_error_says_no_action_was_taken(host: Host) -> None:
+def test_error_from_failed_save_says_that_no_action_was_taken(host: Host) -> None:
     (host.root / "var").write_text("not a folder", encoding="utf-8")
     with pytest.raises(StoreError, match="nothing was decided or done: make room or repair"):
         store.save_decision(host, FULL)
@@ -335,7 +335,7 @@ def test_failed_save_error_says_no_action_was_taken(host: Host) -> None:
 
 
 def keys(host: Host) -> list[str]:
-    return [pending.key for pending in store.pending_notices(host)]
+    return [pending.key for pending in store.load_undelivered_notices(host)]
 
 
 def test_events_carry_over_to_next_desired_state_until_delivered(host: Host) -> None:
@@ -358,13 +358,13 @@ def test_duplicate_event_is_stored_once_with_newer_message(
     store.save_desired_state(host, wish_of("a", "b"))
     newer = replace(wish_of(), notices=(notice("a", "told anew"),))
     store.save_desired_state(host, newer)
-    assert [(n.key, n.message) for n in store.pending_notices(host)] == [
+    assert [(n.key, n.message) for n in store.load_undelivered_notices(host)] == [
         ("a", "told anew"),
         ("b", "told"),
     ]
 
 
-def test_desired_state_counts_as_delivered_only_on_full_match(host: Host) -> None:
+def test_desired_state_is_delivered_only_if_state_and_all_events_were_sent(host: Host) -> None:
     store.save_desired_state(host, wish_of("a"))
     assert not store.is_desired_state_delivered(host)
     store.save_delivered_state(host, delivered(wish_of(reason="BootProven"), "a"))
@@ -373,7 +373,7 @@ def test_desired_state_counts_as_delivered_only_on_full_match(host: Host) -> Non
     assert store.is_desired_state_delivered(host)
 
 
-def test_sent_events_of_undelivered_desired_state_are_recorded(host: Host) -> None:
+def test_events_can_be_marked_as_sent_before_desired_state_is_delivered(host: Host) -> None:
     old = wish_of(reason="BootProven")
     store.save_delivered_state(host, delivered(old))
     store.save_desired_state(host, wish_of("a", "b"))
@@ -403,7 +403,7 @@ some_keys = st.lists(st.sampled_from("abcdef"), max_size=4)
     suppress_health_check=[HealthCheck.function_scoped_fixture],
 )
 @given(st.lists(st.one_of(st.tuples(st.just("wish"), some_keys), st.tuples(st.just("done")))))
-def test_events_are_neither_lost_nor_duplicated_in_any_order(
+def test_no_sequence_of_store_operations_loses_or_duplicates_events(
     tmp_path_factory: pytest.TempPathFactory, steps: list[tuple[Any, ...]]
 ) -> None:
     host = folder_host(tmp_path_factory.mktemp("order"))
@@ -444,7 +444,7 @@ def test_fleet_membership_round_trips(host: Host) -> None:
     assert store.load_fleet_membership(host) == membership
 
 
-def test_unreadable_membership_uses_backup_or_assumes_rollout_board_exists(host: Host) -> None:
+def test_unreadable_membership_falls_back_to_copy_then_to_assumed_membership(host: Host) -> None:
     store.save(host, store.MEMBERSHIP, Membership(claim=CLAIM))
     place = host.path(store.MEMBERSHIP)
     place.unlink()

@@ -25,7 +25,7 @@ def test_downtime_is_returned_only_for_matching_boot_id(host):
     )
 
 
-def test_missing_decision_gives_empty_trial_and_corrupt_one_report_only(host):
+def test_trial_is_empty_if_decision_is_missing_and_report_only_if_corrupt(host):
     assert store.read_trial(host) == Trial()
     write(host.root, f"{store.STATE}/decision.json", "half")
     assert "decision.json" in store.read_trial(host).report_only
@@ -55,14 +55,14 @@ def test_notices_are_not_recorded_before_a_first_delivery(host):
     assert store.load_delivered_state(host) is None
 
 
-def test_report_only_decision_without_set_aside_file_loads_unchanged(host):
+def test_report_only_decision_loads_unchanged_if_no_file_was_moved_aside(host):
     decision = Decision(trial=Trial(report_only="the disk was full"))
     store.save_decision(host, decision)
-    assert store.load_decision(host) == decision
+    assert store.load_or_recover_decision(host) == decision
 
 
-def test_set_aside_decision_does_not_replace_current_known_good(host):
+def test_decision_moved_aside_earlier_does_not_replace_current_known_good(host):
     store.save(host, "/older", Decision(trial=Trial(known_good=boot_set("old"))))
     trial = Trial(known_good=boot_set("new"), report_only="it was set aside as /older")
     store.save_decision(host, Decision(trial=trial))
-    assert store.load_decision(host).trial == trial
+    assert store.load_or_recover_decision(host).trial == trial

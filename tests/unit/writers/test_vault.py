@@ -41,7 +41,7 @@ from trialboot.writers.vault.boot_sets import BootSetSources
 
 
 def kept(node: Node) -> Fingerprint:
-    boot_sets.keep_boot_set(node.host, node.boot_set(), node.sources())
+    boot_sets.store_boot_set_in_vault(node.host, node.boot_set(), node.sources())
     return node.boot_set().fingerprint
 
 
@@ -94,21 +94,21 @@ def test_initrd_is_copied_not_linked_on_dracut_host(node: Node, place: str) -> N
     assert (folder / "vmlinuz").samefile(node.root / "boot/vmlinuz-6.1.0-56-amd64")
 
 
-def test_linked_initrd_becomes_copy_on_next_keep_after_dracut_install(
+def test_hard_linked_initrd_becomes_copy_if_stored_again_after_dracut_install(
     node: Node,
 ) -> None:
     fingerprint = kept(node)
     manifest = folder_of(node, fingerprint) / "manifest.json"
     before = manifest.stat().st_mtime_ns
-    assert own_files.hard_linked_initrds(node.host, fingerprint) == ()
+    assert own_files.find_hard_linked_initrds(node.host, fingerprint) == ()
     node.write("usr/bin/dracut", "")
     initrd = folder_of(node, fingerprint) / "initrd.img"
-    assert own_files.hard_linked_initrds(node.host, fingerprint) == (initrd,)
+    assert own_files.find_hard_linked_initrds(node.host, fingerprint) == (initrd,)
     cut_short = initrd.with_name(".initrd.img.package-hook")
     cut_short.write_text("half")
     kept(node)
     assert not cut_short.exists()
-    assert own_files.hard_linked_initrds(node.host, fingerprint) == ()
+    assert own_files.find_hard_linked_initrds(node.host, fingerprint) == ()
     assert manifest.stat().st_mtime_ns == before  # not kept anew
     run_dracut(node.root)
     boot_sets.verify_kept_boot_set(node.host, fingerprint)
@@ -121,7 +121,7 @@ def test_initrd_overwritten_by_dracut_is_not_copied(node: Node) -> None:
     run_dracut(node.root)
     with pytest.raises(VaultError, match=r"initrd\.img is not what .* holds: it changed"):
         own_files.copy_hard_linked_initrds(node.host, fingerprint)
-    assert len(own_files.hard_linked_initrds(node.host, fingerprint)) == 1
+    assert len(own_files.find_hard_linked_initrds(node.host, fingerprint)) == 1
     assert leftovers(node) == []
 
 
@@ -137,10 +137,10 @@ def test_free_space_is_checked_before_copying_initrds(
     own_files.copy_hard_linked_initrds(node.host, fingerprint)
     new = node.boot_set("6.12.117-amd64")
     with pytest.raises(VaultRoomError, match="the vault needs 3 MiB, /boot has 2 MiB free"):
-        boot_sets.keep_boot_set(node.host, new, node.sources("6.12.117-amd64"))
+        boot_sets.store_boot_set_in_vault(node.host, new, node.sources("6.12.117-amd64"))
     node.host.path("/usr/bin/dracut").unlink()
     monkeypatch.undo()
-    boot_sets.keep_boot_set(node.host, new, node.sources("6.12.117-amd64"))
+    boot_sets.store_boot_set_in_vault(node.host, new, node.sources("6.12.117-amd64"))
     node.write("usr/bin/dracut", "")
     monkeypatch.setattr(os, "statvfs", lambda _: status)
     with pytest.raises(VaultRoomError, match="the vault needs 3 MiB"):
@@ -148,7 +148,7 @@ def test_free_space_is_checked_before_copying_initrds(
     boot_sets.verify_kept_boot_set(node.host, new.fingerprint)
 
 
-def test_keeping_same_boot_set_again_does_not_rewrite_manifest(node: Node) -> None:
+def test_storing_same_boot_set_again_does_not_rewrite_manifest(node: Node) -> None:
     fingerprint = kept(node)
     before = (folder_of(node, fingerprint) / "manifest.json").stat().st_mtime_ns
     kept(node)
@@ -165,25 +165,25 @@ def test_kept_boot_set_survives_package_replacing_source_files(node: Node) -> No
 
 def test_symlinked_kernel_is_stored_as_regular_file(node: Node) -> None:
     (node.root / "boot/vmlinuz").symlink_to("vmlinuz-6.1.0-56-amd64")
-    boot_sets.keep_boot_set(
+    boot_sets.store_boot_set_in_vault(
         node.host, node.boot_set(), replace(node.sources(), kernel="/boot/vmlinuz")
     )
     assert not (folder_of(node, node.boot_set().fingerprint) / "vmlinuz").is_symlink()
 
 
-def test_boot_set_without_initrd_or_firmware_is_kept_and_verifies(node: Node) -> None:
+def test_boot_set_without_initrd_or_firmware_can_be_stored_and_verified(node: Node) -> None:
     boot_set = replace(node.boot_set(), initrd="", firmware="")
     sources = BootSetSources(kernel="/boot/vmlinuz-6.1.0-56-amd64")
-    boot_sets.keep_boot_set(node.host, boot_set, sources)
+    boot_sets.store_boot_set_in_vault(node.host, boot_set, sources)
     boot_sets.verify_kept_boot_set(node.host, boot_set.fingerprint)
     names = {path.name for path in folder_of(node, boot_set.fingerprint).iterdir()}
     assert names == {"vmlinuz", "manifest.json"}
 
 
-def test_empty_firmware_tree_is_kept_and_passed_on_cmdline(node: Node) -> None:
+def test_empty_firmware_tree_is_stored_and_named_on_kernel_command_line(node: Node) -> None:
     none = replace(node.boot_set(), firmware=hash_file_tree(Tree(files=(), newest_change=0)))
     shutil.rmtree(node.root / "lib/firmware")
-    boot_sets.keep_boot_set(node.host, none, node.sources())
+    boot_sets.store_boot_set_in_vault(node.host, none, node.sources())
     boot_sets.verify_kept_boot_set(node.host, none.fingerprint)
     files = parts.boot_files(node.host, none.fingerprint)
     assert f"trialboot.firmware={layout.kept_firmware_path(none.fingerprint)}" in files.words
@@ -196,7 +196,7 @@ def test_empty_firmware_tree_is_kept_and_passed_on_cmdline(node: Node) -> None:
 def test_source_changed_since_hashing_is_rejected(node: Node, part: str, why: str) -> None:
     other = replace(node.boot_set(), **{part: "0" * 64})
     with pytest.raises(VaultError, match=why):
-        boot_sets.keep_boot_set(node.host, other, node.sources())
+        boot_sets.store_boot_set_in_vault(node.host, other, node.sources())
     assert boot_sets.list_kept_fingerprints(node.host) == ()
     assert leftovers(node) == []
     assert not (node.root / "boot/trialboot").exists()
@@ -231,7 +231,7 @@ def test_damaged_vault_file_is_detected_and_repaired(
         node.write("/boot/vmlinuz-6.1.0-56-amd64.new", content.decode()).replace(
             node.root / "boot/vmlinuz-6.1.0-56-amd64"
         )
-    boot_sets.keep_boot_set(node.host, boot_set, node.sources())
+    boot_sets.store_boot_set_in_vault(node.host, boot_set, node.sources())
     boot_sets.verify_kept_boot_set(node.host, fingerprint)
 
 
@@ -246,7 +246,7 @@ def test_transient_io_error_is_not_treated_as_damage(node: Node) -> None:
     assert {Path(what).name for what in failed} >= {"manifest.json", "vmlinuz", "fw.bin"}
 
 
-def test_verify_rejects_manifest_of_another_boot_set(node: Node) -> None:
+def test_verification_rejects_manifest_of_another_boot_set(node: Node) -> None:
     folder = folder_of(node, kept(node))
     other = folder.with_name("0" * 64)
     folder.rename(other)
@@ -263,7 +263,7 @@ def test_unsupported_manifest_format_loads_as_unknown(node: Node) -> None:
 
 def test_missing_source_file_raises_vault_error(node: Node) -> None:
     with pytest.raises(VaultError, match="gone"):
-        boot_sets.keep_boot_set(
+        boot_sets.store_boot_set_in_vault(
             node.host, node.boot_set(), replace(node.sources(), initrds=("/boot/gone",))
         )
     assert leftovers(node) == []
@@ -282,19 +282,19 @@ def test_file_on_other_filesystem_is_copied_if_space_allows(
     assert leftovers(node) == []
 
 
-def test_vault_size_counts_only_files_not_shared_with_host(node: Node) -> None:
+def test_vault_size_excludes_files_shared_with_host(node: Node) -> None:
     kept(node)
-    beside = room.vault_exclusive_bytes(node.host)  # the second initrd and the manifest
+    beside = room.count_bytes_used_only_by_vault(node.host)  # the second initrd and the manifest
     new = node.write("lib/firmware/nic/fw.bin.dpkg-new", "new")
     new.replace(node.root / "lib/firmware/nic/fw.bin")
-    assert room.vault_exclusive_bytes(node.host) - beside == 4096
+    assert room.count_bytes_used_only_by_vault(node.host) - beside == 4096
 
 
 def test_copies_over_vault_size_limit_are_refused(tmp_path: Path) -> None:
     host = make_node(tmp_path).host
-    room.check_size_limit(host, room.MAX_BYTES)
+    room.check_vault_size_limit(host, room.MAX_BYTES)
     with pytest.raises(VaultRoomError, match=r"may take 4096 MiB: it has 0 MiB, and 4097 MiB"):
-        room.check_size_limit(host, room.MAX_BYTES + 1)
+        room.check_vault_size_limit(host, room.MAX_BYTES + 1)
 
 
 def test_deleting_boot_set_fails_while_known_good_entry_uses_it(node: Node) -> None:
@@ -335,7 +335,7 @@ def with_modules(node: Node) -> tuple[BootSet, BootSetSources]:
 
 def kept_with_modules(node: Node) -> tuple[BootSet, Path]:
     boot_set, sources = with_modules(node)
-    boot_sets.keep_boot_set(node.host, boot_set, sources)
+    boot_sets.store_boot_set_in_vault(node.host, boot_set, sources)
     return boot_set, node.root / layout.kept_modules_path(boot_set).lstrip("/")
 
 
@@ -347,17 +347,17 @@ def content_of(tree: Path) -> dict[str, str]:
 @pytest.mark.parametrize("name", ["boot/trialboot/{}", "usr/lib/trialboot/kept/{}"])
 def test_unlistable_vault_directory_is_replaced_without_error(node: Node, name: str) -> None:
     boot_set, sources = with_modules(node)
-    boot_sets.keep_boot_set(node.host, boot_set, sources)
+    boot_sets.store_boot_set_in_vault(node.host, boot_set, sources)
     with never_listed(node.root / name.format(boot_set.fingerprint)):
-        remains.boot_set_sources_in_vault(node.host, boot_set)
-        boot_sets.keep_boot_set(node.host, boot_set, sources)
+        remains.locate_boot_set_parts_in_vault(node.host, boot_set)
+        boot_sets.store_boot_set_in_vault(node.host, boot_set, sources)
         boot_sets.verify_kept_boot_set(node.host, boot_set.fingerprint)
         boot_sets.clean_up_after_interruption(node.host)
-        assert module_trees.restore_modules(node.host, boot_set) == ""
+        assert module_trees.restore_missing_modules(node.host, boot_set) == ""
         other = replace(node.boot_set(), command_line="root=/dev/sda1")
-        boot_sets.keep_boot_set(node.host, other, node.sources())
+        boot_sets.store_boot_set_in_vault(node.host, other, node.sources())
         boot_sets.delete_boot_set(node.host, other.fingerprint)
-        assert boot_sets.list_all_fingerprints(node.host) == (boot_set.fingerprint,)
+        assert boot_sets.list_fingerprints_with_any_files(node.host) == (boot_set.fingerprint,)
     assert len(leftovers(node)) == 1
     boot_sets.clean_up_after_interruption(node.host)
     assert leftovers(node) == []
@@ -378,7 +378,7 @@ def test_kept_module_folders_preserve_permissions(node: Node) -> None:
     try:
         boot_set, sources = with_modules(node)
         (node.root / TREE / "kernel").chmod(0o755)
-        boot_sets.keep_boot_set(node.host, boot_set, sources)
+        boot_sets.store_boot_set_in_vault(node.host, boot_set, sources)
     finally:
         os.umask(before)
     kept_tree = node.root / layout.kept_modules_path(boot_set).lstrip("/")
@@ -389,13 +389,15 @@ def test_module_tree_changed_since_hashing_is_rejected(node: Node) -> None:
     boot_set, sources = with_modules(node)
     node.write(f"{TREE}/kernel/net/new.ko", "not in the boot set")
     with pytest.raises(VaultError, match="module tree"):
-        boot_sets.keep_boot_set(node.host, boot_set, sources)
+        boot_sets.store_boot_set_in_vault(node.host, boot_set, sources)
     assert boot_sets.list_kept_fingerprints(node.host) == ()
     assert leftovers(node) == []
 
 
 @pytest.mark.parametrize("damage", [overwrite, Path.unlink])
-def test_verify_detects_damaged_kept_module(node: Node, damage: Callable[[Path], None]) -> None:
+def test_verification_detects_damaged_module_in_vault(
+    node: Node, damage: Callable[[Path], None]
+) -> None:
     boot_set, tree = kept_with_modules(node)
     damage(tree / "kernel/net/toy.ko")
     with pytest.raises(VaultError, match="module tree"):
@@ -415,14 +417,14 @@ def test_legacy_manifest_without_modules_key_still_verifies(node: Node) -> None:
     del old["modules"]
     manifest.write_text(json.dumps(old))
     boot_sets.verify_kept_boot_set(node.host, fingerprint)
-    boot_sets.keep_boot_set(node.host, node.boot_set(), node.sources())
+    boot_sets.store_boot_set_in_vault(node.host, node.boot_set(), node.sources())
     assert boot_sets.load_kept_boot_set(node.host, fingerprint) == node.boot_set()
 
 
 def test_boot_set_without_firmware_still_boots_with_kept_modules(node: Node) -> None:
     boot_set, sources = with_modules(node)
     boot_set = replace(boot_set, firmware="")
-    boot_sets.keep_boot_set(node.host, boot_set, replace(sources, firmware=""))
+    boot_sets.store_boot_set_in_vault(node.host, boot_set, replace(sources, firmware=""))
     found = parts.boot_files(node.host, boot_set.fingerprint)
     assert [Path(path).name for path in found.initrds] == ["initrd.img", "firmware.cpio"]
     assert found.words == (
@@ -436,7 +438,7 @@ def test_boot_set_without_firmware_still_boots_with_kept_modules(node: Node) -> 
 def test_boot_set_without_initrd_gets_no_module_or_firmware_arguments(node: Node) -> None:
     boot_set, sources = with_modules(node)
     boot_set = replace(boot_set, initrd="")
-    boot_sets.keep_boot_set(node.host, boot_set, replace(sources, initrds=()))
+    boot_sets.store_boot_set_in_vault(node.host, boot_set, replace(sources, initrds=()))
     found = parts.boot_files(node.host, boot_set.fingerprint)
     assert (found.initrds, found.words) == ((), (f"trialboot.boot={boot_set.fingerprint}",))
 
@@ -459,11 +461,11 @@ def test_each_of_several_initrds_is_verified(node: Node, part: int) -> None:
     node.write(paths[0], "microcode")
     both = combine_initrd_hashes([file_sha256(node.root / path.lstrip("/")) for path in paths])
     boot_set = replace(node.boot_set(), initrd=both)
-    boot_sets.keep_boot_set(node.host, boot_set, replace(node.sources(), initrds=paths))
+    boot_sets.store_boot_set_in_vault(node.host, boot_set, replace(node.sources(), initrds=paths))
     boot_sets.verify_kept_boot_set(node.host, boot_set.fingerprint)
     turned = replace(node.sources(), initrds=paths[::-1])
     with pytest.raises(VaultError, match=r"initrd-1.img \+ initrd-2.img is not what"):
-        boot_sets.keep_boot_set(
+        boot_sets.store_boot_set_in_vault(
             node.host, replace(boot_set, kernel=boot_set.kernel, modules="x"), turned
         )
     overwrite(node.root / paths[part].lstrip("/"))
@@ -475,7 +477,7 @@ def test_each_of_several_initrds_is_verified(node: Node, part: int) -> None:
 def test_kernel_release_containing_path_is_rejected(node: Node, release: str) -> None:
     boot_set, sources = with_modules(node)
     with pytest.raises(VaultError, match="not the name of a module tree"):
-        boot_sets.keep_boot_set(node.host, replace(boot_set, release=release), sources)
+        boot_sets.store_boot_set_in_vault(node.host, replace(boot_set, release=release), sources)
     assert leftovers(node) == []
 
 
@@ -498,11 +500,11 @@ def hashed(node: Node) -> dict[str, str]:
     return cache
 
 
-def test_hash_cache_stays_valid_across_keep_and_delete(node: Node) -> None:
+def test_hash_cache_stays_valid_when_boot_set_is_stored_and_deleted(node: Node) -> None:
     boot_set, sources = with_modules(node)
     cache = hashed(node)
     contents = sorted(cache.values())
-    boot_sets.keep_boot_set(node.host, boot_set, sources, cache)
+    boot_sets.store_boot_set_in_vault(node.host, boot_set, sources, cache)
     assert sorted(cache.values()) == contents
     assert hashed(node) == cache  # the same keys: a snapshot hashes nothing
     boot_sets.delete_boot_set(node.host, boot_set.fingerprint, cache)
@@ -510,18 +512,18 @@ def test_hash_cache_stays_valid_across_keep_and_delete(node: Node) -> None:
     assert hashed(node) == cache
 
 
-def test_cached_module_metadata_stays_valid_across_keep(node: Node) -> None:
+def test_cached_module_metadata_stays_valid_when_boot_set_is_stored(node: Node) -> None:
     boot_set, sources = with_modules(node)
     cache = {f"module:{key}": "{}" for key in hashed(node)}
-    boot_sets.keep_boot_set(node.host, boot_set, sources, cache)
+    boot_sets.store_boot_set_in_vault(node.host, boot_set, sources, cache)
     assert {f"module:{key}" for key in hashed(node)} <= cache.keys()
 
 
-def test_keep_fails_when_cached_hashes_are_wrong(node: Node) -> None:
+def test_storing_boot_set_fails_if_cached_hashes_are_wrong(node: Node) -> None:
     boot_set, sources = with_modules(node)
     cache = dict.fromkeys(hashed(node), "0" * 64)
     with pytest.raises(VaultError, match="firmware tree"):
-        boot_sets.keep_boot_set(node.host, boot_set, sources, cache)
+        boot_sets.store_boot_set_in_vault(node.host, boot_set, sources, cache)
 
 
 def test_file_modified_in_place_is_rehashed_despite_cache(node: Node) -> None:
@@ -529,13 +531,13 @@ def test_file_modified_in_place_is_rehashed_despite_cache(node: Node) -> None:
     cache = hashed(node)
     overwrite(node.root / TREE / "kernel/net/toy.ko")
     with pytest.raises(VaultError, match="module tree"):
-        boot_sets.keep_boot_set(node.host, boot_set, sources, cache)
+        boot_sets.store_boot_set_in_vault(node.host, boot_set, sources, cache)
 
 
 def test_verify_detects_corruption_with_unchanged_size_and_mtime(node: Node) -> None:
     """A disk that returns other bytes changes no time stamp."""
     boot_set, sources = with_modules(node)
-    boot_sets.keep_boot_set(node.host, boot_set, sources, hashed(node))
+    boot_sets.store_boot_set_in_vault(node.host, boot_set, sources, hashed(node))
     kept_module = node.root / layout.kept_modules_path(boot_set).lstrip("/") / "kernel/net/toy.ko"
     status = kept_module.stat()
     kept_module.write_text("m0dule toy")
@@ -556,7 +558,7 @@ def test_restore_does_nothing_when_no_module_is_missing(node: Node) -> None:
     boot_set, _ = kept_with_modules(node)
     (node.root / TREE / "build").unlink()  # the headers' package went: no boot needs it
     assert module_trees.list_missing_module_files(node.host, boot_set) == ()
-    assert module_trees.restore_modules(node.host, boot_set) == ""
+    assert module_trees.restore_missing_modules(node.host, boot_set) == ""
     assert node.mkconfig.ran == []
 
 
@@ -564,19 +566,19 @@ def test_purged_module_tree_is_fully_restored(node: Node) -> None:
     boot_set, tree = kept_with_modules(node)
     shutil.rmtree(node.root / TREE)
     assert set(module_trees.list_missing_module_files(node.host, boot_set)) == set(MODULES)
-    told = module_trees.restore_modules(node.host, boot_set)
+    told = module_trees.restore_missing_modules(node.host, boot_set)
     assert told == f"/{TREE} was gone and is put back: 3 modules"
     assert content_of(node.root / TREE) == MODULES
     assert (node.root / TREE / "modules.dep").samefile(tree / "modules.dep")
-    assert module_trees.restore_modules(node.host, boot_set) == ""
+    assert module_trees.restore_missing_modules(node.host, boot_set) == ""
     assert node.mkconfig.ran == []
     assert leftovers(node) == []
 
 
-def test_partly_removed_module_tree_gets_missing_files_restored(node: Node) -> None:
+def test_missing_files_of_partly_removed_module_tree_are_restored(node: Node) -> None:
     boot_set, _ = kept_with_modules(node)
     remove_kernel(node.root)
-    told = module_trees.restore_modules(node.host, boot_set)
+    told = module_trees.restore_missing_modules(node.host, boot_set)
     assert told == f"2 files were gone from /{TREE} and are put back"
     assert content_of(node.root / TREE) == MODULES
     assert node.mkconfig.ran == []  # modules.dep was the kept one still
@@ -593,10 +595,10 @@ def test_interrupted_module_copy_is_redone_on_next_restore(node: Node) -> None:
         resource.setrlimit(resource.RLIMIT_FSIZE, (3, before[1]))
         try:
             with pytest.raises(VaultError, match="File too large"):
-                module_trees.restore_modules(node.host, boot_set)
+                module_trees.restore_missing_modules(node.host, boot_set)
         finally:
             resource.setrlimit(resource.RLIMIT_FSIZE, before)
-        module_trees.restore_modules(node.host, boot_set)
+        module_trees.restore_missing_modules(node.host, boot_set)
         assert (folder / "toy.ko").read_text() == MODULES["kernel/net/toy.ko"]
 
 
@@ -608,7 +610,7 @@ def test_removed_dkms_module_is_restored_only_if_kernel_was_uninstalled(node: No
     assert module_trees.list_missing_module_files(node.host, boot_set) == (
         "updates/dkms/own.ko.zst",
     )
-    module_trees.restore_modules(node.host, boot_set)
+    module_trees.restore_missing_modules(node.host, boot_set)
     assert content_of(node.root / TREE) == MODULES
 
 
@@ -618,7 +620,7 @@ def test_restore_runs_depmod_if_modules_dep_has_changed(node: Node) -> None:
     index = node.root / TREE / "modules.dep.new"
     index.write_text("kernel/fs/squash.ko.xz:\n")
     index.replace(node.root / TREE / "modules.dep")
-    told = module_trees.restore_modules(node.host, boot_set)
+    told = module_trees.restore_missing_modules(node.host, boot_set)
     assert told == f"1 files were gone from /{TREE} and are put back"
     assert node.mkconfig.ran == ["depmod"]
 
@@ -630,7 +632,7 @@ def test_depmod_failure_raises_vault_error(tmp_path: Path) -> None:
     new = node.write(f"{TREE}/modules.dep.new", "")
     new.replace(tmp_path / TREE / "modules.dep")
     with pytest.raises(VaultError, match="depmod"):
-        module_trees.restore_modules(node.host, boot_set)
+        module_trees.restore_missing_modules(node.host, boot_set)
 
 
 def test_restore_does_not_overwrite_module_updated_by_package(node: Node) -> None:
@@ -638,7 +640,7 @@ def test_restore_does_not_overwrite_module_updated_by_package(node: Node) -> Non
     new = node.write(f"{TREE}/kernel/net/toy.ko.dpkg-new", "a newer build")
     new.replace(node.root / TREE / "kernel/net/toy.ko")
     (node.root / TREE / "kernel/fs/squash.ko.xz").unlink()
-    told = module_trees.restore_modules(node.host, boot_set)
+    told = module_trees.restore_missing_modules(node.host, boot_set)
     assert "others there are not those of" in told
     assert content_of(node.root / TREE) == {**MODULES, "kernel/net/toy.ko": "a newer build"}
     assert (tree / "kernel/net/toy.ko").read_text() == "module toy"
@@ -649,7 +651,7 @@ def test_damaged_kept_module_tree_is_not_restored(node: Node) -> None:
     shutil.rmtree(node.root / TREE)
     overwrite(tree / "kernel/net/toy.ko")
     with pytest.raises(VaultError, match="is not what"):
-        module_trees.restore_modules(node.host, boot_set)
+        module_trees.restore_missing_modules(node.host, boot_set)
     assert not (node.root / TREE).exists()
     assert leftovers(node) == []
 
@@ -658,10 +660,10 @@ def test_restore_without_kept_modules_advises_reinstalling_kernel(node: Node) ->
     boot_set = node.boot_set()
     kept(node)
     node.write(f"{TREE}/modules.dep", "")
-    assert module_trees.restore_modules(node.host, boot_set) == ""
+    assert module_trees.restore_missing_modules(node.host, boot_set) == ""
     shutil.rmtree(node.root / TREE)
     with pytest.raises(VaultError, match="install its kernel's package again"):
-        module_trees.restore_modules(node.host, boot_set)
+        module_trees.restore_missing_modules(node.host, boot_set)
 
 
 # --- what was put back is taken away again ------------------------------------------------------
@@ -688,7 +690,7 @@ def test_restore_removes_temp_directories_left_by_killed_processes(
     leave_drafts(node)
     if missing:
         shutil.rmtree(node.root / TREE)
-    assert bool(module_trees.restore_modules(node.host, boot_set)) is missing
+    assert bool(module_trees.restore_missing_modules(node.host, boot_set)) is missing
     assert drafts(node) == [FOREIGN]
 
 
@@ -703,7 +705,7 @@ def test_undeletable_temp_directory_raises_vault_error(node: Node) -> None:
     boot_set, _ = kept_with_modules(node)
     (node.root / DRAFTS[0]).write_text("no folder")
     with pytest.raises(VaultError, match="Not a directory"):
-        module_trees.restore_modules(node.host, boot_set)
+        module_trees.restore_missing_modules(node.host, boot_set)
 
 
 LIST = f"var/lib/dpkg/info/linux-image-{RELEASE}.list"
@@ -715,7 +717,7 @@ def restored(node: Node) -> BootSet:
     shutil.rmtree(node.root / TREE)
     (node.root / f"boot/vmlinuz-{RELEASE}").unlink()
     node.write("/proc/sys/kernel/osrelease", "6.12.117-amd64\n")
-    module_trees.restore_modules(node.host, boot_set)
+    module_trees.restore_missing_modules(node.host, boot_set)
     return boot_set
 
 
@@ -787,20 +789,20 @@ def test_module_restore_interrupted_by_power_cut_completes_on_retry(
     gone = node.root / TREE if remove == "purge" else node.root / TREE / "kernel"
     shutil.rmtree(gone)
     with suppress(PowerCutError), power_for(effects, node.root):
-        module_trees.restore_modules(node.host, boot_set)
-    module_trees.restore_modules(node.host, boot_set)
+        module_trees.restore_missing_modules(node.host, boot_set)
+    module_trees.restore_missing_modules(node.host, boot_set)
     assert content_of(node.root / TREE) == MODULES
     assert leftovers(node) == []
 
 
 @pytest.mark.parametrize("effects", range(0, 80, 2))
-def test_power_cut_leaves_intact_boot_set_or_none(node: Node, effects: int) -> None:
+def test_power_cut_never_leaves_partial_boot_set_in_vault(node: Node, effects: int) -> None:
     boot_set, sources = with_modules(node)
     with suppress(PowerCutError), power_for(effects, node.root):
-        boot_sets.keep_boot_set(node.host, boot_set, sources, hashed(node))
+        boot_sets.store_boot_set_in_vault(node.host, boot_set, sources, hashed(node))
         boot_sets.delete_boot_set(node.host, boot_set.fingerprint)
     for fingerprint in boot_sets.list_kept_fingerprints(node.host):
         boot_sets.verify_kept_boot_set(node.host, fingerprint)
-    boot_sets.keep_boot_set(node.host, boot_set, sources)
+    boot_sets.store_boot_set_in_vault(node.host, boot_set, sources)
     boot_sets.verify_kept_boot_set(node.host, boot_set.fingerprint)
     assert leftovers(node) == []

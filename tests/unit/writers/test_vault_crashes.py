@@ -45,7 +45,7 @@ def make_pinned(root: Path) -> tuple[Node, BootSet, BootSetSources, Grub]:
     """Make such a host, with the boot set as its known-good."""
     node, good, sources = make(root)
     grub = Grub(node.host)
-    boot_sets.keep_boot_set(node.host, good, sources)
+    boot_sets.store_boot_set_in_vault(node.host, good, sources)
     pin.perform_action(node.host, grub, PinKnownGood(good), {})
     return node, good, sources, grub
 
@@ -75,21 +75,21 @@ def cut_everywhere(tmp_path: Path, act: Callable[[Made], None]) -> int:
 
 def keep(made: Made) -> None:
     node, boot_set, sources = made
-    boot_sets.keep_boot_set(node.host, boot_set, sources)
+    boot_sets.store_boot_set_in_vault(node.host, boot_set, sources)
 
 
-def test_power_cut_during_keep_leaves_vault_consistent(tmp_path: Path) -> None:
+def test_power_cut_while_storing_boot_set_leaves_vault_consistent(tmp_path: Path) -> None:
     assert cut_everywhere(tmp_path, keep) > 20
 
 
-def test_power_cut_during_keep_without_hard_links_leaves_vault_consistent(
+def test_power_cut_while_storing_without_hard_links_leaves_vault_consistent(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     refuse_links(monkeypatch)
     assert cut_everywhere(tmp_path, keep) > 20
 
 
-def test_power_cut_during_keep_on_dracut_host_leaves_vault_consistent(tmp_path: Path) -> None:
+def test_power_cut_while_storing_on_dracut_host_leaves_vault_consistent(tmp_path: Path) -> None:
     def act(made: Made) -> None:
         made[0].write("/usr/bin/dracut", "")
         keep(made)
@@ -109,12 +109,12 @@ def test_power_cut_while_copying_linked_initrds_leaves_boot_set_intact(tmp_path:
         assert boot_sets.list_kept_fingerprints(node.host) == (boot_set.fingerprint,)
         assert_whole(node)
         keep(made)
-        assert own_files.hard_linked_initrds(node.host, boot_set.fingerprint) == ()
+        assert own_files.find_hard_linked_initrds(node.host, boot_set.fingerprint) == ()
         assert not list(node.root.rglob(".*.draft"))
     assert cut.effects > 2
 
 
-def test_damaged_boot_set_is_repaired_by_keep_after_power_cut(tmp_path: Path) -> None:
+def test_storing_boot_set_again_repairs_damage_after_power_cut(tmp_path: Path) -> None:
     for cut in every_cut(tmp_path):
         made = make(cut.root)
         node, boot_set, _ = made
@@ -181,7 +181,7 @@ def assert_default_is_on_disk(node: Node, grub: Grub) -> None:
         assert isinstance(menu_path_to_host_path(node.host, file), str), file
 
 
-def test_power_cut_during_repair_preserves_vault_only_files(tmp_path: Path) -> None:
+def test_files_existing_only_in_vault_survive_power_cut_during_repair(tmp_path: Path) -> None:
     """The kernel is the host's, the initrds are kept and nowhere else."""
     for cut in every_cut(tmp_path):
         node, good, sources, grub = make_pinned(cut.root)
@@ -217,7 +217,7 @@ def test_power_cut_while_evicting_old_boot_set_leaves_known_good_intact(
     for cut in every_cut(tmp_path, step=3):
         node, good, _, grub = make_pinned(cut.root)
         older = replace(node.boot_set(), modules="older")
-        boot_sets.keep_boot_set(node.host, older, node.sources())
+        boot_sets.store_boot_set_in_vault(node.host, older, node.sources())
         entry = next(known.id for known in grub.state().entries if NEW in known.kernel)
         with monkeypatch.context() as patched, cut.power():
             patched.setattr(os, "statvfs", FullWhile(node, older))

@@ -48,7 +48,7 @@ def calls(node, monkeypatch):
     return found
 
 
-def test_new_boot_set_is_synced_and_boot_folder_is_renamed_last(node, calls):
+def test_new_boot_set_is_synced_before_its_folders_are_renamed_into_place(node, calls):
     kept(node)
     assert calls[-6:] == [
         *("syncfs trees/.ID.draft", "syncfs boot/.ID.draft"),
@@ -74,7 +74,7 @@ def test_repair_replaces_the_manifest_last(node, calls):
     assert calls[-2:] == ["rename boot/ID/manifest.json", "fsync boot/ID"]
 
 
-def test_delete_removes_boot_files_before_trees(node, calls):
+def test_delete_removes_boot_files_before_module_and_firmware_trees(node, calls):
     kept(node)
     calls.clear()
     boot_sets.delete_boot_set(node.host, node.boot_set().fingerprint)
@@ -100,7 +100,7 @@ def test_copy_of_a_linked_initrd_is_synced(node, calls):
 def test_restored_module_tree_is_synced(node, calls):
     boot_set = keep_with_modules(node)
     shutil.rmtree(node.host.path(TREE))
-    module_trees.restore_modules(node.host, boot_set)
+    module_trees.restore_missing_modules(node.host, boot_set)
     draft = f"lib/modules/.{RELEASE}.draft"
     assert calls[-3:] == [f"syncfs {draft}", f"rename {TREE[1:]}", "fsync lib/modules"]
 
@@ -109,10 +109,10 @@ def test_copied_module_is_synced_before_and_after_rename(node, calls, monkeypatc
     boot_set, module = keep_with_modules(node), f"{TREE}/kernel/net/toy.ko"
     node.host.path(module).unlink()
     refuse_links(monkeypatch)
-    module_trees.restore_modules(node.host, boot_set)
+    module_trees.restore_missing_modules(node.host, boot_set)
     assert calls[-3:] == [f"syncfs {TREE[1:]}", f"rename {module[1:]}", f"syncfs {TREE[1:]}"]
 
 
 def test_linked_modules_added_to_vault_are_synced(node, calls):
-    linked_modules.keep_symlinked_modules(node.host, keep_with_linked_module(node), {})
+    linked_modules.add_symlinked_modules_to_vault(node.host, keep_with_linked_module(node), {})
     assert calls[-1] == f"syncfs trees/ID/modules/{RELEASE}"

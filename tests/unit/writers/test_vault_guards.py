@@ -45,7 +45,7 @@ FULL = os.statvfs_result((4096, 4096, 99, 0, 0, 0, 0, 0, 0, 255))
 
 def keep_in_fips_mode(node):
     boot_set = replace(node.boot_set(), command_line="ro fips=1")
-    boot_sets.keep_boot_set(node.host, boot_set, node.sources())
+    boot_sets.store_boot_set_in_vault(node.host, boot_set, node.sources())
     return boot_set
 
 
@@ -62,7 +62,7 @@ def test_damaged_hmac_is_repaired_only_from_matching_host_file(node):
     assert copy.read_text() == 64 * "a" + "\n"
 
 
-def test_verify_fails_if_host_hmac_for_same_kernel_was_not_kept(node):
+def test_verification_fails_if_vault_lacks_hmac_that_host_has_for_same_kernel(node):
     boot_set = keep_in_fips_mode(node)
     node.write(HMAC, 64 * "a")
     with pytest.raises(VaultError, match="would halt in FIPS mode"):
@@ -74,13 +74,15 @@ def test_verify_fails_if_host_hmac_for_same_kernel_was_not_kept(node):
 
 def test_listing_boot_file_hashes_requires_complete_manifest(node):
     files, boot_set = kept(node), node.boot_set()
-    listed = dict(parts.boot_file_hashes(node.host, boot_set.fingerprint))
+    listed = dict(parts.read_expected_boot_file_hashes(node.host, boot_set.fingerprint))
     paths = (files.kernel, *files.initrds)
     assert listed == {path: file_sha256(node.host.path(path)) for path in paths}
     assert parts.kept_initrd_paths(node.host, boot_set) == files.initrds[:1]
     file = folder_of(node, boot_set) / manifest.NAME
     file.write_text(json.dumps({"format": json.loads(file.read_text())["format"]}))
-    assert "incomplete" in why_not(parts.boot_file_hashes(node.host, boot_set.fingerprint))
+    assert "incomplete" in why_not(
+        parts.read_expected_boot_file_hashes(node.host, boot_set.fingerprint)
+    )
     assert "incomplete" in why_not(parts.kept_initrd_paths(node.host, boot_set))
     with pytest.raises(VaultError, match="incomplete"):
         parts.boot_files(node.host, boot_set.fingerprint)
@@ -101,7 +103,7 @@ def test_misaligned_uncompressed_second_initrd_is_compressed(node):
     boot_sets.verify_kept_boot_set(node.host, boot_set.fingerprint)
 
 
-def test_keeping_again_deletes_stray_files(node):
+def test_storing_boot_set_again_deletes_stray_files(node):
     kept(node)
     folder = folder_of(node, node.boot_set())
     (folder / parts.SECOND).write_text("damaged")
@@ -133,15 +135,15 @@ def test_large_previous_boot_set_is_reported_if_space_is_low(
     assert bool(room.why_no_space_for_updates(good, before)) is is_in_the_way
 
 
-def test_symlinks_are_restored_and_restore_marker_survives_next_keep(node):
+def test_restore_recreates_symlinks_and_its_marker_survives_vault_repair(node):
     boot_set = keep_with_modules(node)
     shutil.rmtree(node.host.path(f"{TREE}/kernel/net"))
     node.host.path(f"{TREE}/alias").unlink()
     assert module_trees.list_missing_module_files(node.host, boot_set, ("alias",)) == ("alias",)
-    assert "2 files were gone" in module_trees.restore_modules(node.host, boot_set)
+    assert "2 files were gone" in module_trees.restore_missing_modules(node.host, boot_set)
     assert str(node.host.path(f"{TREE}/alias").readlink()) == "modules.dep"
     (folder_of(node, boot_set) / parts.SECOND).write_text("damaged")
-    boot_sets.keep_boot_set(node.host, boot_set, replace(node.sources(), modules=TREE))
+    boot_sets.store_boot_set_in_vault(node.host, boot_set, replace(node.sources(), modules=TREE))
     assert (parts.kept_trees_folder(node.host, boot_set.fingerprint) / "modules-restored").exists()
 
 
@@ -163,20 +165,20 @@ def test_hmac_is_searched_only_in_kernel_folder(tmp_path):
     node.write("/boot/token/.linux.hmac", 64 * "b")
     boot_set = replace(node.boot_set(), command_line="fips=1")
     sources = replace(node.sources(), kernel="/boot/token/linux")
-    boot_sets.keep_boot_set(node.host, boot_set, sources)
+    boot_sets.store_boot_set_in_vault(node.host, boot_set, sources)
     assert (folder_of(node, boot_set) / ".vmlinuz.hmac").read_text() == 64 * "b" + "\n"
 
 
-def test_trees_without_boot_files_are_listed_as_partial(node):
+def test_fingerprint_list_includes_partially_stored_boot_sets(node):
     node.write(f"{KEPT_FIRMWARE}/abcd/firmware/fw.bin", "left")
     node.write(f"{KEPT_FIRMWARE}/notes", "no folder")
-    assert boot_sets.list_all_fingerprints(node.host) == ("abcd",)
+    assert boot_sets.list_fingerprints_with_any_files(node.host) == ("abcd",)
 
 
 def test_unreadable_menu_does_not_block_deleting_unused_boot_set(node):
     install(node)
     other = node.boot_set("6.12.117-amd64")
-    boot_sets.keep_boot_set(node.host, other, node.sources(other.release))
+    boot_sets.store_boot_set_in_vault(node.host, other, node.sources(other.release))
     make_unreadable(node.host.path("/boot/grub/grub.cfg"))
     boot_sets.delete_boot_set(node.host, other.fingerprint)
     assert boot_sets.list_kept_fingerprints(node.host) == (node.boot_set().fingerprint,)
@@ -194,7 +196,7 @@ def test_manifest_with_wrong_format_or_json_type_is_rejected(node):
 
 def test_manifest_without_initrd_or_devicetree_is_backward_compatible(node):
     boot_set = replace(node.boot_set(), initrd="")
-    boot_sets.keep_boot_set(node.host, boot_set, replace(node.sources(), initrds=()))
+    boot_sets.store_boot_set_in_vault(node.host, boot_set, replace(node.sources(), initrds=()))
     file = folder_of(node, boot_set) / manifest.NAME
     values = json.loads(file.read_text())
     assert "devicetree" not in values["boot_set"]
@@ -203,12 +205,14 @@ def test_manifest_without_initrd_or_devicetree_is_backward_compatible(node):
     boot_sets.verify_kept_boot_set(node.host, boot_set.fingerprint)
 
 
-def test_keep_fails_if_initrd_source_is_missing(node):
+def test_storing_boot_set_fails_if_initrd_source_is_missing(node):
     with pytest.raises(VaultError, match="no initrd is not what"):
-        boot_sets.keep_boot_set(node.host, node.boot_set(), replace(node.sources(), initrds=()))
+        boot_sets.store_boot_set_in_vault(
+            node.host, node.boot_set(), replace(node.sources(), initrds=())
+        )
 
 
-def test_boot_entry_lists_only_kept_parts(node):
+def test_boot_entry_references_only_parts_stored_in_vault(node):
     files, boot_set = kept(node), node.boot_set()
     assert not any(word.startswith(MODULES_WORD) for word in files.words)
     change_manifest(node, boot_set, second="")
@@ -220,25 +224,27 @@ def test_vault_maintenance_skips_boot_set_without_manifest(node):
     fingerprint = boot_set.fingerprint
     node.write("/usr/bin/dracut", "")
     (folder_of(node, boot_set) / manifest.NAME).unlink()
-    linked_modules.keep_symlinked_modules(node.host, boot_set, {})
+    linked_modules.add_symlinked_modules_to_vault(node.host, boot_set, {})
     second_initrd.compress_if_misaligned(node.host, fingerprint)
     assert not (folder_of(node, boot_set) / manifest.NAME).exists()
-    assert own_files.hard_linked_initrds(node.host, fingerprint) == ()
+    assert own_files.find_hard_linked_initrds(node.host, fingerprint) == ()
     tree = hash_tree(node.host.path(TREE), endings=MODULE_ENDINGS)
-    identity = linked_modules.module_tree_identity(node.host, [fingerprint], RELEASE, tree, tree)
+    identity = linked_modules.compute_module_tree_identity(
+        node.host, [fingerprint], RELEASE, tree, tree
+    )
     assert identity == boot_set.modules
 
 
-def test_missing_initrd_is_not_copied_and_needs_no_room(node, monkeypatch):
+def test_missing_initrd_is_not_copied_and_needs_no_disk_space(node, monkeypatch):
     kept(node)
     node.write("/usr/bin/dracut", "")
     (folder_of(node, node.boot_set()) / "initrd.img").unlink()
     monkeypatch.setattr(os, "statvfs", lambda _: FULL)
     own_files.copy_hard_linked_initrds(node.host, node.boot_set().fingerprint)
-    assert own_files.hard_linked_initrds(node.host, node.boot_set().fingerprint) == ()
+    assert own_files.find_hard_linked_initrds(node.host, node.boot_set().fingerprint) == ()
 
 
-def test_kernel_counts_as_installed_if_image_exists_or_menu_is_unreadable(node):
+def test_kernel_is_assumed_installed_if_image_exists_or_menu_is_unreadable(node):
     boot_set = keep_with_modules(node)
     kernel, menu = node.host.path(f"/boot/vmlinuz-{RELEASE}"), "/boot/grub/grub.cfg"
 
@@ -264,7 +270,7 @@ def test_restore_by_copy_preserves_symlinks_and_modes_and_fills_cache(node, monk
     shutil.rmtree(folder)
     node.host.path(f"{TREE}/alias").unlink()
     refuse_links(monkeypatch)
-    module_trees.restore_modules(node.host, boot_set, cache)
+    module_trees.restore_missing_modules(node.host, boot_set, cache)
     assert node.host.path(f"{TREE}/alias").is_symlink()
     assert folder.stat().st_mode & 0o777 == 0o710
     assert cache
@@ -288,7 +294,7 @@ def test_vault_over_size_limit_allows_hard_links_but_not_copies(node, monkeypatc
         room.check_free_space(node.host, KEPT_FIRMWARE, 1)
 
 
-def test_free_space_of_missing_path_comes_from_existing_parent(node):
+def test_free_space_for_missing_path_is_measured_on_existing_parent(node):
     assert room.free_bytes(node.host, "/boot/not/there") > 0
 
 
@@ -300,7 +306,7 @@ def test_only_dracut_hooks_are_duplicated_under_var_lib(node):
 
 
 @pytest.mark.parametrize(("initrd", "has_second"), [("even", True), ("odd", False)])
-def test_aligned_or_absent_second_initrd_is_not_misaligned(node, initrd, has_second):
+def test_aligned_or_absent_second_initrd_passes_alignment_check(node, initrd, has_second):
     node.write(f"/boot/initrd.img-{RELEASE}", initrd)
     kept(node)
     second = folder_of(node, node.boot_set()) / parts.SECOND

@@ -16,9 +16,9 @@ def intact(node, boot_set, sources):
     return remains.find_intact_sources(node.host, boot_set, [sources], {})
 
 
-def test_unreadable_parts_count_as_lost(node):
+def test_unreadable_boot_set_parts_are_reported_as_lost(node):
     boot_set = keep_with_modules(node)
-    sources = remains.boot_set_sources_in_vault(node.host, boot_set)
+    sources = remains.locate_boot_set_parts_in_vault(node.host, boot_set)
 
     def lost():
         return why_not(remains.find_intact_sources(node.host, boot_set, [sources], {}))
@@ -35,7 +35,7 @@ def test_unreadable_parts_count_as_lost(node):
     assert lost() == "initrd, firmware files"
 
 
-def test_changed_parts_count_as_lost(node):
+def test_changed_boot_set_parts_are_reported_as_lost(node):
     boot_set, sources = keep_with_modules(node), replace(node.sources(), modules=TREE)
     assert known(intact(node, boot_set, sources)) == sources
     node.write(sources.initrds[0], "rebuilt")
@@ -50,14 +50,14 @@ def test_device_node_is_rejected_as_kernel_source(node):
     assert why_not(intact(node, boot_set, sources)) == "kernel"
 
 
-def test_firmware_tree_never_kept_is_not_reported_as_lost(node):
+def test_firmware_tree_is_not_reported_as_lost_if_it_was_never_stored(node):
     kept(node)
     change_manifest(node, node.boot_set(), firmware=False)
     sources = replace(node.sources(), firmware="")
     assert known(intact(node, node.boot_set(), sources)) == sources
 
 
-def test_empty_firmware_tree_is_intact_without_host_folder(node):
+def test_empty_firmware_tree_is_intact_even_if_host_folder_is_missing(node):
     shutil.rmtree(node.host.path("/lib/firmware/nic"))
     kept(node)
     boot_set = node.boot_set()
@@ -67,6 +67,6 @@ def test_empty_firmware_tree_is_intact_without_host_folder(node):
 
 def test_kept_sources_include_devicetree(node):
     boot_set = replace(node.boot_set(), devicetree=sha256(b"tree"))
-    assert remains.boot_set_sources_in_vault(node.host, boot_set).devicetree.endswith(
+    assert remains.locate_boot_set_parts_in_vault(node.host, boot_set).devicetree.endswith(
         "/devicetree.dtb"
     )

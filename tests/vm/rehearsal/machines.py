@@ -104,7 +104,7 @@ def read_node(kernel: Kernel, folder: Path, tools: dict[str, bytes]) -> NetworkN
         files, host, GuestModules(release=kernel.release, folder=str(kernel.modules)), _MODULES
     )
     image = folder / "node.cpio"
-    image.write_bytes(files.pack())
+    image.write_bytes(files.pack_archive())
     said = kernel.run(folder, image)
     assert said.startswith("["), said
     trouble, needs = json.loads(said.splitlines()[0])

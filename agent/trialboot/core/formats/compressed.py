@@ -26,7 +26,7 @@ _GZIP_WINDOW: Final = 31
 """Makes zlib expect the gzip header and trailer."""
 
 
-def is_truncated(piece: Piece, at: int, size: int) -> bool:
+def is_compressed_stream_truncated(piece: Piece, at: int, size: int) -> bool:
     """Return whether the stream that begins at `at` extends past `size`; False if unknown."""
     head = piece(6, at)
     return any(head.startswith(magic) and cut(piece, at, size) for magic, cut in _FORMATS.items())

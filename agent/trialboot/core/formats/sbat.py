@@ -27,7 +27,7 @@ _ROW: Final = regex(r"([^,]+),([0-9]{1,5})(?:,|$)")
 _DATE: Final = regex(r"sbat,1,(\d{10})(?=[\n,]|\Z)", re.ASCII)
 
 
-def parse_generations(text: str) -> Generations:
+def parse_sbat_generations(text: str) -> Generations:
     """Return the components of a program, or the lowest generations that a level still accepts."""
     rows = (_ROW.match(line) for line in text.split("\0", 1)[0].splitlines())
     return tuple(
@@ -63,7 +63,7 @@ def select_newer_sbat_level(current: str, brought: str) -> str:
 
 def why_revoked(level: str, generations: Generations) -> str:
     """Return why a level refuses a program: `grub 3, not 4`; empty if it accepts it."""
-    lowest = dict(parse_generations(level))
+    lowest = dict(parse_sbat_generations(level))
     refused = (
         f"{component} {generation}, not {lowest[component]}"
         for component, generation in generations

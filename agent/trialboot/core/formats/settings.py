@@ -30,7 +30,9 @@ def read_settings(kind: Any, document: Document) -> tuple[dict[str, Any], list[M
             if is_dataclass(hint) and isinstance(value, Mapping):
                 read(value, key)
             elif hint is None:
-                mistakes.append(Mistake(document.line_of(key), _describe_unknown_key(key, hints)))
+                mistakes.append(
+                    Mistake(document.find_line_number(key), _describe_unknown_key(key, hints))
+                )
             else:
                 read_value(hint, value, key)
 
@@ -38,7 +40,7 @@ def read_settings(kind: Any, document: Document) -> tuple[dict[str, Any], list[M
         try:
             values[".".join(key)] = _convert_value(hint, value, ".".join(key))
         except ValueError as error:
-            mistakes.append(Mistake(document.line_of(key), str(error)))
+            mistakes.append(Mistake(document.find_line_number(key), str(error)))
 
     read(document.table, ())
     return values, mistakes
@@ -126,7 +128,9 @@ def _describe_expected_value(hint: Any, value: Any) -> str:
     meant: object
     if isinstance(hint, type) and issubclass(hint, Word):
         wanted = " or ".join(f'"{word}"' for word in hint)
-        meant = suggestions.find_closest_with_same_initial(value, [str(word) for word in hint])
+        meant = suggestions.find_closest_word_same_first_letter(
+            value, [str(word) for word in hint]
+        )
     else:
         wanted, guess = {
             float: ("a number of seconds", suggestions.guess_seconds),

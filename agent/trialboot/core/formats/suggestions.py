@@ -72,7 +72,7 @@ def find_closest_word(word: str, known: Iterable[str]) -> str | None:
     return plain[found[0]] if found else None
 
 
-def find_closest_with_same_initial(value: Any, known: Iterable[str]) -> str | None:
+def find_closest_word_same_first_letter(value: Any, known: Iterable[str]) -> str | None:
     """Like `find_closest_word`, but the first letter must match: «unarmed» is not «armed»."""
     word = _to_str_or_hex_if_huge(value)
     return find_closest_word(

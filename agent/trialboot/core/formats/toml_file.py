@@ -77,7 +77,7 @@ class Document:
     mistakes: tuple[Mistake, ...] = ()
     text: str = ""
 
-    def line_of(self, key: Key, item: str | None = None) -> int:
+    def find_line_number(self, key: Key, item: str | None = None) -> int:
         """Return the line of a key, or of a string in its list."""
         statement = self._statements_by_key[key]
         if item is None:
@@ -113,7 +113,7 @@ def decode_toml_bytes(raw: bytes) -> str:
     return text.replace("\r\n", "\n").replace("\r", "\n")
 
 
-def encode_in_original_format(text: str, before: bytes) -> bytes:
+def encode_with_original_bom_and_eol(text: str, before: bytes) -> bytes:
     """Encode a text with the byte-order mark and line endings of the file's old content."""
     if before.count(b"\r\n") * 2 > before.count(b"\n"):
         text = text.replace("\n", "\r\n")
@@ -143,7 +143,7 @@ def parse_document(raw: bytes) -> Document:
         table = _try_parse_toml(text)
         if not isinstance(table, str):
             return Document(table, (*mistakes, *_iter_encoding_errors(text)), text)
-        mistake, text = _extract_first_syntax_error(text, table)
+        mistake, text = _split_off_first_syntax_error(text, table)
         mistakes.append(mistake)
     return Document(mistakes=tuple(mistakes))
 
@@ -157,7 +157,7 @@ def _try_parse_toml(text: str) -> dict[str, Any] | str:
     return table
 
 
-def _extract_first_syntax_error(text: str, error: str) -> tuple[Mistake, str]:
+def _split_off_first_syntax_error(text: str, error: str) -> tuple[Mistake, str]:
     """Return the first mistake of a text, and the text without it."""
     from trialboot.core.formats.suggestions import suggest_corrected_lines  # noqa: PLC0415  only a mistake needs it
 

@@ -26,7 +26,7 @@ def to_fleet_candidate(outlook: Outlook) -> Candidate | None:
     return Candidate(parts=outlook.parts, like=outlook.like) if outlook.parts else None
 
 
-def armed_since(trial: Trial) -> Timestamp:
+def candidate_armed_time(trial: Trial) -> Timestamp:
     """Return when the candidate was armed or, failing that, the oldest time in the story."""
     if trial.candidate is None or not trial.story:
         return NEVER
@@ -64,7 +64,7 @@ def why_no_permission(trial: Trial, asked: Asked | None, *, seen: bool) -> str:
     node that wants a reboot without a trial, this is why it is not its turn.
     """
     if seen and trial.wants_reboot:
-        return _why_no_reboot_turn(asked)
+        return _why_not_our_turn_to_reboot(asked)
     candidate = candidate_if_armed(trial)
     if candidate is None or not seen or is_exempt_from_permission(trial):
         return ""
@@ -73,7 +73,7 @@ def why_no_permission(trial: Trial, asked: Asked | None, *, seen: bool) -> str:
     return "" if asked.permission.is_granted else asked.permission.why
 
 
-def _why_no_reboot_turn(asked: Asked | None) -> str:
+def _why_not_our_turn_to_reboot(asked: Asked | None) -> str:
     if asked is None or asked.return_turn is None:
         return "the fleet has not been asked yet whose turn it is to reboot"
     return "" if asked.return_turn.is_granted else asked.return_turn.why

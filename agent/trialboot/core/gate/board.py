@@ -83,7 +83,7 @@ class Entry:
         return self.said is Said.TRYING and not self.shared
 
     @property
-    def all(self) -> tuple[Entry, ...]:
+    def all_reports(self) -> tuple[Entry, ...]:
         """All reports of the node as a flat tuple."""
         return (replace(self, earlier=()), *self.earlier)
 
@@ -117,7 +117,7 @@ class Board:
     size: int = 0
     """The total size of all values, in bytes. A ConfigMap holds at most 1 MiB."""
 
-    def entry_of(self, node: str) -> Entry | None:
+    def entry_for_node(self, node: str) -> Entry | None:
         """Return a node's entry; None if it has none."""
         return next((entry for entry in self.entries if entry.node == node), None)
 
@@ -128,12 +128,12 @@ class Board:
 
     def reports_by(self, node: str) -> tuple[Entry, ...]:
         """Return all reports of a node as a flat tuple."""
-        entry = self.entry_of(node)
-        return entry.all if entry else ()
+        entry = self.entry_for_node(node)
+        return entry.all_reports if entry else ()
 
     def reports_by_others(self, node: str) -> tuple[Entry, ...]:
         """Return all reports of the other nodes as a flat tuple."""
-        return tuple(said for e in self.entries if e.node != node for said in e.all)
+        return tuple(said for e in self.entries if e.node != node for said in e.all_reports)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -222,7 +222,7 @@ class Asked:
     """When the reservation was last renewed; empty without one."""
 
 
-def is_confirmation_overdue(entry: Entry, soak: float, now: Timestamp) -> bool:
+def is_soak_confirmation_overdue(entry: Entry, soak: float, now: Timestamp) -> bool:
     """Return whether a node's soak is over, and it has neither confirmed it nor said why not."""
     is_due = seconds_between(entry.at, now) >= soak + CONFIRMATION_GRACE
     return entry.soaking and not entry.why and is_due

@@ -5,7 +5,7 @@ from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.gate.board import Membership, Waiting
 from trialboot.core.loaders.menu import Menu, ResolvedEntry, resolve_next_boot_entry
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Choice, Trial, guard_one_shot
+from trialboot.core.trial.values import Choice, Trial, probation_guard_one_shot
 from trialboot.core.words import Phase
 
 
@@ -39,11 +39,17 @@ def find_new_foreign_one_shot(
     once = resolve_next_boot_entry(menu)
     if not menu.once or not isinstance(once, ResolvedEntry):
         return None
-    ours = (outlook.once, trial.candidate, trial.replaced, trial.drill, guard_one_shot(trial))
+    ours = (
+        outlook.once,
+        trial.candidate,
+        trial.replaced,
+        trial.drill,
+        probation_guard_one_shot(trial),
+    )
     return None if once.entry.id in {each.entry for each in ours if each} else once.entry.id
 
 
-def waiting_record_if_deferred(trial: Trial, *, asks: bool) -> Waiting | None:
+def waiting_record_if_needs_permission(trial: Trial, *, asks: bool) -> Waiting | None:
     """Return the record to store instead of a one-shot; None if the boot loader gets it at once.
 
     Only a candidate needs permission. The one-shot of a drill or a guard boots the known-good.

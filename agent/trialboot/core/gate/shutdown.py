@@ -15,19 +15,25 @@ from trialboot.core.loaders.menu import (
     without_one_shot,
 )
 from trialboot.core.trial.marks import Foretold, count_missed_default_boots
-from trialboot.core.trial.standstill import why_reset_may_miss_known_good
-from trialboot.core.trial.values import Choice, Decision, Trial, guard_one_shot, pinned_boot_set
+from trialboot.core.trial.standstill import why_reset_may_not_boot_known_good
+from trialboot.core.trial.values import (
+    Choice,
+    Decision,
+    Trial,
+    pinned_boot_set,
+    probation_guard_one_shot,
+)
 from trialboot.core.words import Phase
 
 
-def requires_readable_loader(decision: Decision, *, asks: bool, waits: bool) -> bool:
+def must_loader_be_readable(decision: Decision, *, asks: bool, waits: bool) -> bool:
     """Return whether an unreadable boot loader is an error: a candidate needs permission."""
     return armed_candidate_if_pinned(decision) is not None and (asks or waits)
 
 
-def why_wrong_default(menu: Menu, good: BootSet | None) -> str:
+def why_default_may_not_be_known_good(menu: Menu, good: BootSet | None) -> str:
     """Return why this kept boot set may not boot after the one-shot; empty if it does."""
-    return why_reset_may_miss_known_good(without_one_shot(menu), "", good)
+    return why_reset_may_not_boot_known_good(without_one_shot(menu), "", good)
 
 
 def must_restore_default(trial: Trial, menu: Menu, *, armed: bool | Unknown) -> bool:
@@ -37,12 +43,12 @@ def must_restore_default(trial: Trial, menu: Menu, *, armed: bool | Unknown) -> 
     has not proven itself and would boot again after each panic.
     """
     is_ours = armed is True and trial.pinned and trial.known_good is not None
-    return is_ours and bool(why_wrong_default(menu, pinned_boot_set(trial)))
+    return is_ours and bool(why_default_may_not_be_known_good(menu, pinned_boot_set(trial)))
 
 
 def find_guard_one_shot_entry(trial: Trial, menu: Menu) -> MenuEntry | None:
     """Return the entry that the one-shot of a probation boots; None if it is not set."""
-    guard = guard_one_shot(trial)
+    guard = probation_guard_one_shot(trial)
     return (
         _find_entry(menu, guard.entry)
         if guard and resolve_one_shot_entry_id(menu) == guard.entry
@@ -55,7 +61,7 @@ def is_guard_intact(trial: Trial, loads: BootSet | Unknown) -> bool:
 
     If not, the one-shot would boot a change that is not armed: without a trial or permission.
     """
-    guard = guard_one_shot(trial)
+    guard = probation_guard_one_shot(trial)
     return guard is not None and loads == guard.boot_set
 
 

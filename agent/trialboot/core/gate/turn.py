@@ -60,7 +60,7 @@ class ShutdownDecision:
     words: str = ""
 
 
-def is_candidate_one_shot(trial: Trial, once: EntryId) -> bool:
+def is_one_shot_for_candidate(trial: Trial, once: EntryId) -> bool:
     """Return whether a one-shot is for the armed candidate, or the one that it replaced."""
     armed = (trial.candidate, trial.replaced) if trial.phase is Phase.ARMED else ()
     return any(choice is not None and choice.entry == once for choice in armed)
@@ -82,12 +82,14 @@ def decide_candidate_at_shutdown(now: ShutdownFacts) -> ShutdownDecision:
         return ShutdownDecision(
             OneShotAction.STAY, f"what the next boot is cannot be read: {once.why}"
         )
-    if once is not None and not is_candidate_one_shot(now.decision.trial, once):
+    if once is not None and not is_one_shot_for_candidate(now.decision.trial, once):
         return ShutdownDecision(
             OneShotAction.STAY,
             f"the next boot is «{once}», as somebody has set it, and {new} waits",
         )
-    why = f"{needed} needs this boot" if needed else held or _why_not_try_candidate(now, candidate)
+    why = (
+        f"{needed} needs this boot" if needed else held or _why_candidate_must_wait(now, candidate)
+    )
     if not why:
         return ShutdownDecision(
             OneShotAction.TAKE, f"this reboot tries {new}: {_permission_reason(now.answer)}"
@@ -103,7 +105,7 @@ def decide_candidate_at_shutdown(now: ShutdownFacts) -> ShutdownDecision:
     )
 
 
-def _why_not_try_candidate(now: ShutdownFacts, candidate: Choice) -> str:
+def _why_candidate_must_wait(now: ShutdownFacts, candidate: Choice) -> str:
     """Return why this reboot must not try the candidate, or an empty string."""
     if isinstance(now.armed, Unknown):
         return now.armed.why
@@ -114,7 +116,7 @@ def _why_not_try_candidate(now: ShutdownFacts, candidate: Choice) -> str:
     return (
         _why_not_permitted(now, candidate)
         or now.against_default
-        or _why_candidate_files_changed(now, candidate)
+        or _why_candidate_files_may_differ(now, candidate)
     )
 
 
@@ -126,7 +128,7 @@ def _why_not_permitted(now: ShutdownFacts, candidate: Choice) -> str:
     return "" if now.answer.permission.is_granted else _permission_reason(now.answer)
 
 
-def _why_candidate_files_changed(now: ShutdownFacts, candidate: Choice) -> str:
+def _why_candidate_files_may_differ(now: ShutdownFacts, candidate: Choice) -> str:
     if isinstance(now.loads, Unknown):
         return f"whether its files are still the same is not known: {now.loads.why}"
     is_same = now.loads == candidate.boot_set.fingerprint

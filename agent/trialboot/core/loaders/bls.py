@@ -162,9 +162,9 @@ def _compare_next_segment(one: list[str], two: list[str]) -> int | None:
             one.pop()
             two.pop()
     take = (
-        _pop_number_sort_key
+        _pop_number_as_sort_key
         if _peek_segment(one).isdigit() or _peek_segment(two).isdigit()
-        else _pop_letters_sort_key
+        else _pop_letters_as_sort_key
     )
     first, second = take(one), take(two)
     return None if first == second else (1 if first > second else -1)
@@ -174,7 +174,7 @@ def _peek_segment(pieces: list[str]) -> str:
     return pieces[-1] if pieces else ""
 
 
-def _pop_number_sort_key(pieces: list[str]) -> tuple[int, str]:
+def _pop_number_as_sort_key(pieces: list[str]) -> tuple[int, str]:
     """Pop a number of any length, and return its sort key.
 
     A missing number sorts below 0, as in systemd; in UAPI.10 they are equal.
@@ -185,5 +185,5 @@ def _pop_number_sort_key(pieces: list[str]) -> tuple[int, str]:
     return len(digits), digits
 
 
-def _pop_letters_sort_key(pieces: list[str]) -> tuple[int, str]:
+def _pop_letters_as_sort_key(pieces: list[str]) -> tuple[int, str]:
     return 0, pieces.pop() if _peek_segment(pieces).isalpha() else ""

@@ -150,7 +150,7 @@ class _EntryParser:
         """Return the expansion of a `$name`: its value and a blank (`expand_val`)."""
         escaped, name = reference.groups()
         if escaped or not name:
-            self._add_doubt(
+            self._record_uncertainty(
                 f"versions of GRUB differ over «{reference[0].strip()}» in its options"
             )
             return ""
@@ -159,7 +159,7 @@ class _EntryParser:
 
     def _lookup_variable(self, name: str) -> str:
         if name not in self.variables and name not in _MAY_BE_UNSET:
-            self._add_doubt(f"«${name}» is set nowhere that we can see")
+            self._record_uncertainty(f"«${name}» is set nowhere that we can see")
         return self.variables.get(name, "")
 
     def _initrd_paths(self, kernel: str, listed: list[str]) -> tuple[str, ...]:
@@ -172,15 +172,15 @@ class _EntryParser:
         """Split into words as GRUB's shell does when the entry is started."""
         commands = split_commands(source) or [()]
         if len(commands) > 1:
-            self._add_doubt(f"GRUB's shell takes «{source}» for several commands")
+            self._record_uncertainty(f"GRUB's shell takes «{source}» for several commands")
         words = []
         for word in commands[0]:
             value = VARIABLE.sub(lambda name: self._lookup_variable(name[0][2:-1]), word)
             if "$" in value.replace(_ROOT, ""):
-                self._add_doubt(f"«{word}» depends on the boot")
+                self._record_uncertainty(f"«{word}» depends on the boot")
             words.append(value.replace(_ROOT, ""))
         return [word for word in words if word]
 
-    def _add_doubt(self, why: str) -> None:
+    def _record_uncertainty(self, why: str) -> None:
         if why not in self.doubts:
             self.doubts.append(why)

@@ -32,7 +32,7 @@ def find_booted_entry(menu: Menu, command_line: str) -> EntryId | Unknown:
 
 def possible_booted_entries(menu: Menu, command_line: str) -> tuple[EntryId, ...] | Unknown:
     """Return the entries that may have booted a running kernel: its initrd is not known."""
-    if is_booted_by_known_good_entry(command_line, menu.booted) is True:
+    if was_booted_from_known_good_entry(command_line, menu.booted) is True:
         kept = get_argument_value(command_line, BOOT_WORD)
         if kept == menu.known_good:
             return (KNOWN_GOOD,)
@@ -46,7 +46,7 @@ def possible_booted_entries(menu: Menu, command_line: str) -> tuple[EntryId, ...
     return image if isinstance(image, Unknown) else _match_grub_entries(menu, image, command_line)
 
 
-def is_booted_by_known_good_entry(command_line: str, selected: str) -> bool | Unknown:
+def was_booted_from_known_good_entry(command_line: str, selected: str) -> bool | Unknown:
     """Return whether the known-good's own entry has started a kernel with this command line.
 
     The arguments alone prove nothing, because kernel-install and other tools copy the running

@@ -166,7 +166,7 @@ def encode_load_option(option: LoadOption) -> bytes:
     return _OPTION.pack(option.attributes, len(path)) + text + path
 
 
-def is_own_load_option(option: LoadOption | Unknown) -> bool:
+def is_trialboot_load_option(option: LoadOption | Unknown) -> bool:
     """Return whether trialboot created an entry: both its description and its file are ours."""
     if isinstance(option, Unknown):
         return False

@@ -7,7 +7,12 @@ from typing import Final
 from trialboot.core.architecture import Architecture
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.efi import TRIAL_FOLDER, LoadOption, Partition, is_own_load_option
+from trialboot.core.loaders.efi import (
+    TRIAL_FOLDER,
+    LoadOption,
+    Partition,
+    is_trialboot_load_option,
+)
 from trialboot.core.regex import regex
 
 _LOADERS: Final = ("shim", "grub", "boot")
@@ -44,7 +49,7 @@ def find_booted_grub_image(
     if isinstance(started, LoadOption) and not started.file:
         return _resolve_loader_image(architecture.removable_media_path, files, architecture)
     for option in (started, *order):
-        if isinstance(option, LoadOption) and option.file and not is_own_load_option(option):
+        if isinstance(option, LoadOption) and option.file and not is_trialboot_load_option(option):
             found = _find_partition(option.partition, partitions)
             if found:
                 return _resolve_loader_image(option.file.lstrip("/"), files, architecture)
@@ -55,7 +60,7 @@ def find_grub_image_in_folder(
     folder: str, files: Sequence[str], architecture: Architecture
 ) -> LoaderImage | Unknown:
     """Return the GRUB that is installed in a folder of the ESP, with its shim if it has one."""
-    shim, grub = (f"{folder}/{architecture.program(name)}" for name in ("shim", "grub"))
+    shim, grub = (f"{folder}/{architecture.efi_file_name(name)}" for name in ("shim", "grub"))
     return _resolve_loader_image(
         shim if shim.lower() in map(str.lower, files) else grub, files, architecture
     )
@@ -63,7 +68,7 @@ def find_grub_image_in_folder(
 
 def is_grub_or_shim(file: str, architecture: Architecture) -> bool:
     """Return whether a program of the ESP is GRUB or its shim, judging by its name."""
-    return file.rpartition("/")[2].lower() in map(architecture.program, _LOADERS)
+    return file.rpartition("/")[2].lower() in map(architecture.efi_file_name, _LOADERS)
 
 
 def find_firmware_boot_partition(
@@ -120,11 +125,11 @@ def _resolve_loader_image(
         return Unknown(f"the ESP has no {file}, which the firmware starts")
     if not is_grub_or_shim(name, architecture) or folder.lower() == TRIAL_FOLDER.lower():
         return Unknown(f"what the firmware starts is not known to be GRUB: {start}")
-    grub, *others = map(architecture.program, _STARTED_BY_SHIM)
+    grub, *others = map(architecture.efi_file_name, _STARTED_BY_SHIM)
     if name.lower() == grub:
         return LoaderImage(folder, (name,))
     companions = [known.get(f"{folder}/{other}".lower(), "") for other in (grub, *others)]
-    if name.lower() == architecture.program("shim") and not companions[0]:
+    if name.lower() == architecture.efi_file_name("shim") and not companions[0]:
         return Unknown(f"{start} has no {grub} beside it")
     return LoaderImage(
         folder, (name, *(other.rpartition("/")[2] for other in companions if other))

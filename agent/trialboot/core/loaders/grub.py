@@ -15,11 +15,11 @@ from trialboot.core.errors import LoaderError
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.bls import EntryFile
 from trialboot.core.loaders.grub_commands import COMMANDS
-from trialboot.core.loaders.grub_conditions import is_known_before_boot
+from trialboot.core.loaders.grub_conditions import is_word_known_before_boot
 from trialboot.core.loaders.grub_entries import (
     RETRY,
     MenuEntryBuilder,
-    flag_entries_differing_as_one_shot,
+    flag_entries_altered_by_one_shot,
 )
 from trialboot.core.loaders.grub_interpreter import ParsedScript, ScriptRun, initial_script_state
 from trialboot.core.loaders.grub_lexer import split_commands
@@ -152,7 +152,7 @@ def _parse_menu_cached(
 
     def run(values: Mapping[str, str]) -> ScriptRun:
         done = ScriptRun(initial_script_state(values, platform), source, main.name, COMMANDS)
-        done.run(main.block)
+        done.run_block(main.block)
         return done
 
     now = run(environment)
@@ -171,17 +171,17 @@ def _parse_menu_cached(
         (once, now if environment.get(ONCE) else runs.asked),
     ):
         done.state.variables[RETRY] = now.state.variables.get(RETRY, "")
-        entries.add(done)
+        entries.add_entries_from_run(done)
     troubles = [
         *now.troubles,
         *runs.later.troubles,
         *maker.troubles,
-        *_iter_unresolved_setting_errors(now, runs.later),
+        *_describe_unresolved_settings(now, runs.later),
     ]
     if troubles:
         return Unknown(f"unevaluable {troubles[0]}")
     menu = _build_menu(environment, runs, maker)
-    return replace(menu, entries=flag_entries_differing_as_one_shot(menu.entries, once.entries))
+    return replace(menu, entries=flag_entries_altered_by_one_shot(menu.entries, once.entries))
 
 
 def _parse_script_file(file: Script) -> ParsedScript:
@@ -230,10 +230,10 @@ def _build_menu(
         admin_saved=environment.get(ADMIN_SAVED, ""),
         known_good=known_good_fingerprint(entries),
         loader=GRUB_BLS if maker.uses_boot_entries else GRUB,
-        carrier=_parse_carrier(later),
+        carrier=_parse_one_shot_carrier(later),
         asks_password=later.state.variables.get("superusers", "") != "",
         sets_default="" if obeys else runs.asked.places.get("default", later.script),
-        waits=_why_menu_waits(later.values.get("timeout", ())),
+        waits=_why_menu_waits_for_key(later.values.get("timeout", ())),
     )
 
 
@@ -255,21 +255,21 @@ def _find_sourced_script(scripts: Mapping[str, ParsedScript], path: str) -> Pars
     return script if script and script.block else None
 
 
-def _iter_unresolved_setting_errors(now: ScriptRun, later: ScriptRun) -> Iterator[str]:
+def _describe_unresolved_settings(now: ScriptRun, later: ScriptRun) -> Iterator[str]:
     """Yield the settings that are unknown, each with its file and line."""
     for run in (now, later):
-        if not is_known_before_boot(_get_default_variable(run)):
-            place = run.places.get("default", run.place)
+        if not is_word_known_before_boot(_get_default_variable(run)):
+            place = run.places.get("default", run.file_and_line)
             yield (
                 f"{place}: what sets its default depends on the boot: "
                 f"«{_get_default_variable(run)}»"
             )
     value = later.state.variables.get(_CARRIER)
-    if value is not None and _parse_carrier(later) is None:
+    if value is not None and _parse_one_shot_carrier(later) is None:
         yield f"{later.places[_CARRIER]}: what carries its one-shots is not known: «{value}»"
 
 
-def _parse_carrier(run: ScriptRun) -> Carrier | None:
+def _parse_one_shot_carrier(run: ScriptRun) -> Carrier | None:
     kind, _, folder = run.state.variables.get(_CARRIER, "").partition(":")
     is_known = (
         folder.startswith("/") if kind in _FOLDER_CARRIERS else kind == RAID_MEMBER and folder
@@ -277,11 +277,11 @@ def _parse_carrier(run: ScriptRun) -> Carrier | None:
     return Carrier(kind, folder) if is_known else None
 
 
-def _why_menu_waits(timeouts: Sequence[str]) -> str:
+def _why_menu_waits_for_key(timeouts: Sequence[str]) -> str:
     """Return why the menu may wait for a key, as it does without a numeric timeout."""
     if not timeouts or timeouts == [""]:
         return "the menu sets no timeout: it waits for a key"
-    unknown = [value for value in timeouts if not is_known_before_boot(value)]
+    unknown = [value for value in timeouts if not is_word_known_before_boot(value)]
     if unknown:
         return f"how long the menu waits is not known: timeout={unknown[0]}"
     odd = [value for value in timeouts if not _SECONDS.match(value)]

@@ -6,7 +6,7 @@ from itertools import pairwise
 from typing import Final
 
 from trialboot.core.errors import LoaderError
-from trialboot.core.loaders.grub_conditions import evaluate_condition, is_known_before_boot
+from trialboot.core.loaders.grub_conditions import evaluate_condition, is_word_known_before_boot
 from trialboot.core.loaders.grub_interpreter import Command, ParsedScript, ScriptRun
 from trialboot.core.loaders.grub_script import parse_script
 
@@ -34,14 +34,14 @@ def _run_set(run: ScriptRun, arguments: Sequence[str]) -> bool:
     """Run `set name=value`; GRUB ignores further words."""
     name, equals, value = "".join(arguments[:1]).partition("=")
     if equals:
-        run.assign(name, value)
+        run.set_variable(name, value)
     return True
 
 
 def _run_unset(run: ScriptRun, arguments: Sequence[str]) -> bool:
     """Run `unset name`; GRUB ignores further words."""
     for name in arguments[:1]:
-        run.assign(name, "")
+        run.set_variable(name, "")
     return True
 
 
@@ -58,14 +58,16 @@ def _run_load_env(run: ScriptRun, arguments: Sequence[str]) -> bool:
         wanted = names or tuple(run.state.block)
         for name in wanted:
             if name in run.state.block:
-                run.assign(name, run.state.block[name])
+                run.set_variable(name, run.state.block[name])
         return True
     if not names and _evaluate_file_test(run, "-f", file) is not False:
-        run.troubles.append(f"{run.place}: it loads all variables of another file: «{file}»")
+        run.troubles.append(
+            f"{run.file_and_line}: it loads all variables of another file: «{file}»"
+        )
     for name in names:
         # Our own one-shots: the caller of `parse_menu` reads them from their carrier.
         if not name.startswith(_OURS):
-            run.assign(name, f"${{{name}}}")
+            run.set_variable(name, f"${{{name}}}")
     return True
 
 
@@ -104,7 +106,7 @@ def _run_source(run: ScriptRun, arguments: Sequence[str]) -> bool | None:
     try:
         script = run.source(name)
     except LookupError:
-        run.troubles.append(f"{run.place}: it goes on in another file: «{name}»")
+        run.troubles.append(f"{run.file_and_line}: it goes on in another file: «{name}»")
         return None
     if script is not None:
         _run_script(run, script)
@@ -115,7 +117,7 @@ def _run_configfile(run: ScriptRun, arguments: Sequence[str]) -> bool:
     """Run `configfile`: if the file may exist, record that its menu replaces this one."""
     name = "".join(arguments[:1])
     if _evaluate_file_test(run, "-f", name) is not False:
-        run.troubles.append(f"{run.place}: another file has the menu: «{name}»")
+        run.troubles.append(f"{run.file_and_line}: another file has the menu: «{name}»")
     return True
 
 
@@ -124,7 +126,7 @@ def _run_eval(run: ScriptRun, arguments: Sequence[str]) -> bool | None:
     try:
         _run_script(run, ParsedScript(run.script, parse_script(" ".join(arguments))))
     except LoaderError as error:
-        run.troubles.append(f"{run.place}: in a text, {error}")
+        run.troubles.append(f"{run.file_and_line}: in a text, {error}")
     return run.state.status
 
 
@@ -139,9 +141,11 @@ def _run_return(run: ScriptRun, arguments: Sequence[str]) -> bool | None:
     if not run.functions:
         if run.state.words is not None:
             # GRUB skips only some of the commands that follow.
-            run.troubles.append(f"{run.place}: what «return» does in an entry is not followed")
+            run.troubles.append(
+                f"{run.file_and_line}: what «return» does in an entry is not followed"
+            )
         return False
-    _record_problem_if_conditional(run, "whether a function ends here")
+    _record_problem_if_branch_unknown(run, "whether a function ends here")
     run.returns = True
     return arguments[0] == "0" if arguments else run.state.status
 
@@ -159,20 +163,20 @@ def _run_setparams(run: ScriptRun, arguments: Sequence[str]) -> bool:
     """Run `setparams`: replace the arguments of a function or an entry."""
     if run.state.words is None:
         return False
-    _record_problem_if_conditional(run, "which arguments a function has")
+    _record_problem_if_branch_unknown(run, "which arguments a function has")
     run.state.words = tuple(arguments)
     return True
 
 
-def _record_problem_if_conditional(run: ScriptRun, what: str) -> None:
+def _record_problem_if_branch_unknown(run: ScriptRun, what: str) -> None:
     """Record a problem if it is only known at boot time whether the current command runs."""
     if run.undecided != run.called:
-        run.troubles.append(f"{run.place}: {what} is decided by the boot")
+        run.troubles.append(f"{run.file_and_line}: {what} is decided by the boot")
 
 
 def _record_unsupported_command(name: str, run: ScriptRun, _: Sequence[str]) -> None:
     """Record a problem: this command changes the order or the arguments of other commands."""
-    run.troubles.append(f"{run.place}: what «{name}» does is not followed")
+    run.troubles.append(f"{run.file_and_line}: what «{name}» does is not followed")
 
 
 def _run_linux(run: ScriptRun, arguments: Sequence[str]) -> bool:
@@ -183,7 +187,7 @@ def _run_linux(run: ScriptRun, arguments: Sequence[str]) -> bool:
         root = run.state.variables[_ROOT]
         found = run.state.variables.get(ROOT_ID, "")
         run.state.variables[DISK] = (
-            f"({root.strip('()')})" if is_known_before_boot(root) else found
+            f"({root.strip('()')})" if is_word_known_before_boot(root) else found
         )
     return True
 
@@ -229,10 +233,12 @@ def _run_search_by_key(run: ScriptRun, arguments: Sequence[str]) -> bool | None:
     """Run `search.fs_uuid` and similar; the arguments are a name, a variable and hints."""
     name, variable = (*arguments, "", "")[:2]
     before = run.state.variables[_ROOT]
-    run.assign(variable, f"${{{variable}}}")
+    run.set_variable(variable, f"${{{variable}}}")
     if variable == _ROOT:
         run.state.variables[ROOT_ID] = name
-        run.state.variables[HINT] = f"{before}\0{name}" if is_known_before_boot(before) else ""
+        run.state.variables[HINT] = (
+            f"{before}\0{name}" if is_word_known_before_boot(before) else ""
+        )
         run.state.exported.add(ROOT_ID)  # as GRUB does with `root`
     return None
 

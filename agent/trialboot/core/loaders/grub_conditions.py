@@ -44,7 +44,7 @@ _NEVER_EMPTY: Final = frozenset(
 _FILES: Final = frozenset({"-d", "-e", "-f", "-s"})
 
 
-def is_known_before_boot(word: str) -> bool:
+def is_word_known_before_boot(word: str) -> bool:
     """Return whether the whole word is known before the boot."""
     return "$" not in word or VARIABLE.search(word) is None
 
@@ -97,7 +97,7 @@ def _evaluate_term(word: str, rest: list[str], file_check: FileCheck) -> bool | 
 
 
 def _evaluate_comparison(one: str, operator: str, two: str) -> bool | None:
-    if not (is_known_before_boot(one) and is_known_before_boot(two)):
+    if not (is_word_known_before_boot(one) and is_word_known_before_boot(two)):
         return None
     if operator in _TEXT:
         return _TEXT[operator](one, two)
@@ -120,7 +120,7 @@ def _parse_leading_number(word: str) -> int:
 
 def _evaluate_empty_string_test(word: str, *, empty: bool) -> bool | None:
     """Return whether a word is (not) empty; text around an unknown value makes it non-empty."""
-    if is_known_before_boot(word):
+    if is_word_known_before_boot(word):
         return (word == "") == empty
     may_be_empty = VARIABLE.sub("", word) == "" and _NEVER_EMPTY.isdisjoint(VARIABLE.findall(word))
     return None if may_be_empty else not empty

@@ -75,7 +75,7 @@ class MenuEntryBuilder:
     names: set[EntryId] = field(default_factory=set)
     """The ids of entries and submenus so far."""
 
-    def add(self, run: ScriptRun, parent: MenuEntry | None = None) -> None:
+    def add_entries_from_run(self, run: ScriptRun, parent: MenuEntry | None = None) -> None:
         """Add the items of a run, in the menu itself or in a submenu."""
         above = parent.place if parent else ()
         count = 0
@@ -101,7 +101,9 @@ class MenuEntryBuilder:
             if not _SECONDS.match(inner.state.variables["timeout"]):
                 node = replace(node, doubt=node.doubt or f"«{node.title}» waits for a key")
             # Code that is not understood in a submenu affects only that submenu's entries.
-            self.add(inner, replace(node, perhaps=True) if inner.troubles else node)
+            self.add_entries_from_run(
+                inner, replace(node, perhaps=True) if inner.troubles else node
+            )
             default = inner.state.variables["default"]
             self.submenus.append(replace(node, default="" if default == _REST else default or "0"))
 
@@ -129,12 +131,13 @@ class MenuEntryBuilder:
         self, entry: MenuEntry, start: _Start, given: Mapping[str, str], run: ScriptRun
     ) -> MenuEntry:
         """Add what an entry loads, and its arguments after a failed boot if they differ."""
-        loaded = _with_loaded_files(entry, start(given))
+        loaded = _with_kernel_and_initrds(entry, start(given))
         # In a submenu GRUB does not see the variable, unless it is exported.
         if not self.has_retries or loaded.doubt or RETRY not in run.state.variables:
             return loaded
         first, again, once = (
-            _with_loaded_files(entry, start({**given, RETRY: value})) for value in ("", "1", "2")
+            _with_kernel_and_initrds(entry, start({**given, RETRY: value}))
+            for value in ("", "1", "2")
         )
         if again == first == once:
             return loaded
@@ -159,31 +162,31 @@ class MenuEntryBuilder:
         return build_blscfg_entries(self.boot_entries, item.variables)
 
 
-def flag_entries_differing_as_one_shot(
+def flag_entries_altered_by_one_shot(
     entries: Sequence[MenuEntry], once: Sequence[MenuEntry]
 ) -> tuple[MenuEntry, ...]:
     """Put entries in doubt that load something different when they are booted as a one-shot.
 
     The known-good entry is exempt: its arguments deliberately record how it was reached.
     """
-    others = {(entry.place, entry.id): _boot_comparison_key(entry) for entry in once}
+    others = {(entry.place, entry.id): _entry_comparison_key(entry) for entry in once}
     why = "it loads something else when it is booted once"
     return tuple(
         entry
         if entry.doubt
         or entry.id == KNOWN_GOOD
-        or others.get((entry.place, entry.id)) == _boot_comparison_key(entry)
+        or others.get((entry.place, entry.id)) == _entry_comparison_key(entry)
         else replace(entry, doubt=why)
         for entry in entries
     )
 
 
-def _boot_comparison_key(entry: MenuEntry) -> tuple[object, ...]:
+def _entry_comparison_key(entry: MenuEntry) -> tuple[object, ...]:
     files = entry.kernel, entry.initrds, entry.devicetree
     return *files, entry.arguments, entry.again, entry.disk, entry.doubt
 
 
-def _with_loaded_files(entry: MenuEntry, run: ScriptRun) -> MenuEntry:
+def _with_kernel_and_initrds(entry: MenuEntry, run: ScriptRun) -> MenuEntry:
     """Add what an entry loads: the last kernel, and the initrds after it."""
     loaded: Mapping[str, str] = run.state.variables
     kernel = loaded.get(KERNEL, "").removeprefix(_ON_ROOT)
@@ -197,11 +200,11 @@ def _with_loaded_files(entry: MenuEntry, run: ScriptRun) -> MenuEntry:
         arguments=to_kernel_command_line(tuple(words)),
         disk=loaded.get(DISK, ""),
         hint=loaded.get(HINT, "").partition("\0")[::2],
-        doubt=entry.doubt or next(_iter_unknown_load_reasons(kernel, words, initrds, run), ""),
+        doubt=entry.doubt or next(_iter_entry_uncertainties(kernel, words, initrds, run), ""),
     )
 
 
-def _iter_unknown_load_reasons(
+def _iter_entry_uncertainties(
     kernel: str, words: Sequence[str], initrds: Sequence[str], run: ScriptRun
 ) -> Iterator[str]:
     """Yield why it is not known what an entry loads."""

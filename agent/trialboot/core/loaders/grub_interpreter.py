@@ -10,7 +10,7 @@ from dataclasses import field, replace
 from typing import Final, NamedTuple, TypeAlias
 
 from trialboot.core.dataclass import dataclass
-from trialboot.core.loaders.grub_conditions import is_known_before_boot
+from trialboot.core.loaders.grub_conditions import is_word_known_before_boot
 from trialboot.core.loaders.grub_lexer import GlobText, Variable, Words
 from trialboot.core.loaders.grub_script import Block, IfStatement, ScriptLoop, SimpleCommand
 from trialboot.core.regex import regex
@@ -133,10 +133,10 @@ class ScriptRun:
     steps: int = 0
     returns: bool = False
 
-    def run(self, block: Block) -> None:
+    def run_block(self, block: Block) -> None:
         """Run a block of commands."""
         for node in block:
-            if self.returns or self._detect_step_limit_exceeded():
+            if self.returns or self._record_error_if_over_step_limit():
                 return
             if isinstance(node, SimpleCommand):
                 self._run_command(node)
@@ -147,13 +147,13 @@ class ScriptRun:
             else:
                 self.state.functions[node.name] = node.block
 
-    def _detect_step_limit_exceeded(self) -> bool:
+    def _record_error_if_over_step_limit(self) -> bool:
         if self.steps > _MAX_STEPS and not self.troubles:
-            self.troubles.append(f"{self.place}: its loops do not end")
+            self.troubles.append(f"{self.file_and_line}: its loops do not end")
         return self.steps > _MAX_STEPS
 
     @property
-    def place(self) -> str:
+    def file_and_line(self) -> str:
         """The current file and line."""
         return f"{self.script}, line {self.line}"
 
@@ -171,7 +171,7 @@ class ScriptRun:
         state.variables |= variables
         state.words = tuple(words)
         inner = ScriptRun(state, self.source, item.script, self.commands)
-        inner.run(item.block)
+        inner.run_block(item.block)
         return inner
 
     # --- conditions and loops ---------------------------------------------------------------
@@ -184,20 +184,20 @@ class ScriptRun:
                 self._run_both_branches(block, branches[number + 1 :])
                 return
             if holds:
-                self.run(block)
+                self.run_block(block)
                 return
         self.state.status = True
 
     def _run_condition(self, condition: Block) -> bool | None:
         """Run a condition. Its last command decides; an empty condition is true."""
-        self.run(condition)
+        self.run_block(condition)
         return self.state.status if condition else True
 
     def _run_both_branches(self, block: Block, others: Sequence[tuple[Block, Block]]) -> None:
         before = self.state
         self.undecided += 1
         self.state = before.copy()
-        self.run(block)
+        self.run_block(block)
         taken, self.state = self.state, before.copy()
         self._run_if(others)
         self.undecided -= 1
@@ -205,17 +205,17 @@ class ScriptRun:
 
     def _run_loop(self, loop: ScriptLoop) -> None:
         if loop.kind == "for":
-            values = self.expand(loop.words)
-            if all(is_known_before_boot(value) for value in values):
+            values = self.expand_words(loop.words)
+            if all(is_word_known_before_boot(value) for value in values):
                 for value in values:
                     if not self.returns:
-                        self.assign(loop.name, value)
-                        self.run(loop.block)
+                        self.set_variable(loop.name, value)
+                        self.run_block(loop.block)
                 return
-            self.assign(loop.name, f"${{{loop.name}}}")
+            self.set_variable(loop.name, f"${{{loop.name}}}")
             self._run_both_branches(loop.block, ())
             return
-        while not self.returns and not self._detect_step_limit_exceeded():
+        while not self.returns and not self._record_error_if_over_step_limit():
             holds = self._run_condition(loop.condition)
             if holds is None:
                 self._run_both_branches(loop.block, ())
@@ -223,13 +223,13 @@ class ScriptRun:
             if holds is (loop.kind == "until"):
                 return
             self.steps += 1
-            self.run(loop.block)
+            self.run_block(loop.block)
 
     # --- commands ---------------------------------------------------------------------------
 
     def _run_command(self, command: SimpleCommand) -> None:
         self.steps += 1
-        words = self.expand(command.words)
+        words = self.expand_words(command.words)
         if not words:
             return
         self.line = command.line
@@ -252,7 +252,7 @@ class ScriptRun:
             self._call_function(verb, arguments)
         elif "=" in verb:
             name, _, value = verb.partition("=")
-            self.assign(name, value)
+            self.set_variable(name, value)
             self.state.status = True
         else:
             self.mark_result_unknown(arguments)
@@ -260,12 +260,12 @@ class ScriptRun:
     def _add_menu_item(self, kind: str, arguments: list[str], block: Block | None) -> None:
         if kind != BOOT_ENTRIES and block is None:
             if any(word.startswith("--source") for word in arguments):
-                self.troubles.append(f"{self.place}: an entry from a text is not followed")
+                self.troubles.append(f"{self.file_and_line}: an entry from a text is not followed")
             self.state.status = False
             return
         variables = dict(self.state.variables) if kind == BOOT_ENTRIES else {}
         perhaps = self.undecided > 0
-        words, place = tuple(arguments), self.place
+        words, place = tuple(arguments), self.file_and_line
         item = ScriptMenuItem(kind, words, block or (), perhaps, self.script, place, variables)
         self.items.append(item)
         self.state.status = True
@@ -274,7 +274,7 @@ class ScriptRun:
         """Run the block of a function or a sourced file, unless the recursion is too deep."""
         self.calls += 1
         if self.calls <= _MAX_CALL_DEPTH:
-            self.run(block)
+            self.run_block(block)
         self.calls -= 1
 
     def _call_function(self, name: str, arguments: list[str]) -> None:
@@ -295,18 +295,18 @@ class ScriptRun:
             option, equals, value = word.partition("=")
             if option in _SET_OPTIONS:
                 name = (value if equals else next(words, "")).rpartition(":")[2]
-                self.assign(name, f"${{{name}}}")
+                self.set_variable(name, f"${{{name}}}")
 
-    def assign(self, name: str, value: str) -> None:
+    def set_variable(self, name: str, value: str) -> None:
         """Set a variable."""
         self.state.variables[name] = value
-        self.places[name] = self.place
+        self.places[name] = self.file_and_line
         if self.undecided:
             self.values.setdefault(name, []).append(value)
         else:
             self.values[name] = [value]
 
-    def expand(self, words: Words) -> list[str]:
+    def expand_words(self, words: Words) -> list[str]:
         """Return words with the values of their variables, as GRUB splits them."""
         expanded: list[str] = []
         for word in words:
@@ -364,8 +364,8 @@ def _merge_states(one: ScriptState, other: ScriptState) -> ScriptState:
     names = one.variables.keys() | other.variables.keys()
     keys = one.block.keys() | other.block.keys()
     return ScriptState(
-        variables={n: _merge_value(n, one.variables, other.variables) for n in names},
-        block={n: _merge_value(n, one.block, other.block) for n in keys},
+        variables={n: _merge_variable_values(n, one.variables, other.variables) for n in names},
+        block={n: _merge_variable_values(n, one.block, other.block) for n in keys},
         functions={**other.functions, **one.functions},
         exported=one.exported | other.exported,
         status=one.status if one.status is other.status else None,
@@ -373,6 +373,6 @@ def _merge_states(one: ScriptState, other: ScriptState) -> ScriptState:
     )
 
 
-def _merge_value(name: str, one: Mapping[str, str], other: Mapping[str, str]) -> str:
+def _merge_variable_values(name: str, one: Mapping[str, str], other: Mapping[str, str]) -> str:
     value = one.get(name, "")
     return value if value == other.get(name, "") else f"${{{name}}}"

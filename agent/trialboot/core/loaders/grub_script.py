@@ -71,7 +71,7 @@ def parse_script(text: str) -> Block:
     find a syntax error. GRUB then skips the whole enclosing block, but may run the lines after it.
     """
     tokens = [*tokenize(text)]
-    return _Parser([Token(tokens[-1].line, _END), *tokens[::-1]]).script()
+    return _Parser([Token(tokens[-1].line, _END), *tokens[::-1]]).parse_all_tokens()
 
 
 @dataclass(slots=True)
@@ -81,7 +81,7 @@ class _Parser:
     rest: list[Token]
     depth: int = 1
 
-    def script(self) -> Block:
+    def parse_all_tokens(self) -> Block:
         """Parse all remaining tokens. Functions can only be defined here, not inside a block."""
         nodes: list[Node] = []
         begin = 0

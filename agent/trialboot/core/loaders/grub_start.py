@@ -14,7 +14,7 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.grub_commands import COMMANDS, parse_search_arguments
-from trialboot.core.loaders.grub_conditions import is_known_before_boot
+from trialboot.core.loaders.grub_conditions import is_word_known_before_boot
 from trialboot.core.loaders.grub_image import EmbeddedConfig
 from trialboot.core.loaders.grub_interpreter import (
     Command,
@@ -103,8 +103,12 @@ def list_menu_search_steps(
     follower = _ScriptTracer(files, folder, image.prefix)
     if image.script and not image.script.startswith(_MEMDISK_SCRIPT):
         found = follower.run_script(image.script)
-        return found if isinstance(found, Unknown) else (*found.steps, MenuStep(follower.menu))
-    own = follower.menu
+        return (
+            found
+            if isinstance(found, Unknown)
+            else (*found.steps, MenuStep(follower.default_menu_location))
+        )
+    own = follower.default_menu_location
     if own == beside:
         return (MenuStep(own),)
     if image.script:
@@ -134,11 +138,11 @@ class _ScriptTracer:
         device, path = _split_device_and_path(self.prefix)
         same = _SAME_DISK.fullmatch(device)
         if same:
-            device = self._search_placeholder(PARTITION, same[1])
+            device = self._placeholder_for_search_result(PARTITION, same[1])
         self.prefix = f"({device or STARTED_FROM}){path or self.folder}"
 
     @property
-    def menu(self) -> MenuLocation:
+    def default_menu_location(self) -> MenuLocation:
         """The menu that GRUB reads unless a script names another one."""
         return self._locate_file(f"{self.prefix}/{MENU}", "")
 
@@ -155,7 +159,7 @@ class _ScriptTracer:
         }
         run = ScriptRun(state, self._load_esp_script, MENU, self._command_table())
         try:
-            run.run(parse_script(text))
+            run.run_block(parse_script(text))
         except LoaderError as error:
             return Unknown(str(error))
         self.prefix = run.state.variables["prefix"]
@@ -176,7 +180,7 @@ class _ScriptTracer:
     # --- files ------------------------------------------------------------------------------
 
     def _locate_file(self, path: str, root: str) -> MenuLocation:
-        if not is_known_before_boot(path):
+        if not is_word_known_before_boot(path):
             return MenuLocation("", "", path)
         device, rest = _split_device_and_path(path)
         found = _FOUND.fullmatch(device or root)
@@ -216,13 +220,14 @@ class _ScriptTracer:
     def _run_search_by_key(self, by: str, run: ScriptRun, arguments: Sequence[str]) -> bool | None:
         """Run `search.fs_uuid` and similar; the arguments are a name, a variable and hints."""
         name, variable = (*arguments, "", "")[:2]
-        is_named = by and name and is_known_before_boot(name)
-        run.assign(
-            variable, self._search_placeholder(by, name) if is_named else f"${{{variable}}}"
+        is_named = by and name and is_word_known_before_boot(name)
+        run.set_variable(
+            variable,
+            self._placeholder_for_search_result(by, name) if is_named else f"${{{variable}}}",
         )
         return None
 
-    def _search_placeholder(self, by: str, name: str) -> str:
+    def _placeholder_for_search_result(self, by: str, name: str) -> str:
         """Return the placeholder for the result of a search; equal searches share one."""
         if (by, name) not in self.searches:
             self.searches.append((by, name))

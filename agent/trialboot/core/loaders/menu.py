@@ -289,7 +289,7 @@ def _resolve_default(menu: Menu, spec: str, setting: str) -> ResolvedEntry | Unk
     place: tuple[int, ...] = ()
     fell_back = not spec
     while level := _entries_at_level(menu, place):
-        part, rest = _split_menu_path_head(rest) if menu.loader in GRUBS else (spec, "")
+        part, rest = _split_first_menu_path_part(rest) if menu.loader in GRUBS else (spec, "")
         if menu.loader in {GRUB, GRUB2} and _ODD_NUMBER.match(part):
             why = "GRUB versions differ over names that start with a digit"
             return Unknown(f"{setting} «{spec}»: {why}")
@@ -313,7 +313,7 @@ def _resolve_default(menu: Menu, spec: str, setting: str) -> ResolvedEntry | Unk
     return Unknown(f"{setting} «{spec}» leads to an empty menu")
 
 
-def _split_menu_path_head(spec: str) -> tuple[str, str]:
+def _split_first_menu_path_part(spec: str) -> tuple[str, str]:
     """Split a default into the name for the current level and the rest for its submenu."""
     match = _FIRST_PART.match(spec)
     end = match.end() if match else 0
@@ -338,11 +338,11 @@ def _entries_at_level(menu: Menu, place: tuple[int, ...]) -> list[MenuEntry]:
     return sorted(here, key=lambda node: node.place)
 
 
-def _find_by_index_else_name(level: list[MenuEntry], part: str) -> MenuEntry | None:
+def _find_by_index_or_name(level: list[MenuEntry], part: str) -> MenuEntry | None:
     return _find_by_index(level, part) if _is_number(part) else _find_by_id_or_title(level, part)
 
 
-def _find_by_name_else_index(level: list[MenuEntry], part: str) -> MenuEntry | None:
+def _find_by_name_then_index(level: list[MenuEntry], part: str) -> MenuEntry | None:
     """Return the entry that GRUB of Fedora and RHEL finds (`get_entry_number_helper`).
 
     This GRUB treats an id that begins with digits, such as a machine id, as a name and not as an
@@ -372,9 +372,9 @@ def _is_number(part: str) -> bool:
 
 
 GRUBS: Final = {
-    GRUB: _find_by_index_else_name,
-    GRUB2: _find_by_index_else_name,
-    GRUB_BLS: _find_by_name_else_index,
+    GRUB: _find_by_index_or_name,
+    GRUB2: _find_by_index_or_name,
+    GRUB_BLS: _find_by_name_then_index,
 }
 """How each GRUB finds the entry that a default names: by number, id or title.
 

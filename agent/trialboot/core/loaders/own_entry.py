@@ -90,7 +90,7 @@ def _iter_simple_commands(block: Block) -> Iterator[SimpleCommand]:
             yield from _iter_simple_commands((*node.condition, *node.block))
 
 
-def describe_changed_keys(text: str, loader: str) -> tuple[str, ...]:
+def describe_changed_bls_keys(text: str, loader: str) -> tuple[str, ...]:
     """Return other changes to our file in `loader/entries` that affect its boot loader.
 
     The title is ignored because it is only displayed, and so are keys that the loader does not

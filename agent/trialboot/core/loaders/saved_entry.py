@@ -23,7 +23,7 @@ FALLBACK: Final = "fallback"
 """The entries that GRUB starts if the one that it has chosen cannot be loaded."""
 
 
-def with_default(values: Mapping[str, str], default: EntryId) -> dict[str, str]:
+def with_default_entry(values: Mapping[str, str], default: EntryId) -> dict[str, str]:
     """Return the values with this default. Setting ours stores the host's in `ADMIN_SAVED`.
 
     `prev_saved_entry` would replace the default at the next boot, so it is removed, as

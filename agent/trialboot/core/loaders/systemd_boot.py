@@ -206,7 +206,7 @@ def parse_default_setting(text: str, setting: str = "default") -> str:
     return known[-1] if known else ""
 
 
-def why_menu_waits(settings: str, variable: str) -> str:
+def why_menu_waits_for_key(settings: str, variable: str) -> str:
     """Return why the loader waits at its menu for a key; empty if it boots by itself.
 
     `settings` is loader.conf, `variable` is LoaderConfigTimeout, which takes precedence.

@@ -91,7 +91,7 @@ def parse_sections(
     return _collect_sections(headers.rows, size, names) if is_whole else {}
 
 
-def parse_image(
+def parse_unified_image(
     sections: Mapping[str, ImageSection], command_line: bytes, os_release: bytes, uname: bytes
 ) -> UnifiedImage | Unknown | None:
     """Return what an image boots, from its sections and the content of three of them.

@@ -132,7 +132,7 @@ def sort_by_risk(rows: tuple[Change, ...]) -> tuple[Change, ...]:
     return tuple(sorted(rows, key=lambda row: (_RISKS.index(row.risk), _AREAS.index(row.area))))
 
 
-def truncate_changes(rows: tuple[Change, ...]) -> tuple[Change, ...]:
+def limit_changes_per_kind(rows: tuple[Change, ...]) -> tuple[Change, ...]:
     """Return the changes with one row for all that are beyond `MAX_OF_A_KIND`."""
     seen: Counter[tuple[Kind, Risk]] = Counter()
     kept = []

@@ -72,18 +72,18 @@ def missing_firmware_changes(
     if not asking:
         return
     old, new, unpacked = (
-        _build_firmware_lookup(before),
-        _build_firmware_lookup(after),
-        _build_firmware_lookup(after, _supported_firmware_suffixes(before)),
+        _build_firmware_file_index(before),
+        _build_firmware_file_index(after),
+        _build_firmware_file_index(after, _supported_firmware_suffixes(before)),
     )
     for module, names, asked in asking:
-        if isinstance(names, Unknown) or not any(map(old.resolve_request, names)):
+        if isinstance(names, Unknown) or not any(map(old.resolve_firmware_name, names)):
             continue
-        if any(map(new.resolve_request, asked)):
+        if any(map(new.resolve_firmware_name, asked)):
             continue
         why = f"{module.name} of the next kernel asks for it"
         kind, name, then = Kind.FIRMWARE_MISSING, asked[-1], "missing"
-        if packed := next(filter(unpacked.resolve_request, asked), ""):
+        if packed := next(filter(unpacked.resolve_firmware_name, asked), ""):
             name, then = packed, "not readable"
             why += ", and cannot read the compressed file that is there"
         if _has_firmware_path_option(after):
@@ -111,12 +111,12 @@ def _resolve_requested_firmware(
     if _has_firmware_path_option(boot):
         return Unknown(f"{_PATH_OPTION} on the command line names another folder")
     found: dict[str, tuple[str, ...]] = {}
-    files = _build_firmware_lookup(boot)
+    files = _build_firmware_file_index(boot)
     for module in loaded:
         if isinstance(module.firmware, Unknown):
             return Unknown(f"{module.name}: {module.firmware.why}")
         for asked in module.firmware:
-            if paths := files.resolve_request(asked):
+            if paths := files.resolve_firmware_name(asked):
                 found[asked] = paths
     return found
 
@@ -125,7 +125,7 @@ def _has_firmware_path_option(boot: BootDetail) -> bool:
     return isinstance(get_argument_value(boot.boot_set.command_line, _PATH_OPTION), str)
 
 
-def _build_firmware_lookup(boot: BootDetail, endings: tuple[str, ...] = ()) -> FirmwareFiles:
+def _build_firmware_file_index(boot: BootDetail, endings: tuple[str, ...] = ()) -> FirmwareFiles:
     return FirmwareFiles(
         boot.firmware, boot.boot_set.release, endings or _supported_firmware_suffixes(boot)
     )

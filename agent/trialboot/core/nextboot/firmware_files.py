@@ -35,7 +35,7 @@ class FirmwareFiles:
         self._links = dict(tree.links)
         self._linked_folders: dict[str, str] = {}
 
-    def resolve_request(self, name: str) -> tuple[str, ...]:
+    def resolve_firmware_name(self, name: str) -> tuple[str, ...]:
         """Return the links that lead to a name's file, then the file; empty if there is none.
 
         A link that leads out of the tree counts as a file. A name with wildcards returns the paths

@@ -120,7 +120,9 @@ def _grub_mismatch_changes(then: BootPrograms | Unknown, now: BootPrograms) -> I
     if modules is None:
         return
     loading = [program for program in now.programs if program.build]
-    misfits = [program for program in loading if not _matches_grub_modules(program, modules, then)]
+    misfits = [
+        program for program in loading if not _grub_image_matches_modules(program, modules, then)
+    ]
     is_certain = len(misfits) == len(loading)
     for program in misfits:
         why = (
@@ -136,7 +138,7 @@ def _grub_mismatch_changes(then: BootPrograms | Unknown, now: BootPrograms) -> I
         yield make_change(Kind.GRUB_MISFIT, *what, risk, why)
 
 
-def _matches_grub_modules(
+def _grub_image_matches_modules(
     program: BootProgram, modules: GrubModules, then: BootPrograms | Unknown
 ) -> bool:
     if program.build == modules.build:

@@ -111,7 +111,7 @@ def has_boot_package(names: Iterable[str]) -> bool:
     return any(_BOOT_PACKAGES.match(name.partition(":")[0]) for name in names)
 
 
-def most_relevant_changes(
+def select_most_relevant_changes(
     changes: tuple[PackageChange, ...], most: int
 ) -> tuple[PackageChange, ...]:
     """Return up to `most` changes, sorted by name. Changes to boot packages are preferred."""

@@ -21,15 +21,15 @@ class HalfInstalled:
     """The command that completes their installation."""
 
 
-def list_half_installed(condition: Condition) -> tuple[HalfInstalled, ...]:
+def list_half_installed_packages(condition: Condition) -> tuple[HalfInstalled, ...]:
     """Return what is only half installed: a row for each command that is needed.
 
     A part of the condition that could not be read is ignored.
     """
-    return tuple(_iter_half_installed(condition))
+    return tuple(_iter_half_installed_packages(condition))
 
 
-def _iter_half_installed(condition: Condition) -> Iterator[HalfInstalled]:
+def _iter_half_installed_packages(condition: Condition) -> Iterator[HalfInstalled]:
     packages = condition.half_done if isinstance(condition.half_done, tuple) else ()
     cut_short = [each for each in packages if each.state == _CUT_SHORT]
     others = [each for each in packages if each.state != _CUT_SHORT]

@@ -70,14 +70,14 @@ def find_boot_set_origin(
             if kernels := [
                 row for row in rows if row.after and _belongs_to_kernel_release(row, release)
             ]:
-                return _origin_with_kernel_advice(run, kernels, release)
+                return _build_kernel_undo_advice(run, kernels, release)
     run, rows = runs[0]
     parts = [row for row in rows if _KERNEL_PART.fullmatch(row.name)]
     if parts and all(row.before and row.after for row in parts):
         return BootSetOrigin(
             run=run
         )  # replaced in place: a rebuild, or a board's only kernel package
-    return None if new_kernel else _origin_with_generic_advice(run, rows)
+    return None if new_kernel else _build_generic_undo_advice(run, rows)
 
 
 def non_boot_package_changes(
@@ -118,7 +118,7 @@ def _belongs_to_kernel_release(row: PackageChange, release: str) -> bool:
     return release in row.name
 
 
-def _origin_with_kernel_advice(
+def _build_kernel_undo_advice(
     run: Transaction, kernels: Sequence[PackageChange], release: str
 ) -> BootSetOrigin:
     """Return the advice for a new kernel, which `kernels` have installed."""
@@ -134,7 +134,7 @@ def _origin_with_kernel_advice(
     return BootSetOrigin(run=run, advice=advice, undo=undo)
 
 
-def _origin_with_generic_advice(run: Transaction, rows: Sequence[PackageChange]) -> BootSetOrigin:
+def _build_generic_undo_advice(run: Transaction, rows: Sequence[PackageChange]) -> BootSetOrigin:
     """Return the advice for firmware, microcode and the like, which later kernels boot with."""
     if any(_KERNEL_PART.fullmatch(row.name) for row in rows):
         # A kernel of the same run may need the new versions, and would be removed without them.

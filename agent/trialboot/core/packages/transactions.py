@@ -14,10 +14,10 @@ from trialboot.core.facts import BootId, Unknown
 from trialboot.core.packages.change import (
     PackageChange,
     merge_package_changes,
-    most_relevant_changes,
     removed_and_added_versions,
+    select_most_relevant_changes,
 )
-from trialboot.core.packages.half_installed import list_half_installed
+from trialboot.core.packages.half_installed import list_half_installed_packages
 from trialboot.core.packages.note import (
     NOBODY,
     HookNote,
@@ -92,7 +92,9 @@ def apply_notes_to_journal(
                 if begins
                 else _apply_end_note(journal, note)
             )
-    return _trim_journal(_mark_dead_as_interrupted(journal, boot, uptime, alive, locked=locked))
+    return _trim_journal(
+        _mark_interrupted_transactions(journal, boot, uptime, alive, locked=locked)
+    )
 
 
 def _is_begin_or_end_note(note: HookNote) -> bool:
@@ -114,14 +116,14 @@ def _find_last_transaction_for_note(journal: Journal, note: HookNote) -> Transac
 
 def _apply_begin_note(journal: Journal, note: HookNote, alive: frozenset[int]) -> Journal:
     last = _find_last_transaction_for_note(journal, note)
-    if last is not None and last.state is State.OPEN and _is_duplicate_begin(last, note):
+    if last is not None and last.state is State.OPEN and _is_duplicate_begin_note(last, note):
         return _replace_transaction(journal, last, _mark_note_seen(last, note))
-    if journal and _continues_transaction(journal[-1], note):
+    if journal and _note_continues_transaction(journal[-1], note):
         before, newest = journal[:-1], _reopen_transaction(journal[-1], note)
     else:
         before, newest = journal, _open_transaction(journal, note)
     # Even if the newest transaction continues, an earlier one without an end note may be open.
-    return (*(_supersede_if_open(each, note, alive) for each in before), newest)
+    return (*(_end_superseded_transaction(each, note, alive) for each in before), newest)
 
 
 def _reopen_transaction(last: Transaction, note: HookNote) -> Transaction:
@@ -136,7 +138,7 @@ def _reopen_transaction(last: Transaction, note: HookNote) -> Transaction:
     )
 
 
-def _is_duplicate_begin(last: Transaction, note: HookNote) -> bool:
+def _is_duplicate_begin_note(last: Transaction, note: HookNote) -> bool:
     """Return whether a note repeats the beginning of the last one.
 
     aptitude releases its lock, so each of its dpkg runs reports itself as a bare dpkg.
@@ -149,7 +151,7 @@ def _is_duplicate_begin(last: Transaction, note: HookNote) -> bool:
     return bool(names) and set(names) <= set(last.planned) and note.at - last.heard[0] <= QUIET
 
 
-def _continues_transaction(last: Transaction, note: HookNote) -> bool:
+def _note_continues_transaction(last: Transaction, note: HookNote) -> bool:
     """Return whether a beginning is another cycle of the newest transaction, and not a new one."""
     if (last.boot, last.leader) != (note.boot, find_leader_process(note)):
         return False
@@ -166,7 +168,9 @@ def _replace_transaction(journal: Journal, old: Transaction, new: Transaction) -
     return tuple(new if each is old else each for each in journal)
 
 
-def _supersede_if_open(each: Transaction, note: HookNote, alive: frozenset[int]) -> Transaction:
+def _end_superseded_transaction(
+    each: Transaction, note: HookNote, alive: frozenset[int]
+) -> Transaction:
     """End an open transaction when another one begins: the databases have only one writer."""
     if each.state is not State.OPEN:
         return each
@@ -181,7 +185,7 @@ def _supersede_if_open(each: Transaction, note: HookNote, alive: frozenset[int])
 
 def _apply_end_note(journal: Journal, note: HookNote) -> Journal:
     last = _find_last_transaction_for_note(journal, note)
-    if last is None or not _accepts_end_note(last, note):
+    if last is None or not _end_note_matches_transaction(last, note):
         lone = _close_transaction(_open_transaction(journal, note), note)
         return (*journal, replace(lone, why="its start was not reported"))
     is_inside = last.frontend and note.event == "dpkg-end" and last.state is State.OPEN
@@ -190,7 +194,7 @@ def _apply_end_note(journal: Journal, note: HookNote) -> Journal:
     )
 
 
-def _accepts_end_note(last: Transaction, note: HookNote) -> bool:
+def _end_note_matches_transaction(last: Transaction, note: HookNote) -> bool:
     """Return whether an end note can be about a transaction, even if that has ended already."""
     if last.state is State.OPEN or last.closed_at is None:
         return True
@@ -236,7 +240,7 @@ def _add_planned_packages(before: tuple[str, ...], note: HookNote) -> tuple[str,
 # --- transactions without an end note -----------------------------------------------------------
 
 
-def _mark_dead_as_interrupted(
+def _mark_interrupted_transactions(
     journal: Journal, boot: BootId, uptime: float, alive: frozenset[int], *, locked: bool
 ) -> Journal:
     """End transactions that are over without an end note, unless a database is still locked."""
@@ -281,9 +285,13 @@ def reconcile_journal_with_database(
     their own, with the manager `NO_REPORT`. The same changes are added only once, so the journal
     may be stored before the package list that the next difference is computed from.
     """
-    journal = _mark_dead_as_interrupted(journal, now.boot, now.uptime, alive, locked=locked)
+    journal = _mark_interrupted_transactions(journal, now.boot, now.uptime, alive, locked=locked)
     if not journal or journal[-1].settled:
-        if isinstance(changes, Unknown) or not changes or _has_recorded_changes(journal, changes):
+        if (
+            isinstance(changes, Unknown)
+            or not changes
+            or _are_changes_already_recorded(journal, changes)
+        ):
             return journal
         journal = (*journal, _new_unreported_transaction(journal, now))
     last = _with_merged_package_changes(journal[-1], changes)
@@ -303,7 +311,7 @@ def _with_merged_package_changes(
     return replace(last, changes=whole, changed=changed)
 
 
-def _has_recorded_changes(journal: Journal, changes: tuple[PackageChange, ...]) -> bool:
+def _are_changes_already_recorded(journal: Journal, changes: tuple[PackageChange, ...]) -> bool:
     """Return whether changes were added before: the daemon died before it stored the new list.
 
     If a package was installed and removed again in between, it has left no trace: then the changes
@@ -313,7 +321,7 @@ def _has_recorded_changes(journal: Journal, changes: tuple[PackageChange, ...]) 
     if isinstance(known, Unknown):
         return False
     if journal and journal[-1].changed is not None:
-        return bool(known) and most_relevant_changes(changes, len(known)) == known
+        return bool(known) and select_most_relevant_changes(changes, len(known)) == known
     (known_gone, known_came), (gone, came) = (
         removed_and_added_versions(known),
         removed_and_added_versions(changes),
@@ -336,7 +344,7 @@ def _new_unreported_transaction(journal: Journal, now: ClockReading) -> Transact
 
 def _finalize_transaction(last: Transaction, condition: Condition) -> Transaction:
     """Set the final state of a transaction that is over, with what apt has written about it."""
-    record = _matching_apt_history(last, condition)
+    record = _find_apt_history_record(last, condition)
     if record is not None:
         command, user = record.command or last.command, record.user or last.user
         last = replace(last, command=command, user=user)
@@ -345,7 +353,7 @@ def _finalize_transaction(last: Transaction, condition: Condition) -> Transactio
         return last
     if record is not None and not record.end:
         return replace(last, state=State.INTERRUPTED, why="apt never logged its end")
-    broken = [row.what for row in list_half_installed(condition)]
+    broken = [row.what for row in list_half_installed_packages(condition)]
     if record is not None and record.error:
         broken.append(f"apt says: {record.error}")
     if broken:
@@ -361,7 +369,7 @@ _WITH_HISTORY: Final = frozenset(
 )
 
 
-def _matching_apt_history(last: Transaction, condition: Condition) -> HistoryRecord | None:
+def _find_apt_history_record(last: Transaction, condition: Condition) -> HistoryRecord | None:
     """Return apt's last record if it is about this transaction: not older, and not bare dpkg."""
     record = condition.history
     if not isinstance(record, HistoryRecord) or last.manager not in _WITH_HISTORY:
@@ -401,5 +409,5 @@ def _truncate_changes(each: Transaction, most: int) -> Transaction:
     """Keep the most relevant changes, and how many there were."""
     if isinstance(each.changes, Unknown) or len(each.changes) <= most:
         return each
-    relevant = most_relevant_changes(each.changes, most)
+    relevant = select_most_relevant_changes(each.changes, most)
     return replace(each, changes=relevant, changed=count_changed_packages(each))

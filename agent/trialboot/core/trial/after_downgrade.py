@@ -18,7 +18,7 @@ def is_placeholder_record(trial: Trial) -> bool:
     return bool(trial.report_only) and trial.known_good is None
 
 
-def restore_set_aside_decision(older: Decision, at: Timestamp, boot: BootId) -> Decision:
+def restore_pre_downgrade_decision(older: Decision, at: Timestamp, boot: BootId) -> Decision:
     """Return the valid part of a decision that was set aside; `boot` is the running boot.
 
     In the boot in which it was made, all of it is valid, because trialboot has only reported

@@ -8,7 +8,7 @@ from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial import drill, guard
 from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce, Keep, PinKnownGood, Unpin
 from trialboot.core.trial.events import Seen, UnknownForLong
-from trialboot.core.trial.hold_expiry import without_expired_hold
+from trialboot.core.trial.hold_expiry import end_hold_if_expired
 from trialboot.core.trial.values import (
     Choice,
     Decision,
@@ -19,7 +19,7 @@ from trialboot.core.trial.values import (
     is_network_drill_active,
     is_own_one_shot,
     is_same_entry_or_boot_set,
-    make_node_update,
+    make_node_update_action,
     obstacles_and_objections,
     remaining_objections,
     trial_obstacles,
@@ -33,13 +33,15 @@ def on_snapshot(trial: Trial, event: Seen, policy: Policy) -> Decision:
     """Decide what follows from what the host would boot next."""
     unknown = event.wanted.why if isinstance(event.wanted, Unknown) and policy.armed else ""
     trial = replace(trial, next_unknown=unknown)
-    trial = without_expired_hold(trial, event.at, clock_is_right=event.clock_is_right)
+    trial = end_hold_if_expired(trial, event.at, clock_is_right=event.clock_is_right)
     if not policy.armed:
         return _unpin_and_uncordon(_record_objections(trial, event), event)
     first = guard.end_guard_or_probation(trial, event, policy)
     trial, good = first.trial, first.trial.known_good
     if good is None or not trial.pinned or first.todo:
-        return first  # the same snapshot then counts again: `guard.snapshot_after_guard_end`
+        return (
+            first  # the same snapshot then counts again: `guard.updated_snapshot_if_guard_ended`
+        )
     rest = _reconcile_one_shot(_on_snapshot_while_pinned(trial, event, good), event, good)
     return rest if rest.todo else guard.set_guard(rest.trial, event)
 
@@ -57,7 +59,7 @@ def on_next_boot_unknown_too_long(trial: Trial, event: UnknownForLong) -> Decisi
         f"for a day it was not known what this host itself boots next ({trial.next_unknown}): the "
         f"boot loader is its own again, and {good.release} is not the default any more"
     )
-    tell = make_node_update(trial, event.at, "NextBootUnknown", words)
+    tell = make_node_update_action(trial, event.at, "NextBootUnknown", words)
     # The record says pinned until `Unpin` has been performed (see `loader_release`).
     return Decision(trial=replace(trial, drill=None), todo=(*forget, Unpin(), tell))
 
@@ -132,7 +134,7 @@ def _reconcile_one_shot(decision: Decision, event: Seen, good: BootSet) -> Decis
         words = f"the one-shot for {candidate.boot_set.release} was gone: set again"
     else:
         return decision
-    todo = _arming_actions(good, candidate) if candidate else (ForgetOnce(), *decision.todo)
+    todo = _make_arming_actions(good, candidate) if candidate else (ForgetOnce(), *decision.todo)
     return Decision(trial=with_timeline_entry(trial, event.at, words), todo=todo)
 
 
@@ -143,7 +145,7 @@ def _unpin_and_uncordon(trial: Trial, event: Seen) -> Decision:
     forget = () if _find_foreign_one_shot(trial, event) else (ForgetOnce(),)
     unpinned = replace(without_candidate(trial), hold=None, drill=None)
     words = "observe mode: boot loader and cordon are the host's own again"
-    tell = make_node_update(trial, event.at, "Observing", words)
+    tell = make_node_update_action(trial, event.at, "Observing", words)
     if trial.pinned:  # the record says so until `Unpin` has been performed (see `loader_release`)
         return Decision(trial=unpinned, todo=(*forget, Unpin(), tell))
     return Decision(trial=with_timeline_entry(unpinned, event.at, words), todo=(tell,))
@@ -239,11 +241,12 @@ def _arm_candidate(trial: Trial, at: Timestamp, wanted: Choice, good: BootSet) -
         f"({short_fingerprint(wanted.boot_set.fingerprint)})"
     )
     return Decision(
-        trial=with_timeline_entry(trial, at, f"armed: {name}"), todo=_arming_actions(good, wanted)
+        trial=with_timeline_entry(trial, at, f"armed: {name}"),
+        todo=_make_arming_actions(good, wanted),
     )
 
 
-def _arming_actions(good: BootSet, wanted: Choice) -> tuple[Action, ...]:
+def _make_arming_actions(good: BootSet, wanted: Choice) -> tuple[Action, ...]:
     # The candidate is kept before its trial: package files may change during the trial.
     keep = Keep(wanted.boot_set, wanted.entry)
     return (PinKnownGood(good), keep, BootOnce(wanted.entry))

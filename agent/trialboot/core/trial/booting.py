@@ -5,7 +5,7 @@ from dataclasses import replace
 from trialboot.core.facts import Unknown
 from trialboot.core.trial import drill
 from trialboot.core.trial.actions import Action, ForgetOnce
-from trialboot.core.trial.ending import fail_trial, mark_stranded
+from trialboot.core.trial.ending import end_trial_as_failed, mark_stranded
 from trialboot.core.trial.events import FALLBACK, PICKED, Booted
 from trialboot.core.trial.values import (
     Choice,
@@ -16,7 +16,7 @@ from trialboot.core.trial.values import (
     is_known_good,
     is_own_one_shot,
     is_same_entry_or_boot_set,
-    make_node_update,
+    make_node_update_action,
     with_timeline_entry,
     without_candidate,
 )
@@ -44,7 +44,7 @@ def on_boot(trial: Trial, event: Booted, policy: Policy) -> Decision:
     )
     if not policy.armed:
         return _on_boot_in_observe_mode(trial, event)
-    return _on_identified_boot(trial, event, event.running)
+    return _on_boot_of_identified_boot_set(trial, event, event.running)
 
 
 def _on_boot_in_observe_mode(trial: Trial, event: Booted) -> Decision:
@@ -63,7 +63,7 @@ def _on_boot_in_observe_mode(trial: Trial, event: Booted) -> Decision:
     )
 
 
-def _on_identified_boot(trial: Trial, event: Booted, running: Choice) -> Decision:
+def _on_boot_of_identified_boot_set(trial: Trial, event: Booted, running: Choice) -> Decision:
     if trial.drill:
         return drill.on_boot(trial, event, running)
     match trial.phase:
@@ -93,7 +93,7 @@ def _on_boot_while_armed(trial: Trial, event: Booted, running: Choice) -> Decisi
     release, digits = running.boot_set.release, short_fingerprint(running.boot_set.fingerprint)
     trial = replace(trial, phase=Phase.TRIAL, candidate=running, once_lost=False)
     trial = with_timeline_entry(trial, event.at, f"trial: {release} has booted ({digits})")
-    tell = make_node_update(trial, event.at, "TrialRunning", f"first boot of {release}")
+    tell = make_node_update_action(trial, event.at, "TrialRunning", f"first boot of {release}")
     return Decision(trial=trial, todo=(*forget, tell))
 
 
@@ -106,10 +106,10 @@ def _on_known_good_booted_instead(trial: Trial, event: Booted) -> Decision:
     untold = event.instead != FALLBACK or trial.replaced is not None
     if _is_own_one_shot_pending(trial, event) and untold:
         return Decision(trial=replace(trial, replaced=None))
-    return _on_one_shot_gone(trial, event)
+    return _on_candidate_one_shot_gone(trial, event)
 
 
-def _on_one_shot_gone(trial: Trial, event: Booted) -> Decision:
+def _on_candidate_one_shot_gone(trial: Trial, event: Booted) -> Decision:
     """Fail an armed candidate if it was started; otherwise leave it for a later boot."""
     if event.instead == PICKED:
         words = (
@@ -135,7 +135,7 @@ def _on_one_shot_gone(trial: Trial, event: Booted) -> Decision:
 
 def _fail_candidate(trial: Trial, event: Booted, how: str) -> Decision:
     trial = replace(trial, once_lost=False)
-    return fail_trial(trial, event.at, f"{_candidate_release(trial)} {how}")
+    return end_trial_as_failed(trial, event.at, f"{_candidate_release(trial)} {how}")
 
 
 def _on_possibly_lost_one_shot(trial: Trial, event: Booted) -> Decision:
@@ -195,7 +195,7 @@ def _on_boot_during_trial(trial: Trial, event: Booted, running: Choice) -> Decis
             "after that"
         )
         return Decision(trial=with_timeline_entry(without_candidate(trial), event.at, words))
-    return fail_trial(
+    return end_trial_as_failed(
         trial, event.at, f"{_candidate_release(trial)} went down before it was proven"
     )
 

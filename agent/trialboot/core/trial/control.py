@@ -41,17 +41,17 @@ def with_shared_fault(trial: Trial, verdict: Verdict) -> Trial:
     return replace(trial, condemned=(*trial.condemned[:-1], shared))
 
 
-def end_comparison_as_not_shared(trial: Trial) -> Trial:
+def record_no_shared_fault(trial: Trial) -> Trial:
     """End a comparison that found no shared fault: the failure counts against the change."""
-    return _replace_comparisons(trial, {Control.PENDING, Control.DOUBTED}, None)
+    return _update_fault_comparisons(trial, {Control.PENDING, Control.DOUBTED}, None)
 
 
 def mark_external_faults_resolved(trial: Trial) -> Trial:
     """Record that the faults which lay elsewhere are over, because the node is sound again."""
-    return _replace_comparisons(trial, {Control.ELSEWHERE}, Comparison(result=Control.OVER))
+    return _update_fault_comparisons(trial, {Control.ELSEWHERE}, Comparison(result=Control.OVER))
 
 
-def _replace_comparisons(trial: Trial, old: set[Control], new: Comparison | None) -> Trial:
+def _update_fault_comparisons(trial: Trial, old: set[Control], new: Comparison | None) -> Trial:
     condemned = tuple(
         replace(failed, comparison=new) if failed.control in old else failed
         for failed in trial.condemned

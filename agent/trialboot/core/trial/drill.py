@@ -35,7 +35,7 @@ from trialboot.core.trial.values import (
     Trial,
     is_known_good,
     is_network_drill_active,
-    make_node_update,
+    make_node_update_action,
     summarize_verdict_reasons,
     with_timeline_entry,
 )
@@ -48,7 +48,7 @@ CUT_OFF: Final = (
 _UNIT: Final = "trialboot-drill.service"
 
 
-def why_no_drill(trial: Trial, event: DrillWanted, policy: Policy) -> str:
+def why_drill_cannot_start(trial: Trial, event: DrillWanted, policy: Policy) -> str:
     """Return why a drill cannot start now; empty if it can."""
     if not policy.armed:
         return "this host is not armed: its boot loader is its own (trialboot arm)"
@@ -82,7 +82,7 @@ def _why_host_not_ready_for_drill(trial: Trial, running: Choice) -> str:
 
 def on_drill_requested(trial: Trial, event: DrillWanted, policy: Policy) -> Decision:
     """Record that a drill is wanted. The next `Seen` names the entry for it."""
-    if why_no_drill(trial, event, policy):
+    if why_drill_cannot_start(trial, event, policy):
         return Decision(trial=trial)
     drill = Drill(failure=event.failure, at=event.at, boot=event.boot)
     words = f"drill: the next boot is to end in a {event.failure.display_name} on purpose"
@@ -90,7 +90,7 @@ def on_drill_requested(trial: Trial, event: DrillWanted, policy: Policy) -> Deci
     return Decision(trial=trial)
 
 
-def why_cannot_cancel_drill(trial: Trial, policy: Policy) -> str:
+def why_drill_cannot_be_cancelled(trial: Trial, policy: Policy) -> str:
     """Return why a drill cannot be called off now; empty if it can."""
     if trial.drill is None:
         return "no drill is under way"
@@ -101,7 +101,7 @@ def why_cannot_cancel_drill(trial: Trial, policy: Policy) -> str:
 
 def on_cancel_requested(trial: Trial, event: DrillCalledOff, policy: Policy) -> Decision:
     """Call a drill off on request. If it has cut this boot off from the network, reboot."""
-    if why_cannot_cancel_drill(trial, policy):
+    if why_drill_cannot_be_cancelled(trial, policy):
         return Decision(trial=trial)
     if is_network_drill_active(trial):
         return _reboot_to_known_good(trial, event.at, f"the drill is called off: {event.why}")
@@ -156,7 +156,7 @@ def on_boot(trial: Trial, event: Booted, running: Choice) -> Decision:
     trial = with_timeline_entry(replace(trial, drill=None, drilled=drilled), event.at, text)
     # After a power cut the one-shot may have been set again.
     return Decision(
-        trial=trial, todo=(ForgetOnce(), make_node_update(trial, event.at, "Drilled", text))
+        trial=trial, todo=(ForgetOnce(), make_node_update_action(trial, event.at, "Drilled", text))
     )
 
 

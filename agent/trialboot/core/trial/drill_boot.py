@@ -5,7 +5,7 @@ from trialboot.core.command_line import normalize_command_line
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
-from trialboot.core.loaders.booted_entry import is_booted_by_known_good_entry
+from trialboot.core.loaders.booted_entry import was_booted_from_known_good_entry
 from trialboot.core.loaders.menu import Menu
 from trialboot.core.safety import (
     hardware_watchdog_obstacles,
@@ -13,7 +13,7 @@ from trialboot.core.safety import (
     runtime_watchdog_obstacles,
 )
 from trialboot.core.trial.drill import Order
-from trialboot.core.trial.standstill import why_reset_may_miss_known_good
+from trialboot.core.trial.standstill import why_reset_may_not_boot_known_good
 from trialboot.core.trial.values import Drill, Failure, Trial
 
 
@@ -63,7 +63,7 @@ def _network_drill_obstacles(remote_root: str | Unknown) -> tuple[str, ...]:
     return (f"the root lies on the network: {remote_root}",) if remote_root else ()
 
 
-def why_not_inject_failure(now: DrillBootFacts) -> str:
+def why_failure_must_not_be_injected(now: DrillBootFacts) -> str:
     """Return why this boot must not fail; empty only if it is certainly the drill's boot."""
     trial = now.trial
     if isinstance(trial, Unknown) or isinstance(now.kernel, Unknown):
@@ -82,7 +82,7 @@ def why_not_inject_failure(now: DrillBootFacts) -> str:
     return (
         _why_not_drill_boot(now.kernel, selected, drill, good)
         or "; ".join(drill_recovery_obstacles(drill.failure, now.reset))
-        or why_reset_may_miss_known_good(now.menu, now.boot_next, good)
+        or why_reset_may_not_boot_known_good(now.menu, now.boot_next, good)
     )
 
 
@@ -90,7 +90,7 @@ def _why_not_drill_boot(kernel: Kernel, selected: str, drill: Drill, good: BootS
     """Return why the running boot is not the drill's boot; empty if it is."""
     if kernel.boot == drill.boot:
         return "this is the boot in which the drill was asked for"
-    if is_booted_by_known_good_entry(kernel.command_line, selected) is not False:
+    if was_booted_from_known_good_entry(kernel.command_line, selected) is not False:
         return "the known-good's own entry runs"
     running = (kernel.release, normalize_command_line(kernel.command_line))
     if kernel.by_kexec or running != (good.release, good.command_line):

@@ -28,14 +28,14 @@ from trialboot.core.trial.values import (
     Probation,
     Refused,
     Trial,
-    guard_one_shot,
     is_failed_boot_set,
     is_known_good,
+    is_last_failure_a_shared_fault,
     is_network_drill_active,
-    last_failure_is_shared,
     last_failure_reason,
-    make_node_update,
+    make_node_update_action,
     pinned_boot_set,
+    probation_guard_one_shot,
     summarize_verdict_reasons,
     with_timeline_entry,
     without_candidate,
@@ -74,7 +74,7 @@ def _on_verdict_at_rest(trial: Trial, event: Judgement, policy: Policy) -> Decis
             if event.verdict.elsewhere:
                 no = "no reboot, and no cordon for a fault that may lie elsewhere"
             words = f"no change to blame, so {no}: {summarize_verdict_reasons(event.verdict)}"
-            tell = make_node_update(trial, event.at, "NetworkWorse", words, cordon=cordons)
+            tell = make_node_update_action(trial, event.at, "NetworkWorse", words, cordon=cordons)
             return Decision(trial=trial, todo=(tell,))
         case Outcome.SOUND:
             return _on_sound_verdict_at_rest(trial, event)
@@ -99,7 +99,7 @@ def _on_sound_verdict_at_rest(trial: Trial, event: Judgement) -> Decision:
         words += (
             f"; what this host itself boots next is not known, so {held}: {trial.next_unknown}"
         )
-    tell = make_node_update(trial, event.at, reason, words)
+    tell = make_node_update_action(trial, event.at, reason, words)
     return Decision(trial=trial, todo=(*pin, tell))
 
 
@@ -124,7 +124,7 @@ def _on_verdict_during_trial(trial: Trial, event: Judgement, policy: Policy) -> 
         case Outcome.UNSURE:
             reason = summarize_verdict_reasons(event.verdict)
             words = f"not proven and not refuted: {reason}"
-            tell = make_node_update(
+            tell = make_node_update_action(
                 trial, event.at, "TrialUnsure", _prefix_with_kernel_release(trial, words)
             )
             trial = with_timeline_entry(trial, event.at, f"unsure: {reason}")
@@ -145,7 +145,7 @@ def bless_candidate(trial: Trial, at: Timestamp, why: str, policy: Policy) -> De
     )
     words = f"{proven.boot_set.release} {why}"
     trial = with_timeline_entry(trial, at, f"blessed: {words}")
-    tell = make_node_update(trial, at, "BootProven", words, notice="Normal")
+    tell = make_node_update_action(trial, at, "BootProven", words, notice="Normal")
     # The spent one-shot is deleted last: after a power cut before that, its remains still lead to
     # the default.
     return Decision(
@@ -160,7 +160,9 @@ def _roll_back(trial: Trial, event: Judgement) -> Decision:
         event.verdict.refused_programs,
         control.make_fault_comparison(event.verdict),
     )
-    decision = fail_trial(trial, event.at, words, reasons, programs, comparison=comparison)
+    decision = end_trial_as_failed(
+        trial, event.at, words, reasons, programs, comparison=comparison
+    )
     if trial.known_good is None:
         return decision  # nothing to go back to
     return with_rollback_actions(trial, decision, trial.known_good, words)
@@ -178,7 +180,7 @@ def with_rollback_actions(before: Trial, decision: Decision, good: BootSet, why:
     return replace(decision, todo=(*pin, *desired_states, Secure(good), reboot))
 
 
-def fail_trial(
+def end_trial_as_failed(
     trial: Trial,
     at: Timestamp,
     why: str,
@@ -201,7 +203,9 @@ def fail_trial(
         )
         trial = add_failed_boot_set(trial, failed)
     trial = with_timeline_entry(replace(trial, phase=Phase.CONDEMNED), at, f"failed: {why}")
-    tell = make_node_update(trial, at, "TrialFailed", _prefix_with_kernel_release(trial, why))
+    tell = make_node_update_action(
+        trial, at, "TrialFailed", _prefix_with_kernel_release(trial, why)
+    )
     return Decision(trial=trial, todo=(ForgetOnce(), tell))
 
 
@@ -220,12 +224,12 @@ def _on_verdict_after_rollback(trial: Trial, event: Judgement) -> Decision:
         case Outcome.SOUND:
             return mark_recovered(trial, event.at, running.boot_set, "has passed its checks")
         case Outcome.WORSE if trial.phase is Phase.CONDEMNED:
-            return _compare_with_failed_trial(trial, event)
+            return _on_worse_verdict_after_rollback(trial, event)
         case Outcome.WORSE | Outcome.UNSURE:
             return Decision(trial=trial)
 
 
-def _compare_with_failed_trial(trial: Trial, event: Judgement) -> Decision:
+def _on_worse_verdict_after_rollback(trial: Trial, event: Judgement) -> Decision:
     """Decide what a worse verdict on the known-good says about the change, and about the node."""
     verdict, reason = event.verdict, summarize_verdict_reasons(event.verdict)
     candidates, own = control.last_candidate_faults(trial), control.list_verdict_faults(verdict)
@@ -242,7 +246,7 @@ def _compare_with_failed_trial(trial: Trial, event: Judgement) -> Decision:
     trial = with_timeline_entry(
         replace(trial, phase=Phase.RECOVERED), event.at, f"recovered: {why}"
     )
-    tell = make_node_update(
+    tell = make_node_update_action(
         trial, event.at, "FaultElsewhere", _prefix_with_kernel_release(trial, why)
     )
     return Decision(trial=trial, todo=(tell,))
@@ -252,12 +256,12 @@ def mark_recovered(trial: Trial, at: Timestamp, good: BootSet, why: str) -> Deci
     """End a rollback on the known-good; the failed boot set is not tried again."""
     trial = replace(trial, phase=Phase.RECOVERED)
     trial = with_timeline_entry(trial, at, f"recovered: {good.release} {why}")
-    unproven = "; the change is not proven" if last_failure_is_shared(trial) else ""
+    unproven = "; the change is not proven" if is_last_failure_a_shared_fault(trial) else ""
     words = (
         f"back on {good.release}{unproven}: "
         f"{_prefix_with_kernel_release(trial, last_failure_reason(trial))}"
     )
-    return Decision(trial=trial, todo=(make_node_update(trial, at, "Recovered", words),))
+    return Decision(trial=trial, todo=(make_node_update_action(trial, at, "Recovered", words),))
 
 
 def mark_stranded(trial: Trial, at: Timestamp, why: str) -> Decision:
@@ -267,7 +271,7 @@ def mark_stranded(trial: Trial, at: Timestamp, why: str) -> Decision:
     repairing this node.
     """
     trial = with_timeline_entry(replace(trial, phase=Phase.STRANDED), at, f"stranded: {why}")
-    tell = make_node_update(trial, at, "Stranded", _prefix_with_kernel_release(trial, why))
+    tell = make_node_update_action(trial, at, "Stranded", _prefix_with_kernel_release(trial, why))
     return Decision(trial=trial, todo=(ForgetOnce(spent=True), tell))
 
 
@@ -276,7 +280,7 @@ def mark_stranded(trial: Trial, at: Timestamp, why: str) -> Decision:
 
 def on_keep_failed(trial: Trial, event: KeepFailed, policy: Policy) -> Decision:
     """Drop a pin that was never set. `Keep` runs first, so the boot loader is unchanged."""
-    if guard_one_shot(trial):
+    if probation_guard_one_shot(trial):
         return guard.on_guard_setup_failed(trial, event)
     if trial.probation and trial.drill and trial.drill.entry is None:  # the guard's end has failed
         trial = replace(trial, drill=None)
@@ -297,7 +301,7 @@ def _on_keep_failed_without_guard(trial: Trial, event: KeepFailed, policy: Polic
             rest = replace(trial, known_good=before, pinned=before is not None, previous=None)
             rest = _without_recall(rest)
             # The boot itself was sound, so the node is not cordoned.
-            tell = make_node_update(rest, event.at, "BootUnkept", words)
+            tell = make_node_update_action(rest, event.at, "BootUnkept", words)
             return Decision(trial=with_timeline_entry(rest, event.at, words), todo=(tell,))
         case Phase.CONDEMNED:
             return _fall_back_to_previous_known_good(trial, event, policy)
@@ -366,7 +370,7 @@ def _fall_back_to_previous_known_good(trial: Trial, event: KeepFailed, policy: P
         return mark_stranded(trial, event.at, f"{words}; no further reboot will be made")
     words = f"{before.release} is the known-good again, because {words}"
     back = with_timeline_entry(replace(trial, known_good=before, previous=None), event.at, words)
-    tell = make_node_update(back, event.at, "KnownGoodDamaged", words)
+    tell = make_node_update_action(back, event.at, "KnownGoodDamaged", words)
     return with_rollback_actions(
         trial, Decision(trial=back, todo=(tell,)), before, last_failure_reason(trial)
     )

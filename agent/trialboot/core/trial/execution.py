@@ -80,7 +80,9 @@ def must_store_decision_again(decision: Decision) -> bool:
     return _has_action(decision.todo, BootOnce)
 
 
-def event_if_preempting(decision: Decision, event: Event, policy: Policy) -> Event | None:
+def event_if_it_preempts_decision(
+    decision: Decision, event: Event, policy: Policy
+) -> Event | None:
     """Return the event if it can be decided before the stored decision is finished, or None.
 
     Two events can. If the armed candidate is running, the rest of arming it is no longer needed;
@@ -99,7 +101,9 @@ def event_if_preempting(decision: Decision, event: Event, policy: Policy) -> Eve
 # --- failures
 
 
-def is_failed_unpin_postponed(pins: Sequence[Action], *, armed: bool, once_pending: bool) -> bool:
+def may_retry_failed_unpin_later(
+    pins: Sequence[Action], *, armed: bool, once_pending: bool
+) -> bool:
     """Return whether a failed run of the pin worker counts as a `NotGivenBackError`.
 
     After any failure, a later decision may give the loader back. But not in observe mode while a
@@ -114,7 +118,7 @@ def is_keep_failure(decision: Decision, error: TrialbootError) -> bool:
     return isinstance(error, VaultError) and _has_action(decision.todo, Keep, PinKnownGood, Secure)
 
 
-def skip_failed_action(decision: Decision, error: TrialbootError) -> Decision | None:
+def skip_failed_action_if_allowed(decision: Decision, error: TrialbootError) -> Decision | None:
     """Return the rest of a decision if it continues after its first action failed, or None.
 
     - `Unpin`: a later snapshot requests it again; until then the loader is reported as pinned.

@@ -17,9 +17,9 @@ from trialboot.core.trial.values import (
     Policy,
     Probation,
     Trial,
-    guard_one_shot,
     is_known_good,
     is_previous_known_good_running,
+    probation_guard_one_shot,
     trial_obstacles,
     usable_previous_known_good,
     with_timeline_entry,
@@ -43,7 +43,7 @@ def why_guard_impossible(trial: Trial, event: Seen, good: BootSet) -> str:
 
 def end_guard_or_probation(trial: Trial, event: Seen, policy: Policy) -> Decision:
     """End a guard that cannot stay, and a probation whose time is over."""
-    probation, guard = trial.probation, guard_one_shot(trial)
+    probation, guard = trial.probation, probation_guard_one_shot(trial)
     if probation is None or trial.running is None:
         return Decision(trial=trial)
     good = probation.blessed.boot_set
@@ -62,13 +62,13 @@ def end_guard_or_probation(trial: Trial, event: Seen, policy: Policy) -> Decisio
     return Decision(trial=trial, todo=todo)
 
 
-def snapshot_after_guard_end(before: Trial, after: Trial, event: Seen) -> Seen | None:
+def updated_snapshot_if_guard_ended(before: Trial, after: Trial, event: Seen) -> Seen | None:
     """Return the snapshot as it is once it has ended a guard; None if it has ended none.
 
     A change is armed in a decision of its own, so that a failed pin has only one meaning.
     """
-    guard = guard_one_shot(before)
-    if guard is None or guard_one_shot(after):
+    guard = probation_guard_one_shot(before)
+    if guard is None or probation_guard_one_shot(after):
         return None
     return event if _has_foreign_one_shot(event, guard) else replace(event, once=None)
 

@@ -10,7 +10,7 @@ LOOK_AGAIN: Final = 600.0
 """Seconds until an untrusted clock is checked again."""
 
 
-def without_expired_hold(trial: Trial, at: Timestamp, *, clock_is_right: bool = True) -> Trial:
+def end_hold_if_expired(trial: Trial, at: Timestamp, *, clock_is_right: bool = True) -> Trial:
     """End an expired hold if the clock can be trusted; otherwise return the trial unchanged."""
     if trial.hold is None or not is_hold_expired(trial.hold, at) or not clock_is_right:
         return trial

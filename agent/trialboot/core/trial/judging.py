@@ -24,7 +24,7 @@ def verdict_can_wait(trial: Trial, boot: BootId) -> bool:
     return trial.boot == boot and trial.judged is not None and trial.phase in AT_REST
 
 
-def result_counts_during_shutdown(judgement: Judgement | None) -> bool:
+def is_verdict_valid_during_shutdown(judgement: Judgement | None) -> bool:
     """Return whether a result counts although the system goes down.
 
     Unless it is sound, the worker was stopped, or saw the network being shut down. The next
@@ -51,7 +51,7 @@ def is_worker_failure_excused(trial: Trial, *, cancellations: int, seconds_left:
     return _is_trial_under_way(trial) and seconds_left > 0
 
 
-def failed_worker_judgement(boot: BootId, at: Timestamp, why: str) -> Judgement:
+def make_judgement_for_worker_failure(boot: BootId, at: Timestamp, why: str) -> Judgement:
     """Return the judgement for a failure of the worker that is not excused: never worse."""
     verdict = Verdict(outcome=Outcome.UNSURE, reasons=(f"this boot was not judged: {why}",))
     return Judgement(boot=boot, at=at, verdict=verdict)

@@ -13,8 +13,8 @@ from trialboot.core.loaders.menu import (
     resolve_next_boot_entry,
     without_one_shot,
 )
-from trialboot.core.trial.standstill import why_reset_may_miss_known_good
-from trialboot.core.trial.values import Trial, guard_one_shot, pinned_boot_set
+from trialboot.core.trial.standstill import why_reset_may_not_boot_known_good
+from trialboot.core.trial.values import Trial, pinned_boot_set, probation_guard_one_shot
 from trialboot.core.words import Phase
 
 
@@ -50,10 +50,10 @@ def select_kexec_entry(now: KexecFacts) -> MenuEntry | Unknown:
     if now.menu.carrier is None or now.menu.carrier.kind != KEXEC:
         return Unknown("one-shots are not taken from kexec here")
     trial = now.trial
-    ours = trial.candidate if trial.phase is Phase.ARMED else guard_one_shot(trial)
+    ours = trial.candidate if trial.phase is Phase.ARMED else probation_guard_one_shot(trial)
     if ours is None or not trial.pinned:
         return Unknown("no candidate is armed")
-    why = why_reset_may_miss_known_good(
+    why = why_reset_may_not_boot_known_good(
         without_one_shot(now.menu), now.boot_next, pinned_boot_set(trial)
     )
     return Unknown(why) if why else _next_entry_if_armed(now.menu, ours.entry)

@@ -13,7 +13,7 @@ def without_completed_actions(decision: Decision, done: int) -> Decision:
     trial = decision.trial
     if trial.pinned and any(isinstance(action, Unpin) for action in performed):
         trial = replace(trial, pinned=False, probation=None, wants_reboot="")
-        for desired in _desired_states_in_actions(decision.todo):
+        for desired in _extract_desired_states(decision.todo):
             trial = with_timeline_entry(trial, desired.at, desired.message)
     return Decision(trial=trial, todo=rest)
 
@@ -31,7 +31,7 @@ def on_unpin_failed(decision: Decision, why: str) -> Decision:
     words = f"the boot loader could not be given back, and {good} is still its default: {why}"
     # An older version may have recorded the boot loader as unpinned before it was.
     trial = replace(trial, pinned=trial.known_good is not None)
-    for desired in _desired_states_in_actions(rest):
+    for desired in _extract_desired_states(rest):
         if all(moment.text != words for moment in trial.story):
             trial = with_timeline_entry(trial, desired.at, words)
     return Decision(
@@ -39,7 +39,7 @@ def on_unpin_failed(decision: Decision, why: str) -> Decision:
     )
 
 
-def _desired_states_in_actions(todo: tuple[Action, ...]) -> tuple[DesiredState, ...]:
+def _extract_desired_states(todo: tuple[Action, ...]) -> tuple[DesiredState, ...]:
     return tuple(action.desired for action in todo if isinstance(action, Tell))
 
 

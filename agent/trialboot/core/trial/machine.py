@@ -169,19 +169,19 @@ def _dispatch_event(trial: Trial, event: Event, policy: Policy) -> Decision:  # 
         case DrillCalledOff():
             return drill.on_cancel_requested(trial, event, policy)
         case Retried():
-            return requests.on_retry(trial, event)
+            return requests.on_retry_request(trial, event)
         case Allowed():
-            return requests.on_allow(trial, event)
+            return requests.on_allow_request(trial, event)
         case Held():
-            return requests.on_hold(trial, event, policy)
+            return requests.on_hold_request(trial, event, policy)
         case Released():
             return requests.on_hold_released(trial, event)
         case GoesAlone():
-            return requests.on_go_alone(trial, event, policy)
+            return requests.on_go_alone_request(trial, event, policy)
         case RolledBack():
-            return requests.on_roll_back(trial, event, policy)
+            return requests.on_rollback_request(trial, event, policy)
         case Blessed():
-            return requests.on_bless(trial, event, policy)
+            return requests.on_bless_request(trial, event, policy)
 
 
 def _validate_and_normalize(before: Trial, decision: Decision) -> Decision:
@@ -190,7 +190,7 @@ def _validate_and_normalize(before: Trial, decision: Decision) -> Decision:
     if before.phase is not after.phase and (before.phase, after.phase) not in LEGAL:
         raise IllegalMoveError(f"{before.phase} to {after.phase}")
     if after.phase is not Phase.CONDEMNED:
-        after = control.end_comparison_as_not_shared(after)
+        after = control.record_no_shared_fault(after)
     desired_states = [action.desired for action in decision.todo if isinstance(action, Tell)]
     cordon = desired_states[-1].cordoned if desired_states else after.cordon
     replaced = after.replaced if after.phase is Phase.ARMED and after.candidate else None

@@ -17,8 +17,8 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.loaders.booted_entry import (
     boot_image_path,
-    is_booted_by_known_good_entry,
     possible_booted_entries,
+    was_booted_from_known_good_entry,
 )
 from trialboot.core.loaders.menu import INSTEAD_WORD, KEXEC, KNOWN_GOOD, Menu
 from trialboot.core.loaders.systemd_boot import OURS
@@ -73,7 +73,7 @@ def parse_mark(text: str, boot: BootId, at: Timestamp) -> Mark | Unknown:
     )
 
 
-def find_other_work_that_used_boot(marks: Sequence[Mark]) -> str:
+def find_other_job_that_needed_boot(marks: Sequence[Mark]) -> str:
     """Return the other work that has used a boot since the last one-shot was set; or empty."""
     return next((mark.needed_by for mark in marks if mark.needed_by), "")
 
@@ -99,7 +99,7 @@ def has_candidate_booted(marks: Sequence[Mark], candidate: BootSet) -> bool:
 
 
 def _is_mark_from_known_good(mark: Mark) -> bool:
-    return is_booted_by_known_good_entry(mark.command_line, mark.selected) is True
+    return was_booted_from_known_good_entry(mark.command_line, mark.selected) is True
 
 
 def why_loader_uses_other_menu(foretold: Foretold, menu: Menu, command_line: str) -> str:
@@ -114,7 +114,7 @@ def why_loader_uses_other_menu(foretold: Foretold, menu: Menu, command_line: str
         seen = f"«{foretold.entry}» was to boot once, and still is" if still_there else ""
     elif (
         foretold.entry == KNOWN_GOOD
-        and is_booted_by_known_good_entry(command_line, menu.booted) is False
+        and was_booted_from_known_good_entry(command_line, menu.booted) is False
     ):
         seen = _why_default_not_booted(foretold, menu, command_line)
     else:

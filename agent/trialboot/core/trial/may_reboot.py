@@ -1,7 +1,7 @@
 """Decides whether a reboot is safe now, for people, scripts and reboot daemons such as kured.
 
 If the known-good would boot and leave the change waiting, that counts as one reason against a
-reboot, whatever holds the change back: see `reboot.why_held_back`. The setting
+reboot, whatever holds the change back: see `reboot.why_change_held_back`. The setting
 `may_reboot.without_change` waives that reason for a change that is held or has failed.
 """
 
@@ -10,10 +10,10 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.packages.half_installed import HalfInstalled, list_half_installed
+from trialboot.core.packages.half_installed import HalfInstalled, list_half_installed_packages
 from trialboot.core.trial.drill import CUT_OFF
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.reboot import why_held_back
+from trialboot.core.trial.reboot import why_change_held_back
 from trialboot.core.trial.values import (
     AT_REST,
     Choice,
@@ -49,7 +49,7 @@ def reboot_obstacles(
     - `without_change`: the setting of that name.
     """
     return (
-        *_transient_obstacles(package_run, unfinished=unfinished, stale=stale),
+        *_pending_work_obstacles(package_run, unfinished=unfinished, stale=stale),
         *_package_obstacles(outlook, why_outlook_outdated(package_run, stale=stale)),
         *_phase_obstacles(trial),
         *(_unprotected_boot_obstacles(trial, outlook) if armed else ()),
@@ -69,7 +69,7 @@ def current_half_installed_packages(
     outlook: Outlook | None, outdated: str
 ) -> tuple[HalfInstalled, ...]:
     """Return the half-installed packages; none if the outlook is missing or `outdated`."""
-    return () if outlook is None or outdated else list_half_installed(outlook.condition)
+    return () if outlook is None or outdated else list_half_installed_packages(outlook.condition)
 
 
 def _package_obstacles(outlook: Outlook | None, outdated: str) -> Iterator[str]:
@@ -77,7 +77,7 @@ def _package_obstacles(outlook: Outlook | None, outdated: str) -> Iterator[str]:
         yield f"{row.what}: «{row.command}» first"
 
 
-def _transient_obstacles(package_run: str, *, unfinished: bool, stale: bool) -> Iterator[str]:
+def _pending_work_obstacles(package_run: str, *, unfinished: bool, stale: bool) -> Iterator[str]:
     if why := why_outlook_outdated(package_run, stale=stale):
         yield why
     if unfinished:
@@ -129,9 +129,9 @@ def _next_boot_obstacles(
     if outlook is None:
         yield "what the next boot loads was not looked at yet"
         return
-    held_back = why_held_back(trial, outlook, no_permission=no_permission)
+    held_back = why_change_held_back(trial, outlook, no_permission=no_permission)
     if held_back and not isinstance(outlook.next_entry, Unknown):
-        is_waived = without_change and _is_held_or_failed(trial, outlook)
+        is_waived = without_change and _is_change_on_hold_or_failed(trial, outlook)
         if trial.phase in AT_REST and not is_waived:  # otherwise `_phase_obstacles` has a reason
             yield held_back
     elif isinstance(outlook.wanted, Unknown):
@@ -150,7 +150,7 @@ def _next_boot_obstacles(
         )
 
 
-def _is_held_or_failed(trial: Trial, outlook: Outlook) -> bool:
+def _is_change_on_hold_or_failed(trial: Trial, outlook: Outlook) -> bool:
     """Return whether a change that is held back is known, not refused, and not armed."""
     wanted = outlook.wanted
     if trial.phase is Phase.ARMED or isinstance(wanted, Unknown):

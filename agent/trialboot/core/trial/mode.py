@@ -40,7 +40,9 @@ def is_armed_host_missing_mode(trial: Trial, *, has_mode: bool) -> bool:
     return trial.pinned and not has_mode
 
 
-def may_act(trial: Trial, outlook: Outlook | None, *, says_armed: bool, has_mode: bool) -> bool:
+def is_daemon_armed(
+    trial: Trial, outlook: Outlook | None, *, says_armed: bool, has_mode: bool
+) -> bool:
     """Return whether the daemon is armed: never if trialboot can only read this boot loader.
 
     A file that has lost its mode does not disarm a host.
@@ -55,7 +57,7 @@ def may_run_pin_worker(pins: Sequence[Action], *, armed: bool) -> bool:
     return armed or all(isinstance(action, ForgetOnce | Unpin) for action in pins)
 
 
-def reduce_to_one_shot_deletion(decision: Decision, skipped: int) -> Decision | None:
+def reduce_decision_to_one_shot_deletion(decision: Decision, skipped: int) -> Decision | None:
     """Return a decision with `ForgetOnce` in place of its skipped actions; None if they have none.
 
     The record no longer names that one-shot, so it would stay for good, as somebody else's.

@@ -74,7 +74,7 @@ class Outlook:
     """The last boot sets that this host has booted from the known-good's entry."""
 
 
-def to_booted_event(outlook: Outlook) -> Booted:
+def make_booted_event(outlook: Outlook) -> Booted:
     """Return the `Booted` event for the running boot, from an outlook."""
     return Booted(
         at=outlook.taken_at,
@@ -89,7 +89,7 @@ def to_booted_event(outlook: Outlook) -> Booted:
     )
 
 
-def event_if_programs_accepted(outlook: Outlook, trial: Trial) -> Cured | None:
+def make_event_if_cni_programs_accepted(outlook: Outlook, trial: Trial) -> Cured | None:
     """Return the `Cured` event if the kernel of a failed boot set accepts the CNI's programs."""
     wanted, programs = outlook.wanted, outlook.taken_with
     if (

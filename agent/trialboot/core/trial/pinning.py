@@ -24,7 +24,7 @@ from trialboot.core.trial.values import Decision, Trial
 from trialboot.core.words import Phase
 
 
-def leading_pin_worker_actions(decision: Decision) -> tuple[Action, ...]:
+def next_pin_worker_batch(decision: Decision) -> tuple[Action, ...]:
     """Return the actions of one run of the pin worker: all before the first of the daemon's."""
     return tuple(takewhile(lambda action: isinstance(action, PIN_ACTIONS), decision.todo))
 
@@ -44,7 +44,7 @@ def is_menu_empty(menu: Menu | Unknown) -> bool:
     return isinstance(menu, Menu) and not menu.entries
 
 
-def known_good_entry_if_next(menu: Menu) -> MenuEntry | None:
+def known_good_entry_if_boots_next(menu: Menu) -> MenuEntry | None:
     """Return the known-good's entry if it is certain that the boot loader starts it next."""
     found = resolve_next_boot_entry(menu)
     return None if isinstance(found, Unknown) or found.entry.id != KNOWN_GOOD else found.entry
@@ -98,6 +98,6 @@ def may_restore_host_default(trial: Trial, failed: Action) -> bool:
     return isinstance(failed, Repair) and trial.phase is Phase.STEADY and not trial.condemned
 
 
-def one_shot_cleanup_before_unpin(trial: Trial) -> ForgetOnce:
+def make_one_shot_cleanup_action(trial: Trial) -> ForgetOnce:
     """Return what becomes of the one-shot then: only a drill has one of ours, and others stay."""
     return ForgetOnce(spent=trial.drill is None)

@@ -13,7 +13,7 @@ from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.timestamp import seconds_between
 from trialboot.core.trial.actions import ForgetOnce, PinKnownGood
 from trialboot.core.trial.boot_end import BootEnd, Ending
-from trialboot.core.trial.ending import fail_trial, with_rollback_actions
+from trialboot.core.trial.ending import end_trial_as_failed, with_rollback_actions
 from trialboot.core.trial.events import PICKED, Booted, Recalled
 from trialboot.core.trial.guard import revoke_blessing
 from trialboot.core.trial.values import (
@@ -24,10 +24,10 @@ from trialboot.core.trial.values import (
     Policy,
     Probation,
     Trial,
-    guard_one_shot,
     is_known_good,
     is_previous_known_good_running,
-    make_node_update,
+    make_node_update_action,
+    probation_guard_one_shot,
     usable_previous_known_good,
     with_timeline_entry,
     without_candidate,
@@ -94,7 +94,7 @@ def update_probation_on_boot(
     if not is_crash or trial.phase not in AT_REST:
         return replace(decision, trial=trial)
     words = _describe_crashes(trial.probation or probation)
-    tell = make_node_update(trial, event.at, "Crashed", words, cordon=trial.cordon)
+    tell = make_node_update_action(trial, event.at, "Crashed", words, cordon=trial.cordon)
     return Decision(trial=trial, todo=(*decision.todo, tell))
 
 
@@ -104,9 +104,11 @@ def _count_abrupt_ends(
     """Count the abrupt ends of the known-good, and a start of it that did not come up."""
     abrupt = [end for end in event.ends if end.found_in == event.boot and end.is_abrupt]
     ends = [
-        end for end in abrupt if _ended_boot_ran_boot_set(probation.blessed.boot_set, end, before)
+        end
+        for end in abrupt
+        if _did_past_boot_run_known_good(probation.blessed.boot_set, end, before)
     ]
-    guard = guard_one_shot(trial)
+    guard = probation_guard_one_shot(trial)
     if guard and not is_previous_known_good_running(trial):
         trial = replace(trial, once_lost=False)
     elif guard and event.instead != PICKED:
@@ -132,7 +134,7 @@ def _count_abrupt_ends(
     )
 
 
-def _ended_boot_ran_boot_set(good: BootSet, end: BootEnd, before: Trial) -> bool:
+def _did_past_boot_run_known_good(good: BootSet, end: BootEnd, before: Trial) -> bool:
     """Return whether a boot ran the known-good. The daemon may not have run in that boot."""
     if end.boot == before.boot and before.running:
         return before.running.boot_set == good
@@ -195,10 +197,10 @@ def _roll_back_failed_probation(trial: Trial, event: Booted) -> Decision | None:
         return None  # the next change is on trial, or a person has picked another entry
     why = _describe_crashes(probation)
     back = replace(trial, candidate=probation.blessed, known_good=earlier, previous=None)
-    decision = fail_trial(back, event.at, why)
+    decision = end_trial_as_failed(back, event.at, why)
     if not is_back:
         return with_rollback_actions(trial, decision, earlier, why)
-    pin = () if guard_one_shot(trial) else (PinKnownGood(earlier),)
+    pin = () if probation_guard_one_shot(trial) else (PinKnownGood(earlier),)
     return replace(decision, todo=(*pin, *decision.todo))
 
 
@@ -229,14 +231,18 @@ def on_recall(trial: Trial, event: Recalled, policy: Policy) -> Decision:
         fingerprint=good.fingerprint, release=good.release, why=why, at=event.at, recalled=True
     )
     # A candidate is armed again by the next snapshot.
-    forget = (ForgetOnce(),) if guard_one_shot(trial) or trial.phase is Phase.ARMED else ()
-    pin = () if guard_one_shot(trial) else (PinKnownGood(earlier),)
+    forget = (
+        (ForgetOnce(),) if probation_guard_one_shot(trial) or trial.phase is Phase.ARMED else ()
+    )
+    pin = () if probation_guard_one_shot(trial) else (PinKnownGood(earlier),)
     # It stays in the vault, because the running kernel may use its kept modules and firmware.
-    kept = None if guard_one_shot(trial) and is_previous_known_good_running(trial) else good
+    kept = (
+        None if probation_guard_one_shot(trial) and is_previous_known_good_running(trial) else good
+    )
     trial = replace(without_candidate(trial), known_good=earlier, previous=kept, wants_reboot=why)
     trial = with_timeline_entry(
         replace(trial, condemned=(*trial.condemned, failed)), event.at, why
     )
     words = f"{why}; the next reboot starts {earlier.release}"
-    tell = make_node_update(trial, event.at, "Recalled", words, cordon=trial.cordon)
+    tell = make_node_update_action(trial, event.at, "Recalled", words, cordon=trial.cordon)
     return Decision(trial=trial, todo=(*forget, *pin, tell))

@@ -23,7 +23,7 @@ _PHASES: Final[Mapping[Phase, str]] = MappingProxyType(
 )
 
 
-def why_held_back(trial: Trial, outlook: Outlook | None, *, no_permission: str = "") -> str:
+def why_change_held_back(trial: Trial, outlook: Outlook | None, *, no_permission: str = "") -> str:
     """Return why the next boot is the known-good instead of the wanted boot set; or empty.
 
     `no_permission` is why the fleet makes an armed candidate wait; empty if it may be tried.
@@ -33,7 +33,7 @@ def why_held_back(trial: Trial, outlook: Outlook | None, *, no_permission: str =
         return ""
     if trial.phase is Phase.ARMED:
         return _why_change_waits_for_fleet(trial, outlook, no_permission)
-    why = _why_not_tried(trial, outlook, good)
+    why = _why_change_not_armed(trial, outlook, good)
     if why or trial.phase is not Phase.CONDEMNED:
         return why
     return "the known-good has to prove itself first" if outlook.changes else ""
@@ -53,7 +53,7 @@ def _why_change_waits_for_fleet(trial: Trial, outlook: Outlook, no_permission: s
     return no_permission if is_armed else "it is not armed yet"
 
 
-def _why_not_tried(trial: Trial, outlook: Outlook, good: BootSet) -> str:
+def _why_change_not_armed(trial: Trial, outlook: Outlook, good: BootSet) -> str:
     """Return why nothing is armed, although this host wants another boot set; or empty."""
     if isinstance(outlook.wanted, Unknown):
         return "what this host itself would boot is not known"
@@ -65,10 +65,10 @@ def _why_not_tried(trial: Trial, outlook: Outlook, good: BootSet) -> str:
     if trial.refused:
         why = "this host cannot try" if trial.refused.obstacles else "a pre-check speaks against"
         return f"{why} {trial.refused.release}"
-    return _PHASES.get(trial.phase) or _why_not_retried(trial, outlook.wanted.boot_set)
+    return _PHASES.get(trial.phase) or _why_boot_set_not_retried(trial, outlook.wanted.boot_set)
 
 
-def _why_not_retried(trial: Trial, wanted: BootSet) -> str:
+def _why_boot_set_not_retried(trial: Trial, wanted: BootSet) -> str:
     """Return why a boot set gets no further trial by itself; empty if it has had none."""
     failed = next((c for c in trial.condemned if c.fingerprint == wanted.fingerprint), None)
     if failed is None:
@@ -80,7 +80,7 @@ def _why_not_retried(trial: Trial, wanted: BootSet) -> str:
     return f"{wanted.release} has failed here and is not booted again"
 
 
-def next_boot_differs(
+def will_next_boot_set_differ(
     trial: Trial, outlook: Outlook | None, *, no_permission: str = ""
 ) -> bool | None:
     """Return whether the next boot loads a different boot set than this one; None if not known."""
@@ -93,7 +93,9 @@ def next_boot_differs(
         running = outlook.running
         return False if isinstance(running, Choice) and running.entry == KNOWN_GOOD else None
     good, is_back = trial.known_good, trial.pinned and outlook.changes == ()
-    if good is None or not (is_back or why_held_back(trial, outlook, no_permission=no_permission)):
+    if good is None or not (
+        is_back or why_change_held_back(trial, outlook, no_permission=no_permission)
+    ):
         return None if isinstance(outlook.changes, Unknown) else bool(outlook.changes)
     loads = _foreign_one_shot_boot_set(outlook) or good
     return None if trial.running is None else trial.running.boot_set != loads

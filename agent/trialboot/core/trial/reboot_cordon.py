@@ -9,7 +9,7 @@ from typing import Final
 
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.node import TRIAL_BEGINS, DesiredState
-from trialboot.core.trial.values import Choice, Trial, last_failure_reason, make_node_update
+from trialboot.core.trial.values import Choice, Trial, last_failure_reason, make_node_update_action
 from trialboot.core.words import Phase
 
 AHEAD: Final = "TrialAhead"
@@ -25,7 +25,7 @@ OBSERVING: Final = "Observing"
 
 def desired_state_before_trial(trial: Trial, candidate: Choice, at: Timestamp) -> DesiredState:
     """Return the desired state for a reboot into the candidate, to keep pods off until proven."""
-    return make_node_update(
+    return make_node_update_action(
         trial, at, AHEAD, f"this reboot tries {candidate.boot_set.release}"
     ).desired
 
@@ -42,12 +42,12 @@ def desired_state_after_boot(
         return None
     if before.reason == OBSERVING:
         return replace(before, boot=trial.boot, at=at, notices=())
-    reason, words = _initial_reason_and_message(trial)
-    tell = make_node_update(trial, at, reason, words, cordon=trial.cordon)
+    reason, words = _initial_cordon_reason_and_message(trial)
+    tell = make_node_update_action(trial, at, reason, words, cordon=trial.cordon)
     return replace(tell.desired, notices=())  # other Events report what happened
 
 
-def _initial_reason_and_message(trial: Trial) -> tuple[str, str]:
+def _initial_cordon_reason_and_message(trial: Trial) -> tuple[str, str]:
     """Return the reason and the message for a boot about which nothing else is known yet."""
     release = trial.running.boot_set.release if trial.running else "this boot"
     match trial.phase:

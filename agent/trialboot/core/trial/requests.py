@@ -9,10 +9,14 @@ from dataclasses import replace
 from trialboot.core.boot_set import BootSet
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.actions import ForgetOnce
-from trialboot.core.trial.drill import CUT_OFF, why_cannot_cancel_drill, why_no_drill
+from trialboot.core.trial.drill import (
+    CUT_OFF,
+    why_drill_cannot_be_cancelled,
+    why_drill_cannot_start,
+)
 from trialboot.core.trial.ending import (
     bless_candidate,
-    fail_trial,
+    end_trial_as_failed,
     make_keep_and_pin_actions,
     mark_recovered,
     with_rollback_actions,
@@ -37,12 +41,12 @@ from trialboot.core.trial.values import (
     Hold,
     Policy,
     Trial,
-    guard_one_shot,
     is_known_good,
     is_network_drill_active,
     is_previous_known_good_running,
-    make_node_update,
+    make_node_update_action,
     pinned_boot_set,
+    probation_guard_one_shot,
     usable_previous_known_good,
     with_timeline_entry,
     without_candidate,
@@ -56,9 +60,9 @@ _UNKNOWN = "what runs is not known yet: try again in a moment"
 def why_request_refused(trial: Trial, event: Event, policy: Policy) -> str:
     """Return why an operator's request cannot be carried out now; empty if it can."""
     if isinstance(event, DrillWanted):
-        return why_no_drill(trial, event, policy)
+        return why_drill_cannot_start(trial, event, policy)
     if isinstance(event, DrillCalledOff):
-        return why_cannot_cancel_drill(trial, policy)
+        return why_drill_cannot_be_cancelled(trial, policy)
     if isinstance(event, Released):
         return "" if trial.hold else "nothing is held"
     if isinstance(event, Held | GoesAlone | RolledBack | Blessed) and not policy.armed:
@@ -83,7 +87,7 @@ def _why_rollback_or_bless_refused(trial: Trial, event: RolledBack | Blessed) ->
     return "" if _rollback_target(trial) else _why_no_rollback_target(trial)
 
 
-def on_retry(trial: Trial, event: Retried) -> Decision:
+def on_retry_request(trial: Trial, event: Retried) -> Decision:
     """Forgive all failed boot sets and crashes, and withdraw what was reported to the fleet."""
     waits = trial.phase in {Phase.RECOVERED, Phase.STRANDED}
     probation = trial.probation and replace(trial.probation, crashes=0, abrupt_ends=0, cause="")
@@ -101,7 +105,7 @@ def on_retry(trial: Trial, event: Retried) -> Decision:
     return Decision(trial=with_timeline_entry(trial, event.at, words))
 
 
-def on_allow(trial: Trial, event: Allowed) -> Decision:
+def on_allow_request(trial: Trial, event: Allowed) -> Decision:
     """Overrule the pre-checks that refused a boot set; an obstacle cannot be overruled."""
     refused = trial.refused
     if refused is None or not refused.objections:
@@ -115,7 +119,7 @@ def on_allow(trial: Trial, event: Allowed) -> Decision:
 # --- hold and release ---------------------------------------------------------------------------
 
 
-def on_hold(trial: Trial, event: Held, policy: Policy) -> Decision:
+def on_hold_request(trial: Trial, event: Held, policy: Policy) -> Decision:
     """Try no change until the hold is released or expires. A running trial continues.
 
     The next snapshot withdraws an armed candidate, because only a snapshot shows whose one-shot is
@@ -141,7 +145,7 @@ def on_hold_released(trial: Trial, event: Released) -> Decision:
 # --- go-alone -----------------------------------------------------------------------------------
 
 
-def on_go_alone(trial: Trial, event: GoesAlone, policy: Policy) -> Decision:
+def on_go_alone_request(trial: Trial, event: GoesAlone, policy: Policy) -> Decision:
     """Record that the armed candidate, and no other, needs no permission from the fleet."""
     if why_request_refused(trial, event, policy) or trial.candidate is None:
         return Decision(trial=trial)
@@ -156,7 +160,7 @@ def on_go_alone(trial: Trial, event: GoesAlone, policy: Policy) -> Decision:
 # --- roll-back ----------------------------------------------------------------------------------
 
 
-def on_roll_back(trial: Trial, event: RolledBack, policy: Policy) -> Decision:
+def on_rollback_request(trial: Trial, event: RolledBack, policy: Policy) -> Decision:
     """Mark the running boot set as failed, and reboot into the known-good or its predecessor."""
     running, target = trial.running, _rollback_target(trial)
     if why_request_refused(trial, event, policy) or running is None or target is None:
@@ -165,7 +169,7 @@ def on_roll_back(trial: Trial, event: RolledBack, policy: Policy) -> Decision:
     back = trial
     if trial.phase is not Phase.TRIAL:
         back = replace(trial, candidate=running, known_good=target, previous=None)
-    return with_rollback_actions(trial, fail_trial(back, event.at, words), target, words)
+    return with_rollback_actions(trial, end_trial_as_failed(back, event.at, words), target, words)
 
 
 def _rollback_target(trial: Trial) -> BootSet | None:
@@ -191,14 +195,14 @@ def _why_no_rollback_target(trial: Trial) -> str:
 
 def _why_bless_refused(trial: Trial) -> str:
     running = trial.running
-    if running and _has_nothing_to_bless(trial, running):
+    if running and _is_already_blessed(trial, running):
         return f"{running.boot_set.release} is the known-good already"
     if trial.phase is Phase.ARMED:
         return "another change is armed: «trialboot hold» withdraws it, then bless"
     return ""
 
 
-def on_bless(trial: Trial, event: Blessed, policy: Policy) -> Decision:
+def on_bless_request(trial: Trial, event: Blessed, policy: Policy) -> Decision:
     """Make the running boot set the known-good at the operator's request, whatever the verdict."""
     running = trial.running
     if why_request_refused(trial, event, policy) or running is None:
@@ -211,7 +215,7 @@ def on_bless(trial: Trial, event: Blessed, policy: Policy) -> Decision:
     return _bless_without_trial(trial, event.at, running, words)
 
 
-def _has_nothing_to_bless(trial: Trial, running: Choice) -> bool:
+def _is_already_blessed(trial: Trial, running: Choice) -> bool:
     return trial.phase in AT_REST and trial.pinned and is_known_good(trial, running)
 
 
@@ -219,7 +223,7 @@ def _bless_without_trial(trial: Trial, at: Timestamp, running: Choice, words: st
     """Bless the running boot set without a trial, after it was picked or booted by hand."""
     fingerprint, release = running.boot_set.fingerprint, running.boot_set.release
     before = trial.previous if is_known_good(trial, running) else pinned_boot_set(trial)
-    forget = (ForgetOnce(),) if guard_one_shot(trial) else ()
+    forget = (ForgetOnce(),) if probation_guard_one_shot(trial) else ()
     if forget and is_previous_known_good_running(
         trial
     ):  # the one on probation may no longer come up
@@ -232,5 +236,5 @@ def _bless_without_trial(trial: Trial, at: Timestamp, running: Choice, words: st
         condemned=tuple(c for c in trial.condemned if c.fingerprint != fingerprint),
     )
     trial = with_timeline_entry(trial, at, f"blessed: {release} {words}")
-    tell = make_node_update(trial, at, "BootProven", f"{release} {words}")
+    tell = make_node_update_action(trial, at, "BootProven", f"{release} {words}")
     return Decision(trial=trial, todo=(*make_keep_and_pin_actions(running), *forget, tell))

@@ -21,7 +21,7 @@ def why_rollback_waits(work: str | Unknown) -> str:
     return f"the reboot into the known-good waits: {why}"
 
 
-def why_restart_may_miss_boot_set(menu: Menu, good: BootSet, faults: Iterable[str]) -> str:
+def why_restart_may_not_load_boot_set(menu: Menu, good: BootSet, faults: Iterable[str]) -> str:
     """Return why a restart may not boot this kept boot set; empty if it does.
 
     `faults` are the missing files and the edits of our menu entry. Empty texts do not count.

@@ -22,8 +22,8 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.booted_entry import (
-    is_booted_by_known_good_entry,
     possible_booted_entries,
+    was_booted_from_known_good_entry,
 )
 from trialboot.core.loaders.menu import (
     BOOT_WORD,
@@ -71,7 +71,7 @@ class StuckBootFacts:
     """
 
 
-def why_not_reboot_stalled_boot(now: StuckBootFacts) -> str:
+def why_no_reboot_after_stall(now: StuckBootFacts) -> str:
     """Return the first reason to stay, or an empty string if a reboot must end the trial."""
     if isinstance(now.armed, Unknown):
         return now.armed.why
@@ -86,18 +86,18 @@ def why_not_reboot_stalled_boot(now: StuckBootFacts) -> str:
     why = (
         trial.report_only
         or ("" if is_on else "no trial is on")
-        or _why_stall_is_expected(now, trial)
+        or _why_stall_is_not_trial_failure(now, trial)
     )
     if why or now.out_of_reach is not None:
         return why or now.out_of_reach or ""
-    return why_reset_may_miss_known_good(now.menu, now.boot_next, trial.known_good)
+    return why_reset_may_not_boot_known_good(now.menu, now.boot_next, trial.known_good)
 
 
-def _why_stall_is_expected(now: StuckBootFacts, trial: Trial) -> str:
+def _why_stall_is_not_trial_failure(now: StuckBootFacts, trial: Trial) -> str:
     if isinstance(now.kernel, Unknown):
         return now.kernel.why
     selected = now.menu.booted if isinstance(now.menu, Menu) else ""
-    if is_booted_by_known_good_entry(now.kernel.command_line, selected) is not False:
+    if was_booted_from_known_good_entry(now.kernel.command_line, selected) is not False:
         return "the known-good runs"
     if isinstance(now.by_kexec, Unknown):
         return now.by_kexec.why
@@ -150,7 +150,7 @@ def _why_keep_waiting(now: StuckBootFacts) -> str:
     return f"{now.at_work} is at work, and must not be cut off" if now.at_work else ""
 
 
-def why_reset_may_miss_known_good(
+def why_reset_may_not_boot_known_good(
     menu: Menu | Unknown, boot_next: str | Unknown, good: BootSet | None
 ) -> str:
     """Return why a reset may not boot the known-good, and so may loop; empty if it does."""

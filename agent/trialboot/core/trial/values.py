@@ -305,7 +305,7 @@ def is_previous_known_good_running(trial: Trial) -> bool:
     return trial.running is not None and trial.running.boot_set == trial.previous
 
 
-def guard_one_shot(trial: Trial) -> Choice | None:
+def probation_guard_one_shot(trial: Trial) -> Choice | None:
     """Return the one-shot that boots a known-good on probation; None if the default boots it."""
     probation = trial.probation
     if probation is None or probation.guard is None or not trial.pinned:
@@ -315,7 +315,7 @@ def guard_one_shot(trial: Trial) -> Choice | None:
 
 def pinned_boot_set(trial: Trial) -> BootSet | None:
     """Return the boot set in our menu entry: the known-good, or under a guard the previous one."""
-    return trial.previous if guard_one_shot(trial) else trial.known_good
+    return trial.previous if probation_guard_one_shot(trial) else trial.known_good
 
 
 def is_same_entry_or_boot_set(one: Choice, other: Choice) -> bool:
@@ -328,7 +328,7 @@ def is_own_one_shot(trial: Trial, once: Choice) -> bool:
     armed = (
         (trial.candidate, trial.replaced)
         if trial.phase is Phase.ARMED
-        else (guard_one_shot(trial),)
+        else (probation_guard_one_shot(trial),)
     )
     return any(choice is not None and is_same_entry_or_boot_set(once, choice) for choice in armed)
 
@@ -344,7 +344,7 @@ def last_failure_reason(trial: Trial) -> str:
     return trial.condemned[-1].why if trial.condemned else "the trial ended"
 
 
-def last_failure_is_shared(trial: Trial) -> bool:
+def is_last_failure_a_shared_fault(trial: Trial) -> bool:
     """Return whether the known-good had the fault for which the last trial failed."""
     return bool(trial.condemned) and trial.condemned[-1].is_shared
 
@@ -409,7 +409,7 @@ An empty type means that no Event is created.
 """
 
 
-def make_node_update(
+def make_node_update_action(
     trial: Trial,
     at: Timestamp,
     reason: str,

@@ -31,7 +31,7 @@ from trialboot.core.verify.contract import (
     current_cni_promise,
     promise_matches_any_pattern,
 )
-from trialboot.core.verify.datapath import check_node_programs, check_pod_programs
+from trialboot.core.verify.datapath import check_node_bpf_programs, check_pod_bpf_programs
 from trialboot.core.verify.earlier_failures import (
     BrokenPromise,
     apply_earlier_failures,
@@ -84,8 +84,8 @@ def compare_with_contract(
 def build_network_checks(case: ComparisonContext) -> tuple[Check, ...]:
     """Compare the network of a sample: one check for each kind of promise."""
     checks = (
-        check_node_programs(case),
-        check_pod_programs(case),
+        check_node_bpf_programs(case),
+        check_pod_bpf_programs(case),
         _check_links(case),
         routing.check_routes(case),
         routing.check_rules(case),
@@ -137,14 +137,14 @@ def _check_links(case: ComparisonContext) -> Check:
                 Finding(promised.subject, f"link {link.name} has left {promised.master}")
             )
         else:
-            notes += _link_notes(promised, link)
+            notes += _describe_mtu_and_mac_changes(promised, link)
     known = {link.name for link in case.contract.links}
     new = drop_ignored_items(case, [link for link in now if link.name not in known])
     notes += [f"new link {link.name} ({link.kind or 'device'})" for link in new]
     changed, excused = split_failures_and_notes(
-        case, [*_find_mac_assignment_changes(case), *_pods_detached_from_bridge(case)]
+        case, [*_find_mac_assignment_changes(case), *_find_pods_detached_from_bridge(case)]
     )
-    notes += _address_notes(case)
+    notes += _describe_lost_addresses(case)
     # All else follows from a dead uplink, and no agent or pod will bring it back.
     uplinks = {link.subject for link in case.contract.links if link.name in case.default_links}
     failed.sort(key=lambda finding: finding.subject not in uplinks)
@@ -152,7 +152,9 @@ def _check_links(case: ComparisonContext) -> Check:
     return replace(check, clear=tuple(one for one in check.broken if one in uplinks))
 
 
-def _pods_detached_from_bridge(case: ComparisonContext) -> Iterator[tuple[PodPorts, str, str]]:
+def _find_pods_detached_from_bridge(
+    case: ComparisonContext,
+) -> Iterator[tuple[PodPorts, str, str]]:
     """Yield the classes of pods that were all on a working bridge, and now mostly are not."""
     had, present = (
         Counter(dict(case.contract.pods)),
@@ -170,7 +172,7 @@ def _pods_detached_from_bridge(case: ComparisonContext) -> Iterator[tuple[PodPor
             yield promised, words, CHANGED if case.changed else ""
 
 
-def _address_notes(case: ComparisonContext) -> Iterator[str]:
+def _describe_lost_addresses(case: ComparisonContext) -> Iterator[str]:
     """Yield a note for each family in which the node has none of its earlier addresses."""
     for family in (".", ":"):
         before = [address for address in case.contract.addresses if family in address]
@@ -179,7 +181,7 @@ def _address_notes(case: ComparisonContext) -> Iterator[str]:
             yield f"the node's address is {' and '.join(now)}, was {' and '.join(before)}"
 
 
-def _link_notes(before: NodeLink, now: NodeLink) -> Iterator[str]:
+def _describe_mtu_and_mac_changes(before: NodeLink, now: NodeLink) -> Iterator[str]:
     if before.mtu > now.mtu:
         yield f"MTU of {now.name} is {now.mtu}, was {before.mtu}"
     if not now.kind and before.mac and now.mac and before.mac != now.mac:
@@ -264,7 +266,9 @@ def _must_disable_rp_filter(case: ComparisonContext, name: str) -> bool:
 # --- outside the comparison ---------------------------------------------------------------------
 
 
-def missing_modules(contract: Contract, loaded: tuple[str, ...] | Unknown) -> tuple[str, ...]:
+def find_missing_network_modules(
+    contract: Contract, loaded: tuple[str, ...] | Unknown
+) -> tuple[str, ...]:
     """Return modules that carried the network and are not loaded now: evidence for a failure."""
     if isinstance(loaded, Unknown):
         return ()

@@ -18,7 +18,7 @@ from trialboot.core.verify.cluster_promises import (
     Resource,
     RunningPods,
     Workload,
-    has_just_started_container,
+    has_recently_started_container,
     is_crash_looping,
     is_pod_up,
 )
@@ -79,7 +79,7 @@ def build_cluster_checks(
     )
 
 
-def is_poll_due(
+def is_cluster_view_refresh_due(
     view: ClusterView | Unknown | None, last: Sequence[Check], age: float, *, on_trial: bool
 ) -> bool:
     """Return whether a view of this age must be read again; `last` are the checks made with it."""
@@ -92,7 +92,7 @@ def is_poll_due(
     return any(check.answer is not CheckAnswer.PASS for check in last)
 
 
-def mark_checks_as_waiting(checks: Sequence[Check]) -> tuple[Check, ...]:
+def mark_unmet_checks_as_waiting(checks: Sequence[Check]) -> tuple[Check, ...]:
     """Return the checks with pods and resources that are not up marked as merely awaited.
 
     Packets are sent without waiting for them, because a dead Service may be why they are not up.
@@ -156,7 +156,9 @@ def _split_failures_and_notes(
     )
 
 
-def lost_resources(promises: Sequence[Resource], view: ClusterView) -> list[tuple[Promise, str]]:
+def find_resource_shortfalls(
+    promises: Sequence[Resource], view: ClusterView
+) -> list[tuple[Promise, str]]:
     """Return the resources of which fewer are allocatable than promised, each with a sentence."""
     now = Counter(dict(view.resources))
     return [
@@ -167,7 +169,7 @@ def lost_resources(promises: Sequence[Resource], view: ClusterView) -> list[tupl
 
 
 def _check_resources(contract: Contract, view: ClusterView, strict: tuple[str, ...]) -> Check:
-    losses = lost_resources(contract.resources, view)
+    losses = find_resource_shortfalls(contract.resources, view)
     idle = "" if contract.resources else UNPROMISED
     return make_check(CheckName.RESOURCES, *_split_failures_and_notes(losses, strict), idle=idle)
 
@@ -180,7 +182,7 @@ def _check_workloads(
 ) -> Check:
     """Check the DaemonSets' and static pods, and that containers start at all."""
     losses: list[tuple[Promise, str]] = list(
-        _container_start_failures(contract.running_pods, view)
+        _find_container_start_failures(contract.running_pods, view)
     )
     excused, young, up = [], [], []
     for promised in contract.workloads:
@@ -188,7 +190,7 @@ def _check_workloads(
         healthy = [pod for pod in pods if is_pod_up(pod) and not is_crash_looping(pod)]
         if healthy:
             up.append(promised.name)
-            if all(map(has_just_started_container, healthy)) and promise_matches_any_pattern(
+            if all(map(has_recently_started_container, healthy)) and promise_matches_any_pattern(
                 promised, strict
             ):
                 young.append(f"{promised.name} has just started")
@@ -272,7 +274,7 @@ def describe_container_failure(pod: NodePod) -> str:
     return ""
 
 
-def _container_start_failures(
+def _find_container_start_failures(
     promises: Sequence[RunningPods], view: ClusterView
 ) -> Iterator[tuple[Promise, str]]:
     """Yield a loss if pods that ran before are still here, and no pod of the pod network runs."""

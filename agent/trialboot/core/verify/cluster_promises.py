@@ -70,7 +70,7 @@ def learn_cluster_promises(
     steady = [
         pod
         for pod in view.pods
-        if is_pod_up(pod) and not is_crash_looping(pod) and not has_just_started_container(pod)
+        if is_pod_up(pod) and not is_crash_looping(pod) and not has_recently_started_container(pod)
     ]
     workloads = {
         pod.workload: Workload(name=pod.workload, revision=pod.revision)
@@ -94,7 +94,7 @@ def is_pod_up(pod: NodePod) -> bool:
     return pod.is_ready and bool(ages) and None not in ages
 
 
-def has_just_started_container(pod: NodePod) -> bool:
+def has_recently_started_container(pod: NodePod) -> bool:
     """Return whether a container of the pod has only just started."""
     return any(one.age is not None and one.age < STEADY_SECONDS for one in pod.containers)
 

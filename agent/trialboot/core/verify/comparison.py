@@ -44,7 +44,10 @@ from trialboot.core.verify.promises import (
     Role,
 )
 from trialboot.core.verify.route_summary import OUTPUT
-from trialboot.core.verify.sysctls import links_with_newly_strict_filter, rename_sysctl_interface
+from trialboot.core.verify.sysctls import (
+    links_with_newly_strict_rp_filter,
+    rename_sysctl_interface,
+)
 from trialboot.core.verify.verdict import Finding
 
 CHANGED: Final = "the CNI itself was changed"
@@ -122,7 +125,7 @@ def build_comparison_context(
         may_get_pods=may_get_pods,
         owners=owners,
         changed=has_cni_changed(contract.cni, cni)
-        or (not on_trial and _has_agent_rollout(contract.cni, cni)),
+        or (not on_trial and _were_all_agent_pods_replaced(contract.cni, cni)),
         profiles=tuple(
             replace(p, reverse_path_off=(*p.reverse_path_off, *strict))
             for p in PROFILES
@@ -146,7 +149,7 @@ def _uplinks_with_strict_rp_filter(
     ways_out = {route.link for route in contract.routes if route.destination == "default"}
     if not contract.pod_rules or ways_out == uplinks:
         return ()
-    return links_with_newly_strict_filter(
+    return links_with_newly_strict_rp_filter(
         contract.sysctls, empty_if_unknown(now.sysctls), sorted(uplinks)
     )
 
@@ -166,7 +169,7 @@ def _is_same_image(one: str, other: str) -> bool:
     return one.rpartition("@")[2] == other.rpartition("@")[2]
 
 
-def _has_agent_rollout(promised: CniPromise, now: CniPromise) -> bool:
+def _were_all_agent_pods_replaced(promised: CniPromise, now: CniPromise) -> bool:
     """Return whether an agent has only new pods, which suggests that its ConfigMap changed.
 
     On trial a new pod excuses nothing. A kubelet that shuts down gracefully (KEP-2000) ends its

@@ -22,7 +22,7 @@ from trialboot.core.verify.verdict import Check, Finding, make_check
 _OfPods = TypeVar("_OfPods", PodRole, PodRoutes, PodRules)
 
 
-def check_node_programs(case: ComparisonContext) -> Check:
+def check_node_bpf_programs(case: ComparisonContext) -> Check:
     """Check that every program of the node itself is where it was."""
     now = case.now.roles
     if isinstance(now, Unknown):
@@ -55,7 +55,7 @@ def check_node_programs(case: ComparisonContext) -> Check:
     return make_check(CheckName.ROLES, failed, notes, state=state)
 
 
-def check_pod_programs(case: ComparisonContext) -> Check:
+def check_pod_bpf_programs(case: ComparisonContext) -> Check:
     """Check that programs are on as large a share of the pods as when the contract was learned."""
     now, present = case.now.pod_roles, case.now.pods
     if isinstance(now, Unknown):

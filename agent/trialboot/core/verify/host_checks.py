@@ -62,9 +62,9 @@ def build_host_checks(
     """Compare one sample of the host with an amended contract: one check for each kind."""
     check = partial(_check_promises, state=state, on_trial=on_trial, pinned=pinned)
     return (
-        check(CheckName.DEVICES, contract.devices, _device_differences),
-        check(CheckName.MOUNTS, contract.mounts, _mount_differences),
-        check(CheckName.RAIDS, contract.raids, _raid_differences),
+        check(CheckName.DEVICES, contract.devices, _compare_devices),
+        check(CheckName.MOUNTS, contract.mounts, _compare_mounts),
+        check(CheckName.RAIDS, contract.raids, _compare_raids),
         _check_kernel_health(contract.kernel_health, state),
     )
 
@@ -102,7 +102,7 @@ def _check_promises(
 # --- devices ------------------------------------------------------------------------------------
 
 
-def _device_differences(
+def _compare_devices(
     promises: Sequence[DeviceDriver], state: HostState
 ) -> list[_Difference] | Unknown:
     """Compare devices by model and number, because their addresses may have changed."""
@@ -139,7 +139,7 @@ def _device_differences(
 # --- mounts -------------------------------------------------------------------------------------
 
 
-def _mount_differences(
+def _compare_mounts(
     promises: Sequence[HostMount], state: HostState
 ) -> list[_Difference] | Unknown:
     if isinstance(state.mounts, Unknown):
@@ -186,7 +186,7 @@ def _classify_missing_mount(
 # --- RAIDs --------------------------------------------------------------------------------------
 
 
-def _raid_differences(
+def _compare_raids(
     promises: Sequence[RaidMembers], state: HostState
 ) -> list[_Difference] | Unknown:
     if isinstance(state.raids, Unknown):
@@ -227,7 +227,7 @@ def _check_kernel_health(promises: Sequence[KernelHealth], state: HostState) -> 
     promised = {promise.fault: promise for promise in promises}
     failed, notes = [], []
     for event in (*KERNEL_FAULTS, *KERNEL_WARNINGS):
-        if evidence := event.evidence(state.kernel):
+        if evidence := event.find_evidence(state.kernel):
             words = (
                 f"kernel {event.name} in this boot ({', '.join(evidence)}): see «journalctl -k»"
             )

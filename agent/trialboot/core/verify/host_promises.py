@@ -224,7 +224,7 @@ class KernelEvent(NamedTuple):
     counters: tuple[str, ...] = ()
     """Files in /sys/kernel; older kernels lack them."""
 
-    def evidence(self, values: tuple[tuple[str, int], ...]) -> list[str]:
+    def find_evidence(self, values: tuple[tuple[str, int], ...]) -> list[str]:
         """Return the traces of this event among the kernel's values; empty if there are none."""
         by_name = dict(values)
         tainted = self.taint_bit is not None and by_name["tainted"] >> self.taint_bit & 1
@@ -260,5 +260,5 @@ def learn_kernel_health_promises(state: HostState) -> tuple[KernelHealth, ...] |
     values = state.kernel
     if isinstance(values, Unknown):
         return values
-    absent = (fault for fault in KERNEL_FAULTS if values and not fault.evidence(values))
+    absent = (fault for fault in KERNEL_FAULTS if values and not fault.find_evidence(values))
     return tuple(KernelHealth(fault=fault.name) for fault in absent)

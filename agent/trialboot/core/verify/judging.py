@@ -33,7 +33,7 @@ class Sample:
     at: float
     checks: tuple[Check, ...]
     refusals: tuple[str, ...] = ()
-    """The kernel's refusals of programs that are missing (`refusals_for_missing_programs`)."""
+    """The kernel's refusals of programs that are missing (`find_refusals_of_missing_programs`)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -67,7 +67,7 @@ def judge_samples(samples: Sequence[Sample], patience: VerdictTimeLimits) -> Ver
     if latest.at < patience.deadline or latest.at - samples[0].at < patience.settle:
         return None  # a deadline may be set so early that nothing could settle before it
     verdict = _judge_at_deadline(samples, patience)
-    overtime = latest.at < patience.deadline + OVERTIME and _may_recover(samples)
+    overtime = latest.at < patience.deadline + OVERTIME and _has_only_recoverable_failures(samples)
     return None if overtime and verdict.outcome is not Outcome.SOUND else verdict
 
 
@@ -76,7 +76,7 @@ def _is_failure_certain(samples: Sequence[Sample], patience: VerdictTimeLimits) 
     latest = samples[-1]
     return (
         any(check.answer is CheckAnswer.FAIL and check.conclusive for check in latest.checks)
-        or _holds_for_recent_samples(
+        or _is_true_for_all_recent_samples(
             samples, patience.settle, lambda sample: bool(sample.refusals)
         )
         or any(
@@ -89,7 +89,7 @@ def _is_failure_certain(samples: Sequence[Sample], patience: VerdictTimeLimits) 
 def _has_failure_persisted(
     samples: Sequence[Sample], subject: str, patience: VerdictTimeLimits
 ) -> bool:
-    return _holds_for_recent_samples(
+    return _is_true_for_all_recent_samples(
         samples,
         max(STANDING, patience.settle),
         lambda one: subject in _failures_with_known_cause(one),
@@ -100,7 +100,7 @@ def _failures_with_known_cause(sample: Sample) -> set[str]:
     return {subject for check in sample.checks for subject in check.clear}
 
 
-def _holds_for_recent_samples(
+def _is_true_for_all_recent_samples(
     samples: Sequence[Sample], seconds: float, holds: Callable[[Sample], bool]
 ) -> bool:
     """Return whether something holds for all samples of the last `seconds`."""
@@ -122,7 +122,7 @@ def _have_samples_settled(samples: Sequence[Sample], patience: VerdictTimeLimits
     if any(check.answer is not CheckAnswer.PASS for check in latest):
         return False
     states = {check.name: check.state for check in latest}
-    return _holds_for_recent_samples(
+    return _is_true_for_all_recent_samples(
         samples,
         patience.settle,
         lambda sample: (
@@ -139,7 +139,7 @@ def _is_passing_or_recovering(check: Check) -> bool:
     )
 
 
-def _may_recover(samples: Sequence[Sample]) -> bool:
+def _has_only_recoverable_failures(samples: Sequence[Sample]) -> bool:
     """Return whether a check may recover, now or in an earlier sample, and nothing else fails."""
     well = all(
         c.answer is CheckAnswer.PASS or c.waits or c.may_recover for c in samples[-1].checks
@@ -229,7 +229,7 @@ def _root_cause_sort_key(check: Check) -> tuple[bool, ...]:
 
 def mark_untested_checks(verdict: Verdict) -> Verdict:
     """Return the verdict with `no_verdict` for each passing check that was idle or incomplete."""
-    checks = tuple(map(_mark_if_untested, verdict.checks))
+    checks = tuple(map(_downgrade_pass_if_untested, verdict.checks))
     if verdict.outcome is not Outcome.SOUND:
         return replace(verdict, checks=checks)
     passed = sum(check.answer is CheckAnswer.PASS for check in checks)
@@ -245,7 +245,7 @@ def mark_untested_checks(verdict: Verdict) -> Verdict:
     return replace(verdict, checks=checks, reasons=tuple(reasons), notes=notes)
 
 
-def _mark_if_untested(check: Check) -> Check:
+def _downgrade_pass_if_untested(check: Check) -> Check:
     """Return the check with `no_verdict` instead of `pass` if it was idle or incomplete."""
     cleared = replace(check, idle="", untried=(), clear=())
     if check.answer is not CheckAnswer.PASS or not (check.idle or check.untried):

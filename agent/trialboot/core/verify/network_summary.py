@@ -116,7 +116,7 @@ def summarize_network(
         pod_rules=route_summary.count_pods_with_own_rule(network, pod_class_if_settled),
         neighbours=_apply_if_known(
             network.neighbours,
-            lambda part: _count_per_link(
+            lambda part: _count_entries_per_link(
                 Neighbours, (n.link for n in part if pod_class(n.link) is None)
             ),
         ),
@@ -124,7 +124,7 @@ def summarize_network(
             network.sysctls, lambda part: learn_sysctl_promises(part, pod_class, young)
         ),
         tunnels=_apply_if_known(
-            network.tunnels, lambda part: _count_per_link(Tunnels, (t.link for t in part))
+            network.tunnels, lambda part: _count_entries_per_link(Tunnels, (t.link for t in part))
         ),
         gateways=_apply_if_known(network.gateways, route_summary.summarize_gateways),
         pod_ports=_count_pod_bridge_ports(empty_if_unknown(network.links), pod_class_if_settled),
@@ -146,7 +146,7 @@ def _apply_if_known(part: _T | Unknown, summarise: Callable[[_T], _F]) -> _F | U
     return part if isinstance(part, Unknown) else summarise(part)
 
 
-def _count_per_link(kind: Callable[..., _T], links: Iterable[str]) -> tuple[_T, ...]:
+def _count_entries_per_link(kind: Callable[..., _T], links: Iterable[str]) -> tuple[_T, ...]:
     return tuple(kind(link=link, count=n) for link, n in sorted(Counter(links).items()))
 
 

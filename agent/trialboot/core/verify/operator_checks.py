@@ -59,7 +59,7 @@ def judge_operator_check_exit(
     )
 
 
-def make_not_run_result(name: str, level: CheckLevel, why: str) -> OperatorCheck:
+def make_result_for_unrunnable_check(name: str, level: CheckLevel, why: str) -> OperatorCheck:
     """Return the result of a check that could not be run: no verdict."""
     return OperatorCheck(
         name=name, level=level, answer=CheckAnswer.NO_VERDICT, why=f"was not run: {why}"

@@ -28,7 +28,7 @@ from trialboot.core.verify.pings import (
     Ping,
     index_pings_by_group_and_family,
     ping_group_subject,
-    previously_answering_names,
+    targets_in_ping_baseline,
 )
 from trialboot.core.verify.proof import Means, Way
 from trialboot.core.verify.verdict import NOT_TRIED
@@ -121,7 +121,7 @@ def build_ping_request(
     return PingOrder(api=api, dns=dns, ignore=ignore)
 
 
-def describe_untried_groups(
+def describe_untried_ping_groups(
     pings: Iterable[Ping],
     cluster: ClusterView | Unknown | None,
     before: tuple[str, ...],
@@ -129,10 +129,10 @@ def describe_untried_groups(
 ) -> Iterator[str]:
     """Yield a sentence for each group that answered before, and has no result now."""
     tried = index_pings_by_group_and_family(pings)
-    for group, why in {**_NOT_TRIED_WITHOUT, **_unavailable_services(cluster)}.items():
+    for group, why in {**_NOT_TRIED_WITHOUT, **_explain_unavailable_services(cluster)}.items():
         for family in FAMILIES:
             if (
-                _is_expected_to_answer(group, family, before, ignore)
+                _is_group_expected_to_answer(group, family, before, ignore)
                 and (group, family) not in tried
             ):
                 yield f"{NOT_TRIED}{ping_group_subject(group, family)}, because {why}"
@@ -145,22 +145,24 @@ def is_waiting_for_dns_pods(
 
     They may be the DNS pods. A drained node does not wait, because none can start there.
     """
-    if not isinstance(cluster, ClusterView) or Group.DNS not in _unavailable_services(cluster):
+    if not isinstance(cluster, ClusterView) or Group.DNS not in _explain_unavailable_services(
+        cluster
+    ):
         return False
     is_starting = any(not (pod.is_ready or pod.in_host_network) for pod in cluster.pods)
     return is_starting and any(
-        _is_expected_to_answer(Group.DNS, one, before, ignore) for one in FAMILIES
+        _is_group_expected_to_answer(Group.DNS, one, before, ignore) for one in FAMILIES
     )
 
 
-def _is_expected_to_answer(
+def _is_group_expected_to_answer(
     group: Group, family: str, before: tuple[str, ...], ignore: tuple[str, ...]
 ) -> bool:
     is_ignored = line_matches_any_pattern(ping_group_subject(group, family), ignore)
-    return bool(previously_answering_names(before, group, family)) and not is_ignored
+    return bool(targets_in_ping_baseline(before, group, family)) and not is_ignored
 
 
-def _unavailable_services(cluster: ClusterView | Unknown | None) -> dict[Group, str]:
+def _explain_unavailable_services(cluster: ClusterView | Unknown | None) -> dict[Group, str]:
     """Return why a Service cannot be tried. One that was deleted is not owed any more."""
     if cluster is None:
         return {}
@@ -203,7 +205,7 @@ def plan_pings(order: PingOrder, around: LocalTopology) -> tuple[PlannedPing, ..
     )
 
 
-def probes_by_sender(plan: Iterable[PlannedPing]) -> dict[str, list[Way]]:
+def group_probes_by_sender(plan: Iterable[PlannedPing]) -> dict[str, list[Way]]:
     """Return what each sender has to try, each way once. The node itself is the empty sender."""
     ways: dict[str, list[Way]] = {}
     for ping in plan:
@@ -274,7 +276,7 @@ def _plan_node_pings(
 ) -> list[PlannedPing]:
     """Return a ping for each node that routes or the CNI name, and for each remote DNS pod."""
     network, own = around.network, _local_addresses(around)
-    known = previously_answering_names(around.before, Group.NODES, family)
+    known = targets_in_ping_baseline(around.before, Group.NODES, family)
     ends = (*remote_tunnel_addresses(network), *remote_bridge_addresses(network, known))
     peers = [
         *(Peer(name=address, addresses=(address,)) for address in ends),
@@ -315,7 +317,7 @@ def _plan_full_mtu_pings(
     """
     earlier = (
         name.rpartition(_AT)
-        for name in previously_answering_names(around.before, Group.FULL_SIZE, family)
+        for name in targets_in_ping_baseline(around.before, Group.FULL_SIZE, family)
     )
     sizes = {node: int(size) for node, _, size in earlier if size.isdecimal()}
     for node in sorted(nodes, key=lambda node: node.names[0] not in sizes)[:_MAX_FULL_SIZE]:

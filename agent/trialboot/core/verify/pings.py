@@ -95,7 +95,7 @@ OTHER_NODES: Final = ping_group_subjects(Group.NODES)
 """The subjects that may fail because the other nodes are down."""
 
 
-def may_have_external_cause(subject: str) -> bool:
+def may_ping_group_fail_externally(subject: str) -> bool:
     """Return whether a group of pings can fail on a node that works, for a cause outside it.
 
     A node that reaches no other node, or whose pods have no way out, cannot do its work whatever
@@ -121,14 +121,14 @@ def judge_pings(
             undecided.append(f"{words}; whether that worked before is not known: {before.why}")
             continue
         known = [ping for ping in asked if not set(_baseline_lines(ping)).isdisjoint(before or ())]
-        if _count_distinct_members(known) < _RULES[group].enough:
+        if _count_distinct_ping_targets(known) < _RULES[group].enough:
             notes.append(f"{words}; too little is known from before")
         else:
             failed.append(f"{words}; that worked on the last sound boot")
     return failed, undecided, notes
 
 
-def _count_distinct_members(pings: list[Ping]) -> int:
+def _count_distinct_ping_targets(pings: list[Ping]) -> int:
     """Count the members that certainly differ.
 
     Routes name a node by an address and the cluster by its name, so one node can appear as both.
@@ -157,7 +157,7 @@ def update_ping_baseline(pings: Iterable[Ping], before: tuple[str, ...]) -> tupl
     return tuple(kept)
 
 
-def previously_answering_names(
+def targets_in_ping_baseline(
     before: tuple[str, ...], group: Group, family: str
 ) -> tuple[str, ...]:
     """Return the names in a group that answered on the last sound boot."""
@@ -169,7 +169,7 @@ def ping_subjects_and_lines(before: tuple[str, ...]) -> Iterator[tuple[str, str]
     """Yield the subject and the contract's line of each group that answered before."""
     for group in Group:
         for family in FAMILIES:
-            if names := previously_answering_names(before, group, family):
+            if names := targets_in_ping_baseline(before, group, family):
                 subject = ping_group_subject(group, family)
                 yield subject, f"{subject}: {', '.join(names)}"
 

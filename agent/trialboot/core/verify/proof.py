@@ -171,7 +171,7 @@ def check_active_proof(
     return Check(name=CheckName.PROOF, answer=answer, reasons=reasons, notes=tuple(notes))
 
 
-def answers_by_traffic_kind(
+def judge_each_traffic_kind(
     proof: Proof, before: tuple[str, ...] | Unknown | None
 ) -> dict[str, CheckAnswer]:
     """Return an answer for each kind of traffic sent, compared with the last sound boot.

@@ -14,7 +14,7 @@ from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.comparison import ComparisonContext, build_comparison_context
 from trialboot.core.verify.contract import Contract
 from trialboot.core.verify.facts import Observation, empty_if_unknown
-from trialboot.core.verify.pings import OTHER_NODES, may_have_external_cause
+from trialboot.core.verify.pings import OTHER_NODES, may_ping_group_fail_externally
 from trialboot.core.verify.verdict import (
     Check,
     CheckAnswer,
@@ -102,10 +102,10 @@ def mark_if_cause_is_external(
         outside |= {CheckName.CLUSTER, *_subjects_needing_api_server(contract, seen)}
     clear = {subject for check in verdict.checks for subject in check.clear}
     rest = broken_subjects(verdict.checks) - (outside - clear)
-    return replace(verdict, elsewhere=all(map(may_have_external_cause, rest)))
+    return replace(verdict, elsewhere=all(map(may_ping_group_fail_externally, rest)))
 
 
-def mark_packet_loss_as_certain(
+def mark_unexplained_packet_loss_certain(
     slow: Sequence[Check], others: Sequence[Check]
 ) -> tuple[Check, ...]:
     """Return the slow checks, with lost packets marked as clear if nothing else explains them."""

@@ -72,7 +72,7 @@ def _is_explicit_route(route: Route) -> bool:
     return not route.destination.startswith(_LINK_PREFIXES)
 
 
-def _is_from_host_config(route: Route) -> bool:
+def _is_route_from_host_config(route: Route) -> bool:
     """Return whether a route comes from the node's configuration; others lead to remote pods.
 
     CNIs written in Go leave the protocol at «boot», and some set «kernel». If such a route has a
@@ -94,7 +94,7 @@ def summarize_node_routes(network: Network, class_of: PodClass) -> tuple[NodeRou
         # Which of several routers advertised itself last is not a property of the node.
         r if r.protocol in _FIXED_GATEWAY else replace(r, gateway="", more=())
         for r in network.routes
-        if _is_explicit_route(r) and _is_from_host_config(r) and class_of(r.link) is None
+        if _is_explicit_route(r) and _is_route_from_host_config(r) and class_of(r.link) is None
         if r.protocol != _KERNEL or (r.link, r.destination) not in moving
     )
     to_own_pods = (
@@ -159,7 +159,7 @@ def count_remote_routes(routes: tuple[Route, ...], class_of: PodClass) -> tuple[
         if _is_explicit_route(r)
         # A blackhole for a block of this node's own addresses leads to no other node.
         and r.kind == "unicast"
-        and not _is_from_host_config(r)
+        and not _is_route_from_host_config(r)
         and class_of(r.link) is None
     )
     return tuple(
@@ -196,7 +196,7 @@ def _routes_to_local_pod_cidrs(network: Network) -> Iterable[Route]:
         r
         for r in empty_if_unknown(network.routes)
         if r.gateway in own
-        and not _is_from_host_config(r)
+        and not _is_route_from_host_config(r)
         and r.destination == _network_cidr(r.gateway, r.destination.partition("/")[2])
     )
 

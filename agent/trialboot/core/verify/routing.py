@@ -96,7 +96,7 @@ def check_routes(case: ComparisonContext) -> Check:
     # 0.2.0 and older did not learn the route to the node's own pods.
     new = [route for route in new if route.destination != OWN_PODS]
     notes += [f"new route {route}" for route in drop_ignored_items(case, new)]
-    to_others = [*_lost_remote_routes(case), *_lost_peer_routes(case, now)]
+    to_others = [*_find_lost_remote_routes(case), *_find_links_without_peer_routes(case, now)]
     none_left, at_rest, undecided = _judge_lost_peer_entries(case, to_others)
     uncovered, excused = judge_pod_routing(case, case.contract.pod_routes, case.now.pod_routes)
     return make_check(
@@ -166,7 +166,7 @@ def _why_missing_route_excused(
     if is_missing_link_excused(case, route.link):
         return ITS_LINK
     if is_inter_node_link(route.link):
-        return _LEFT  # `_lost_peer_routes` judges whether any is left
+        return _LEFT  # `_find_links_without_peer_routes` judges whether any is left
     if route.kind == "throw":
         return _PASSES_ON
     if case.changed and (route.kind == "local" or route.destination == OWN_PODS):
@@ -217,7 +217,7 @@ def _link_has_local_pod_subnet(case: ComparisonContext, name: str) -> bool:
     return link.kind in _POD_LINK_KINDS or not link.lasting
 
 
-def _lost_remote_routes(case: ComparisonContext) -> Iterator[tuple[RemoteRoutes, str, bool]]:
+def _find_lost_remote_routes(case: ComparisonContext) -> Iterator[tuple[RemoteRoutes, str, bool]]:
     """Yield the promised kinds of routes to other nodes that are gone."""
     own = count_local_pod_cidr_routes(case.network)
     left = {
@@ -235,7 +235,7 @@ def _lost_remote_routes(case: ComparisonContext) -> Iterator[tuple[RemoteRoutes,
             yield replace(promised, count=before), words, promised.family in families
 
 
-def _lost_peer_routes(
+def _find_links_without_peer_routes(
     case: ComparisonContext, now: Iterable[NodeRoute]
 ) -> Iterator[tuple[RemoteRoutes, str, bool]]:
     """Yield the devices over which no route to another node is left."""
@@ -291,12 +291,12 @@ def check_rules(case: ComparisonContext) -> Check:
     failed, notes = split_failures_and_notes(case, missing)
     notes += [f"new rule {rule}" for rule in drop_ignored_items(case, new)]
     uncovered, excused = judge_pod_routing(
-        case, case.contract.pod_rules, _comparable_pod_rules(case)
+        case, case.contract.pod_rules, _select_pod_rules_to_compare(case)
     )
     return make_check(CheckName.RULES, [*failed, *uncovered], [*notes, *excused])
 
 
-def _comparable_pod_rules(case: ComparisonContext) -> tuple[PodRules, ...] | Unknown:
+def _select_pod_rules_to_compare(case: ComparisonContext) -> tuple[PodRules, ...] | Unknown:
     """Return the rules of pods, without `from` rules where the contract promises `to` rules."""
     now = case.now.pod_rules
     if isinstance(now, Unknown):

@@ -189,7 +189,7 @@ def _why_agent_check_idle(agents: Sequence[object]) -> str:
     return "" if agents else "no agent of a CNI is known here"
 
 
-def refusals_for_missing_programs(checks: Sequence[Check], cni: Cni) -> tuple[str, ...]:
+def find_refusals_of_missing_programs(checks: Sequence[Check], cni: Cni) -> tuple[str, ...]:
     """Return the kernel's refusals, from the agents' logs, of CNI programs that are missing.
 
     An agent may stay up although its programs are refused. A line that names only programs that
@@ -209,7 +209,7 @@ def refusals_for_missing_programs(checks: Sequence[Check], cni: Cni) -> tuple[st
     )
 
 
-def unreported_refusals(cni: Cni, reasons: Sequence[str]) -> tuple[str, ...]:
+def find_unreported_refusals(cni: Cni, reasons: Sequence[str]) -> tuple[str, ...]:
     """Return the agents' refusals that no reason quotes. One that has ended may still explain."""
     logged = (
         f"{agent.name} logged: {line}"

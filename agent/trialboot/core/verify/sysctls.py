@@ -30,7 +30,7 @@ def learn_sysctl_promises(
     )
 
 
-def links_with_newly_strict_filter(
+def links_with_newly_strict_rp_filter(
     before: Iterable[PromisedSysctl], now: Iterable[PromisedSysctl], links: Iterable[str]
 ) -> tuple[str, ...]:
     """Return the `links` whose reverse path filter has become strict.

@@ -33,13 +33,13 @@ from trialboot.features.rehearsal.last_result import has_qemu
 from trialboot.host.door import Host
 from trialboot.loaders import safety_facts
 from trialboot.loaders.choice import loader_for_menu
-from trialboot.loaders.entries import check_bootable
+from trialboot.loaders.entries import require_bootable_entry
 from trialboot.loaders.firmware_order import read_boot_order
 from trialboot.loaders.found_disks import find_device_with_same_uuid
 from trialboot.loaders.interface import Loader
 from trialboot.loaders.menu_files import (
     find_largest_initrd,
-    find_menu_overriding_host_menu,
+    find_overriding_grub_menu,
     menu_path_to_host_path,
     read_menu,
 )
@@ -63,7 +63,7 @@ def read_host_facts(host: Host) -> DoctorFacts:
     decision = store.read_decision(host)  # an unreadable record is left in place
     known = decision.trial if isinstance(decision, Decision) else Trial()
     outlook = _read_or_unknown(lambda: take_snapshot_and_read_outlook(host, known))
-    wanted = _bootable_wanted_entry(host, menu)
+    wanted = _find_wanted_entry_if_bootable(host, menu)
     controlled = "" if isinstance(menu, Unknown) or isinstance(loader, Unknown) else menu.loader
     reads_grub_cfg = controlled not in {"", SYSTEMD_BOOT}
     now, last = host.now().timestamp(), known.drilled
@@ -82,7 +82,7 @@ def read_host_facts(host: Host) -> DoctorFacts:
         ),
         invalid=_why_unknown(config),
         menu=menu,
-        instead=find_menu_overriding_host_menu(host) if isinstance(menu, Unknown) else None,
+        instead=find_overriding_grub_menu(host) if isinstance(menu, Unknown) else None,
         order=read_boot_order(host) if reads_grub_cfg else None,
         twin=find_device_with_same_uuid(host) if reads_grub_cfg else "",
         uncontrolled=_why_unknown(loader),
@@ -100,7 +100,7 @@ def read_host_facts(host: Host) -> DoctorFacts:
         lockups=safeguards.read_lockup_sysctls(host),
         boot=_read_free_space_in_boot(host, wanted),
         root=safeguards.read_free_space(host, store.STATE),
-        rescue=safeguards.find_missing_rescue_links(host),
+        rescue=safeguards.find_missing_rescue_unit_symlinks(host),
         gate=safeguards.is_boot_check_enabled(host),
         autoremove=safeguards.read_apt_protected_release(
             host, apt_protection.FOLDER, apt_protection.FILE
@@ -155,10 +155,10 @@ def _read_protection(menu: Menu | Unknown, loader: Loader | Unknown) -> Protecti
         return menu
     if isinstance(loader, Unknown):
         return loader
-    return _read_or_unknown(lambda: loader.protection(menu))
+    return _read_or_unknown(lambda: loader.assess_host_protection(menu))
 
 
-def _bootable_wanted_entry(host: Host, menu: Menu | Unknown) -> MenuEntry | Unknown:
+def _find_wanted_entry_if_bootable(host: Host, menu: Menu | Unknown) -> MenuEntry | Unknown:
     """Return the entry that the host itself boots next, if its files are there."""
     if isinstance(menu, Unknown):
         return Unknown("the boot menu is not understood")
@@ -166,7 +166,7 @@ def _bootable_wanted_entry(host: Host, menu: Menu | Unknown) -> MenuEntry | Unkn
     if isinstance(wanted, Unknown):
         return wanted
     try:
-        check_bootable(host, wanted.entry)
+        require_bootable_entry(host, wanted.entry)
     except LoaderError as error:
         return Unknown(str(error))
     return wanted.entry

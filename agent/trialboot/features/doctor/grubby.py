@@ -39,7 +39,7 @@ def add_argument(host: Host, argument: str, kernels: Iterable[str]) -> None:
     )
 
 
-def remove_argument(host: Host, argument: str, kernels: Iterable[str]) -> None:
+def remove_kernel_argument(host: Host, argument: str, kernels: Iterable[str]) -> None:
     """Remove an argument that has exactly this value. Raises `HostError`."""
     _edit_cmdline_files(host, lambda line: _without_argument(line, argument))
     for kernel in kernels:

@@ -109,14 +109,14 @@ def read_free_space(host: Host, path: str, needed: int = 0) -> DiskSpace | Unkno
     return DiskSpace(free=status.f_bfree * status.f_frsize, needed=needed)
 
 
-def find_missing_rescue_links(host: Host) -> tuple[str, ...]:
+def find_missing_rescue_unit_symlinks(host: Host) -> tuple[str, ...]:
     """Return the missing links among those that start our units in emergency and rescue mode."""
-    return tuple(link for link in _RESCUE if not _has_unit_link(host, link))
+    return tuple(link for link in _RESCUE if not _has_unit_symlink(host, link))
 
 
 def is_boot_check_enabled(host: Host) -> bool:
     """Return whether boot-complete.target waits for the verdict."""
-    return _has_unit_link(host, _GATE)
+    return _has_unit_symlink(host, _GATE)
 
 
 def find_disabled_units(host: Host) -> tuple[str, ...]:
@@ -130,7 +130,7 @@ def find_disabled_units(host: Host) -> tuple[str, ...]:
         for name, text in texts
         if (found := _INSTALL.search(text))
     }
-    return tuple(sorted(name for name, link in links.items() if not _has_unit_link(host, link)))
+    return tuple(sorted(name for name, link in links.items() if not _has_unit_symlink(host, link)))
 
 
 def read_metrics_socket(host: Host) -> MetricsSocket | Unknown | None:
@@ -150,7 +150,7 @@ def read_metrics_socket(host: Host) -> MetricsSocket | Unknown | None:
         return Unknown(str(error))
 
 
-def _has_unit_link(host: Host, link: str) -> bool:
+def _has_unit_symlink(host: Host, link: str) -> bool:
     paths = (host.path(f"{folder}/{link}") for folder in _UNIT_FOLDERS)
     # Links have absolute paths of the host: below another root their targets do not exist.
     return any(path.is_symlink() or path.exists() for path in paths)

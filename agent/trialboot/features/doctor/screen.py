@@ -9,7 +9,7 @@ from trialboot.core.words import Level
 from trialboot.features.doctor.rules import recovery
 from trialboot.features.doctor.rules.diagnosis import Diagnosis
 from trialboot.features.doctor.rules.facts import DoctorRow, Severity, note
-from trialboot.features.doctor.rules.recovery import RecoveryAnswer, assess_recoveries
+from trialboot.features.doctor.rules.recovery import RecoveryAnswer, assess_recovery_per_failure
 from trialboot.report.layout import (
     Block,
     Cell,
@@ -75,8 +75,8 @@ def _headline_and_next_command(diagnosis: Diagnosis) -> tuple[Headline, Block]:
     if obstacle:
         return Headline(Tone.BAD, "NOT READY TO ARM", obstacle), command
     if diagnosis.is_armed:
-        return armed_headline(diagnosis), ""
-    return _protection_headline(diagnosis, "READY TO ARM"), Command("trialboot arm")
+        return make_armed_host_headline(diagnosis), ""
+    return _make_protection_level_headline(diagnosis, "READY TO ARM"), Command("trialboot arm")
 
 
 def _arming_obstacle_and_command(diagnosis: Diagnosis) -> tuple[str, Block]:
@@ -92,27 +92,29 @@ def _arming_obstacle_and_command(diagnosis: Diagnosis) -> tuple[str, Block]:
         return "trialbootd does not answer", ""
     if is_below_minimum_protection(level, diagnosis.least):
         text = f"protection {level} is below boot.least_protection «{diagnosis.least}»"
-        return text, least_protection_command(level)
+        return text, command_to_lower_min_protection(level)
     return "", ""
 
 
-def armed_headline(diagnosis: Diagnosis) -> Headline:
+def make_armed_host_headline(diagnosis: Diagnosis) -> Headline:
     """Return the first line for a host that is armed."""
-    return _protection_headline(diagnosis, "ARMED")
+    return _make_protection_level_headline(diagnosis, "ARMED")
 
 
-def least_protection_command(level: Level) -> Command:
+def command_to_lower_min_protection(level: Level) -> Command:
     """Return the command that lowers `boot.least_protection` to a level."""
     return Command(f"trialboot arm --accept-protection {level}", "Or accept this level:")
 
 
-def _protection_headline(diagnosis: Diagnosis, state: str) -> Headline:
+def _make_protection_level_headline(diagnosis: Diagnosis, state: str) -> Headline:
     """Return the first line for a host without an obstacle. It counts the warnings below it."""
     text = f"protection {diagnosis.level}"
     if count := sum(
         r.is_warning or r.severity is Severity.LOWERS for r in _rows_for_short_screen(diagnosis)
     ):
-        return Headline(Tone.WARNING, state, f"{text}, with {_format_count(count, 'warning')}")
+        return Headline(
+            Tone.WARNING, state, f"{text}, with {_format_count_with_noun(count, 'warning')}"
+        )
     return Headline(Tone.GOOD, state, text)
 
 
@@ -126,9 +128,11 @@ def render_findings(diagnosis: Diagnosis) -> list[Block]:
         for row in rows
         if row not in shown and not (can_recover and row.subject in recovery.SUBJECTS)
     )
-    counts = f"{_format_count(passed, 'check')} passed"
+    counts = f"{_format_count_with_noun(passed, 'check')} passed"
     if others:
-        counts += f", {_format_count(others, 'hint' if can_recover else 'other finding')}"
+        counts += (
+            f", {_format_count_with_noun(others, 'hint' if can_recover else 'other finding')}"
+        )
     return [
         _render_recovery_table(diagnosis, with_steps=True),
         "",
@@ -171,7 +175,7 @@ def _rows_for_short_screen(diagnosis: Diagnosis) -> list[DoctorRow]:
     ]
 
 
-def _format_count(number: int, noun: str) -> str:
+def _format_count_with_noun(number: int, noun: str) -> str:
     return f"{number} {noun}{'s' * (number != 1)}"
 
 
@@ -180,7 +184,7 @@ def _render_recovery_table(diagnosis: Diagnosis, *, with_steps: bool) -> Block:
         return ""
     rows = [
         (each.failure, _ANSWERS[each.recovers], each.next_step if with_steps else "")
-        for each in assess_recoveries(diagnosis.rows)
+        for each in assess_recovery_per_failure(diagnosis.rows)
     ]
     return Table(rows, header=("FAILURE", "RECOVERS", ""))
 

@@ -64,9 +64,9 @@ def apply_setting(host: Host, setting: DoctorSetting) -> int:
                 )
                 return 0
         case DoctorSetting.WATCHDOG:
-            _set_watchdog(host)
+            _enable_runtime_watchdog(host)
         case DoctorSetting.WATCHDOG_IN_INITRD:
-            _set_watchdog_in_initrd(host)
+            _enable_initrd_watchdog(host)
         case DoctorSetting.METRICS:
             if not _expose_metrics(host):
                 print_message_to_stderr(
@@ -77,7 +77,7 @@ def apply_setting(host: Host, setting: DoctorSetting) -> int:
                 "anybody who reaches port 9477 can read the metrics, with the kernel's version"
             )
     print_message_to_stderr(f"written: {DROP_INS[setting].path}")
-    print_message_to_stderr(_describe_when_effective(host, setting))
+    print_message_to_stderr(_describe_when_setting_takes_effect(host, setting))
     return 0
 
 
@@ -99,11 +99,11 @@ def remove_setting(host: Host, setting: DoctorSetting) -> int:
     except TrialbootError:
         dropins.write_drop_in(host, setting)
         raise
-    print_message_to_stderr(f"removed; {_describe_when_effective(host, setting)}")
+    print_message_to_stderr(f"removed; {_describe_when_setting_takes_effect(host, setting)}")
     return 0
 
 
-def _describe_when_effective(host: Host, setting: DoctorSetting) -> str:
+def _describe_when_setting_takes_effect(host: Host, setting: DoctorSetting) -> str:
     return _IN_FORCE[setting].format(
         rebuild=initrd_rebuild_command(has_dracut=host.exists(_DRACUT))
     )
@@ -136,14 +136,14 @@ def _set_panic_argument(host: Host) -> bool:
 def _sync_panic_argument(host: Host, grub: Grub | GrubBls) -> None:
     """Give the host's own entries our panic= if its file exists; otherwise take it from them."""
     if isinstance(grub, Grub):
-        grub.refresh()
+        grub.regenerate_menu_file()
         return
     own = [entry for entry in grub.state().entries if entry.kernel and entry.id != KNOWN_GOOD]
     if dropins.drop_in_exists(host, DoctorSetting.PANIC):
         edit = grubby.add_argument
         entries = [entry for entry in own if panic_reset_obstacles("next", entry.arguments)]
     else:
-        edit = grubby.remove_argument
+        edit = grubby.remove_kernel_argument
         entries = [entry for entry in own if _PANIC in entry.arguments.split()]
     paths = {menu_path_to_host_path(host, entry.kernel) for entry in entries}
     edit(host, _PANIC, sorted(path for path in paths if isinstance(path, str)))
@@ -169,7 +169,7 @@ def _next_boot_panic_obstacles(host: Host) -> tuple[str, ...]:
     return panic_reset_obstacles("next", line)
 
 
-def _set_watchdog(host: Host) -> None:
+def _enable_runtime_watchdog(host: Host) -> None:
     _require_hardware_watchdog(host)
     dropins.write_drop_in(host, DoctorSetting.WATCHDOG)
     source = find_systemd_conf_drop_in(host, "RuntimeWatchdogSec")
@@ -184,7 +184,7 @@ def _require_hardware_watchdog(host: Host) -> None:
         raise HostError(f"{against[0]}; nothing was set")
 
 
-def _set_watchdog_in_initrd(host: Host) -> None:
+def _enable_initrd_watchdog(host: Host) -> None:
     _require_hardware_watchdog(host)
     # If systemd does not take over a running watchdog, it resets a healthy machine.
     if against := runtime_watchdog_obstacles(safety_facts.read_watchdog_timeout(host)):

@@ -20,7 +20,7 @@ from trialboot.core.errors import (
     TrialbootError,
 )
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.armed import armed_candidate_if_pinned, armed_since
+from trialboot.core.gate.armed import armed_candidate_if_pinned, candidate_armed_time
 from trialboot.core.gate.board import Asked, Board, Claim, Entry, Permission, Waiting
 from trialboot.core.trial.node import DesiredState, next_desired_state
 from trialboot.core.trial.reboot_cordon import desired_state_before_trial
@@ -32,17 +32,17 @@ from trialboot.features.fleet.rules.decision import (
     grant_by_operator_override,
     reports_for_change_parts,
 )
-from trialboot.features.fleet.rules.own_entry import ThisNode, build_entry_with_claim
+from trialboot.features.fleet.rules.own_entry import ThisNode, build_entry_for_permitted_trial
 from trialboot.features.fleet.rules.poll import decide_entry_and_permission
 from trialboot.features.fleet.rules.reservation import (
-    count_unanswered_shutdown,
+    increment_unanswered_shutdowns,
     release_reservation,
     reservation_renewed_at,
     why_no_more_reboot_requests,
 )
 from trialboot.features.fleet.stored_state import (
     RESERVATION,
-    read_armed_candidate_change,
+    read_change_for_armed_candidate,
     read_control_plane_flag,
     read_last_fleet_answer,
     read_reservation,
@@ -113,7 +113,7 @@ def _try_cordon_node(host: Host, desired: DesiredState) -> None:
 
 
 def _request_permission(host: Host, trial: Trial, armed: Choice) -> Asked:
-    config, candidate = read_config(host), read_armed_candidate_change(host, armed)
+    config, candidate = read_config(host), read_change_for_armed_candidate(host, armed)
     asked = Asked(
         at=host.timestamp(),
         permission=_OFF,
@@ -141,7 +141,7 @@ def _request_permission(host: Host, trial: Trial, armed: Choice) -> Asked:
         away = Permission(answer=Answer.AWAY, why=str(error))
         last = read_last_fleet_answer(host)
         if isinstance(error, _UnreachedError) and last and last.permission.is_granted:
-            missed = count_unanswered_shutdown(reservation, trial, armed, asked.at)
+            missed = increment_unanswered_shutdowns(reservation, trial, armed, asked.at)
             service.save_if_possible(lambda: RESERVATION.save(host, missed))
         return replace(asked, permission=_apply_go_alone_override(trial, away))
     if reservation and not asked.permission.is_granted:
@@ -182,7 +182,7 @@ def _request_turn_on_board(
             trial=trial,
             claim=store.load_fleet_membership(host).claim,
             wanted=claim.candidate,
-            since=armed_since(trial),
+            since=candidate_armed_time(trial),
             late=config.fleet.late_seconds,
             is_control_plane=read_control_plane_flag(host),
             reserved=reservation_renewed_at(reservation, asked.at),
@@ -197,8 +197,8 @@ def _request_turn_on_board(
                 )
             )
             if not answers[-1].claims:
-                return board.entry_of(this.node)
-            return build_entry_with_claim(board, this, replace(claim, at=now))
+                return board.entry_for_node(this.node)
+            return build_entry_for_permitted_trial(board, this, replace(claim, at=now))
 
         try:
             board = read_board(api)

@@ -56,7 +56,7 @@ def write_entry(api: Api, board: Board, node: str, entry: Entry | None) -> Board
     Raises `ConflictError` if the board has changed since, and `RefusedError` if it is full, if
     nodes may not write it, or if an admission policy rejects this entry.
     """
-    if entry is not None and board.size > FULL and board.entry_of(node) is None:
+    if entry is not None and board.size > FULL and board.entry_for_node(node) is None:
         raise RefusedError(
             f"{_BOARD} is full, with {board.size} bytes: remove the entries of nodes that are gone"
         )
@@ -67,7 +67,7 @@ def write_entry(api: Api, board: Board, node: str, entry: Entry | None) -> Board
         now = _require_board(read_board(api))  # find out whether the write arrived
     if now.version == board.version:  # it did not; a version accepts at most one write
         return _patch_board_if_unchanged(api, board.version, data)
-    found = now.entry_of(node)
+    found = now.entry_for_node(node)
     if (found and serialize_entry(found)) == (entry and serialize_entry(entry)):
         return now
     raise ConflictError(f"{_BOARD} was changed by others while the API server did not answer")
@@ -85,11 +85,11 @@ def update_entry_with_retries(
         if found is None:
             return None
         entry = decide(found)
-        if entry == found.entry_of(node):
+        if entry == found.entry_for_node(node):
             return found
         with suppress(ConflictError):
             return write_entry(api, found, node, entry)
-        if not api.wait(SPREAD * jitter_fraction(f"{node} {attempt}")):
+        if not api.sleep_before_retry(SPREAD * jitter_fraction(f"{node} {attempt}")):
             break
         found = read_board(api)
     raise ClusterAwayError("other nodes wrote to the board at the same time, again and again")

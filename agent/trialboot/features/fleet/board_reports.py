@@ -74,10 +74,15 @@ def render_board_error_rows(mistakes: Iterable[str]) -> list[tuple[Cell, Cell]]:
 
 def _render_report_row(entry: Mapping[str, Any], fleet: Mapping[str, Any]) -> tuple[Cell, ...]:
     word = next((word for key, word in _SPECIAL.items() if entry.get(key)), _WORDS[entry["says"]])
-    return entry["node"], word, format_short_time(entry["at"]), _format_remarks(entry, fleet)
+    return (
+        entry["node"],
+        word,
+        format_short_time(entry["at"]),
+        _format_report_remarks(entry, fleet),
+    )
 
 
-def _format_remarks(entry: Mapping[str, Any], fleet: Mapping[str, Any]) -> str:
+def _format_report_remarks(entry: Mapping[str, Any], fleet: Mapping[str, Any]) -> str:
     """Return an entry's reason, and how its candidate or kind of node differs from ours."""
     kinds = {entry["like"], fleet["like"]}
     common = [part for part in fleet["changes"] if part in entry["changes"]]

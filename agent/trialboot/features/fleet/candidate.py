@@ -9,11 +9,11 @@ from trialboot.core.nextboot.change import Change
 from trialboot.core.nextboot.snapshot import BootDetail, Snapshot
 from trialboot.features.fleet.rules.identity import compute_cohort_id, identify_changed_parts
 from trialboot.host.door import Host
-from trialboot.readers.cni.configuration import read_configuration
+from trialboot.readers.cni.configuration import read_cni_configuration
 from trialboot.writers.contracts import CONTRACTS
 
 
-def read_candidate(
+def read_candidate_parts_and_cohort(
     host: Host,
     taken: Snapshot,
     before: BootDetail | Unknown,
@@ -37,7 +37,7 @@ def read_candidate(
         label = read_config(host).fleet.like
     except ConfigError:
         return None
-    newest, has_cni = contracts[0] if contracts else None, read_configuration(host) is not None
+    newest, has_cni = contracts[0] if contracts else None, read_cni_configuration(host) is not None
     # Up to 0.2.0 no node named its architecture: x86-64 nodes still have to find each other.
     machine = "" if host.architecture is X86_64 else host.machine
     like = compute_cohort_id(taken.equipment.interfaces, newest, label, machine, has_cni=has_cni)

@@ -8,8 +8,8 @@ from trialboot.features.fleet.rules.summary import (
     RETRY,
     SUMMARY,
     NodeSummary,
+    build_node_labels,
     format_summary_annotation,
-    node_labels_for_summary,
 )
 
 
@@ -24,7 +24,7 @@ def decide_labels_patch(node: Body, summary: NodeSummary | None) -> Body | None:
     changes = {
         kind: _build_merge_patch_entries(dict_or_empty(node["metadata"].get(kind)), wanted)
         for kind, wanted in (
-            ("labels", node_labels_for_summary(summary)),
+            ("labels", build_node_labels(summary)),
             ("annotations", annotations),
         )
     }

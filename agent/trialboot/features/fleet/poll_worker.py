@@ -14,7 +14,7 @@ from trialboot.config import Config, read_config
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.armed import armed_since, candidate_if_armed
+from trialboot.core.gate.armed import candidate_armed_time, candidate_if_armed
 from trialboot.core.gate.board import Asked, Board, Candidate, Entry, Membership, Permission
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.outlook import Outlook
@@ -39,22 +39,22 @@ from trialboot.features.fleet.rules.poll import (
     decide_entry_and_permission,
     trial_for_current_boot,
 )
-from trialboot.features.fleet.rules.poll_times import why_keep_slot
+from trialboot.features.fleet.rules.poll_times import why_keep_fleetlock_slot
 from trialboot.features.fleet.rules.recall import find_recall_of_known_good
 from trialboot.features.fleet.rules.reservation import (
     Reservation,
-    has_reboot_missed_candidate,
+    expects_no_fleet_answer_at_shutdown,
+    has_reboot_skipped_candidate,
     release_reservation,
     renew_reservation,
     reservation_renewed_at,
     why_no_more_reboot_requests,
-    would_reboot_go_unanswered,
 )
 from trialboot.features.fleet.soak import judge_soak
 from trialboot.features.fleet.stored_state import (
     LOOKED,
     RESERVATION,
-    read_armed_candidate_change,
+    read_change_for_armed_candidate,
     read_control_plane_flag,
     read_reservation,
 )
@@ -87,7 +87,7 @@ def work(host: Host) -> None:
     """Poll the board, or reserve or return a FleetLock slot, depending on the configuration."""
     config = read_config(host)
     if config.fleet.lock:
-        if not _reserve_slot(host, config):
+        if not _reserve_slot_if_requested(host, config):
             _release_slot_if_allowed(host, config)
     elif config.node.enabled:
         _poll_board(host, config)
@@ -111,27 +111,27 @@ def _poll_board(host: Host, config: Config) -> None:
             seen = board is not None
             if board is not None:
                 member = _with_soak_health_result(
-                    host, api, board, _read_this_node(host, config, api, trial, before)
+                    host, api, board, _read_local_node_state(host, config, api, trial, before)
                 )
                 found = _update_entry_and_reservation(host, api, board, member, result)
                 seen, result = found is not None, found or result
     except ClusterError as error:
         if seen:
             permission = Permission(answer=Answer.AWAY, why=str(error))
-            _store_answer(host, replace(without, permission=permission))
+            _store_fleet_answer(host, replace(without, permission=permission))
             _update_membership(host, seen=True, at=NEVER)
         if seen or isinstance(error, ClusterAwayError):
             raise
         # Otherwise there is no board: this host has no cluster, or its nodes may not read one.
-    _store_answer(host, result.asked)
+    _store_fleet_answer(host, result.asked)
     LOOKED.save(host, result.looked)
     _update_membership(host, seen=seen, at=result.asked.at, policies=result.has_policies)
 
 
-def _read_this_node(
+def _read_local_node_state(
     host: Host, config: Config, api: Api, trial: Trial, before: Membership
 ) -> ThisNode:
-    since, candidate = armed_since(trial), candidate_if_armed(trial)
+    since, candidate = candidate_armed_time(trial), candidate_if_armed(trial)
     outlook = store.OUTLOOK.load(host)
     node, reservation = (
         resolve_node_name(api, config.node.name or None),
@@ -141,13 +141,15 @@ def _read_this_node(
     if is_control_plane is None and candidate:
         is_control_plane = has_control_plane_role(api, node)
     # Package hooks requested the reboot that did not try the candidate, and will not ask again.
-    can_call = not would_reboot_go_unanswered(reservation, control_plane=bool(is_control_plane))
-    is_missed = has_reboot_missed_candidate(trial, api.server_time(), host.uptime())
+    can_call = not expects_no_fleet_answer_at_shutdown(
+        reservation, control_plane=bool(is_control_plane)
+    )
+    is_missed = has_reboot_skipped_candidate(trial, api.server_time(), host.uptime())
     return ThisNode(
         node=node,
         trial=trial,
         claim=before.claim,
-        wanted=read_armed_candidate_change(host, candidate)
+        wanted=read_change_for_armed_candidate(host, candidate)
         if candidate
         else Unknown("nothing is armed"),
         since=since,
@@ -185,7 +187,7 @@ def _update_entry_and_reservation(
     must_reserve = candidate is not None and bool(
         member.is_control_plane
         or reservation
-        or has_reboot_missed_candidate(trial, now, host.uptime())
+        or has_reboot_skipped_candidate(trial, now, host.uptime())
     )
     renews = must_reserve and _consume_reservation_request(host)
 
@@ -263,7 +265,7 @@ def _candidate_to_report(member: ThisNode) -> Candidate | None:
     return member.wanted if isinstance(member.wanted, Candidate) else None
 
 
-def _store_answer(host: Host, asked: Asked) -> None:
+def _store_fleet_answer(host: Host, asked: Asked) -> None:
     service.save_if_possible(lambda: store.ASKED.save(host, asked))
 
 
@@ -292,7 +294,7 @@ def _read_trial(host: Host) -> Trial:
 # --- FleetLock ----------------------------------------------------------------------------------
 
 
-def _reserve_slot(host: Host, config: Config) -> bool:
+def _reserve_slot_if_requested(host: Host, config: Config) -> bool:
     """Answer `may-reboot` once a reboot has missed the candidate; return whether a slot is held.
 
     A server cannot be asked without taking a slot, so it is asked only on behalf of `may-reboot`.
@@ -300,7 +302,7 @@ def _reserve_slot(host: Host, config: Config) -> bool:
     trial, now = _read_trial(host), host.timestamp()
     candidate, before = candidate_if_armed(trial), read_reservation(host, trial)
     reserved = reservation_renewed_at(before, now)
-    if candidate is None or not has_reboot_missed_candidate(trial, now, host.uptime()):
+    if candidate is None or not has_reboot_skipped_candidate(trial, now, host.uptime()):
         _store_reservation(host, trial, reserved, before)
         return bool(reserved)
     permission = _HAS_SLOT if reserved else _NOT_ASKED
@@ -314,14 +316,14 @@ def _reserve_slot(host: Host, config: Config) -> bool:
         reserved = now if permission.is_granted else NEVER
     _store_reservation(host, trial, reserved, before)
     asked = Asked(at=now, permission=permission, fingerprint=candidate.boot_set.fingerprint)
-    _store_answer(host, replace(asked, must_reserve=True, reserved_at=reserved))
+    _store_fleet_answer(host, replace(asked, must_reserve=True, reserved_at=reserved))
     return bool(reserved)
 
 
 def _release_slot_if_allowed(host: Host, config: Config) -> None:
     """Give the slot back, unless this node has to keep it: then the daemon tries again later."""
     trial, claim = _read_trial(host), store.load_fleet_membership(host).claim
-    if why_keep_slot(trial, claim, now=host.timestamp(), uptime=host.uptime()):
+    if why_keep_fleetlock_slot(trial, claim, now=host.timestamp(), uptime=host.uptime()):
         return
     node = fleetlock_client.read_node_id(host)
     if isinstance(node, Unknown):

@@ -28,7 +28,7 @@ from trialboot.features.fleet.rules.poll_times import (
     seconds_until_slot_release,
 )
 from trialboot.features.fleet.rules.recall import why_recall_impossible
-from trialboot.features.fleet.rules.reservation import has_reboot_missed_candidate
+from trialboot.features.fleet.rules.reservation import has_reboot_skipped_candidate
 from trialboot.features.fleet.stored_state import read_last_fleet_answer, read_local_fleet_state
 from trialboot.writers import reboot_flag, store
 
@@ -74,7 +74,7 @@ class FleetPollScheduler:
         self._update_reboot_required_flag()
         self._schedule_next_poll()
 
-    def request(self) -> None:
+    def request_poll(self) -> None:
         """Poll in the next turn of the loop, if that is of use."""
         self._next.set(0)
 
@@ -109,7 +109,7 @@ class FleetPollScheduler:
             self._pause = min(2 * self._pause, longest)
         self._update_reboot_required_flag()
         self._schedule_next_poll()
-        self._publisher.write()
+        self._publisher.write_state_file()
 
     def _is_early_poll_useful(self) -> bool:
         """Return whether a poll that is not due is of use. It may find a board that is new."""
@@ -144,12 +144,12 @@ class FleetPollScheduler:
         It never raises, because polling is not part of a trial.
         """
         try:
-            return self._compute_poll_delay()
+            return self._compute_poll_delay_or_raise()
         except (TrialbootError, ValueError, TypeError) as error:  # from a damaged record
             self._publisher.set_trouble("fleet", f"when to read the rollout board: {error}")
             return RARELY
 
-    def _compute_poll_delay(self) -> float | None:
+    def _compute_poll_delay_or_raise(self) -> float | None:
         known, now = self._read_local_state(), self._host.timestamp()
         if self._current_config.fleet.lock:
             candidate = candidate_if_armed(known.trial)
@@ -204,7 +204,7 @@ class FleetPollScheduler:
         trial, host = self._present()[0].trial, self._host
         if not self._current_config.fleet.lock or trial.boot != self._boot or trial.wants_reboot:
             return False
-        return has_reboot_missed_candidate(trial, host.timestamp(), host.uptime())
+        return has_reboot_skipped_candidate(trial, host.timestamp(), host.uptime())
 
     @property
     def is_member(self) -> bool:

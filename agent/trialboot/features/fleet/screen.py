@@ -10,14 +10,14 @@ from trialboot.features.fleet.board_reports import (
     render_reports_table,
 )
 from trialboot.report.layout import Block, Command, Headline, Table, Tone
-from trialboot.report.next_boot import waits_for_fleet
+from trialboot.report.next_boot import is_waiting_for_fleet
 
 
 def render_fleet_screen(state: Mapping[str, Any], age: str, lock: str = "") -> list[Block]:
     """Return the screen. `age` is that of the answer in words, and `lock` a FleetLock server."""
     fleet = state.get("fleet")  # an older version's state file has none
     if not fleet:
-        return [_render_headline_without_board(state, lock)]
+        return [_render_no_board_headline(state, lock)]
     if not _is_answer_current(state, fleet):
         text = "the board has not been read since this boot or this change"
         return [
@@ -45,7 +45,7 @@ def render_fleet_screen(state: Mapping[str, Any], age: str, lock: str = "") -> l
     ]
 
 
-def _render_headline_without_board(state: Mapping[str, Any], lock: str) -> Headline:
+def _render_no_board_headline(state: Mapping[str, Any], lock: str) -> Headline:
     if lock:
         return Headline(Tone.STRONG, "FLEETLOCK", f"each reboot that tries a change asks {lock}")
     if state["mode"] == "observe":
@@ -65,7 +65,7 @@ def _render_fleet_headline(state: Mapping[str, Any], fleet: Mapping[str, Any]) -
     answer, why = fleet["answer"], fleet["why"]
     for entry in fleet["entries"]:  # its reason has a row of its own
         why = why.replace(f": {entry['why']}", "") if entry["why"] else why
-    if state["phase"] == Phase.ARMED and not waits_for_fleet(state):
+    if state["phase"] == Phase.ARMED and not is_waiting_for_fleet(state):
         overruled = "" if answer == Answer.GO else "by the operator's decision, although "
         return Headline(Tone.GOOD, "CLEARED", f"{overruled}{why}")
     if answer == Answer.AWAY:
@@ -79,13 +79,13 @@ def _render_fleet_headline(state: Mapping[str, Any], fleet: Mapping[str, Any]) -
 
 
 def _describe_next_boot(state: Mapping[str, Any]) -> str:
-    if waits_for_fleet(state):
+    if is_waiting_for_fleet(state):
         return f"the known-good {state['known_good']['release']}, unless that answer changes"
     return f"the trial of {state['candidate']['release']}"
 
 
 def _render_suggested_command(state: Mapping[str, Any], fleet: Mapping[str, Any]) -> Block:
-    if waits_for_fleet(state):
+    if is_waiting_for_fleet(state):
         return Command("trialboot go-alone REASON", "To try it here anyway:")
     if fleet.get("must_reserve") and not fleet["reserved_at"]:
         return Command("trialboot may-reboot", "Reserve the turn before the reboot:")

@@ -57,7 +57,7 @@ def read_last_fleet_answer(host: Host) -> Asked | None:
     return asked if isinstance(asked, Asked) else None
 
 
-def read_armed_candidate_change(host: Host, armed: Choice) -> Candidate | Unknown:
+def read_change_for_armed_candidate(host: Host, armed: Choice) -> Candidate | Unknown:
     """Return what the armed candidate changes, if the last outlook was about the same one."""
     outlook = store.OUTLOOK.load(host)
     if not isinstance(outlook, Outlook):
@@ -68,7 +68,7 @@ def read_armed_candidate_change(host: Host, armed: Choice) -> Candidate | Unknow
     return candidate or Unknown("what it changes was not read since it was armed")
 
 
-def read_no_permission_reason(host: Host, trial: Trial) -> str:
+def read_reason_permission_is_missing(host: Host, trial: Trial) -> str:
     """Return why a reboot would not try the armed candidate; empty if it would, or none is armed.
 
     A FleetLock server gives its answer only to the reboot itself.

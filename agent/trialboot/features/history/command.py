@@ -62,7 +62,7 @@ def history_to_json(boots: History) -> dict[str, Any]:
         "boots": [_boot_to_json(past) for past in reversed(boots)],
         "boot_times": [
             {"release": release, "boots": len(seconds), "median_seconds": median(seconds)}
-            for release, seconds in _boot_durations_by_kernel(boots).items()
+            for release, seconds in _group_boot_durations_by_kernel(boots).items()
         ],
     }
 
@@ -140,7 +140,7 @@ def _format_boot_row(past: PastBoot, now: datetime, digits: int, width: int) -> 
         _format_minutes_seconds(past.seconds).rjust(len("took")),
         "trial" if past.trial else "",
         phase_display_name(past.end),
-        _first_boot_end_reason(past),
+        _first_reason_for_boot_end(past),
     )
 
 
@@ -172,7 +172,7 @@ def _truncate_at_word(text: str, width: int) -> str:
     return f"{words} …" if words.strip() and rest else f"{text[: width - 1]}…"
 
 
-def _first_boot_end_reason(past: PastBoot) -> str:
+def _first_reason_for_boot_end(past: PastBoot) -> str:
     """Return the first reason for the end of a boot, or for what was wrong in it before."""
     if past.why:
         return past.why.removeprefix(f"{past.release} ")
@@ -186,7 +186,7 @@ def _first_boot_end_reason(past: PastBoot) -> str:
 
 
 def _format_boot_duration_lines(boots: History) -> Sequence[str]:
-    by_kernel = _boot_durations_by_kernel(boots)
+    by_kernel = _group_boot_durations_by_kernel(boots)
     if not by_kernel:
         return []
     wide = max(map(len, by_kernel))
@@ -200,7 +200,7 @@ def _format_boot_duration_lines(boots: History) -> Sequence[str]:
     return lines
 
 
-def _boot_durations_by_kernel(boots: History) -> Mapping[str, Sequence[float]]:
+def _group_boot_durations_by_kernel(boots: History) -> Mapping[str, Sequence[float]]:
     """Return the boot durations by kernel, starting with the kernel of the newest boot."""
     found: defaultdict[str, list[float]] = defaultdict(list)
     for past in reversed(boots):

@@ -4,7 +4,7 @@ from typing import Final
 
 from trialboot.core.facts import Unknown
 from trialboot.core.timestamp import NEVER, Timestamp
-from trialboot.core.trial.values import Trial, last_failure_is_shared
+from trialboot.core.trial.values import Trial, is_last_failure_a_shared_fault
 from trialboot.core.words import Phase
 from trialboot.features.history.rules.boots import History, PastBoot, last_sound_boot_start_time
 from trialboot.host.door import Host
@@ -22,7 +22,9 @@ def read_history(host: Host) -> History | Unknown:
 
 def read_last_sound_boot_time(host: Host, trial: Trial) -> Timestamp:
     """Return `StateSources.last_sound_start`. It is only read if the known-good failed too."""
-    if not trial.condemned or not (trial.phase is Phase.STRANDED or last_failure_is_shared(trial)):
+    if not trial.condemned or not (
+        trial.phase is Phase.STRANDED or is_last_failure_a_shared_fault(trial)
+    ):
         return NEVER
     history = read_history(host)
     if isinstance(history, Unknown):

@@ -90,7 +90,7 @@ def _render_bad_verdict_section(boot: PastBoot) -> list[Element]:
     grouped = {reason for check in verdict.checks for reason in check.reasons}
     if rest := [reason for reason in verdict.reasons if reason not in grouped]:
         groups.append(("Others" if groups else "All reasons", rest))
-    parts = _render_titled_lists(groups)
+    parts = _render_lists_with_headings(groups)
     if verdict.evidence:
         head = make_element("h3", "In the words of the kernel and of logs")
         parts += [head, _render_bullet_list(verdict.evidence, class_="raw")]
@@ -103,7 +103,7 @@ def _render_undecided_checks_section(boot: PastBoot) -> list[Element]:
     verdict = boot.verdicts[-1].verdict if boot.verdicts else None
     groups = [(describe_check(c.name), c.reasons) for c in _find_undecided_checks(verdict)]
     return _render_section(
-        f"What could not be tried on {boot.release}", _render_titled_lists(groups)
+        f"What could not be tried on {boot.release}", _render_lists_with_headings(groups)
     )
 
 
@@ -114,7 +114,7 @@ def _find_undecided_checks(verdict: Verdict | None) -> list[Check]:
     return [c for c in verdict.checks if c.answer is CheckAnswer.NO_VERDICT and c.reasons]
 
 
-def _render_titled_lists(groups: Iterable[tuple[str, Sequence[str]]]) -> list[Element]:
+def _render_lists_with_headings(groups: Iterable[tuple[str, Sequence[str]]]) -> list[Element]:
     """Return a list of sentences below each title."""
     return [
         part

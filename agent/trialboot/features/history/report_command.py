@@ -9,12 +9,12 @@ from trialboot.features.history.command import EMPTY, read_history_or_raise
 from trialboot.features.history.page import render_trial_page
 from trialboot.features.history.rules.boots import History
 from trialboot.features.history.rules.past_trial import (
+    find_last_failure_or_trial_index,
     find_trial_for_boot_index,
-    index_of_latest_trial,
 )
 from trialboot.host.door import Host
 from trialboot.host.files import reraise_oserror_as
-from trialboot.host.output import write
+from trialboot.host.output import write_and_flush
 
 _HOST_NAME = "/proc/sys/kernel/hostname"
 
@@ -27,11 +27,11 @@ def report_command(host: Host, *, boot: str = "", output: str = "") -> int:
     history = read_history_or_raise(host)
     if not history:
         raise HostError(EMPTY)
-    place = _find_boot_index(history, boot) if boot else index_of_latest_trial(history)
+    place = _find_boot_index(history, boot) if boot else find_last_failure_or_trial_index(history)
     node = host.read_text(_HOST_NAME).strip()
     page = render_trial_page(find_trial_for_boot_index(history, place), node, host.timestamp())
     if not output:
-        write(sys.stdout, page)
+        write_and_flush(sys.stdout, page)
         return 0
     with reraise_oserror_as(HostError, output):
         host.path(str(Path(output).absolute())).write_text(page, encoding="utf-8")

@@ -89,7 +89,7 @@ def install_command(
         host.run(("systemctl", "--no-reload", "enable", *names))
     _update_selinux_labels(host, "add")
     if systemd.is_booted_with_systemd(host):
-        _reload_and_start_units(host, is_first=is_first)
+        _reload_systemd_and_start_units(host, is_first=is_first)
     local_files.mark_install_complete(host, changes, wanted)
     print_message_to_stderr(
         "installed; «trialboot status» shows what it sees, «trialboot uninstall» removes it"
@@ -110,7 +110,7 @@ def _require_installable_host(host: Host) -> None:
         raise HostError("this host has no systemd, which the daemon needs")
     if local_files.is_package_installed(host):
         raise HostError("trialboot's package is installed, and brings all of this")
-    if local_files.has_conffiles(host):
+    if local_files.has_dpkg_conffiles(host):
         raise HostError("trialboot's package has left its configuration: apt purge trialboot")
 
 
@@ -138,14 +138,14 @@ def _format_install_plan(changes: FileChanges) -> list[str]:
     return lines or ["all is in place"]
 
 
-def _reload_and_start_units(host: Host, *, is_first: bool) -> None:
+def _reload_systemd_and_start_units(host: Host, *, is_first: bool) -> None:
     host.run(("systemctl", "daemon-reload"))
     host.run(("systemd-tmpfiles", "--create", "trialboot.conf"))
     host.call(*_BUS, "ReloadConfig")
     if is_first:
-        systemd.start_trialboot_units(host, "start", *_STARTED)
+        systemd.start_or_restart_trialboot_units(host, "start", *_STARTED)
     else:
-        systemd.start_trialboot_units(host, "try-restart", *_RESTARTED)
+        systemd.start_or_restart_trialboot_units(host, "try-restart", *_RESTARTED)
 
 
 def uninstall_command(host: Host, environment: PythonEnvironment | None = None) -> int:
@@ -155,7 +155,7 @@ def uninstall_command(host: Host, environment: PythonEnvironment | None = None) 
     if not host.exists(local_files.LIST):
         print_message_to_stderr("nothing on this host was written by «trialboot install»")
         return 0
-    _restore_boot_loader(host, environment or current_python_environment())
+    _stop_daemon_and_restore_loader(host, environment or current_python_environment())
     for setting in dropins.DoctorSetting:
         if dropins.drop_in_exists(host, setting):
             try:
@@ -175,7 +175,7 @@ def uninstall_command(host: Host, environment: PythonEnvironment | None = None) 
     return 0
 
 
-def _restore_boot_loader(host: Host, environment: PythonEnvironment) -> None:
+def _stop_daemon_and_restore_loader(host: Host, environment: PythonEnvironment) -> None:
     """Stop the daemon and give the boot loader back; if that fails, start the daemon again."""
     is_running = systemd.is_booted_with_systemd(host)
     if is_running:
@@ -185,7 +185,7 @@ def _restore_boot_loader(host: Host, environment: PythonEnvironment) -> None:
         host.run(worker, timeout=_GIVE_BACK_SECONDS)
     except HostError as error:
         if is_running:
-            systemd.start_trialboot_units(host, "start", *_STARTED)
+            systemd.start_or_restart_trialboot_units(host, "start", *_STARTED)
         raise HostError(
             f"nothing was removed: the boot loader could not be given back: {error}. Repair "
             f"that, or give it back by hand (by-hand.md) and run {local_files.REMOVE}"

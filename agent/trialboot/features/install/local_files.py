@@ -19,7 +19,7 @@ from trialboot.features.install.rules.layout import (
     FileChanges,
     Placement,
     format_installed_files_list,
-    is_actions_plugin_new_enough,
+    is_dnf5_plugin_version_supported,
     merge_file_digests,
     parse_installed_files_list,
     plan_file_changes,
@@ -59,7 +59,7 @@ def is_package_installed(host: Host) -> bool:
     return any(host.exists(f"{folder}/trialbootd.service") for folder in _PACKAGED)
 
 
-def has_conffiles(host: Host) -> bool:
+def has_dpkg_conffiles(host: Host) -> bool:
     """Return whether dpkg remembers configuration of trialboot's package, until it is purged.
 
     dpkg would treat a missing conffile as deleted by the operator, and never reinstall it.
@@ -71,7 +71,7 @@ def collect_files_to_install(host: Host, environment: PythonEnvironment) -> dict
     """Return the files that this host is to have, by their path. Raises `HostError`."""
     found = {
         target: _rewrite_python_path(path.read_bytes(), environment)
-        for place in _iter_file_placements_for_host(host)
+        for place in _iter_applicable_placements(host)
         for path, target in _iter_source_and_target_paths(host, environment.files, place)
     }
     if not found:
@@ -96,7 +96,7 @@ def is_installed_by_this_build(host: Host, environment: PythonEnvironment) -> bo
     return host.read_text(ORIGIN) == _format_origin_file(environment)
 
 
-def _iter_file_placements_for_host(host: Host) -> Iterator[Placement]:
+def _iter_applicable_placements(host: Host) -> Iterator[Placement]:
     """Yield the placements for which this host has the program that reads them."""
     for place in PLACES:
         is_dnf5 = "dnf5" in place.needs
@@ -108,7 +108,7 @@ def _iter_file_placements_for_host(host: Host) -> Iterator[Placement]:
 
 def _is_dnf5_plugin_new_enough(host: Host) -> bool:
     try:
-        return is_actions_plugin_new_enough(host.run(_DNF5_VERSION))
+        return is_dnf5_plugin_version_supported(host.run(_DNF5_VERSION))
     except HostError:  # not known: package runs are seen by inotify as well
         return False
 
@@ -165,12 +165,12 @@ def apply_file_changes(host: Host, changes: FileChanges, wanted: Mapping[str, by
     needed = (*changes.write, *(f"{folder}/" for folder in CHECK_FOLDERS))
     folders = ours | {*_find_missing_parent_folders(host, needed)}
     with _reraise_as_store_error():
-        _make_folder(host.path(LIST).parent, 0o700)
+        _make_folder_with_mode(host.path(LIST).parent, 0o700)
         _write_installed_files_list(
             host, format_installed_files_list(merge_file_digests(listed, changes.listed), folders)
         )
         for folder in sorted(folders):
-            _make_folder(host.path(folder), 0o755)
+            _make_folder_with_mode(host.path(folder), 0o755)
         for path in changes.write:
             if path != ORIGIN:
                 _write_installed_file(host, path, wanted[path])
@@ -217,7 +217,7 @@ def _find_missing_parent_folders(host: Host, files: Iterable[str]) -> Iterator[s
             folder = folder.rpartition("/")[0]
 
 
-def _make_folder(path: Path, mode: int) -> None:
+def _make_folder_with_mode(path: Path, mode: int) -> None:
     """Create a folder with this mode, regardless of the umask."""
     if not path.exists():
         path.mkdir(parents=True)

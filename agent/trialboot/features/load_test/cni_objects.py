@@ -111,7 +111,7 @@ def _open_matching_files_in_folder(
         with _open_descriptor(
             str(base), os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC, None
         ) as folder:
-            for path, descriptor in _open_matches_recursively(folder, parts, above):
+            for path, descriptor in _open_matching_files_recursively(folder, parts, above):
                 yield os.fsencode(path).decode(errors="replace"), descriptor
     except (FileNotFoundError, NotADirectoryError):
         return
@@ -119,7 +119,7 @@ def _open_matching_files_in_folder(
         left_out.append(f"{shown}: {error.strerror}")
 
 
-def _open_matches_recursively(
+def _open_matching_files_recursively(
     folder: int, parts: list[str], above: str
 ) -> Iterator[tuple[str, int]]:
     """Open the files that match; those with a debug log come last, as they are seldom in use."""
@@ -132,7 +132,7 @@ def _open_matches_recursively(
                 yield f"{above}{name}", os.open(name, _FILE, dir_fd=folder)
                 continue
             with _open_descriptor(name, _FOLDER, folder) as below:
-                yield from _open_matches_recursively(below, rest, f"{above}{name}/")
+                yield from _open_matching_files_recursively(below, rest, f"{above}{name}/")
 
 
 def _list_matching_file_names(folder: int, part: str) -> list[str]:

@@ -58,7 +58,7 @@ class _MapError(Exception):
     """A map could not be created, which says nothing about the programs."""
 
 
-def load_object(
+def load_iproute2_object(
     found: ParsedBpfObject, name: str, only: frozenset[str], kind_of: Callable[[str], Kind | None]
 ) -> Accepted | RefusedProgram | Unknown:
     """Load the programs of an object, or `only` some; stop at the first that is not accepted.

@@ -14,16 +14,16 @@ from trialboot.features.load_test.load_test import (
     KernelCalls,
     Load,
     Result,
-    limit_load_by_time_and_memory,
     read_running_kernel,
-    was_tested_on_kernel,
+    were_objects_tested_on_kernel,
+    wrap_loader_with_resource_checks,
 )
 from trialboot.features.load_test.rules.bpf_elf import read_program_names
 from trialboot.features.load_test.rules.in_use import (
     LoadedProgram,
-    find_programs_in_known_objects,
     find_programs_in_use,
-    select_objects_covering_programs,
+    programs_in_recognized_objects,
+    select_objects_for_used_programs,
 )
 from trialboot.features.load_test.rules.result import (
     Accepted,
@@ -55,29 +55,27 @@ def keep_objects_for_load_test(
     before = MANIFEST.load(host)
     known = before.objects if isinstance(before, Manifest) else ()
     there, left_out = read_compiled_objects(host)
-    found = list(_find_objects_and_usage(host, there, known, loaded))
+    found = list(_find_objects_with_used_programs(host, there, known, loaded))
     seen = hashlib.sha256(
-        "\n".join(sorted(map(_format_object_for_change_hash, found))).encode(
-            errors="surrogateescape"
-        )
+        "\n".join(sorted(map(_format_manifest_hash_line, found))).encode(errors="surrogateescape")
     )
     tags = frozenset(one.tag for one in loaded)
     controls: dict[str, KeptObject] = {}
-    if isinstance(before, Manifest) and was_tested_on_kernel(before, running):
+    if isinstance(before, Manifest) and were_objects_tested_on_kernel(before, running):
         shipped = {program.tag for one in known if one.shipped for program in one.used}
         is_same = before.seen == seen.hexdigest() and shipped <= tags
         are_whole = all(
             isinstance(object_store.read_stored_object(host, one.digest), bytes) for one in known
         )
-        if is_same and are_whole and select_objects_covering_programs(known) == known:
+        if is_same and are_whole and select_objects_for_used_programs(known) == known:
             return before
         controls = {one.digest: one for one in known}
     by_digest: dict[str, _ObjectUsage] = {}
     for one in found:
         by_digest.setdefault(one.digest, one)
-    load = limit_load_by_time_and_memory(host, host.monotonic() + seconds, ask.load)
-    used = tuple(_load_and_store_used_objects(host, by_digest.values(), controls, load, tags))
-    kept = select_objects_covering_programs(used)
+    load = wrap_loader_with_resource_checks(host, host.monotonic() + seconds, ask.load)
+    used = tuple(_store_and_test_load_used_objects(host, by_digest.values(), controls, load, tags))
+    kept = select_objects_for_used_programs(used)
     reasons = {
         "objects that the CNI does not use": len(by_digest) - len(used),
         "objects whose programs in use others hold too": len(used) - len(kept),
@@ -92,7 +90,7 @@ def keep_objects_for_load_test(
     return manifest
 
 
-def _format_object_for_change_hash(found: _ObjectUsage) -> str:
+def _format_manifest_hash_line(found: _ObjectUsage) -> str:
     """Return an object's line in the hash `Manifest.seen`, which detects changes."""
     return " ".join((found.object.name, found.digest, *sorted(found.only or ())))
 
@@ -100,7 +98,7 @@ def _format_object_for_change_hash(found: _ObjectUsage) -> str:
 # --- which objects are there, and in use ---------------------------------------------------------
 
 
-def _find_objects_and_usage(
+def _find_objects_with_used_programs(
     host: Host,
     there: Sequence[CompiledObject],
     known: Sequence[KeptObject],
@@ -115,7 +113,7 @@ def _find_objects_and_usage(
         one if one.shipped else _use_kept_copy_if_truncated(host, one, known) for one in there
     ]
     compiled = (_read_declared_program_names(one.content) for one in wholes if not one.shipped)
-    claimed = find_programs_in_known_objects(compiled)
+    claimed = programs_in_recognized_objects(compiled)
     for whole in wholes:
         digest = hashlib.sha256(whole.content).hexdigest()
         only = _find_loaded_programs_in_object(whole, loaded, claimed)
@@ -170,7 +168,7 @@ def _file_name(path: str) -> str:
 # --- their results on this kernel ----------------------------------------------------------------
 
 
-def _load_and_store_used_objects(
+def _store_and_test_load_used_objects(
     host: Host,
     found: Iterable[_ObjectUsage],
     controls: Mapping[str, KeptObject],

@@ -16,11 +16,19 @@ from typing import Any, Final
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.features.load_test.iproute2_loader import ENTRIES, TABLES, Kind, load_object
+from trialboot.features.load_test.iproute2_loader import (
+    ENTRIES,
+    TABLES,
+    Kind,
+    load_iproute2_object,
+)
 from trialboot.features.load_test.rules.bpf_object import patch_object_for_libbpf
 from trialboot.features.load_test.rules.in_use import XDP, XDP_OBJECT
-from trialboot.features.load_test.rules.iproute2_object import is_iproute2_format, parse_object
-from trialboot.features.load_test.rules.load_log import parse_load_failure
+from trialboot.features.load_test.rules.iproute2_object import (
+    is_iproute2_format,
+    parse_iproute2_object,
+)
+from trialboot.features.load_test.rules.load_log import parse_libbpf_failure_log
 from trialboot.features.load_test.rules.result import Accepted, AcceptedProgram, RefusedProgram
 from trialboot.host.bpf import (
     PROGRAMS,
@@ -106,8 +114,8 @@ def try_load_object(
         return library
     try:
         if is_iproute2_format(raw):
-            return load_object(
-                parse_object(raw), name, only, partial(_program_type_for_section, library)
+            return load_iproute2_object(
+                parse_iproute2_object(raw), name, only, partial(_program_type_for_section, library)
             )
         content = patch_object_for_libbpf(raw)
     except ValueError as error:
@@ -115,8 +123,8 @@ def try_load_object(
     first = _load_with_libbpf(library, content, name, only, _BRIEF)
     if isinstance(first, Unknown) and first.why.startswith(_NOT_OPENED):
         with suppress(ValueError):  # an old libbpf cannot parse everything in newer objects
-            return load_object(
-                parse_object(raw), name, only, partial(_program_type_for_section, library)
+            return load_iproute2_object(
+                parse_iproute2_object(raw), name, only, partial(_program_type_for_section, library)
             )
     if not isinstance(first, RefusedProgram) or first.error == _TOO_LARGE:
         return first
@@ -149,11 +157,11 @@ def _load_with_libbpf(
             return Unknown(f"{_NOT_OPENED}: {_last_libbpf_error_message(lines, problem)}")
         try:
             _select_programs_to_load(library, object_, only)
-            why = _prepare_programs_and_maps(library, object_, name, log_level)
+            why = _adapt_object_for_load_test(library, object_, name, log_level)
             if why:
                 return Unknown(why)
             if library.bpf_object__load(object_):
-                return parse_load_failure(lines, _NAMES)
+                return parse_libbpf_failure_log(lines, _NAMES)
             return Accepted(programs=tuple(_iter_accepted_programs(library, object_)))
         finally:
             library.bpf_object__close(object_)
@@ -166,7 +174,7 @@ def _select_programs_to_load(library: ctypes.CDLL, object_: int, only: frozenset
         library.bpf_program__set_autoload(program, is_wanted)
 
 
-def _prepare_programs_and_maps(
+def _adapt_object_for_load_test(
     library: ctypes.CDLL, object_: int, name: str, log_level: int
 ) -> str:
     """Set types that libbpf does not know, remove pin paths, and make tables small."""

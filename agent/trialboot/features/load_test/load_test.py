@@ -103,10 +103,10 @@ def run_load_test(host: Host, *, seconds: float, ask: KernelCalls = THIS_KERNEL)
         return LoadTest(
             boot=boot, release=running.release, not_needed=why_no_objects_kept(manifest)
         )
-    if was_tested_on_kernel(manifest, running):
+    if were_objects_tested_on_kernel(manifest, running):
         why = "the kernel is the one that they were tried on"
         return LoadTest(boot=boot, release=running.release, not_needed=why)
-    load = limit_load_by_time_and_memory(host, began + seconds, ask.load)
+    load = wrap_loader_with_resource_checks(host, began + seconds, ask.load)
     probes = ask.probe(host)
     tried = []
     for kept in manifest.objects:
@@ -136,12 +136,12 @@ def read_running_kernel(host: Host) -> Kernel:
     return running
 
 
-def was_tested_on_kernel(manifest: Manifest, running: Kernel) -> bool:
+def were_objects_tested_on_kernel(manifest: Manifest, running: Kernel) -> bool:
     """Return whether the objects were tried on this kernel."""
     return (manifest.release, manifest.version) == (running.release, running.version)
 
 
-def limit_load_by_time_and_memory(host: Host, until: float, load: Load) -> Load:
+def wrap_loader_with_resource_checks(host: Host, until: float, load: Load) -> Load:
     """Return a function that calls `load` only while there is time and enough memory."""
 
     def load_if_resources_allow(content: bytes, name: str, only: frozenset[str]) -> Result:

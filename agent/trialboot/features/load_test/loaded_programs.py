@@ -9,14 +9,14 @@ from functools import cache
 
 from trialboot.core.verify.cni import KERNEL_KEEPS
 from trialboot.features.load_test.rules.bpf_elf import read_c_string
-from trialboot.features.load_test.rules.btf import read_types
+from trialboot.features.load_test.rules.btf import parse_btf_types
 from trialboot.features.load_test.rules.in_use import LoadedProgram
 from trialboot.host import bpf
 
 
 def read_loaded_programs(syscall: bpf.Syscall = bpf.bpf) -> tuple[LoadedProgram, ...]:
     """Return all programs that are loaded now. Raises `OSError`."""
-    names = cache(lambda btf: _btf_names_by_type_id(bpf.read_btf(syscall, btf) or b""))
+    names = cache(lambda btf: _read_btf_names_by_type_id(bpf.read_btf(syscall, btf) or b""))
     programs = []
     for id_ in bpf.iter_object_ids(syscall, bpf.PROGRAMS):
         info = bpf.read_object_info_by_id(syscall, bpf.PROGRAMS, id_)
@@ -32,9 +32,9 @@ def read_loaded_programs(syscall: bpf.Syscall = bpf.bpf) -> tuple[LoadedProgram,
     return tuple(programs)
 
 
-def _btf_names_by_type_id(types: bytes) -> dict[int, str]:
+def _read_btf_names_by_type_id(types: bytes) -> dict[int, str]:
     try:
-        found, strings = read_types(types, 0)
+        found, strings = parse_btf_types(types, 0)
     except (ValueError, struct.error):
         return {}
     return {

@@ -45,15 +45,15 @@ def _encode_instruction(
     return struct.pack("=BBhi", code, source << 4 | register, 0, number)
 
 
-def _encode_move(register: int, number: int) -> bytes:
+def _encode_mov_instruction(register: int, number: int) -> bytes:
     return _encode_instruction(0xB7, register, number=number)
 
 
-def _encode_call(function: int) -> bytes:
+def _encode_call_instruction(function: int) -> bytes:
     return _encode_instruction(0x85, number=function)
 
 
-def _encode_map_address_load(register: int, descriptor: int) -> bytes:
+def _encode_load_map_instruction(register: int, descriptor: int) -> bytes:
     """Return the code that loads a map's address (BPF_PSEUDO_MAP_FD): two instructions wide."""
     return _encode_instruction(0x18, register, source=1, number=descriptor) + _encode_instruction(
         0
@@ -65,11 +65,13 @@ _EXIT: Final = _encode_instruction(0x95)
 
 def run_feature_probes(host: Host, syscall: Syscall = bpf) -> tuple[Probe, ...]:
     """Run all probes. Needs the capabilities to load programs."""
-    set_retval = _encode_call(_SET_RETVAL) + _encode_move(0, 0) + _EXIT
+    set_retval = _encode_call_instruction(_SET_RETVAL) + _encode_mov_instruction(0, 0) + _EXIT
     probes: tuple[tuple[str, Callable[[], None]], ...] = (
         (
             "a tc program",
-            lambda: _load_and_unload_program(syscall, _SCHED_CLS, _encode_move(0, -1) + _EXIT),
+            lambda: _load_and_unload_program(
+                syscall, _SCHED_CLS, _encode_mov_instruction(0, -1) + _EXIT
+            ),
         ),
         # cilium/cilium: pkg/datapath/linux/probes; kernels from 7.2 on want a number there
         (
@@ -111,10 +113,10 @@ def _probe_shared_prog_array(syscall: Syscall) -> None:
         create_map(syscall, _PROG_ARRAY, key=4, value=4, entries=1)
     ) as array:
         code = (
-            _encode_map_address_load(2, array)
-            + _encode_move(3, 0)
-            + _encode_call(_TAIL_CALL)
-            + _encode_move(0, 1)
+            _encode_load_map_instruction(2, array)
+            + _encode_mov_instruction(3, 0)
+            + _encode_call_instruction(_TAIL_CALL)
+            + _encode_mov_instruction(0, 1)
             + _EXIT
         )
         with _close_descriptor_on_exit(

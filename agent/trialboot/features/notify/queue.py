@@ -85,7 +85,7 @@ def read_oldest_queued_delivery(host: Host, without: Iterable[str] = ()) -> Queu
     return None
 
 
-def remove_delivery(queued: QueuedDelivery) -> None:
+def remove_queued_delivery(queued: QueuedDelivery) -> None:
     """Delete a delivery: its program is not started for this event again. Raises `StoreError`."""
     with reraise_oserror_as(StoreError, f"{queued.path} cannot be removed"):
         remove_durably(queued.path)

@@ -13,7 +13,11 @@ from trialboot.core.trial.after_downgrade import is_placeholder_record
 from trialboot.core.trial.values import Decision
 from trialboot.daemon.jobs import DaemonContext
 from trialboot.features.notify import queue
-from trialboot.features.notify.rules.notification import Delivery, Known, has_pending_keep_or_pin
+from trialboot.features.notify.rules.notification import (
+    Delivery,
+    Known,
+    is_boot_set_keep_or_pin_pending,
+)
 from trialboot.host.records import Record
 from trialboot.readers.operator_programs import list_notifier_programs
 from trialboot.writers import store
@@ -52,7 +56,7 @@ class NotificationScheduler:
         """
         lost = self._known.damage if damage is None else damage
         after = replace(self._known, trial=decision.trial, damage=lost)
-        if after == self._known or has_pending_keep_or_pin(decision):
+        if after == self._known or is_boot_set_keep_or_pin_pending(decision):
             return
         try:
             self._known = self._queue_events_between(self._known, after)
@@ -107,7 +111,7 @@ class NotificationScheduler:
         if queue.has_pending_deliveries(self._host):
             self._next.set(self._pause)
             self._pause = min(_BACKOFF_FACTOR * self._pause, LONGEST_PAUSE)
-        self._publisher.write()
+        self._publisher.write_state_file()
 
     def deliver_before_reboot(self) -> None:
         """Deliver pending events before a reboot, for a few seconds at most. Never raises."""

@@ -51,7 +51,7 @@ def deliver_queued_notifications(host: Host) -> None:
         if program and why and _seconds_in_queue(host, queued) < GIVEN_UP:
             failed[delivery.program] = why
         else:
-            queue.remove_delivery(queued)
+            queue.remove_queued_delivery(queued)
     if failed:
         raise HostError("; ".join(f"{program} {why}" for program, why in failed.items()))
 

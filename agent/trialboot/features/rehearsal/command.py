@@ -18,7 +18,7 @@ from trialboot.features.rehearsal.rules.result import (
 from trialboot.host import systemd
 from trialboot.host.door import Host
 from trialboot.report.layout import Block, Headline, Table, Tone
-from trialboot.report.rows import format_minutes, labeled_rows
+from trialboot.report.rows import format_mm_ss, labeled_rows
 from trialboot.writers import store
 
 _UNIT: Final = "trialboot-rehearse.service"
@@ -43,11 +43,11 @@ def rehearse_command(host: Host, *, as_json: bool) -> int:
         raise HostError(f"nothing was rehearsed: {why}")
     before = RECORD.load(host)
     took = before.seconds if isinstance(before, Rehearsal) else 0
-    usual = f"the last one took {format_minutes(took)}" if took else "without KVM it takes minutes"
+    usual = f"the last one took {format_mm_ss(took)}" if took else "without KVM it takes minutes"
     with open_progress_line() as show:
         text = f"rehearsing in a small virtual machine; {usual}"
         result = systemd.run_oneshot_service(
-            host, _UNIT, _LIMIT, lambda at: show(format_minutes(at), text)
+            host, _UNIT, _LIMIT, lambda at: show(format_mm_ss(at), text)
         )
     trouble = store.worker_trouble_record("rehearse").load(host)
     if result != "success":

@@ -15,10 +15,10 @@ from trialboot.features.load_test import object_store
 from trialboot.features.load_test.rules.result import Manifest
 from trialboot.features.rehearsal.rules.result import (
     Rehearsal,
-    has_accepted_all_programs,
     is_rehearsal_due,
     rehearsal_to_changes,
     summarize_rehearsal,
+    were_programs_and_initrd_accepted,
 )
 from trialboot.host.door import Host
 from trialboot.host.installed import find_executable
@@ -70,7 +70,7 @@ def read_changes_with_rehearsal_result(
         ),
         sentence=summarize_rehearsal(known),
         is_due=due,
-        taken_with=known.programs if has_accepted_all_programs(known) else "",
+        taken_with=known.programs if were_programs_and_initrd_accepted(known) else "",
     )
 
 

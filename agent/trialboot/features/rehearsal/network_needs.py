@@ -32,7 +32,7 @@ def read_network_needs(host: Host, release: str) -> NetworkNeeds:
     """
     tree = f"/lib/modules/{release}"
     steps = _read_network_test_steps(host)
-    programs = _files_needed_by_steps(host, steps)
+    programs = _list_files_needed_by_steps(host, steps)
     if not (host.exists(_LOADED) or host.exists(tree)):  # neither kernel has modules
         return NetworkNeeds(steps=steps, programs=programs)
     try:
@@ -63,7 +63,7 @@ def _file_size_or_zero(host: Host, path: str) -> int:
         return 0
 
 
-def _files_needed_by_steps(host: Host, steps: tuple[Step, ...]) -> tuple[str, ...]:
+def _list_files_needed_by_steps(host: Host, steps: tuple[Step, ...]) -> tuple[str, ...]:
     """Return the files that the steps use."""
     words = " ".join(word for step in steps for word in step.command).split()
     found = {find_executable(host, word) for word in {"sh", *words} if "/" not in word}

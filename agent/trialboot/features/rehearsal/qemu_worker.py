@@ -15,7 +15,7 @@ _GRACE: Final = 30.0
 _MAX_OUTPUT_BYTES: Final = 4096
 
 
-def run_stored_guest(host: Host) -> None:
+def run_qemu_from_stored_guest_spec(host: Host) -> None:
     """Run the guest that is stored. Raises `HostError` if QEMU does not start."""
     guest = _GUEST.load(host)
     if not isinstance(guest, Guest):
@@ -38,4 +38,4 @@ def run_guest(host: Host, guest: Guest) -> None:
     if systemd.is_booted_with_systemd(host):
         systemd.run_oneshot_service(host, _UNIT, guest.seconds + _GRACE)
     else:
-        run_stored_guest(host)
+        run_qemu_from_stored_guest_spec(host)

@@ -91,12 +91,12 @@ def _run_guests_and_compare(  # noqa: PLR0917  each has a type of its own
     menu = read_menu(host)
     following = read_entry_files(host, menu, wanted)
     root = read_root_disk_spec(host, wanted.boot_set.command_line)
-    test = machines.try_initrd(following, root)
+    test = machines.run_initrd_test(following, root)
     if test.why_unusable:
         # The initrd is at fault only if it fails twice and the running one works: some healthy
         # Ubuntu initrds make the kernel complain, and boot anyway.
-        control = machines.try_initrd(read_entry_files(host, menu, running), root)
-        test = machines.try_initrd(following, root) if control.works else InitrdTestResult()
+        control = machines.run_initrd_test(read_entry_files(host, menu, running), root)
+        test = machines.run_initrd_test(following, root) if control.works else InitrdTestResult()
     found = replace(found, initrd=test.why_unusable, finds_root=test.finds_root)
     first = machines.boot_kernel(following)
     if isinstance(first, Unknown):

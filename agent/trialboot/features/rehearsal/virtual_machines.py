@@ -133,7 +133,7 @@ class GuestRunner:
             why = f"{report.why}: {line or 'no console output'}"
         return Unknown(f"{files.release} in the virtual machine: {why}")
 
-    def try_initrd(
+    def run_initrd_test(
         self, files: EntryFiles | Unknown, root: RootDisk | Unknown
     ) -> InitrdTestResult:
         """Boot a kernel with its own initrd, which is to find this root.

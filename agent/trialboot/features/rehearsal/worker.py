@@ -8,7 +8,7 @@ from trialboot.features.rehearsal.last_result import RECORD, read_rehearsal_resu
 from trialboot.features.rehearsal.network_needs import read_network_needs
 from trialboot.features.rehearsal.qemu_worker import run_guest
 from trialboot.features.rehearsal.rules.result import (
-    merge_with_previous_result,
+    keep_earlier_refusal_if_undecided,
     summarize_rehearsal,
 )
 from trialboot.features.rehearsal.run import rehearse
@@ -25,7 +25,7 @@ def rehearse_and_store_result(host: Host) -> None:
     if found is None or not isinstance(outlook.wanted, Choice):
         print_line("the next boot changes nothing: there is nothing to rehearse")
         return
-    stored = merge_with_previous_result(
+    stored = keep_earlier_refusal_if_undecided(
         read_rehearsal_result(host, outlook.wanted.boot_set.fingerprint), found
     )
     RECORD.save(host, stored)

@@ -27,7 +27,7 @@ from trialboot.core.loaders.efi import (
     encode_boot_number,
     encode_boot_order,
     encode_load_option,
-    is_own_load_option,
+    is_trialboot_load_option,
     lowest_free_boot_number,
     parse_boot_variable_name,
 )
@@ -78,19 +78,19 @@ class BootNext(TrialEnvCarrier):
         return f"{copy}, which the firmware reads from {disks}"
 
     @property
-    def is_on_array(self) -> bool:
+    def is_esp_on_raid(self) -> bool:
         """Whether the ESP is on a RAID1, where GRUB clears no one-shot."""
         return is_on_md_raid(self.host, self.folder)
 
     def menu_script_variables(self) -> Mapping[str, str]:
         """Return the folder, which only we need, and a flag that GRUB must not write to a RAID."""
         words = super().menu_script_variables()
-        return {**words, "CARRIER_READ_ONLY": "yes"} if self.is_on_array else words
+        return {**words, "CARRIER_READ_ONLY": "yes"} if self.is_esp_on_raid else words
 
     def why_unusable(self) -> tuple[str, ...]:
         """Return why it cannot be used on this host."""
         try:
-            return self._free_space_obstacles(self._find_grub_image_and_partition()[0])
+            return self._find_disk_space_obstacles(self._find_grub_image_and_partition()[0])
         except LoaderError as error:
             return (str(error),)
         except OSError as error:
@@ -98,7 +98,7 @@ class BootNext(TrialEnvCarrier):
 
     def set(self, entry: EntryId) -> None:
         """Boot this entry the next time only. BootNext is written last, after its files."""
-        self.check_usable()
+        self.require_usable()
         with naming("BootNext"):
             image, partition = self._find_grub_image_and_partition()
             if taken := self.why_boot_next_in_use():
@@ -108,13 +108,13 @@ class BootNext(TrialEnvCarrier):
             number = self._write_firmware_entry(f"/{TRIAL_FOLDER}/{image.files[0]}", partition)
             self._remove_entry_from_boot_order()
             efi_variables.write(self.host, "BootNext", encode_boot_number(number))
-        if self.pending_entry() != entry:
+        if self.read_one_shot_entry_or_raise() != entry:
             raise LoaderError("BootNext does not hold what was written")
 
     def clear_one_shot(self) -> None:
         """Delete a one-shot: BootNext if it is ours, and the file that names the entry."""
         with naming("BootNext"):
-            if self._read_own_boot_next_load_option():
+            if self._read_boot_next_option_if_ours():
                 efi_variables.remove(self.host, "BootNext")
             self._remove_entry_from_boot_order()
             block = self.host.path(self.place)
@@ -128,7 +128,7 @@ class BootNext(TrialEnvCarrier):
         with naming("BootNext"):
             for name in self._read_own_firmware_entries():
                 efi_variables.remove(self.host, name)
-            copies = [f"{self.own_folder}/{name}" for name in self._own_file_names()]
+            copies = [f"{self.own_folder}/{name}" for name in self._list_files_in_our_folder()]
         self.remove_files(copies)
 
     # --- what the next boot follows ---------------------------------------------------------
@@ -140,9 +140,9 @@ class BootNext(TrialEnvCarrier):
         started. The partition of our entry may have left the ESP's RAID, or be the twin of the
         mounted ESP; the entry must then name another one.
         """
-        ours = self._read_own_boot_next_load_option()
+        ours = self._read_boot_next_option_if_ours()
         # With twin ESPs a doubt counts as set: an overlooked one-shot boots without permission.
-        if ours is None or self._is_on_other_partition(ours, in_doubt=self.is_on_array):
+        if ours is None or self._is_on_other_partition(ours, in_doubt=self.is_esp_on_raid):
             return {}
         values = self.read()
         if isinstance(values, Unknown) or self._is_grub_copy_current(values.get(_SOURCE, "")):
@@ -153,14 +153,14 @@ class BootNext(TrialEnvCarrier):
         """Return why the one-shot is uncertain, or that it will no longer be booted."""
         return (
             NOT_STARTED
-            if self._was_boot_next_dropped_unused()
+            if self._was_boot_next_cleared_before_use()
             else super().why_one_shot_uncertain()
         )
 
     def may_be_set(self) -> bool:
         """Return whether BootNext is ours, or cannot be read."""
         try:
-            return self._read_own_boot_next_load_option() is not None
+            return self._read_boot_next_option_if_ours() is not None
         except OSError:
             return True
 
@@ -172,45 +172,47 @@ class BootNext(TrialEnvCarrier):
         """
         entries = self._read_own_firmware_entries()
         if not entries and (
-            self.is_on_array or find_device_with_same_uuid(self.host, self.folder)
+            self.is_esp_on_raid or find_device_with_same_uuid(self.host, self.folder)
         ):
             return "the firmware has lost the entry that BootNext was to start"
-        if self.is_on_array:
+        if self.is_esp_on_raid:
             return ""
         if any(map(self._is_on_other_partition, entries.values())):
             return f"its one-shot was on another ESP than the one on {self.folder} now"
         return (
             NOT_STARTED
-            if self._was_boot_next_dropped_unused()
+            if self._was_boot_next_cleared_before_use()
             else super().why_one_shot_may_be_lost()
         )
 
     def has_lost_one_shot(self) -> bool:
         """Return whether the firmware has dropped a one-shot unstarted. Raises `OSError`."""
-        if self.is_on_array:
-            return self.has_entry() and not self._read_own_firmware_entries()
-        return self._was_boot_next_dropped_unused()
+        if self.is_esp_on_raid:
+            return self.has_one_shot_entry() and not self._read_own_firmware_entries()
+        return self._was_boot_next_cleared_before_use()
 
     def _is_on_other_partition(self, entry: LoadOption, *, in_doubt: bool = True) -> bool:
         """Return whether an entry starts from a partition that lacks what is written here."""
-        has_several = self.is_on_array or bool(find_device_with_same_uuid(self.host, self.folder))
+        has_several = self.is_esp_on_raid or bool(
+            find_device_with_same_uuid(self.host, self.folder)
+        )
         return has_several and not is_esp_backed_by_partition(
             self.host, self.folder, entry.partition, in_doubt=not in_doubt
         )
 
-    def _was_boot_next_dropped_unused(self) -> bool:
+    def _was_boot_next_cleared_before_use(self) -> bool:
         """Return whether BootNext is gone, and GRUB's copy has not cleared the one-shot.
 
         Always False on a RAID, where GRUB never clears it.
         """
-        if self.is_on_array:
+        if self.is_esp_on_raid:
             return False
         try:
-            return self.has_entry() and not self._read_own_boot_next_load_option()
+            return self.has_one_shot_entry() and not self._read_boot_next_option_if_ours()
         except OSError:
-            return False  # `read_once` reports the error
+            return False  # `read_one_shot_entry` reports the error
 
-    def _read_own_boot_next_load_option(self) -> LoadOption | None:
+    def _read_boot_next_option_if_ours(self) -> LoadOption | None:
         """Return our entry if BootNext names it."""
         number = read_boot_entry_number(self.host, "BootNext")
         entries = self._read_own_firmware_entries().items()
@@ -256,11 +258,11 @@ class BootNext(TrialEnvCarrier):
             raise LoaderError(f"{self.folder} is not an ESP: {mount.file_system}")
         if mount.is_read_only:
             raise LoaderError(f"{self.folder} is mounted read-only")
-        if not self.is_on_array and (reason := why_partition_not_writable(self.host, mount)):
+        if not self.is_esp_on_raid and (reason := why_partition_not_writable(self.host, mount)):
             raise LoaderError(reason)
         return raise_if_unknown(find_esp_partitions(self.host, mount))
 
-    def _own_file_names(self) -> list[str]:
+    def _list_files_in_our_folder(self) -> list[str]:
         """Return the names of all files in our folder; only we write there."""
         folder = self.host.path(self.own_folder)
         return sorted(path.name for path in folder.iterdir()) if folder.is_dir() else []
@@ -269,7 +271,9 @@ class BootNext(TrialEnvCarrier):
         """Return our entries, by the names of their variables."""
         options = efi_variables.read_boot_options(self.host).items()
         return {
-            name: o for name, o in options if isinstance(o, LoadOption) and is_own_load_option(o)
+            name: o
+            for name, o in options
+            if isinstance(o, LoadOption) and is_trialboot_load_option(o)
         }
 
     def why_boot_next_in_use(self) -> str:
@@ -284,14 +288,14 @@ class BootNext(TrialEnvCarrier):
     def _describe_foreign_boot_next(self) -> str:
         """Return what BootNext starts if somebody else has set it; otherwise empty."""
         number = read_boot_entry_number(self.host, "BootNext")
-        if number is None or self._read_own_boot_next_load_option():
+        if number is None or self._read_boot_next_option_if_ours():
             return ""
         if isinstance(number, Unknown):
             return f"something that is not understood ({number.why})"
         entry, name = read_load_options(self.host).get(number), f"Boot{number:04X}"
         return f"«{entry.description}» ({name})" if isinstance(entry, LoadOption) else name
 
-    def _free_space_obstacles(self, image: LoaderImage) -> tuple[str, ...]:
+    def _find_disk_space_obstacles(self, image: LoaderImage) -> tuple[str, ...]:
         needed = sum(source.stat().st_size for source, _ in self._files_to_copy(image))
         present = sum(t.stat().st_size for _, t in self._files_to_copy(image) if t.is_file())
         room = os.statvfs(self.host.path(self.folder))
@@ -313,7 +317,7 @@ class BootNext(TrialEnvCarrier):
         for source, target in self._files_to_copy(image):
             if not (target.is_file() and _have_same_content(source, target)):
                 write_durably(target, source.read_bytes(), mode=None)
-        for name in self._own_file_names():
+        for name in self._list_files_in_our_folder():
             if name.lower().endswith(".efi") and name not in image.files:
                 (folder / name).unlink()
 

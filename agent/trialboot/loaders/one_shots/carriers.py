@@ -72,7 +72,7 @@ def carrier_used_by_menu(host: Host, menu: Menu) -> OneShot:
     raise LoaderError(f"the menu takes one-shots from {where}: mount it, or run update-grub")
 
 
-def find_installed_extra_carriers(host: Host, menu: Menu | Unknown) -> list[TrialEnvCarrier]:
+def find_installed_alternative_carriers(host: Host, menu: Menu | Unknown) -> list[TrialEnvCarrier]:
     """Return the carriers that have files on this host, without GRUB's own block.
 
     The menu's carrier is always among them, mounted or not: BootNext is in the firmware.
@@ -85,11 +85,11 @@ def find_installed_extra_carriers(host: Host, menu: Menu | Unknown) -> list[Tria
     ]
 
 
-def read_carrier_one_shot(host: Host, carrier: Carrier) -> tuple[str | Unknown, str]:
+def read_one_shot_from_carrier(host: Host, carrier: Carrier) -> tuple[str | Unknown, str]:
     """Return what a menu's carrier boots once, and why that is not certain; both may be empty."""
     found = _find_carrier(host, carrier)
     if found:
-        return found.read_once(), found.why_one_shot_uncertain()
+        return found.read_one_shot_entry(), found.why_one_shot_uncertain()
     has_left = (
         "the one-shot is stored on a disk that has left its RAID: add it and wait for the "
         "rebuild, or take it out of the machine"
@@ -101,7 +101,7 @@ def why_one_shot_may_be_lost(host: Host, menu: Menu, entry: EntryId) -> str:
     """Return why the one-shot for an entry may never have been booted; empty if it was."""
     try:
         if menu.loader == SYSTEMD_BOOT:
-            return efi_variable.why_variable_may_be_lost(host, entry)
+            return efi_variable.why_efi_one_shot_may_be_lost(host, entry)
         if menu.carrier is None:
             return ""
         carrier = _find_carrier(host, menu.carrier)

@@ -38,7 +38,7 @@ def clear_one_shot(host: Host) -> None:
         efi_variables.remove(host, _TRACE, _VENDOR)
 
 
-def why_variable_may_be_lost(host: Host, entry: EntryId) -> str:
+def why_efi_one_shot_may_be_lost(host: Host, entry: EntryId) -> str:
     """Return why the one-shot for an entry may never have been booted. Raises `OSError`."""
     trace = efi_variables.read(host, _TRACE, _VENDOR)
     lost = "the firmware has lost the variable that was to boot it once"

@@ -26,7 +26,7 @@ from trialboot.host.files import (
     write_durably,
 )
 from trialboot.host.journals import checkpoint_file_system_journal, write_environment_block
-from trialboot.host.mounts import block_device_kind, find_mount_for_path
+from trialboot.host.mounts import classify_block_device, find_mount_for_path
 from trialboot.loaders.boot_files import (
     BLOCK_LIMIT,
     BOOT_SETS,
@@ -34,8 +34,8 @@ from trialboot.loaders.boot_files import (
     GRUB_ENVIRONMENT,
     GRUB_FOLDER,
     read_grub_environment_block,
-    read_own_env_block,
     read_text,
+    read_trialboot_env_block,
 )
 from trialboot.loaders.errors import naming, raise_if_unknown
 from trialboot.loaders.one_shots.second_block import (
@@ -88,7 +88,7 @@ class EnvironmentBlock:
     def values(self) -> dict[str, str]:
         """Return the values in the block. Raises `LoaderError` if we do not know its layout."""
         with naming(GRUB_ENVIRONMENT):
-            return raise_if_unknown(read_own_env_block(self.host, GRUB_ENVIRONMENT))
+            return raise_if_unknown(read_trialboot_env_block(self.host, GRUB_ENVIRONMENT))
 
     def write(self, values: Mapping[str, str]) -> None:
         """Set the block to exactly these variables."""
@@ -107,7 +107,7 @@ def find_env_block_obstacles(host: Host, path: str | Unknown) -> tuple[str, ...]
     where = find_mount_for_path(host, path)
     if isinstance(where, Unknown):
         return grubenv_write_obstacles(where, where)
-    against = grubenv_write_obstacles(where.file_system, block_device_kind(host, where.device))
+    against = grubenv_write_obstacles(where.file_system, classify_block_device(host, where.device))
     return (*against, *find_second_env_block_obstacles(read_grub_environment_block(host, path)))
 
 

@@ -86,20 +86,20 @@ class KexecCarrier(TrialEnvCarrier):
         )
         return (why,) if why else ()
 
-    def consume(self, token: str) -> None:
+    def consume_one_shot(self, token: str) -> None:
         """Clear the one-shot for the reboot that starts it; `token` identifies the new kernel.
 
         The next one-shot deletes the token.
         """
         self.write({ONCE: "", KNOWN_BY: token})
-        if self.pending_entry():
+        if self.read_one_shot_entry_or_raise():
             raise LoaderError(f"{self.place} still has the one-shot that was used")
 
     def why_one_shot_uncertain(self) -> str:
         """Return an empty reason: the block is where the menu is."""
         return ""
 
-    def has_started(self, kernel: Kernel) -> bool | Unknown:
+    def has_started_kernel_by_kexec(self, kernel: Kernel) -> bool | Unknown:
         """Return whether a shutdown of ours has started this kernel by kexec, as the one-shot.
 
         A token is valid for one start: the next one-shot replaces it. If an operator copies a

@@ -11,7 +11,7 @@ from trialboot.core.regex import regex
 from trialboot.host.door import Host
 from trialboot.host.mounts import (
     Mount,
-    block_device_kind,
+    classify_block_device,
     find_mount_for_path,
     read_udev_properties,
 )
@@ -67,7 +67,7 @@ class PartitionCarrier(TrialEnvCarrier):
 
 def why_partition_not_writable(host: Host, mount: Mount) -> str:
     """Return why GRUB, the firmware or we cannot write a mounted file system; empty if all can."""
-    kind = block_device_kind(host, mount.device)
+    kind = classify_block_device(host, mount.device)
     if isinstance(kind, Unknown):
         return f"the device of {mount.place} is not known: {kind.why}"
     if kind != "partition":

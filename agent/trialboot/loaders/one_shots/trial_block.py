@@ -16,7 +16,7 @@ from trialboot.core.loaders.menu import Carrier
 from trialboot.host.door import Host
 from trialboot.host.files import make_folder, remove_folder_if_empty, sync_folder, write_durably
 from trialboot.host.journals import checkpoint_file_system_journal
-from trialboot.loaders.boot_files import read_mounts_or_empty, read_own_env_block
+from trialboot.loaders.boot_files import read_mounts_or_empty, read_trialboot_env_block
 from trialboot.loaders.errors import naming, raise_if_unknown
 
 ONCE: Final = "trialboot_once"
@@ -73,33 +73,33 @@ class TrialEnvCarrier(ABC):
 
     def set(self, entry: EntryId) -> None:
         """Boot this entry the next time only."""
-        self.check_usable()
+        self.require_usable()
         if self.is_marked:
             with naming(SET_IN_THIS_BOOT):
                 mark = self.host.path(SET_IN_THIS_BOOT)
                 mark.parent.mkdir(parents=True, exist_ok=True)
                 mark.touch()
         self.write({ONCE: entry})
-        if self.pending_entry() != entry:
+        if self.read_one_shot_entry_or_raise() != entry:
             raise LoaderError(f"{self.place}: what was written is not there")
 
-    def check_usable(self) -> None:
+    def require_usable(self) -> None:
         """Raise `LoaderError` if it cannot be used on this host."""
         if reasons := self.why_unusable():
             raise LoaderError(f"no one-shot through {self.description}: {'; '.join(reasons)}")
 
     def clear_one_shot(self) -> None:
         """Delete a one-shot completely: no part of it may have an effect later."""
-        if self.pending_entry():
+        if self.read_one_shot_entry_or_raise():
             self.write({ONCE: ""})
             if self.is_marked:  # otherwise the marker may belong to an unreachable carrier
                 self.host.path(SET_IN_THIS_BOOT).unlink(missing_ok=True)
 
-    def pending_entry(self) -> str:
+    def read_one_shot_entry_or_raise(self) -> str:
         """Return the entry that is booted once; empty for none."""
-        return raise_if_unknown(self.read_once())
+        return raise_if_unknown(self.read_one_shot_entry())
 
-    def read_once(self) -> str | Unknown:
+    def read_one_shot_entry(self) -> str | Unknown:
         """Return the entry that is booted once, or Unknown if the block cannot be read."""
         try:
             values = self.read_effective_variables()
@@ -135,13 +135,15 @@ class TrialEnvCarrier(ABC):
 
     def has_lost_one_shot(self) -> bool:
         """Return whether a one-shot was set here and a boot has passed it by. Raises `OSError`."""
-        return self.is_marked and self.has_entry() and not self.host.exists(SET_IN_THIS_BOOT)
+        return (
+            self.is_marked and self.has_one_shot_entry() and not self.host.exists(SET_IN_THIS_BOOT)
+        )
 
     # --- the block --------------------------------------------------------------------------
 
     def read(self) -> dict[str, str] | Unknown:
         """Return the variables that GRUB sees in the block. Raises `OSError`."""
-        return read_own_env_block(self.host, self.place)
+        return read_trialboot_env_block(self.host, self.place)
 
     def write(self, values: Mapping[str, str]) -> None:
         """Replace the block durably. Raises `LoaderError`, also if the file is not a block."""
@@ -157,7 +159,7 @@ class TrialEnvCarrier(ABC):
         """Return whether the block exists. Raises `OSError`."""
         return self.host.path(self.place).is_file()
 
-    def has_entry(self) -> bool:
+    def has_one_shot_entry(self) -> bool:
         """Return whether the block names an entry. Raises `OSError`."""
         values = self.read()
         return isinstance(values, dict) and bool(values.get(ONCE))

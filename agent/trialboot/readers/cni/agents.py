@@ -10,8 +10,8 @@ from trialboot.core.verify.facts import Agent
 from trialboot.host.door import Host
 from trialboot.host.processes import (
     RunningProcess,
-    find_live_processes,
-    find_processes_by_pid_filter,
+    find_live_processes_by_name,
+    find_live_processes_by_pid_filter,
 )
 from trialboot.host.systemd import read_unit_property
 from trialboot.readers.cni import pods
@@ -32,10 +32,10 @@ def read_agents(host: Host) -> tuple[Agent, ...] | Unknown:
     """
     try:
         boot = pods.read_boot_time_span(host)
-        processes = find_live_processes(host, AGENTS)
+        processes = find_live_processes_by_name(host, AGENTS)
     except HostError as error:
         return Unknown(str(error))
-    agents = _AgentReader(host, boot).read(processes)
+    agents = _AgentReader(host, boot).iter_agents(processes)
     return tuple(sorted(agents, key=lambda a: (a.name, -a.age, a.image, a.restarts or 0)))
 
 
@@ -49,7 +49,7 @@ class _AgentReader:
         self._running: set[tuple[str, str]] = set()
         """Pod and container of each agent that runs."""
 
-    def read(self, processes: tuple[RunningProcess, ...]) -> Iterator[Agent]:
+    def iter_agents(self, processes: tuple[RunningProcess, ...]) -> Iterator[Agent]:
         for (name, place), age in _oldest_process_ages(self._host, processes).items():
             pod = self._pods.get(place.pod)
             if pod is None:
@@ -58,7 +58,7 @@ class _AgentReader:
                 container = self._identify_container(name, place, pod)
                 self._running.add((pod.uid, container.name))
                 yield self._read_container_agent(name, age, pod, container)
-        yield from self._read_agents_known_from_logs()
+        yield from self._read_agents_found_only_in_logs()
 
     def _read_service_agent(self, name: str, place: CgroupMembership, age: float) -> Agent:
         """Read an agent that is a service, or whose pod has no logs."""
@@ -76,7 +76,7 @@ class _AgentReader:
         usual = (name for name in pods.list_container_names(pod) if AGENT_OF.get(name) == agent)
         return Container(name=next(usual, agent), image=container.image)
 
-    def _read_agents_known_from_logs(self) -> Iterator[Agent]:
+    def _read_agents_found_only_in_logs(self) -> Iterator[Agent]:
         """Read the agents without a process of a known name: most are crashing, some are up.
 
         Between two runs an agent shows only in its logs. Calico's process has a different name
@@ -105,7 +105,7 @@ class _AgentReader:
             return containers[pid].name == name
 
         with suppress(HostError):
-            processes = find_processes_by_pid_filter(self._host, is_in_container)
+            processes = find_live_processes_by_pid_filter(self._host, is_in_container)
             if processes:
                 oldest = max(processes, key=lambda process: process.age)
                 return oldest.age, containers[oldest.pid]

@@ -44,7 +44,7 @@ _IN_POD: Final = "/host"
 """Where Multus' pod mounts the host's folders; its paths may have this prefix."""
 
 
-def read_configuration(host: Host) -> CniConfiguration | Unknown | None:
+def read_cni_configuration(host: Host) -> CniConfiguration | Unknown | None:
     """Read the first file by name in the first folder that has any; None if there is none.
 
     An invalid file is Unknown, unless the runtime skips it and a later file is valid.
@@ -54,7 +54,7 @@ def read_configuration(host: Host) -> CniConfiguration | Unknown | None:
     return next(filter(None, configurations), None)
 
 
-def parse_configuration(path: str, raw: bytes) -> CniConfiguration | Unknown:
+def parse_cni_configuration(path: str, raw: bytes) -> CniConfiguration | Unknown:
     """Parse one file: a `.conflist` has a list of plugins, any other file is a single plugin."""
     shown = sanitize_line(path)
     try:
@@ -119,7 +119,7 @@ def _read_config_with_delegate(host: Host, folder: str, name: str) -> CniConfigu
         raw = read_with_size_limit(str(host.path(path)), _MAX_BYTES)
     except OSError as error:
         return Unknown(f"{sanitize_line(path)}: {error.strerror}")
-    found = parse_configuration(path, raw)
+    found = parse_cni_configuration(path, raw)
     if isinstance(found, Unknown) or _MULTUS.isdisjoint(found.plugins):
         return found
     multus = next(
@@ -154,7 +154,7 @@ def _read_multus_delegate_config(
     ):
         with suppress(OSError, ValueError, RecursionError):
             raw = read_with_size_limit(str(host.path(path)), _MAX_BYTES)
-            found = parse_configuration(path, raw)
+            found = parse_cni_configuration(path, raw)
             if isinstance(found, Unknown) or not _MULTUS.isdisjoint(found.plugins):
                 continue
             if by_path or json.loads(raw).get("name") == wanted:

@@ -47,7 +47,7 @@ def read_log_refusals(
 
 def parse_refusals(text: str, boot: BootTimeSpan) -> list[tuple[float | None, str]]:
     """Return the time and the quote of each refusal of this boot, the newest first."""
-    entries = [_parse_line(line) for line in text.split("\n") if REFUSAL.search(line)]
+    entries = [_parse_log_line(line) for line in text.split("\n") if REFUSAL.search(line)]
     current = ((at, line) for at, line in reversed(entries) if at is None or at >= boot.began)
     quotes = ((at, sanitize_line(extract_refusal_quote(line))) for at, line in current)
     return [(at, quote) for at, quote in quotes if quote]
@@ -80,7 +80,7 @@ def _read_log_tail(host: Host, path: str) -> bytes:
         return read_tail(str(host.path(target)), _TAIL)
 
 
-def _parse_line(line: str) -> tuple[float | None, str]:
+def _parse_log_line(line: str) -> tuple[float | None, str]:
     """Return when a line was written, in Unix seconds, and its text.
 
     Runtimes write `TIME stdout|stderr P|F TEXT` (kubernetes/kubernetes,

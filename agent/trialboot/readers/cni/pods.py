@@ -92,7 +92,7 @@ def read_pods_with_logs(host: Host) -> dict[str, LoggedPod]:
     return pods
 
 
-def count_pod_network_pods(host: Host) -> int | Unknown:
+def count_pods_on_pod_network(host: Host) -> int | Unknown:
     """Count the pods of the pod network that are bound to this node, by the kubelet's folders.
 
     The API server is not asked. A pod that has not started yet has no /etc/hosts, and counts.

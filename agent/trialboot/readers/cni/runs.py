@@ -6,7 +6,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.cluster_view import ClusterView, NodePod, PodContainer
 from trialboot.host.door import Host
-from trialboot.host.processes import find_processes_by_pid_filter
+from trialboot.host.processes import find_live_processes_by_pid_filter
 from trialboot.readers.cni import pods
 from trialboot.readers.cni.containers import read_cgroup_membership
 
@@ -49,6 +49,6 @@ def _read_container_ages(host: Host) -> dict[str, float]:
         return bool(containers[pid])
 
     youngest_first = sorted(
-        find_processes_by_pid_filter(host, is_in_container), key=lambda process: process.age
+        find_live_processes_by_pid_filter(host, is_in_container), key=lambda process: process.age
     )
     return {containers[process.pid]: process.age for process in youngest_first}

@@ -39,7 +39,7 @@ class _TolerantFileReader:
     host: Host
     unread: list[str] = field(default_factory=list)
 
-    def text(self, path: str) -> str:
+    def read_text_or_empty(self, path: str) -> str:
         try:
             return self.host.read_text(path)
         except HostError as error:
@@ -47,10 +47,10 @@ class _TolerantFileReader:
                 self.unread.append(str(error))
             return ""
 
-    def line(self, path: str) -> str:
-        return _sanitize_line(self.text(path))
+    def read_sanitized_line(self, path: str) -> str:
+        return _sanitize_line(self.read_text_or_empty(path))
 
-    def names(self, folder: str) -> tuple[str, ...]:
+    def list_folder(self, folder: str) -> tuple[str, ...]:
         try:
             return tuple(sorted(path.name for path in self.host.path(folder).iterdir()))
         except (FileNotFoundError, NotADirectoryError):
@@ -89,44 +89,51 @@ def parse_nvidia_gpu_information(text: str) -> dict[str, str]:
 
 
 def _read_bios_version(files: _TolerantFileReader) -> Iterator[Device]:
-    version, date = files.line(f"{_DMI}/bios_version"), files.line(f"{_DMI}/bios_date")
+    version, date = (
+        files.read_sanitized_line(f"{_DMI}/bios_version"),
+        files.read_sanitized_line(f"{_DMI}/bios_date"),
+    )
     running = f"{version} ({date})" if version and date else version or date
     if running:
-        yield Device(kind="bios", name=files.line(f"{_DMI}/bios_vendor"), running=running)
+        yield Device(
+            kind="bios", name=files.read_sanitized_line(f"{_DMI}/bios_vendor"), running=running
+        )
 
 
 def _read_microcode_version(files: _TolerantFileReader) -> Iterator[Device]:
-    revisions = parse_microcode_revisions(files.text("/proc/cpuinfo"))
+    revisions = parse_microcode_revisions(files.read_text_or_empty("/proc/cpuinfo"))
     if revisions:
         yield Device(kind="microcode", name="CPU", running=", ".join(revisions))
 
 
 def _read_disk_and_infiniband_firmware(files: _TolerantFileReader) -> Iterator[Device]:
     for kind, folder, device, file in _LISTED:
-        for name in files.names(folder):
-            running = files.line(f"{folder}/{name}{device}/{file}")
+        for name in files.list_folder(folder):
+            running = files.read_sanitized_line(f"{folder}/{name}{device}/{file}")
             if running:
-                model = files.line(f"{folder}/{name}{device}/model")
+                model = files.read_sanitized_line(f"{folder}/{name}{device}/model")
                 shown = f"{name} ({model})" if model else name
                 yield Device(kind=kind, name=shown, running=running)
 
 
 def _read_amdgpu_firmware(files: _TolerantFileReader) -> Iterator[Device]:
-    cards = (name for name in files.names("/sys/class/drm") if _CARD.fullmatch(name))
+    cards = (name for name in files.list_folder("/sys/class/drm") if _CARD.fullmatch(name))
     for card in cards:
         device = f"/sys/class/drm/{card}/device"
-        parts = {"vbios": files.line(f"{device}/vbios_version")}
-        for file in files.names(f"{device}/fw_version"):
+        parts = {"vbios": files.read_sanitized_line(f"{device}/vbios_version")}
+        for file in files.list_folder(f"{device}/fw_version"):
             name = file.removesuffix("_fw_version")
-            parts[name] = files.line(f"{device}/fw_version/{file}")
+            parts[name] = files.read_sanitized_line(f"{device}/fw_version/{file}")
         for part, running in parts.items():
             if not _NO_VERSION.fullmatch(running):
                 yield Device(kind="gpu", name=f"{card} {part}", running=running)
 
 
 def _read_nvidia_firmware(files: _TolerantFileReader) -> Iterator[Device]:
-    for bus in files.names(_NVIDIA):
-        information = parse_nvidia_gpu_information(files.text(f"{_NVIDIA}/{bus}/information"))
+    for bus in files.list_folder(_NVIDIA):
+        information = parse_nvidia_gpu_information(
+            files.read_text_or_empty(f"{_NVIDIA}/{bus}/information")
+        )
         for part in ("Video BIOS", "GPU Firmware"):
             if part in information:
                 words = (bus, information.get("Model", ""), part)

@@ -31,20 +31,22 @@ def read_devlink_firmware_versions(
     request = struct.pack("=BBHHH", _GET_FAMILY, 1, 0, 4 + len(name), _FAMILY_NAME) + name
     try:
         answer = b"".join(netlink.request_with_ack(exchange, _CONTROLLER, request)[:1])
-        (family,) = netlink.unpack(
+        (family,) = netlink.unpack_leading_integers(
             "=H", netlink.parse_attributes(answer, _HEADER).get(_FAMILY_ID, b"")
         )
         found = netlink.request_with_ack(
             exchange, family, struct.pack("=BBH", _GET_INFO, 1, 0), flags=_DUMP
         )
-        return tuple(device for body in found for device in _parse_device_versions(body)), ()
+        return tuple(
+            device for body in found for device in _parse_device_firmware_versions(body)
+        ), ()
     except FileNotFoundError:
         return (), ()
     except OSError as error:
         return (), (f"devlink: {error.strerror or error}",)
 
 
-def _parse_device_versions(body: bytes) -> Iterator[Device]:
+def _parse_device_firmware_versions(body: bytes) -> Iterator[Device]:
     """Yield each running version of a device, with the stored version if that differs."""
     attributes = list(_iter_attributes(body))
     single = dict(attributes)
@@ -69,7 +71,7 @@ def _iter_attributes(body: bytes) -> Iterator[tuple[int, bytes]]:
     """Yield type and value of each attribute: a device has one for each version."""
     at = _HEADER
     while at < len(body):
-        length, kind = netlink.unpack("=HH", body[at:])
+        length, kind = netlink.unpack_leading_integers("=HH", body[at:])
         if not 4 <= length <= len(body) - at:  # noqa: PLR2004  the header's own length
             raise netlink.make_truncated_reply_error()
         yield kind & 0x3FFF, body[at + 4 : at + length]

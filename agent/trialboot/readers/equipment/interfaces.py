@@ -72,7 +72,9 @@ def read_interfaces(
     try:
         ipv4, ipv6 = "/proc/net/route", "/proc/net/ipv6_route"
         routes6 = host.read_text(ipv6) if host.exists(ipv6) else ""  # gone with ipv6.disable=1
-        needed = _with_lower_links(host, parse_default_route_links(host.read_text(ipv4), routes6))
+        needed = _expand_with_underlying_links(
+            host, parse_default_route_links(host.read_text(ipv4), routes6)
+        )
         folder = host.path(_FOLDER)
         # bonding_masters is a file among the folders.
         names = sorted(path.name for path in folder.iterdir() if path.is_dir())
@@ -127,7 +129,7 @@ def _symlink_target_name(link: Path) -> str:
         return ""
 
 
-def _with_lower_links(host: Host, links: Iterable[str]) -> set[str]:
+def _expand_with_underlying_links(host: Host, links: Iterable[str]) -> set[str]:
     """Return the links and all links that they are built on (`lower_NAME` in their folders)."""
     needed: set[str] = set()
     waiting = sorted(links)

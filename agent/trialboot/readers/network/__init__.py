@@ -29,10 +29,10 @@ from trialboot.host.rtnetlink import AddressEntry, LinkEntry, NeighbourEntry
 from trialboot.readers.network.routes import (
     Hop,
     Names,
-    dump_next_hops,
+    dump_nexthop_objects,
     dump_routes,
     dump_rules,
-    parse_next_hops,
+    parse_nexthop_objects,
     parse_route,
     parse_rule,
 )
@@ -72,7 +72,7 @@ def read_network(
     found = _parse_netlink_dump(
         "routes", routes, names, partial(parse_route, objects=_make_nexthop_lookup(host, exchange))
     )
-    gateways = _parse_netlink_dump("neighbours", neighbours, names, _convert_neighbour_to_gateway)
+    gateways = _parse_netlink_dump("neighbours", neighbours, names, _gateway_from_neighbour_entry)
     if isinstance(found, Unknown):
         gateways = found
     elif not isinstance(gateways, Unknown):  # other neighbours were asked, too
@@ -81,23 +81,21 @@ def read_network(
     mac_origin = partial(_read_mac_origin, os.fsencode(host.path("/sys/class/net")))
     return Network(
         links=_parse_netlink_dump(
-            "links", links, names, partial(_convert_link, mac_origin=mac_origin)
+            "links", links, names, partial(_link_from_netlink_entry, mac_origin=mac_origin)
         ),
-        addresses=_parse_netlink_dump("addresses", addresses, names, _convert_address),
+        addresses=_parse_netlink_dump("addresses", addresses, names, _address_from_netlink_entry),
         routes=found,
         rules=_parse_netlink_dump("rules", rules, {}, parse_rule),
-        neighbours=_parse_netlink_dump(
-            "neighbours", neighbours, names, _convert_permanent_neighbour
-        ),
+        neighbours=_parse_netlink_dump("neighbours", neighbours, names, _neighbour_if_permanent),
         tunnels=_parse_netlink_dump(
-            "forwarding tables", tunnel_ends, names, _convert_permanent_tunnel_peer
+            "forwarding tables", tunnel_ends, names, _tunnel_peer_if_permanent
         ),
         gateways=gateways,
         attachments=attachments,
     )
 
 
-def _convert_link(
+def _link_from_netlink_entry(
     entry: LinkEntry, names: Names, mac_origin: Callable[[bytes], str]
 ) -> Iterable[Link]:
     yield Link(
@@ -115,33 +113,33 @@ def _convert_link(
     )
 
 
-def _convert_address(entry: AddressEntry, names: Names) -> Iterable[Address]:
+def _address_from_netlink_entry(entry: AddressEntry, names: Names) -> Iterable[Address]:
     """Yield the address, unless its link went away."""
     if entry.link in names:
         link, deprecated = names[entry.link], entry.deprecated
         yield Address(link=link, address=entry.address, scope=entry.scope, deprecated=deprecated)
 
 
-def _convert_permanent_neighbour(entry: NeighbourEntry, names: Names) -> Iterable[Neighbour]:
+def _neighbour_if_permanent(entry: NeighbourEntry, names: Names) -> Iterable[Neighbour]:
     """Yield the neighbour if it is permanent."""
     if entry.state & _PERMANENT and entry.link in names:
         yield Neighbour(link=names[entry.link], address=entry.address, mac=entry.mac)
 
 
-def _convert_permanent_tunnel_peer(entry: NeighbourEntry, names: Names) -> Iterable[Tunnel]:
+def _tunnel_peer_if_permanent(entry: NeighbourEntry, names: Names) -> Iterable[Tunnel]:
     """Yield the other end of a tunnel if it is permanent."""
     if entry.state & _PERMANENT and entry.link in names:
         yield Tunnel(link=names[entry.link], address=entry.address)
 
 
-def _convert_neighbour_to_gateway(entry: NeighbourEntry, names: Names) -> Iterable[Gateway]:
+def _gateway_from_neighbour_entry(entry: NeighbourEntry, names: Names) -> Iterable[Gateway]:
     """Yield the neighbour if it was asked for its MAC."""
     if entry.state & (_ANSWERED | _SILENT) and entry.link in names:
         answers = bool(entry.state & _ANSWERED)
         yield Gateway(link=names[entry.link], address=entry.address, answers=answers)
 
 
-def trigger_gateway_resolution(
+def trigger_gateway_mac_resolution(
     network: Network, *, exchange: netlink.Netlink = netlink.send_and_receive
 ) -> None:
     """Ask default gateways for their MAC, as the first packet through them would.
@@ -215,6 +213,6 @@ def _make_nexthop_lookup(host: Host, exchange: netlink.Netlink) -> Callable[[int
 
     @cache
     def read_next_hops() -> Mapping[int, list[Hop]]:
-        return parse_next_hops(dump_next_hops(exchange, host.sleep))
+        return parse_nexthop_objects(dump_nexthop_objects(exchange, host.sleep))
 
     return lambda number: read_next_hops().get(number, [])

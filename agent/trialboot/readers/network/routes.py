@@ -82,7 +82,9 @@ def dump_rules(exchange: netlink.Netlink, sleep: Callable[[float], None]) -> tup
     return netlink.request_dump(exchange, _GET_RULE, bytes(12), sleep)
 
 
-def dump_next_hops(exchange: netlink.Netlink, sleep: Callable[[float], None]) -> tuple[bytes, ...]:
+def dump_nexthop_objects(
+    exchange: netlink.Netlink, sleep: Callable[[float], None]
+) -> tuple[bytes, ...]:
     """Return all RTM_NEWNEXTHOP messages."""
     return netlink.request_dump(exchange, _GET_NEXT_HOP, bytes(8), sleep)
 
@@ -96,7 +98,9 @@ def parse_route(
     away are left out. `objects` returns the hops of a nexthop object: the kernel may show no more
     than its number (net.ipv4.nexthop_compat_mode=0).
     """
-    family, length, source, tos, table, protocol, kind, flags = netlink.unpack("=BBBBBBxBI", body)
+    family, length, source, tos, table, protocol, kind, flags = netlink.unpack_leading_integers(
+        "=BBBBBBxBI", body
+    )
     if family not in netlink.FAMILIES or flags & _CLONED:
         return ()
     attributes = netlink.parse_attributes(body, 12)
@@ -108,7 +112,9 @@ def parse_route(
     destination = _format_cidr(family, attributes.get(RTA_DST, b""), length) or "default"
     origin = _format_cidr(family, attributes.pop(RTA_SRC, b""), source)
     shared = (*([f"tos {tos:#x}"] if tos else []), *([f"from {origin}"] if origin else []))
-    (lifetime,) = netlink.unpack("=8xi", attributes.get(RTA_CACHEINFO, _NO_CACHE_INFO))
+    (lifetime,) = netlink.unpack_leading_integers(
+        "=8xi", attributes.get(RTA_CACHEINFO, _NO_CACHE_INFO)
+    )
     return tuple(
         Route(
             family=family,
@@ -135,7 +141,7 @@ def _format_other_route_attributes(attributes: netlink.Attributes) -> tuple[str,
             mtu = netlink.decode_u32_attribute(netlink.parse_attributes(value), RTAX_MTU)
             words += [f"mtu {mtu}"] if mtu else []
         elif kind == RTA_ENCAP_TYPE:
-            (number,) = netlink.unpack("=H", value)
+            (number,) = netlink.unpack_leading_integers("=H", value)
             settings = attributes.get(RTA_ENCAP, b"").hex() if number in _WITHOUT_IDS else ""
             words.append(f"encap {_ENCAPSULATIONS.get(number, number)} {settings}".rstrip())
         else:
@@ -145,7 +151,9 @@ def _format_other_route_attributes(attributes: netlink.Attributes) -> tuple[str,
 
 def parse_rule(body: bytes, _names: Names) -> tuple[Rule, ...]:
     """Parse one RTM_NEWRULE message; empty for a rule of multicast routing."""
-    family, to_length, from_length, tos, table, action, flags = netlink.unpack("=BBBBBxxBI", body)
+    family, to_length, from_length, tos, table, action, flags = netlink.unpack_leading_integers(
+        "=BBBBBxxBI", body
+    )
     if family not in netlink.FAMILIES:
         return ()
     attributes = netlink.parse_attributes(body, 12)
@@ -180,7 +188,9 @@ def _format_other_rule_attributes(attributes: netlink.Attributes) -> tuple[str, 
             words.append(f"oif {netlink.decode_c_string(value)}")
         elif kind in _RULE_EXTRAS:
             name, layout = _RULE_EXTRAS[kind]
-            words.append(f"{name} {'-'.join(map(str, netlink.unpack(layout, value)))}")
+            words.append(
+                f"{name} {'-'.join(map(str, netlink.unpack_leading_integers(layout, value)))}"
+            )
         else:
             words.append(f"attribute {kind} {value.hex()}")
     return tuple(word for word in words if word not in _UNSET)
@@ -201,7 +211,7 @@ def _parse_multipath_hops(chain: bytes) -> list[Hop]:
     """Split RTA_MULTIPATH: struct rtnexthop (length, flags, hops, ifindex), then attributes."""
     hops = []
     while chain:
-        length, index = netlink.unpack("=HxxI", chain)
+        length, index = netlink.unpack_leading_integers("=HxxI", chain)
         if not _HOP <= length <= len(chain):
             raise netlink.make_truncated_reply_error()
         hops.append((index, netlink.parse_attributes(chain[:length], _HOP)))
@@ -209,12 +219,12 @@ def _parse_multipath_hops(chain: bytes) -> list[Hop]:
     return hops
 
 
-def parse_next_hops(bodies: Iterable[bytes]) -> Mapping[int, list[Hop]]:
+def parse_nexthop_objects(bodies: Iterable[bytes]) -> Mapping[int, list[Hop]]:
     """Parse RTM_NEWNEXTHOP messages into the hops of each object, those of groups included."""
     hops: dict[int, list[Hop]] = {}
     groups: dict[int, bytes] = {}
     for body in bodies:
-        (family,) = netlink.unpack("=B", body)
+        (family,) = netlink.unpack_leading_integers("=B", body)
         attributes = netlink.parse_attributes(body, 8)
         number = netlink.decode_u32_attribute(attributes, NHA_ID)
         if NHA_GROUP in attributes:
@@ -226,7 +236,10 @@ def parse_next_hops(bodies: Iterable[bytes]) -> Mapping[int, list[Hop]]:
             hop[RTA_VIA] = struct.pack("=H", family) + attributes[NHA_GATEWAY]
         hops[number] = [(netlink.decode_u32_attribute(attributes, NHA_OIF), hop)]
     for number, members in groups.items():  # struct nexthop_grp: id, weight
-        ids = [netlink.unpack("=I", members[at : at + 8])[0] for at in range(0, len(members), 8)]
+        ids = [
+            netlink.unpack_leading_integers("=I", members[at : at + 8])[0]
+            for at in range(0, len(members), 8)
+        ]
         hops[number] = [hop for one in ids for hop in hops.get(one, [])]
     return hops
 
@@ -236,7 +249,7 @@ def _hop_gateway_address(family: int, hop: netlink.Attributes) -> str:
         return netlink.decode_ip_address(family, hop[RTA_GATEWAY])
     if RTA_VIA not in hop:  # a gateway of the other family
         return ""
-    (other,) = netlink.unpack("=H", hop[RTA_VIA])
+    (other,) = netlink.unpack_leading_integers("=H", hop[RTA_VIA])
     return netlink.decode_ip_address(other, hop[RTA_VIA][2:])
 
 

@@ -13,9 +13,9 @@ from trialboot.core.loaders.menu import Menu
 from trialboot.core.words import short_fingerprint
 from trialboot.host.door import Host
 from trialboot.host.files import (
+    read_with_one_retry,
     remove_folder_if_empty,
     reraise_oserror_as,
-    retry_read_once_on_oserror,
     sync_folder,
 )
 from trialboot.host.hashes import Cache, file_sha256
@@ -29,12 +29,12 @@ from trialboot.writers.vault.layout import (
     copy_files,
     draft_path,
     host_overwrites_initrds_in_place,
-    initrd_names,
+    kept_initrd_names,
+    kept_modules_folder,
     link_or_copy_tree,
-    modules_folder,
     sync_file_system,
 )
-from trialboot.writers.vault.linked_modules import resolve_links_in_draft
+from trialboot.writers.vault.linked_modules import replace_module_symlinks_in_draft
 from trialboot.writers.vault.manifest import KeptBootSet
 from trialboot.writers.vault.module_trees import (
     copy_restored_modules_marker,
@@ -67,7 +67,7 @@ class BootSetSources:
     """The folder of its kernel release in /lib/modules."""
 
 
-def keep_boot_set(
+def store_boot_set_in_vault(
     host: Host, boot_set: BootSet, sources: BootSetSources, cache: Cache | None = None
 ) -> None:
     """Keep a boot set. If it is kept already, verify it, and replace it only if it is damaged.
@@ -82,7 +82,7 @@ def keep_boot_set(
             copy_hard_linked_initrds(host, fingerprint)
             return
     try:
-        _assemble_boot_set(host, boot_set, sources, {} if cache is None else cache)
+        _assemble_boot_set_in_vault(host, boot_set, sources, {} if cache is None else cache)
     except OSError as error:
         why = f"{error.filename or kept_boot_sets_dir(host)}: {error.strerror}"
         raise VaultError(
@@ -106,7 +106,7 @@ def verify_kept_boot_set(host: Host, fingerprint: Fingerprint) -> None:
         )
     folders = kept_boot_files_folder(host, fingerprint), kept_trees_folder(host, fingerprint)
     with reraise_oserror_as(VaultError):
-        retry_read_once_on_oserror(lambda: verify_hashes(*folders, kept_set, {}))
+        read_with_one_retry(lambda: verify_hashes(*folders, kept_set, {}))
         if why := fips.why_fips_boot_would_halt(host, kept_set):
             raise VaultError(why)
 
@@ -124,7 +124,7 @@ def list_kept_fingerprints(host: Host) -> tuple[Fingerprint, ...]:
     return tuple(sorted(Fingerprint(name) for name in names if not name.startswith(".")))
 
 
-def list_all_fingerprints(host: Host) -> tuple[Fingerprint, ...]:
+def list_fingerprints_with_any_files(host: Host) -> tuple[Fingerprint, ...]:
     """Return the fingerprints of all boot sets that have any files in the vault.
 
     A power cut while a boot set is stored or deleted can leave its trees behind.
@@ -167,7 +167,7 @@ def _is_used_by_known_good_entry(host: Host, fingerprint: Fingerprint) -> bool:
     return isinstance(menu, Menu) and menu.known_good == fingerprint
 
 
-def _assemble_boot_set(
+def _assemble_boot_set_in_vault(
     host: Host, boot_set: BootSet, sources: BootSetSources, cache: Cache
 ) -> None:
     """Keep a boot set: create drafts of its folders, check them, and rename them into place."""
@@ -184,15 +184,19 @@ def _assemble_boot_set(
         link_or_copy_tree(host, host.path(sources.firmware), tree / "firmware", cache)
     module_files = ""
     if sources.modules:
-        modules_folder(host, boot_set)  # raises if the release is not a valid folder name
+        kept_modules_folder(host, boot_set)  # raises if the release is not a valid folder name
         modules = tree / "modules" / boot_set.release
         link_or_copy_tree(host, host.path(sources.modules), modules, cache)
-        module_files = resolve_links_in_draft(host, boot_set, sources.modules, modules, cache)
+        module_files = replace_module_symlinks_in_draft(
+            host, boot_set, sources.modules, modules, cache
+        )
     earlier = read_manifest(host, boot_set.fingerprint)
     hmac = "" if isinstance(earlier, Unknown) else earlier.hmac
     kept_set = KeptBootSet(
         boot_set=boot_set,
-        initrds=tuple(file_sha256(boot / name) for name in initrd_names(len(sources.initrds))),
+        initrds=tuple(
+            file_sha256(boot / name) for name in kept_initrd_names(len(sources.initrds))
+        ),
         second=write_second_initrd(host, boot) if sources.firmware or sources.modules else "",
         firmware=bool(sources.firmware),
         modules=boot_set.release if sources.modules else "",
@@ -210,7 +214,7 @@ def _assemble_boot_set(
 def _link_or_copy_boot_files(
     host: Host, sources: BootSetSources, boot: Path, cache: Cache
 ) -> None:
-    names = (KERNEL, *initrd_names(len(sources.initrds)))
+    names = (KERNEL, *kept_initrd_names(len(sources.initrds)))
     files = [*zip((sources.kernel, *sources.initrds), names, strict=True)]
     files += [(sources.devicetree, DEVICETREE)] if sources.devicetree else []
     # /boot/vmlinuz may be a symbolic link: the file itself is kept.
@@ -268,7 +272,7 @@ def _delete_drafts(host: Host) -> None:
     """Delete what an interrupted change of the vault left, but not the only copy of a tree.
 
     A draft that cannot be deleted is left, and blocks nothing. An empty vault is deleted too:
-    `keep_boot_set` creates its folders again.
+    `store_boot_set_in_vault` creates its folders again.
     """
     for damaged in host.path(KEPT_FIRMWARE).glob(f".*{_DAMAGED}"):
         final = damaged.with_name(damaged.name[1 : -len(_DAMAGED)])

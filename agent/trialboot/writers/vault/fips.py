@@ -10,7 +10,12 @@ from trialboot.core.sha256 import sha256
 from trialboot.core.words import short_fingerprint
 from trialboot.host.door import Host
 from trialboot.host.hashes import file_sha256
-from trialboot.loaders.fips import find_hmac_files, missing_hmac_message, needs_hmac, read_hmac
+from trialboot.loaders.fips import (
+    find_hmac_files,
+    missing_hmac_message,
+    needs_hmac,
+    read_hmac_file_for_kernel_name,
+)
 from trialboot.writers.vault.layout import HMAC, KERNEL, kept_modules_path
 from trialboot.writers.vault.manifest import KeptBootSet
 
@@ -28,7 +33,7 @@ def write_hmac_file(
     files = _find_hmac_files(host, boot_set, *sources)
     if not earlier and not needs_hmac(host, boot_set.command_line, files):
         return ""
-    for content in filter(None, (read_hmac(file, KERNEL) for file in files)):
+    for content in filter(None, (read_hmac_file_for_kernel_name(file, KERNEL) for file in files)):
         if earlier in {"", sha256(content)}:
             (boot / HMAC).write_bytes(content)
             return sha256(content)

@@ -10,7 +10,7 @@ from typing import Final
 
 from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.errors import VaultError
-from trialboot.host.c_library import LIBC, raise_on_errno
+from trialboot.host.c_library import LIBC, check_libc_result
 from trialboot.host.door import Host
 from trialboot.host.files import open_fd
 from trialboot.host.hashes import Cache
@@ -34,7 +34,7 @@ def kept_modules_path(boot_set: BootSet) -> str:
     return f"{KEPT_FIRMWARE}/{boot_set.fingerprint}/modules/{boot_set.release}"
 
 
-def modules_folder(host: Host, boot_set: BootSet) -> Path:
+def kept_modules_folder(host: Host, boot_set: BootSet) -> Path:
     """Return the folder of the kept module tree.
 
     Raises `VaultError` if the release, which comes from a kernel image, is not a valid folder
@@ -45,7 +45,7 @@ def modules_folder(host: Host, boot_set: BootSet) -> Path:
     return host.path(kept_modules_path(boot_set))
 
 
-def initrd_names(count: int) -> tuple[str, ...]:
+def kept_initrd_names(count: int) -> tuple[str, ...]:
     """Return the names of the kept initrds of a boot set that has `count` of them."""
     if count == 1:
         return ("initrd.img",)
@@ -93,4 +93,4 @@ def copy_files(host: Host, place: str, pairs: list[tuple[Path, Path]]) -> None:
 def sync_file_system(folder: Path) -> None:
     """Flush only the file system of a folder: sync(2) would wait for a dead NFS server."""
     with open_fd(folder, os.O_DIRECTORY) as descriptor:
-        raise_on_errno(LIBC.syncfs(descriptor), str(folder))
+        check_libc_result(LIBC.syncfs(descriptor), str(folder))

@@ -21,14 +21,14 @@ from trialboot.host.module_links import find_external_module_links, resolve_exte
 from trialboot.host.trees import hard_link_file
 from trialboot.loaders.menu_files import KEPT_FIRMWARE
 from trialboot.writers.vault import manifest
-from trialboot.writers.vault.layout import copy_files, modules_folder, sync_file_system
+from trialboot.writers.vault.layout import copy_files, kept_modules_folder, sync_file_system
 from trialboot.writers.vault.parts import kept_boot_files_folder, read_manifest
 
 _STAGED: Final = ".linked-module"
 """The temporary name of a module. It is next to the kept tree, so that it is never part of it."""
 
 
-def module_tree_identity(
+def compute_module_tree_identity(
     host: Host, kept: Iterable[Fingerprint], release: str, tree: Tree, whole: Tree
 ) -> str:
     """Return the identity of a host's module tree, under the name by which it may be kept.
@@ -48,10 +48,12 @@ def module_tree_identity(
     return by_text if is_kept else identity
 
 
-def matches_boot_set_modules(host: Host, boot_set: BootSet, folder: str, cache: Cache) -> bool:
+def folder_matches_boot_set_modules(
+    host: Host, boot_set: BootSet, folder: str, cache: Cache
+) -> bool:
     """Return whether a folder has the modules of a boot set. Raises `OSError`."""
     tree = hash_tree(host.path(folder), cache=cache, endings=MODULE_ENDINGS)
-    added = _read_manifest_modules_identity(host, boot_set)
+    added = _read_modules_hash_from_manifest(host, boot_set)
     if hash_file_tree(resolve_external_module_links(host, folder, tree, cache)) in {
         boot_set.modules,
         added,
@@ -67,13 +69,13 @@ def why_kept_modules_damaged(host: Host, boot_set: BootSet, kept: Tree) -> str:
     if bare:
         return f"the kept {bare} is only a link to a module of another kernel"
     identity = hash_file_tree(kept)
-    is_whole = identity == boot_set.modules or identity == _read_manifest_modules_identity(
+    is_whole = identity == boot_set.modules or identity == _read_modules_hash_from_manifest(
         host, boot_set
     )
     return "" if is_whole else "the kept modules have changed since they were kept"
 
 
-def resolve_links_in_draft(
+def replace_module_symlinks_in_draft(
     host: Host, boot_set: BootSet, source: str, draft: Path, cache: Cache
 ) -> str:
     """Replace the links in a draft of the module tree `source` by their modules.
@@ -86,7 +88,7 @@ def resolve_links_in_draft(
     _replace_symlinks_with_modules(
         host, draft, find_external_module_links(host, source, tree), cache
     )
-    added = _read_manifest_modules_identity(host, boot_set)
+    added = _read_modules_hash_from_manifest(host, boot_set)
     return (
         added
         if hash_file_tree(resolve_external_module_links(host, source, tree, cache)) == added
@@ -94,9 +96,9 @@ def resolve_links_in_draft(
     )
 
 
-def keep_symlinked_modules(host: Host, boot_set: BootSet, cache: Cache) -> None:
+def add_symlinked_modules_to_vault(host: Host, boot_set: BootSet, cache: Cache) -> None:
     """Add to a kept boot set the modules to which it has only links. Raises `VaultError`."""
-    folder, used = modules_folder(host, boot_set), f"{MODULES}/{boot_set.release}"
+    folder, used = kept_modules_folder(host, boot_set), f"{MODULES}/{boot_set.release}"
     kept = read_manifest(host, boot_set.fingerprint)
     if isinstance(kept, Unknown) or not folder.is_dir():
         return
@@ -113,7 +115,7 @@ def keep_symlinked_modules(host: Host, boot_set: BootSet, cache: Cache) -> None:
         sync_file_system(folder)
 
 
-def _read_manifest_modules_identity(host: Host, boot_set: BootSet) -> str:
+def _read_modules_hash_from_manifest(host: Host, boot_set: BootSet) -> str:
     kept = read_manifest(host, boot_set.fingerprint)
     return "" if isinstance(kept, Unknown) else kept.module_files
 

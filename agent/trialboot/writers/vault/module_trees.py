@@ -22,12 +22,12 @@ from trialboot.loaders.menu_files import KEPT_FIRMWARE, menu_path_to_host_path, 
 from trialboot.writers.vault.layout import (
     copy_files,
     draft_path,
+    kept_modules_folder,
     link_or_copy_tree,
-    modules_folder,
     remove_folder,
     sync_file_system,
 )
-from trialboot.writers.vault.linked_modules import matches_boot_set_modules
+from trialboot.writers.vault.linked_modules import folder_matches_boot_set_modules
 from trialboot.writers.vault.parts import kept_trees_folder
 
 _INDEX: Final = "modules.dep"
@@ -54,7 +54,7 @@ def list_missing_module_files(
     somebody may have removed one that was built for it (DKMS). `names` are the files of the kept
     tree, if the caller has read them. Raises `VaultError`.
     """
-    kept, used = modules_folder(host, boot_set), host.path(f"{MODULES}/{boot_set.release}")
+    kept, used = kept_modules_folder(host, boot_set), host.path(f"{MODULES}/{boot_set.release}")
     with reraise_oserror_as(VaultError):
         if names is None:
             names = list_tree_files(kept) if kept.is_dir() else (_INDEX,)
@@ -102,7 +102,7 @@ def _list_missing_files(used: Path, names: Iterable[str]) -> list[str]:
     return missing
 
 
-def restore_modules(host: Host, boot_set: BootSet, cache: Cache | None = None) -> str:
+def restore_missing_modules(host: Host, boot_set: BootSet, cache: Cache | None = None) -> str:
     """Restore the missing files of the module tree in use, and never replace one that exists.
 
     Returns a sentence that says what was restored, or an empty text if nothing was missing.
@@ -113,7 +113,7 @@ def restore_modules(host: Host, boot_set: BootSet, cache: Cache | None = None) -
     missing = list_missing_module_files(host, boot_set)
     if not missing:
         return ""
-    if not modules_folder(host, boot_set).is_dir():
+    if not kept_modules_folder(host, boot_set).is_dir():
         raise VaultError(
             f"{MODULES}/{boot_set.release} is incomplete, and "
             f"{short_fingerprint(boot_set.fingerprint)} was "
@@ -123,19 +123,19 @@ def restore_modules(host: Host, boot_set: BootSet, cache: Cache | None = None) -
         with reraise_oserror_as(VaultError):
             (kept_trees_folder(host, boot_set.fingerprint) / _RESTORED).touch()
             if host.path(f"{MODULES}/{boot_set.release}").exists():
-                return _restore_missing_module_files(host, boot_set, missing, hashes)
+                return _restore_individual_module_files(host, boot_set, missing, hashes)
             return _restore_whole_module_tree(host, boot_set, hashes)
     except HostError as error:
         raise VaultError(str(error)) from error
 
 
 def _restore_whole_module_tree(host: Host, boot_set: BootSet, cache: Cache) -> str:
-    kept, used = modules_folder(host, boot_set), host.path(f"{MODULES}/{boot_set.release}")
+    kept, used = kept_modules_folder(host, boot_set), host.path(f"{MODULES}/{boot_set.release}")
     draft = draft_path(used)
     remove_folder(draft)
     try:
         link_or_copy_tree(host, kept, draft, cache)
-        if not matches_boot_set_modules(host, boot_set, f"{MODULES}/{draft.name}", cache):
+        if not folder_matches_boot_set_modules(host, boot_set, f"{MODULES}/{draft.name}", cache):
             label = short_fingerprint(boot_set.fingerprint)
             raise VaultError(f"the kept module tree is not what {label} holds")
         sync_file_system(draft)
@@ -147,10 +147,10 @@ def _restore_whole_module_tree(host: Host, boot_set: BootSet, cache: Cache) -> s
     return f"{MODULES}/{boot_set.release} was gone and is put back: {count} modules"
 
 
-def _restore_missing_module_files(
+def _restore_individual_module_files(
     host: Host, boot_set: BootSet, missing: tuple[str, ...], cache: Cache
 ) -> str:
-    kept, used = modules_folder(host, boot_set), host.path(f"{MODULES}/{boot_set.release}")
+    kept, used = kept_modules_folder(host, boot_set), host.path(f"{MODULES}/{boot_set.release}")
     refused = [name for name in missing if not _try_hard_link_file(kept, used, name, cache)]
     # Copy to drafts: existing files are never replaced, so a truncated copy would stay for good.
     copy_files(host, MODULES, [(kept / name, draft_path(used / name)) for name in refused])
@@ -162,7 +162,7 @@ def _restore_missing_module_files(
         host.run(["depmod", boot_set.release], timeout=_DEPMOD_SECONDS)
     sync_file_system(used)
     summary = f"{len(missing)} files were gone from {MODULES}/{boot_set.release} and are put back"
-    if matches_boot_set_modules(host, boot_set, f"{MODULES}/{boot_set.release}", cache):
+    if folder_matches_boot_set_modules(host, boot_set, f"{MODULES}/{boot_set.release}", cache):
         return summary
     label = short_fingerprint(boot_set.fingerprint)
     return f"{summary}; others there are not those of {label} and were left alone"

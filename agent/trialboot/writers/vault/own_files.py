@@ -18,24 +18,24 @@ from trialboot.loaders.menu_files import kept_boot_sets_dir
 from trialboot.writers.vault.layout import (
     draft_path,
     host_overwrites_initrds_in_place,
-    initrd_names,
+    kept_initrd_names,
 )
 from trialboot.writers.vault.parts import kept_boot_files_folder, read_manifest
 from trialboot.writers.vault.room import check_free_space
 
 
-def hard_linked_initrds(host: Host, fingerprint: Fingerprint) -> tuple[Path, ...]:
+def find_hard_linked_initrds(host: Host, fingerprint: Fingerprint) -> tuple[Path, ...]:
     """Return the kept initrds that dracut could overwrite, because they have another hard link."""
-    return tuple(path for path, _ in _linked_initrds_with_hashes(host, fingerprint))
+    return tuple(path for path, _ in _hard_linked_initrds_with_hashes(host, fingerprint))
 
 
 def copy_hard_linked_initrds(host: Host, fingerprint: Fingerprint) -> None:
-    """Replace the initrds of `hard_linked_initrds` by copies.
+    """Replace the initrds of `find_hard_linked_initrds` by copies.
 
     One that has changed since it was kept stays as it is. Raises `VaultError`, `VaultRoomError`.
     """
     with reraise_oserror_as(VaultError):
-        shared = _linked_initrds_with_hashes(host, fingerprint)
+        shared = _hard_linked_initrds_with_hashes(host, fingerprint)
         for path, _ in shared:  # after a power cut, package-hook's draft wastes a copy's space
             path.with_name(f".{path.name}.package-hook").unlink(missing_ok=True)
         if shared:
@@ -46,13 +46,15 @@ def copy_hard_linked_initrds(host: Host, fingerprint: Fingerprint) -> None:
             _replace_by_copy(path, sha256, fingerprint)
 
 
-def _linked_initrds_with_hashes(host: Host, fingerprint: Fingerprint) -> list[tuple[Path, str]]:
-    """Return the paths of `hard_linked_initrds`, each with its SHA-256."""
+def _hard_linked_initrds_with_hashes(
+    host: Host, fingerprint: Fingerprint
+) -> list[tuple[Path, str]]:
+    """Return the paths of `find_hard_linked_initrds`, each with its SHA-256."""
     manifest = read_manifest(host, fingerprint)
     if isinstance(manifest, Unknown) or not host_overwrites_initrds_in_place(host):
         return []
     folder = kept_boot_files_folder(host, fingerprint)
-    paths = [folder / name for name in initrd_names(len(manifest.initrds))]
+    paths = [folder / name for name in kept_initrd_names(len(manifest.initrds))]
     pairs = zip(paths, manifest.initrds, strict=True)
     return [(path, sha256) for path, sha256 in pairs if path.exists() and path.stat().st_nlink > 1]
 

@@ -11,7 +11,7 @@ from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.core.loaders.menu import BOOT_WORD, FIRMWARE_WORD, MODULES_WORD
 from trialboot.core.words import short_fingerprint
 from trialboot.host.door import Host
-from trialboot.host.files import retry_read_once_on_oserror
+from trialboot.host.files import read_with_one_retry
 from trialboot.host.hashes import MODULE_ENDINGS, Cache, file_sha256, hash_tree
 from trialboot.loaders.menu_files import KEPT_FIRMWARE, kept_boot_sets_dir
 from trialboot.writers.vault import manifest
@@ -19,8 +19,8 @@ from trialboot.writers.vault.layout import (
     DEVICETREE,
     HMAC,
     KERNEL,
-    initrd_names,
     kept_firmware_path,
+    kept_initrd_names,
     kept_modules_path,
 )
 from trialboot.writers.vault.manifest import KeptBootSet
@@ -42,7 +42,7 @@ def kept_trees_folder(host: Host, fingerprint: Fingerprint) -> Path:
 def read_manifest(host: Host, fingerprint: Fingerprint) -> KeptBootSet | Unknown:
     """Return the manifest of a kept boot set."""
     try:
-        return retry_read_once_on_oserror(
+        return read_with_one_retry(
             lambda: manifest.read(kept_boot_files_folder(host, fingerprint))
         )
     except OSError as error:
@@ -59,7 +59,7 @@ def boot_files(host: Host, fingerprint: Fingerprint) -> KeptBoot:
     if isinstance(kept, Unknown):
         raise VaultError(kept.why)
     folder = f"{kept_boot_sets_dir(host)}/{fingerprint}"
-    names = initrd_names(len(kept.initrds))
+    names = kept_initrd_names(len(kept.initrds))
     # Only an initrd of the boot set itself runs the scripts of the second one.
     uses_second = bool(kept.second and names)
     words = {
@@ -76,7 +76,7 @@ def boot_files(host: Host, fingerprint: Fingerprint) -> KeptBoot:
     )
 
 
-def boot_file_hashes(
+def read_expected_boot_file_hashes(
     host: Host, fingerprint: Fingerprint
 ) -> tuple[tuple[str, str], ...] | Unknown:
     """Return the files of a kept boot set that the loader reads, each with its SHA-256."""
@@ -93,7 +93,7 @@ def kept_initrd_paths(host: Host, boot_set: BootSet) -> tuple[str, ...] | Unknow
     if isinstance(kept, Unknown):
         return kept
     folder = f"{kept_boot_sets_dir(host)}/{boot_set.fingerprint}"
-    return tuple(f"{folder}/{name}" for name in initrd_names(len(kept.initrds)))
+    return tuple(f"{folder}/{name}" for name in kept_initrd_names(len(kept.initrds)))
 
 
 def verify_hashes(boot: Path, tree: Path, kept: KeptBootSet, cache: Cache) -> None:
@@ -103,7 +103,7 @@ def verify_hashes(boot: Path, tree: Path, kept: KeptBootSet, cache: Cache) -> No
         if file_sha256(boot / name) != sha256:
             raise VaultError(f"{name} is not what the boot set {label} holds: it changed")
     if combine_initrd_hashes(kept.initrds) != kept.boot_set.initrd:
-        names = " + ".join(initrd_names(len(kept.initrds))) or "no initrd"
+        names = " + ".join(kept_initrd_names(len(kept.initrds))) or "no initrd"
         raise VaultError(f"{names} is not what the boot set {label} holds: it changed")
     if kept.firmware:
         firmware = hash_tree(tree / "firmware", cache=cache)
@@ -117,7 +117,7 @@ def verify_hashes(boot: Path, tree: Path, kept: KeptBootSet, cache: Cache) -> No
 
 def _expected_file_hashes(kept: KeptBootSet) -> list[tuple[str, str]]:
     """Return the names of the files below /boot, each with its SHA-256."""
-    initrds = zip(initrd_names(len(kept.initrds)), kept.initrds, strict=True)
+    initrds = zip(kept_initrd_names(len(kept.initrds)), kept.initrds, strict=True)
     second = [(SECOND, kept.second)] if kept.second else []
     devicetree = [(DEVICETREE, kept.boot_set.devicetree)] if kept.boot_set.devicetree else []
     hmac = [(HMAC, kept.hmac)] if kept.hmac else []

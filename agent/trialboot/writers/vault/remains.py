@@ -14,18 +14,18 @@ from trialboot.writers.vault.boot_sets import BootSetSources
 from trialboot.writers.vault.layout import (
     DEVICETREE,
     KERNEL,
-    initrd_names,
     kept_firmware_path,
+    kept_initrd_names,
     kept_modules_path,
 )
-from trialboot.writers.vault.linked_modules import matches_boot_set_modules
+from trialboot.writers.vault.linked_modules import folder_matches_boot_set_modules
 from trialboot.writers.vault.parts import kept_boot_files_folder, read_manifest
 
 _FIRMWARE, _MODULES = "firmware files", "module tree"
 _NO_FIRMWARE: Final = hash_file_tree(Tree(files=(), newest_change=0))
 
 
-def boot_set_sources_in_vault(host: Host, boot_set: BootSet) -> BootSetSources:
+def locate_boot_set_parts_in_vault(host: Host, boot_set: BootSet) -> BootSetSources:
     """Return where the vault has the parts of a boot set, intact or not, without its manifest."""
     folder = f"{kept_boot_sets_dir(host)}/{boot_set.fingerprint}"
     count = 0
@@ -33,7 +33,7 @@ def boot_set_sources_in_vault(host: Host, boot_set: BootSet) -> BootSetSources:
         count = len(list(kept_boot_files_folder(host, boot_set.fingerprint).glob("initrd*.img")))
     return BootSetSources(
         kernel=f"{folder}/{KERNEL}",
-        initrds=tuple(f"{folder}/{name}" for name in initrd_names(count)),
+        initrds=tuple(f"{folder}/{name}" for name in kept_initrd_names(count)),
         devicetree=f"{folder}/{DEVICETREE}" if boot_set.devicetree else "",
         firmware=kept_firmware_path(boot_set.fingerprint),
         modules=kept_modules_path(boot_set),
@@ -71,7 +71,7 @@ def find_intact_sources(
         _FIRMWARE: firmware,
         _MODULES: modules,
     }
-    never_kept = _trees_never_kept(host, boot_set)
+    never_kept = _trees_omitted_from_vault(host, boot_set)
     lost = [name for name, part in parts.items() if part is None and name not in never_kept]
     if lost:
         return Unknown(", ".join(lost))
@@ -84,7 +84,7 @@ def find_intact_sources(
     )
 
 
-def _trees_never_kept(host: Host, boot_set: BootSet) -> tuple[str, ...]:
+def _trees_omitted_from_vault(host: Host, boot_set: BootSet) -> tuple[str, ...]:
     """Return the trees that were not kept with the boot set: older versions kept fewer."""
     kept = read_manifest(host, boot_set.fingerprint)
     if isinstance(kept, Unknown):
@@ -127,6 +127,6 @@ def _is_firmware_intact(host: Host, folder: str, boot_set: BootSet, read: Cache)
 
 def _are_modules_intact(host: Host, folder: str, boot_set: BootSet, read: Cache) -> bool:
     try:
-        return bool(folder) and matches_boot_set_modules(host, boot_set, folder, read)
+        return bool(folder) and folder_matches_boot_set_modules(host, boot_set, folder, read)
     except OSError:
         return False

@@ -36,7 +36,7 @@ def check_free_space(host: Host, place: str, needed: int) -> None:
             place,
             wanted - free,
         )
-    check_size_limit(host, needed)
+    check_vault_size_limit(host, needed)
 
 
 def free_bytes(host: Host, place: str) -> int:
@@ -46,9 +46,9 @@ def free_bytes(host: Host, place: str) -> int:
     return status.f_bavail * status.f_frsize
 
 
-def check_size_limit(host: Host, needed: int) -> None:
+def check_vault_size_limit(host: Host, needed: int) -> None:
     """Check that the vault may grow by `needed` bytes. Raises `VaultRoomError`."""
-    has = vault_exclusive_bytes(host) if needed else 0
+    has = count_bytes_used_only_by_vault(host) if needed else 0
     if has + needed > MAX_BYTES:
         raise VaultRoomError(
             f"the vault may take {MAX_BYTES // MEBIBYTE} MiB: it has {_to_mib_rounded_up(has)} "
@@ -78,7 +78,7 @@ def why_no_space_for_updates(good: Path, before: Path) -> str:
     )
 
 
-def vault_exclusive_bytes(host: Host) -> int:
+def count_bytes_used_only_by_vault(host: Host) -> int:
     """Return the bytes that only the vault uses, without files that packages have, too."""
     roots = (kept_boot_sets_dir(host), KEPT_FIRMWARE)
     return _count_unshared_bytes(

@@ -19,7 +19,7 @@ from trialboot.host.files import reraise_oserror_as, write_durably
 from trialboot.host.hashes import file_sha256
 from trialboot.host.trees import list_tree_files
 from trialboot.writers.vault import manifest
-from trialboot.writers.vault.layout import initrd_names
+from trialboot.writers.vault.layout import kept_initrd_names
 from trialboot.writers.vault.parts import SECOND, kept_boot_files_folder, read_manifest
 
 INITRAMFS: Final = "/usr/lib/trialboot/initramfs"
@@ -50,7 +50,7 @@ def is_second_initrd_misaligned(host: Host, fingerprint: Fingerprint) -> bool:
     if isinstance(kept, Unknown) or not kept.second:
         return False
     folder = kept_boot_files_folder(host, fingerprint)
-    before = sum((folder / name).stat().st_size for name in initrd_names(len(kept.initrds)))
+    before = sum((folder / name).stat().st_size for name in kept_initrd_names(len(kept.initrds)))
     with (folder / SECOND).open("rb") as file:
         return before % _ALIGNMENT != 0 and file.read(len(_PLAIN)) == _PLAIN
 

@@ -5,7 +5,7 @@ import lzma
 import subprocess
 
 from tests.fakes.module_files import program
-from trialboot.core.formats.compressed import is_truncated
+from trialboot.core.formats.compressed import is_compressed_stream_truncated
 
 TEXT = bytes(range(256)) * 4000 + gzip.compress(b"x" * 1000) * 300
 
@@ -31,4 +31,6 @@ EARLY = b"early archive..." * 4
 
 def cut(content: bytes) -> bool:
     whole = EARLY + content
-    return is_truncated(lambda length, at: whole[at : at + length], len(EARLY), len(whole))
+    return is_compressed_stream_truncated(
+        lambda length, at: whole[at : at + length], len(EARLY), len(whole)
+    )

@@ -29,7 +29,7 @@ def test_ipv6_reverse_query_uses_nibble_format() -> None:
         pytest.param("1234 8580", None, id="cut short"),
     ],
 )
-def test_only_matching_response_with_answer_record_is_success(
+def test_response_succeeds_only_with_matching_id_and_answer_record(
     packet: str, error: str | None
 ) -> None:
     assert find_response_error(bytes.fromhex(packet), 0x1234) == error

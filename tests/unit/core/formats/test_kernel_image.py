@@ -61,7 +61,7 @@ def test_kernel_release_unsafe_as_directory_name_is_rejected(release: str) -> No
     )
 
 
-def test_kernel_offset_is_found_only_in_stub_without_initrd_or_cmdline() -> None:
+def test_kernel_offset_is_found_only_if_efi_stub_has_no_initrd_or_cmdline() -> None:
     assert find_kernel_offset(image_parts(osrel=b"ID=ubuntu", linux=b"kernel")) == 1536
     assert find_kernel_offset(image_parts(linux=b"kernel", initrd=b"own")) == 0
     assert find_kernel_offset(image_parts(linux=b"kernel", cmdline=b"own")) == 0

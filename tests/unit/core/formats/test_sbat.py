@@ -4,7 +4,7 @@ import pytest
 
 from tests.fakes.boot_programs import sbat, sbat_level
 from trialboot.core.formats.sbat import (
-    parse_generations,
+    parse_sbat_generations,
     parse_shim_automatic_level,
     parse_version,
     select_newer_sbat_level,
@@ -19,7 +19,7 @@ OLD, NEW = (
 
 
 def test_sbat_generations_and_package_version_are_parsed() -> None:
-    assert parse_generations(GRUB) == (("grub", 4), ("grub.debian", 4), ("grub.peimage", 2))
+    assert parse_sbat_generations(GRUB) == (("grub", 4), ("grub.debian", 4), ("grub.peimage", 2))
     assert parse_version(GRUB) == "2.06-3~deb11u6"
 
 
@@ -31,7 +31,7 @@ def test_upstream_version_is_used_without_distribution_entry() -> None:
     "text", ["", "sbat,1,x,sbat,1,u\n", "grub\n", "grub,x\n,1\n", "\0grub,4", "\x1b,4"]
 )
 def test_empty_or_malformed_sbat_gives_no_generations_or_version(text: str) -> None:
-    assert (parse_generations(text), parse_version(text)) == ((), "")
+    assert (parse_sbat_generations(text), parse_version(text)) == ((), "")
 
 
 def test_version_with_control_characters_is_discarded() -> None:
@@ -39,13 +39,13 @@ def test_version_with_control_characters_is_discarded() -> None:
 
 
 def test_sbat_level_revokes_only_older_generations() -> None:
-    generations = parse_generations(GRUB)
+    generations = parse_sbat_generations(GRUB)
     assert why_revoked(OLD, generations) == ""
     assert why_revoked(NEW, generations) == "grub 4, not 5"
     assert why_revoked("", generations) == ""
 
 
-def test_automatic_level_is_parsed_from_shim_section() -> None:
+def test_automatic_sbat_level_is_parsed_from_shim_section() -> None:
     assert parse_shim_automatic_level(sbat_level(NEW)) == NEW
 
 

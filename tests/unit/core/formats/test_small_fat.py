@@ -34,7 +34,7 @@ def test_sectors_not_written_by_trialboot_parse_as_none(sectors: bytes) -> None:
     assert parse_small_fat_image(sectors) is None
 
 
-def test_partly_written_fat_is_recognized_with_empty_file() -> None:
+def test_partly_written_fat_image_is_parsed_as_empty_file() -> None:
     cut = build_small_fat_image(FAT)[:512].ljust(SIZE, b"\0")
     assert parse_small_fat_image(cut) == SmallFat(FAT.serial, b"")
 

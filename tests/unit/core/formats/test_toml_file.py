@@ -67,7 +67,7 @@ def test_bom_line_endings_and_tabs_do_not_affect_parsing(raw):
     "raw", [b"# caf\xe9\r\nb = 1\r\n", MARK + b"a = 1\n", b"a = 1\n", b"", b"a\n\xff\n"]
 )
 def test_decode_and_encode_preserve_original_bytes(raw):
-    assert toml_file.encode_in_original_format(toml_file.decode_toml_bytes(raw), raw) == raw
+    assert toml_file.encode_with_original_bom_and_eol(toml_file.decode_toml_bytes(raw), raw) == raw
 
 
 def test_line_number_is_found_for_each_key_and_list_item():
@@ -84,10 +84,10 @@ def test_line_number_is_found_for_each_key_and_list_item():
         ("two", "many", "key"): 18,
         ("two", "many", "after"): 23,
     }
-    assert {key: document.line_of(key) for key in lines} == lines
-    assert document.line_of(("one", "list"), "second") == 13
-    assert document.line_of(("one", "list"), "seco") == 13
-    assert document.line_of(("one", "list"), "third") == 11
+    assert {key: document.find_line_number(key) for key in lines} == lines
+    assert document.find_line_number(("one", "list"), "second") == 13
+    assert document.find_line_number(("one", "list"), "seco") == 13
+    assert document.find_line_number(("one", "list"), "third") == 11
 
 
 @pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-16-be"])
@@ -139,7 +139,7 @@ def test_parsing_continues_after_syntax_error():
     document = toml_file.parse_document(text.encode())
     assert document.table == {"a": 1, "b": {"c": 2}, "d": {"e": 4}}
     assert [each.line for each in document.mistakes] == [1, 2, 3, 5]
-    assert document.line_of(("d", "e")) == 8
+    assert document.find_line_number(("d", "e")) == 8
 
 
 def test_parsing_stops_after_20_errors():
@@ -165,4 +165,4 @@ def test_arbitrary_input_matches_tomllib_or_reports_error(raw):
     if not document.mistakes:
         assert document.table == tomllib.loads(toml_file.decode_toml_bytes(raw))
         for key in document.table:
-            assert 1 <= document.line_of((key,)) <= document.text.count("\n") + 1
+            assert 1 <= document.find_line_number((key,)) <= document.text.count("\n") + 1

@@ -36,7 +36,7 @@ NONE_SEEN = replace(OUTLOOK, once=None)
         (False, Unknown("a syntax error"), False),
     ],
 )
-def test_reboot_needs_permission_if_lock_is_configured_or_board_seen(seen, settings, asks):
+def test_reboot_needs_permission_if_lock_or_rollout_board_is_in_use(seen, settings, asks):
     assert one_shot.reboot_needs_permission(Membership(seen=seen), settings) is asks
 
 
@@ -57,7 +57,7 @@ def test_reboot_needs_permission_if_lock_is_configured_or_board_seen(seen, setti
         (ONCE_OLD, None, TRIAL, None),
     ],
 )
-def test_foreign_one_shot_counts_as_new_if_absent_from_snapshot(menu, outlook, trial, foreign):
+def test_one_shot_set_by_others_since_last_snapshot_is_detected(menu, outlook, trial, foreign):
     assert one_shot.find_new_foreign_one_shot(menu, outlook, trial) == foreign
 
 
@@ -71,10 +71,10 @@ def test_foreign_one_shot_counts_as_new_if_absent_from_snapshot(menu, outlook, t
     ],
 )
 def test_one_shot_is_deferred_only_for_candidate_needing_permission(trial, asks, waiting):
-    assert one_shot.waiting_record_if_deferred(trial, asks=asks) == waiting
+    assert one_shot.waiting_record_if_needs_permission(trial, asks=asks) == waiting
 
 
-def test_waiting_record_stays_only_while_a_candidate_is_armed():
+def test_record_of_deferred_one_shot_is_kept_only_in_armed_phase():
     kept = [
         phase
         for phase in Phase

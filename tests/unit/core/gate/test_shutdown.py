@@ -36,10 +36,10 @@ WITHOUT_NEW = replace(ONCE_NEW, entries=(OWN, OLD))
         (STEADY, True, True, False),
     ],
 )
-def test_loader_is_required_only_if_candidate_needs_permission(trial, asks, waits, needs):
-    assert (
-        shutdown.requires_readable_loader(Decision(trial=trial), asks=asks, waits=waits) is needs
-    )
+def test_boot_loader_must_be_readable_only_if_candidate_needs_permission(
+    trial, asks, waits, needs
+):
+    assert shutdown.must_loader_be_readable(Decision(trial=trial), asks=asks, waits=waits) is needs
 
 
 @pytest.mark.parametrize(
@@ -47,7 +47,7 @@ def test_loader_is_required_only_if_candidate_needs_permission(trial, asks, wait
     [(ONCE_NEW, ""), (OTHER_DEFAULT, "the boot loader's default, «new», is not the known-good")],
 )
 def test_default_entry_check_ignores_one_shot(menu, why):
-    assert shutdown.why_wrong_default(menu, GOOD) == why
+    assert shutdown.why_default_may_not_be_known_good(menu, GOOD) == why
 
 
 @pytest.mark.parametrize(
@@ -63,7 +63,9 @@ def test_default_entry_check_ignores_one_shot(menu, why):
         (GUARDED, OTHER_DEFAULT, True, True),
     ],
 )
-def test_changed_default_is_restored_only_on_a_pinned_armed_host(trial, menu, armed, restores):
+def test_changed_default_is_restored_only_if_host_is_armed_and_pinned(
+    trial, menu, armed, restores
+):
     assert shutdown.must_restore_default(trial, menu, armed=armed) is restores
 
 
@@ -90,7 +92,7 @@ def test_guard_entry_is_returned_only_while_guard_one_shot_is_set(trial, menu, e
         (STEADY, GOOD, False),
     ],
 )
-def test_guard_is_intact_if_guarded_entry_loads_known_good(trial, loads, intact):
+def test_guard_is_intact_only_if_its_entry_still_loads_known_good(trial, loads, intact):
     assert shutdown.is_guard_intact(trial, loads) is intact
 
 
@@ -134,5 +136,5 @@ def test_next_boot_prediction_is_kept_until_running_boot_set_is_known(trial, bef
         (ONCE_UNKNOWN, TRIAL, None),
     ],
 )
-def test_prediction_records_next_entry_and_counts_missed_default_boots(menu, trial, predicted):
+def test_prediction_names_next_entry_and_counts_boots_that_missed_default(menu, trial, predicted):
     assert shutdown.predict_next_entry(menu, trial, NOW, BEFORE) == predicted

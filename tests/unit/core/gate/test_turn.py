@@ -9,7 +9,7 @@ from tests.unit.core.trial.stalled_trial import GOOD, NEW, OTHER, TRIAL
 from tests.unit.features.fleet.rules.answers import GO, NO
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.gate.armed import armed_since, is_awaiting_permission
+from trialboot.core.gate.armed import candidate_armed_time, is_awaiting_permission
 from trialboot.core.gate.board import Candidate, Claim, Membership, Waiting
 from trialboot.core.gate.turn import (
     OneShotAction,
@@ -73,7 +73,7 @@ def test_trial_is_postponed_when_offline_update_needs_next_boot() -> None:
     assert somebodys.move is OneShotAction.STAY
 
 
-def test_hold_just_before_reboot_withdraws_one_shot() -> None:
+def test_one_shot_is_cleared_if_operator_sets_hold_just_before_reboot() -> None:
     held = Decision(trial=replace(TRIAL, hold=Hold(at=NEVER, why="freeze")))
     now = replace(NOW, decision=held, asks=False, waits=False, answer=None, once=OTHER.id)
     words = f"{IDLE}the operator holds it".replace("this reboot boots", "the next boot is")
@@ -114,7 +114,7 @@ def test_one_shot_is_unchanged_if_boot_is_unrecorded_or_host_disarmed() -> None:
         ),
     ],
 )
-def test_known_good_boots_with_reason_if_any_precondition_is_unmet(change, why):
+def test_known_good_boots_and_reason_is_given_if_precondition_is_unmet(change, why):
     now = replace(NOW, **change)
     assert decide_candidate_at_shutdown(now) == ShutdownDecision(OneShotAction.STAY, IDLE + why)
     assert decide_candidate_at_shutdown(replace(now, once=OTHER.id)) == ShutdownDecision(
@@ -187,7 +187,7 @@ def claimed(fingerprint):
         (replace(WAITING, fingerprint=Fingerprint("x")), claimed(NEW.fingerprint), False),
     ],
 )
-def test_candidate_awaits_permission_until_node_has_claimed_its_turn(waiting, membership, waits):
+def test_candidate_awaits_permission_until_node_has_claimed_the_trial(waiting, membership, waits):
     assert is_awaiting_permission(TRIAL, waiting, membership, asks=membership.seen) is waits
     on_trial = replace(TRIAL, phase=Phase.TRIAL)
     assert not is_awaiting_permission(on_trial, waiting, membership, asks=membership.seen)
@@ -202,10 +202,12 @@ def seen(trial, at, name):
 
 
 def test_armed_since_returns_first_arming_time_of_current_candidate():
-    assert armed_since(trials.STEADY) == ""
+    assert candidate_armed_time(trials.STEADY) == ""
     first = seen(trials.STEADY, "1", "first")
-    assert armed_since(first) == "1"
+    assert candidate_armed_time(first) == "1"
     second = seen(seen(first, "2", "second"), "3", "second")
-    assert armed_since(second) == "2"
-    assert armed_since(replace(second, story=second.story[2:])) == "3", "the earliest still known"
-    assert armed_since(replace(second, story=())) == ""
+    assert candidate_armed_time(second) == "2"
+    assert candidate_armed_time(replace(second, story=second.story[2:])) == "3", (
+        "the earliest still known"
+    )
+    assert candidate_armed_time(replace(second, story=())) == ""

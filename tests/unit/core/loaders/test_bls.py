@@ -148,7 +148,7 @@ CHAIN = [
 
 
 @pytest.mark.parametrize(("left", "right"), list(itertools.combinations(range(len(CHAIN)), 2)))
-def test_version_chain_from_specification_sorts_ascending(left, right):
+def test_ordered_versions_from_specification_compare_in_ascending_order(left, right):
     assert compare_versions(CHAIN[left], CHAIN[right]) < 0
     assert compare_versions(CHAIN[right], CHAIN[left]) > 0
 

@@ -94,7 +94,7 @@ def test_entry_file_is_converted_to_menu_entry():
     assert entry.id == "a-1-2"
 
 
-def test_first_duplicate_key_wins_and_empty_line_ends_parsing():
+def test_parser_keeps_first_duplicate_key_and_stops_at_empty_line():
     entry = made("options a", "options b", "title t", "", "initrd /i")
     assert (entry.arguments, entry.title, entry.initrds) == ("a", "t", ())
 
@@ -129,7 +129,7 @@ def test_default_kernelopts_apply_to_entry_without_options():
     assert made("options b", default_kernelopts="a").arguments == "b"
 
 
-def test_early_initrds_are_prepended_from_directory_of_first_initrd():
+def test_early_initrds_are_loaded_first_from_directory_of_main_initrd():
     entry = made("initrd /sub/initramfs.img", early_initrd="ucode.img acpi.img")
     assert entry.initrds == ("/sub/ucode.img", "/sub/acpi.img", "/sub/initramfs.img")
     assert made(early_initrd="ucode.img").initrds == ("/ucode.img",)
@@ -195,6 +195,6 @@ def test_arbitrary_files_give_consecutively_numbered_entries(files, value):
     assert [entry.place for entry in found] == [(n,) for n in range(len(found))]
 
 
-def test_options_are_padded_only_at_lengths_affected_by_grub_bug() -> None:
+def test_options_are_padded_only_if_their_length_triggers_grub_bug() -> None:
     assert pad_options_for_grub_bug("/k", "ro a=1") == "ro  a=1"
     assert pad_options_for_grub_bug("/k", "ro a=12") == "ro a=12"

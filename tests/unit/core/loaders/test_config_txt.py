@@ -65,7 +65,7 @@ def test_conditional_sections_apply_only_to_matching_model(text, kernel):
         ("include more.txt\ninclude x\n", PI4, "what «include more.txt» adds is not read yet"),
     ],
 )
-def test_undecidable_filter_or_include_marks_result_uncertain(text, model, why):
+def test_result_is_uncertain_with_include_or_unknown_section_filter(text, model, why):
     assert parse_config_txt(text, model).doubt == why
 
 

@@ -19,7 +19,7 @@ from trialboot.core.loaders.efi import (
     encode_load_option,
     find_fallback_load_option,
     format_partuuid,
-    is_own_load_option,
+    is_trialboot_load_option,
     lowest_free_boot_number,
     parse_boot_number,
     parse_boot_order,
@@ -151,7 +151,7 @@ def test_malformed_load_option_gives_unknown_with_reason(raw, why):
 @given(st.binary(max_size=300))
 def test_arbitrary_bytes_parse_to_load_option_or_unknown(raw):
     assert isinstance(parse_load_option(raw), LoadOption | Unknown)
-    assert not is_own_load_option(parse_load_option(raw))
+    assert not is_trialboot_load_option(parse_load_option(raw))
     assert isinstance(parse_boot_order(raw), Unknown) == bool(len(raw) % 2)
 
 
@@ -163,7 +163,7 @@ def test_corrupted_load_option_parses_without_exception(at, other):
 
 
 @given(st.lists(st.integers(0, 0xFFFF), max_size=50))
-def test_boot_order_round_trips_and_free_boot_number_is_not_in_order(order):
+def test_boot_order_round_trips_and_next_free_boot_number_is_unused(order):
     assert parse_boot_order(encode_boot_order(order)) == tuple(order)
     free = known(lowest_free_boot_number(order))
     assert free not in order
@@ -204,8 +204,8 @@ def test_boot_number_is_parsed_from_variable_name(name, number):
         (Unknown("x"), False),
     ],
 )
-def test_own_load_option_is_recognized_by_description_and_path(known, ours):
-    assert is_own_load_option(known) is ours
+def test_trialboot_load_option_is_recognized_by_description_and_path(known, ours):
+    assert is_trialboot_load_option(known) is ours
 
 
 # --- which GRUB, on which partition -------------------------------------------------------------
@@ -236,7 +236,7 @@ def test_booted_grub_image_is_found_from_boot_entries(started, order, image):
         assert find_booted_grub_image(started, order, partitions, SIGNED, X86_64) == image
 
 
-def test_loader_image_requires_grub_but_shim_is_optional():
+def test_finding_loader_image_requires_grub_but_not_shim():
     shim, grub = "EFI/os/shimx64.efi", "EFI/os/grubx64.efi"
     assert find_grub_image_in_folder("EFI/os", [shim, grub], X86_64) == LoaderImage(
         "EFI/os", ("shimx64.efi", "grubx64.efi")
@@ -249,7 +249,7 @@ def test_loader_image_requires_grub_but_shim_is_optional():
     )
 
 
-def test_removable_path_image_includes_grub_next_to_shim():
+def test_fallback_boot_path_finds_both_shim_and_grub():
     files = ["EFI/BOOT/BOOTX64.EFI", "EFI/boot/GRUBX64.EFI"]
     found = find_booted_grub_image(NONE, [], [GPT], files, X86_64)
     assert found == LoaderImage("EFI/BOOT", ("BOOTX64.EFI", "GRUBX64.EFI"))
@@ -342,6 +342,6 @@ def test_boot_number_and_order_round_trip_and_reject_odd_length():
         ((), 1, None),
     ],
 )
-def test_next_active_option_follows_loader_in_boot_order(order, loader, after):
+def test_fallback_is_next_active_option_after_loader_in_boot_order(order, loader, after):
     options = {1: DEBIAN, 2: AUTO, 3: replace(BARE, attributes=0), 4: NONE}
     assert find_fallback_load_option(order, options, loader) == after

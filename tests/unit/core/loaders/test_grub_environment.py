@@ -17,7 +17,7 @@ from trialboot.core.loaders.grub_environment import (
 )
 from trialboot.core.loaders.menu import ADMIN_SAVED, KNOWN_GOOD
 from trialboot.core.loaders.saved_entry import (
-    with_default,
+    with_default_entry,
     with_known_good_fallback,
     with_one_shot,
     without_any_one_shot,
@@ -34,7 +34,9 @@ def block(text, size=1024):
 
 def taken(own):
     """Return the block once the known-good is the default, and a candidate boots once."""
-    values = with_one_shot(with_default(parse_variables_or_empty(own), KNOWN_GOOD), CANDIDATE)
+    values = with_one_shot(
+        with_default_entry(parse_variables_or_empty(own), KNOWN_GOOD), CANDIDATE
+    )
     return edit_environment(own, with_known_good_fallback(values))
 
 
@@ -101,7 +103,7 @@ def test_restore_returns_original_block_byte_for_byte(own):
         )
 
 
-def test_restore_deletes_own_grubenv_unless_host_modified_it():
+def test_restore_deletes_grubenv_created_by_trialboot_unless_modified():
     armed = taken(b"")
     booted = edit_environment(armed, {**parse_variables_or_empty(armed), "next_entry": ""})
     assert returned(edit_environment(armed, {"saved_entry": KNOWN_GOOD}), None) is None
@@ -125,7 +127,9 @@ def test_restore_deletes_own_grubenv_unless_host_modified_it():
 )
 def test_restore_keeps_variables_changed_by_host_since_arming(own, since, after):
     before = block(DEBIAN + own)
-    armed = edit_environment(before, with_default(parse_variables_or_empty(before), KNOWN_GOOD))
+    armed = edit_environment(
+        before, with_default_entry(parse_variables_or_empty(before), KNOWN_GOOD)
+    )
     changed = edit_environment(armed, {**parse_variables_or_empty(armed), **since})
     assert returned(changed, before) == block(DEBIAN + after)
 
@@ -172,7 +176,7 @@ def test_backup_of_original_block_round_trips(own):
 def test_arbitrary_block_is_restored_exactly(own):
     before = EnvironmentBackup(boot="a", block=own)
     assert parse_environment_backup(format_environment_backup(before)) == before
-    armed = edit_environment(own, with_default(parse_variables_or_empty(own), KNOWN_GOOD))
+    armed = edit_environment(own, with_default_entry(parse_variables_or_empty(own), KNOWN_GOOD))
     assert returned(armed, own) == own
 
 

@@ -18,9 +18,9 @@ from tests.unit.loaders.grub_image import built_in as section
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.grub_image import (
     EmbeddedConfig,
-    bios_image_build_hash,
     core_image_start_sector,
-    efi_image_build_hash,
+    hash_grub_kernel_in_bios_image,
+    hash_grub_kernel_in_efi_image,
     parse_core_image_block_list,
     read_bios_embedded_config,
     read_efi_embedded_config,
@@ -46,7 +46,7 @@ def test_core_image_start_is_read_from_grub_boot_sector():
         boot_sector((1 << 64) - 1),
     ],
 )
-def test_foreign_or_invalid_boot_sector_gives_no_core_image(other):
+def test_non_grub_or_invalid_boot_sector_gives_no_core_image(other):
     assert core_image_start_sector(other) == 0
 
 
@@ -62,14 +62,18 @@ def test_core_image_is_assumed_contiguous_without_valid_blocklist():
 
 
 def test_build_hash_is_equal_for_installed_image_and_image_file():
-    assert bios_image_build_hash(installed(IMAGE)[SECTOR:]) == bios_image_build_hash(IMAGE)
+    assert hash_grub_kernel_in_bios_image(
+        installed(IMAGE)[SECTOR:]
+    ) == hash_grub_kernel_in_bios_image(IMAGE)
 
 
 def test_build_hash_depends_on_version_but_not_on_embedded_modules():
-    assert bios_image_build_hash(
+    assert hash_grub_kernel_in_bios_image(
         core_image("2.06-13", "biosdisk mdraid1x search_fs_uuid")
-    ) == bios_image_build_hash(IMAGE)
-    assert bios_image_build_hash(core_image("2.06-14")) != bios_image_build_hash(IMAGE)
+    ) == hash_grub_kernel_in_bios_image(IMAGE)
+    assert hash_grub_kernel_in_bios_image(core_image("2.06-14")) != hash_grub_kernel_in_bios_image(
+        IMAGE
+    )
 
 
 def packed(size):
@@ -85,26 +89,32 @@ NO_STREAM = IMAGE[:SECTOR] + struct.pack("<5I", 0, 0, 4 * SECTOR, 9, 0).ljust(40
 )
 def test_build_hash_uses_raw_bytes_if_decompression_fails(image):
     patched = image[:500] + b"another list" + image[SECTOR:]
-    assert bios_image_build_hash(image) == bios_image_build_hash(patched)
-    assert bios_image_build_hash(image) != bios_image_build_hash(
+    assert hash_grub_kernel_in_bios_image(image) == hash_grub_kernel_in_bios_image(patched)
+    assert hash_grub_kernel_in_bios_image(image) != hash_grub_kernel_in_bios_image(
         image[: 9 * SECTOR] + bytes(SECTOR) + image[10 * SECTOR :]
     )
 
 
 def test_empty_and_zeroed_images_have_same_build_hash():
-    assert bios_image_build_hash(b"") == bios_image_build_hash(bytes(SECTOR))
+    assert hash_grub_kernel_in_bios_image(b"") == hash_grub_kernel_in_bios_image(bytes(SECTOR))
 
 
 @given(st.binary(max_size=2 * SECTOR))
-def test_arbitrary_bytes_yield_build_hash(noise):
-    assert bios_image_build_hash(noise)
+def test_build_hash_can_be_computed_for_arbitrary_bytes(noise):
+    assert hash_grub_kernel_in_bios_image(noise)
 
 
 def test_build_hash_of_efi_image_depends_only_on_text_section():
     one, same = (uefi_program(__text=b"2.06", mods=disk) for disk in (b"hd0", b"hd1"))
-    assert efi_image_build_hash(one) == efi_image_build_hash(same) != ""
-    assert efi_image_build_hash(uefi_program(__text=b"2.12")) != efi_image_build_hash(one)
-    assert efi_image_build_hash(uefi_program(__data=b"")) == efi_image_build_hash(b"") == ""
+    assert hash_grub_kernel_in_efi_image(one) == hash_grub_kernel_in_efi_image(same) != ""
+    assert hash_grub_kernel_in_efi_image(
+        uefi_program(__text=b"2.12")
+    ) != hash_grub_kernel_in_efi_image(one)
+    assert (
+        hash_grub_kernel_in_efi_image(uefi_program(__data=b""))
+        == hash_grub_kernel_in_efi_image(b"")
+        == ""
+    )
 
 
 # --- what is built in -------------------------------------------------------------------------

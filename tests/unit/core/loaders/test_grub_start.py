@@ -103,7 +103,7 @@ def test_bootupd_stub_searches_by_uuid_and_falls_back_to_label():
     assert steps(BY_BOOTUPD) == by_label
 
 
-def test_script_counts_as_menu_only_with_menuentry_or_blscfg():
+def test_script_is_treated_as_menu_only_if_it_has_menuentry_or_blscfg():
     assert followed(ENTRY) == ScriptTrace((), has_menu=True)
     assert followed("blscfg\n") == ScriptTrace((), has_menu=True)
     assert followed("# nothing\n") == ScriptTrace((), has_menu=False)
@@ -211,5 +211,5 @@ LOOKS_AROUND = "normal (memdisk)/grub.cfg\n"
         ),
     ],
 )
-def test_embedded_prefix_and_script_determine_first_config_paths(image, expected):
+def test_menu_search_paths_come_from_embedded_prefix_and_script(image, expected):
     assert list_menu_search_steps(image, FOLDER, nothing) == expected

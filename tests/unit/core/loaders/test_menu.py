@@ -42,7 +42,7 @@ from trialboot.core.loaders.menu import (
     resolve_wanted_entry,
     why_default_not_pinned,
 )
-from trialboot.core.loaders.saved_entry import with_default as with_saved_default
+from trialboot.core.loaders.saved_entry import with_default_entry as with_saved_default
 
 LOADERS = Path(__file__).parents[2] / "loaders"
 PLAIN = (LOADERS / "debian12-grub.cfg").read_text(encoding="utf-8")
@@ -133,7 +133,7 @@ def test_default_is_resolved_by_index_id_or_title_as_in_grub(spec, entry, fell_b
         ('if [ -z "$next_entry" ]; then\n set default=1\nfi\n', {}, "custom.cfg, line 2"),
     ],
 )
-def test_default_overriding_one_shot_is_reported_with_location(more, environment, place):
+def test_line_that_sets_default_and_overrides_one_shot_is_reported(more, environment, place):
     files = [Script("grub.cfg", f"{PLAIN}source $prefix/custom.cfg\n"), Script("custom.cfg", more)]
     menu = known(parse_menu(files, environment))
     assert menu.sets_default == place
@@ -219,7 +219,7 @@ SPELLINGS = [
         ("", "a"),
     ],
 )
-def test_default_depending_on_conditional_entry_is_unknown(perhaps, spec, entry):
+def test_next_entry_is_unknown_if_it_depends_on_conditional_entry(perhaps, spec, entry):
     text = f'load_env\n{_entries("a")}{perhaps}{_entries("b")}set default="$saved_entry"\n'
     menu = menu_of(text, saved_entry=spec)
     assert [(known.id, known.perhaps) for known in menu.entries] == [
@@ -236,7 +236,7 @@ def test_default_depending_on_conditional_entry_is_unknown(perhaps, spec, entry)
 
 
 @pytest.mark.parametrize("spec", ["", "0", "nothing", "9"])
-def test_fallback_to_conditional_first_entry_is_unknown(spec):
+def test_next_entry_is_unknown_if_fallback_entry_is_conditional(spec):
     menu = menu_of(_on_efi(_entries("e")) + _entries("b"), next_entry=spec)
     assert isinstance(resolve_next_boot_entry(menu), Unknown)
     assert resolved(resolve_next_boot_entry(replace(menu, once="b"))) == ("b", False)
@@ -252,7 +252,7 @@ def test_conditional_entries_are_evaluated_per_submenu():
     assert isinstance(resolve_next_boot_entry(replace(whole, once="sub>a")), Unknown)
 
 
-def test_entries_under_decidable_condition_are_resolved():
+def test_entries_inside_if_block_are_resolved_if_condition_is_known():
     condition = 'load_env\nif [ "${recordfail}" = 1 ]; then\n'
     text = f"{condition}{_entries('a')}else\n{_entries('b')}fi\n"
     assert resolved(resolve_next_boot_entry(menu_of(text))) == ("b", False)
@@ -269,7 +269,7 @@ ASKED = 'if [ "${next_entry}" ]; then\n set default="${next_entry}"\nelse\n set 
 @pytest.mark.parametrize(
     "text", [ASKED, ASKED.replace('[ "', '[ -n "'), "set default=1\n", "default=1\n"]
 )
-def test_fixed_default_is_found_with_or_without_next_entry_branch(text):
+def test_hard_coded_default_is_found_with_or_without_next_entry_check(text):
     assert menu_of(text + _entries("a", "b")).default_spec == "1"
 
 
@@ -291,7 +291,7 @@ def test_fixed_default_is_found_with_or_without_next_entry_branch(text):
         "while [ -f /x ]; do set default=1; done\n",
     ],
 )
-def test_default_depending_on_boot_time_state_makes_menu_unknown(text):
+def test_menu_is_unknown_if_default_depends_on_boot_time_state(text):
     menu = parse_menu(text + _entries("a", "b"), {})
     assert isinstance(menu, Unknown)
     assert "depends on the boot" in menu.why
@@ -412,7 +412,7 @@ fi
 """
 
 
-def test_index_after_uefi_settings_entry_is_unknown_on_efi_only():
+def test_numeric_default_past_uefi_settings_entry_is_unknown_only_on_efi():
     """Debian 13 asks with `$?` whether the firmware has settings: only the boot knows."""
     text = f"set default=2\n{_entries('a')}{FIRMWARE}{_entries('mine', 'other')}"
     menu = known(parse_menu(text, {}, platform="efi"))
@@ -514,7 +514,7 @@ def test_next_entry_of_empty_menu_is_unknown():
         (KNOWN_GOOD, "", KNOWN_GOOD, SIMPLE),
     ],
 )
-def test_wanted_entry_ignores_known_good_entry_and_one_shot(host, admin, saved, entry):
+def test_wanted_entry_is_resolved_without_regard_to_pin_or_one_shot(host, admin, saved, entry):
     text = OURS.replace("host_default='0'", f"host_default='{host}'")
     menu = menu_of(text, saved_entry=saved, trialboot_admin_saved=admin, next_entry=NEW)
     assert resolved(resolve_wanted_entry(menu))[0] == entry
@@ -597,7 +597,7 @@ def test_menuentry_with_invalid_options_is_skipped(heading):
         ("function_of_the_menu { true; }", "what ${block} holds"),
     ],
 )
-def test_entry_with_unpredictable_kernel_initrd_or_args_is_uncertain(body, doubt):
+def test_entry_is_uncertain_if_kernel_initrd_or_args_are_unpredictable(body, doubt):
     function = "function function_of_the_menu {\n linux /a $1\n}\n"
     menu = menu_of(f"{function}menuentry 'a' {{\n{body}\n}}\n")
     assert doubt in menu.entries[0].doubt
@@ -635,7 +635,7 @@ def test_ambiguous_numeric_default_gives_unknown(spec):
     ).endswith("versions differ over names that start with a digit")
 
 
-def test_default_starting_with_submenu_separator_boots_first_entry():
+def test_first_entry_boots_if_default_starts_with_submenu_separator():
     assert resolved(
         resolve_next_boot_entry(menu_of(f"{_entries('a', 'b')}set default='>b'\n"))
     ) == ("a", False)
@@ -759,7 +759,7 @@ def test_quoted_and_escaped_titles_and_ids_are_parsed():
     )
 
 
-def test_known_good_entry_without_trialboot_argument_has_no_fingerprint():
+def test_known_good_fingerprint_is_empty_without_trialboot_argument():
     assert menu_of(f"menuentry 'a' --id {KNOWN_GOOD} {{\n linux /a\n}}\n").known_good == ""
 
 
@@ -819,7 +819,7 @@ def bls_menu(text=BLS, **environment):
         ({"saved_entry": "9" * 5000}, BLS_NEW, True),
     ],
 )
-def test_bls_entries_are_inserted_at_blscfg_and_default_is_resolved(
+def test_blscfg_command_inserts_bls_entries_and_default_is_resolved(
     environment,
     entry,
     fell_back,
@@ -974,7 +974,7 @@ def test_every_entry_can_be_selected_by_id(data):
     st.lists(st.booleans(), min_size=1, max_size=5),
     st.one_of(st.integers(0, 6), st.integers(0, 5).map(lambda n: f"id-{n}"), st.just("")),
 )
-def test_resolved_entry_is_same_for_all_condition_outcomes(perhaps, spec):
+def test_resolved_entry_is_correct_whichever_conditional_entries_exist(perhaps, spec):
     nodes = [(_entries(f"id-{n}"), unsure) for n, unsure in enumerate(perhaps)]
     text = "".join(_on_efi(node) if unsure else node for node, unsure in nodes)
     answer = resolve_next_boot_entry(menu_of(text, next_entry=str(spec)))
@@ -997,7 +997,7 @@ def test_environment_round_trips_and_overflow_raises_error():
         format_environment({"saved_entry": "x" * 1024})
 
 
-def test_unreadable_one_shot_counts_as_possibly_set():
+def test_unreadable_one_shot_is_treated_as_possibly_set():
     menu = menu_of(PLAIN)
     assert not may_have_one_shot(menu)
     assert not may_have_one_shot(replace(menu, once_doubt=NOT_STARTED))

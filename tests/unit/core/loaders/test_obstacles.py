@@ -178,7 +178,7 @@ def test_unevaluable_script_is_reported_with_file_and_line():
         *((odd, None) for odd in ("", "boot-next:", "boot-next:efi", "tape:/dev/st0")),
     ],
 )
-def test_one_shot_carrier_variable_is_parsed_or_rejected(value, carrier):
+def test_carrier_variable_is_parsed_if_valid_and_rejected_otherwise(value, carrier):
     menu = parse_menu(f"set trialboot_carrier='{value}'\n", {})
     if carrier:
         assert menu.carrier == carrier
@@ -257,7 +257,7 @@ def boots(menu):
         ({"saved_entry": "more>c", "initrdfail": "1"}, ("more>c", WITHOUT, ())),
     ],
 )
-def test_next_boot_follows_initrdfail_state_of_previous_boot(environment, boot):
+def test_predicted_next_boot_depends_on_initrdfail_variable(environment, boot):
     assert boots(menu_of(**environment)) == boot
 
 

@@ -8,7 +8,7 @@ import pytest
 from trialboot.core.loaders.menu import GRUB_BLS, SYSTEMD_BOOT
 from trialboot.core.loaders.own_entry import (
     describe_argument_changes,
-    describe_changed_keys,
+    describe_changed_bls_keys,
     find_foreign_commands,
     find_known_good_argument,
     strip_known_good_arguments,
@@ -98,8 +98,8 @@ def test_entry_generated_by_09_trialboot_has_no_foreign_commands():
         ),
     ],
 )
-def test_loader_relevant_bls_key_changes_are_reported(loader, text, told):
-    assert describe_changed_keys(text, loader) == told
+def test_changes_to_bls_keys_are_reported_only_if_loader_uses_them(loader, text, told):
+    assert describe_changed_bls_keys(text, loader) == told
 
 
 WORDS = "trialboot.boot=c386 initrd=\\trialboot\\c386\\firmware.cpio trialboot.firmware=/usr/x"

@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 from trialboot.core.loaders.menu import ADMIN_SAVED, KNOWN_GOOD
 from trialboot.core.loaders.saved_entry import (
     PREVIOUS,
-    with_default,
+    with_default_entry,
     with_known_good_fallback,
     without_known_good_fallback,
     without_trialboot_settings,
@@ -35,17 +35,17 @@ VALUES = st.dictionaries(
         ({"saved_entry": "a", PREVIOUS: KNOWN_GOOD, ADMIN_SAVED: "b"}, {ADMIN_SAVED: "b"}),
     ],
 )
-def test_pinning_known_good_saves_host_default_and_clears_prev_saved_entry(before, admin):
-    assert with_default({**THEIRS, **before}, KNOWN_GOOD) == {
+def test_pinning_saves_host_default_and_clears_prev_saved_entry(before, admin):
+    assert with_default_entry({**THEIRS, **before}, KNOWN_GOOD) == {
         **THEIRS,
         **admin,
         "saved_entry": KNOWN_GOOD,
     }
 
 
-def test_setting_another_default_keeps_saved_host_default():
+def test_changing_default_again_keeps_backup_of_host_default():
     before = {"saved_entry": KNOWN_GOOD, ADMIN_SAVED: "a", PREVIOUS: "b"}
-    assert with_default(before, "c") == {"saved_entry": "c", ADMIN_SAVED: "a"}
+    assert with_default_entry(before, "c") == {"saved_entry": "c", ADMIN_SAVED: "a"}
 
 
 OURS = {"saved_entry": KNOWN_GOOD}
@@ -75,7 +75,7 @@ def test_removing_trialboot_variables_restores_host_default(before, after):
 @given(VALUES)
 def test_restore_leaves_no_reference_to_known_good_entry(values):
     values = {name: value for name, value in values.items() if (name, value) != ADMIN_OURS}
-    left = without_trialboot_settings(with_default(values, KNOWN_GOOD))
+    left = without_trialboot_settings(with_default_entry(values, KNOWN_GOOD))
     followed = ("saved_entry", PREVIOUS, "next_entry")
     assert KNOWN_GOOD not in {left.get(name) for name in followed}
     assert ADMIN_SAVED not in left
@@ -84,7 +84,7 @@ def test_restore_leaves_no_reference_to_known_good_entry(values):
 @given(VALUES)
 def test_foreign_one_shot_survives_pin_and_restore(values):
     once = {name: value for name, value in values.items() if name == "next_entry"}
-    left = without_trialboot_settings(with_default(values, KNOWN_GOOD))
+    left = without_trialboot_settings(with_default_entry(values, KNOWN_GOOD))
     kept = {} if KNOWN_GOOD in once.values() else once
     assert {name: value for name, value in left.items() if name == "next_entry"} == kept
 

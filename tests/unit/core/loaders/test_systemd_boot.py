@@ -39,7 +39,7 @@ from trialboot.core.loaders.systemd_boot import (
     parse_original_settings,
     parse_string_variable,
     supports_reboot_on_error,
-    why_menu_waits,
+    why_menu_waits_for_key,
 )
 from trialboot.core.loaders.uki import ImageFile, ImageSection, UnifiedImage
 
@@ -119,7 +119,9 @@ def test_default_entry_follows_systemd_boot_precedence_rules(choices, entry):
     ],
 )
 def test_infinite_timeout_is_reported_as_waiting_for_key(settings, variable, where):
-    assert why_menu_waits(settings, variable) == (where and f"{where}the menu waits for a key")
+    assert why_menu_waits_for_key(settings, variable) == (
+        where and f"{where}the menu waits for a key"
+    )
 
 
 def test_backslashes_in_paths_are_converted_to_slashes():
@@ -244,7 +246,7 @@ def test_host_default_is_found_while_known_good_is_pinned(choices, host_default)
     assert (found.entry.id, found.fell_back) == (host_default, False)
 
 
-def test_host_default_is_empty_when_unpinned_or_without_host_entries():
+def test_host_default_is_empty_if_not_pinned_or_host_has_no_entries():
     assert made(file=OLD).host_default == ""
     assert made(default=OURS).host_default == NEW
     assert made([OUR_FILE]).host_default == ""
@@ -321,12 +323,12 @@ def test_preferred_entry_of_host_is_found_while_known_good_is_pinned():
         ("", (), None),
     ],
 )
-def test_boot_counters_in_ids_are_detected_from_version_or_names(info, names, counted):
+def test_whether_ids_have_boot_counters_is_inferred_from_version_or_names(info, names, counted):
     assert ids_have_boot_counters(info, names) is counted
 
 
 @pytest.mark.parametrize("setting", ["debian-9+3.conf", "debian-9.conf"])
-def test_default_matches_boot_counter_only_if_loader_ids_include_it(setting):
+def test_default_with_boot_counter_matches_only_if_ids_include_counters(setting):
     files = [*FILES, file_of("debian-9+3.conf")]
     is_counted = "+" in setting
     asked = {"default": setting, "file": OLD}
@@ -344,7 +346,7 @@ def test_default_matches_boot_counter_only_if_loader_ids_include_it(setting):
         (("a+3.conf", "ab.conf"), "a+3.conf"),
     ],
 )
-def test_generated_pattern_selects_one_entry_regardless_of_counter(names, pattern):
+def test_glob_for_entry_matches_only_that_entry_with_any_boot_counter(names, pattern):
     files = [file_of(name) for name in names]
     entries = made(files).entries
     entry = next(entry for entry in entries if entry.name == names[0])
@@ -362,7 +364,7 @@ def test_entry_names_are_parsed_from_efi_variable():
     assert parse_entry_ids(b"") == ()
 
 
-def test_loader_variable_backup_accepts_old_format_but_not_other_json():
+def test_variable_backup_parser_accepts_old_format_and_rejects_other_json():
     older = parse_original_settings('{"default": "a", "last": "b"}')
     assert older == OriginalLoaderSettings(default="a", last="b")
     assert isinstance(parse_original_settings("{}"), Unknown)
@@ -393,7 +395,7 @@ def test_auto_detected_entry_as_default_or_one_shot_gives_unknown(setting):
     assert "whether it finds this entry" in answer(**asked)
 
 
-def test_empty_menu_hints_at_unmounted_esp():
+def test_error_for_empty_menu_asks_whether_esp_is_mounted():
     assert "its partition (the ESP) mounted?" in answer([])
 
 
@@ -515,7 +517,7 @@ def test_booted_entry_is_identified_from_cmdline():
     assert "no entry of the menu" in booted(menu, "root=other")
 
 
-def test_selected_entry_variable_disambiguates_equal_cmdlines():
+def test_selected_entry_variable_decides_between_entries_with_same_cmdline():
     files = [
         EntryFile(name="a+2-1.conf", text="linux /a\noptions initrd=/x ro"),
         EntryFile(name="b.conf", text="linux /b\noptions ro"),
@@ -544,7 +546,7 @@ def test_arbitrary_bytes_parse_to_variable_or_unknown(raw):
     assert isinstance(parse_string_variable(raw), str | Unknown)
 
 
-def test_non_ascii_variable_and_variable_backup_round_trip():
+def test_non_ascii_variable_and_loader_settings_backup_round_trip():
     assert (
         parse_string_variable(b"\7\0\0\0" + encode_string_variable("naïve.conf")) == "naïve.conf"
     )

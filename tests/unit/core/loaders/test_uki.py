@@ -8,7 +8,12 @@ from tests.unit.answers import known, why_not
 from tests.unit.boot_hosts import image_parts
 from trialboot.core.architecture import X86_64
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.uki import ImageSection, UnifiedImage, parse_image, parse_sections
+from trialboot.core.loaders.uki import (
+    ImageSection,
+    UnifiedImage,
+    parse_sections,
+    parse_unified_image,
+)
 
 LINUX = {".linux": ImageSection(1024, 6)}
 OS_RELEASE = b'PRETTY_NAME="Debian 13"\nID=debian\nVERSION_ID="13"\nEMPTY=\n# NAME=x\n'
@@ -26,7 +31,7 @@ def refused(raw, size=None):
 
 def image(**texts):
     given_texts = {"command_line": b"", "os_release": OS_RELEASE, "uname": b"", **texts}
-    return parse_image(LINUX, **given_texts)
+    return parse_unified_image(LINUX, **given_texts)
 
 
 def why(**texts):
@@ -61,11 +66,11 @@ def test_cmdline_release_title_and_sort_key_are_parsed():
 def test_image_files_are_linux_and_initrd_sections():
     raw = image_parts(linux=b"kernel", initrd=b"initrd", cmdline=b"ro")
     parts = sections(raw)
-    found = known(parse_image(parts, b"ro", OS_RELEASE, b""))
+    found = known(parse_unified_image(parts, b"ro", OS_RELEASE, b""))
     assert found.files == {"linux": parts[".linux"], "initrd": parts[".initrd"]}
 
 
-def test_image_id_and_image_version_override_id_and_version():
+def test_os_release_image_fields_take_precedence_over_id_and_version():
     told = b"IMAGE_ID='img'\nID=debian\nIMAGE_VERSION=9\nVERSION=1\n"
     found = known(image(os_release=told))
     assert (found.title, found.version, found.sort_key) == ("img", "9", "img")
@@ -92,11 +97,11 @@ def test_malformed_text_sections_are_rejected(texts, because):
 )
 def test_unsupported_boot_relevant_sections_are_rejected(name, because):
     raw = image_parts(linux=b"kernel", **{name: b"x"})
-    assert because in why_not(parse_image(sections(raw), b"", OS_RELEASE, b""))
+    assert because in why_not(parse_unified_image(sections(raw), b"", OS_RELEASE, b""))
 
 
 def test_image_without_kernel_is_rejected():
-    assert why_not(parse_image({}, b"", OS_RELEASE, b"")) == "it holds no kernel"
+    assert why_not(parse_unified_image({}, b"", OS_RELEASE, b"")) == "it holds no kernel"
 
 
 @pytest.mark.parametrize("told", [b"", b"VERSION_ID=13\n", b"NAME=\n"])
@@ -152,7 +157,7 @@ def test_single_byte_corruption_parses_without_exception(at, value):
     raw = RAW[:at] + bytes([value]) + RAW[at + 1 :]
     found = parse_sections(raw, len(raw), X86_64)
     if isinstance(found, dict):
-        assert isinstance(parse_image(found, b"", OS_RELEASE, b""), UnifiedImage | Unknown)
+        assert isinstance(parse_unified_image(found, b"", OS_RELEASE, b""), UnifiedImage | Unknown)
 
 
 @given(st.binary(max_size=60), st.binary(max_size=60), st.binary(max_size=30))

@@ -4,8 +4,8 @@ from trialboot.core.nextboot.change import (
     MAX_OF_A_KIND,
     Change,
     Kind,
+    limit_changes_per_kind,
     make_change,
-    truncate_changes,
 )
 from trialboot.core.words import Risk
 
@@ -20,12 +20,12 @@ def files(count: int, kind: Kind, risk: Risk) -> tuple[Change, ...]:
 
 def test_change_list_within_limit_is_not_truncated() -> None:
     rows = (*files(MAX_OF_A_KIND, Kind.FIRMWARE_UNUSED, Risk.NOTICE), KERNEL)
-    assert truncate_changes(rows) == rows
+    assert limit_changes_per_kind(rows) == rows
 
 
-def test_changes_beyond_limit_collapse_into_one_count_row() -> None:
+def test_changes_beyond_limit_are_summarized_in_one_row() -> None:
     unused = files(MAX_OF_A_KIND + 7, Kind.FIRMWARE_UNUSED, Risk.NOTICE)
-    *listed, rest = truncate_changes((KERNEL, *unused))
+    *listed, rest = limit_changes_per_kind((KERNEL, *unused))
     assert listed == [KERNEL, *unused[:MAX_OF_A_KIND]]
     assert (rest.subject, rest.kind, rest.risk) == ("7 more", Kind.FIRMWARE_UNUSED, Risk.NOTICE)
 
@@ -33,4 +33,4 @@ def test_changes_beyond_limit_collapse_into_one_count_row() -> None:
 def test_truncation_keeps_dangerous_change() -> None:
     (lost,) = files(1, Kind.FIRMWARE_USED, Risk.DANGER)
     rows = (*files(MAX_OF_A_KIND + 1, Kind.FIRMWARE_USED, Risk.CAUTION), lost)
-    assert truncate_changes(rows)[0] == lost
+    assert limit_changes_per_kind(rows)[0] == lost

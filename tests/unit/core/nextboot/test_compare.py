@@ -139,7 +139,7 @@ def test_missing_empty_or_truncated_initrd_is_rated_danger(
     ] * objected
 
 
-def test_initrd_skipped_by_grub_force_partuuid_is_objection() -> None:
+def test_objection_is_raised_if_grub_force_partuuid_skips_initrd() -> None:
     then = replace(NEXT, boot_set=replace(NEXT.boot_set, initrd=""), has_second_start=True)
     (why,) = [
         why for why in list_objections(list_boot_changes(BEFORE, then, USE)) if "initrd" in why
@@ -279,7 +279,7 @@ def test_library_module_no_longer_needed_is_not_reported_as_missing() -> None:
         (("nfnetlink",), "missing", "danger"),  # depmod still lists a file that is gone
     ],
 )
-def test_module_counts_as_replaced_only_if_all_protocols_are_provided(
+def test_module_is_treated_as_replaced_only_if_all_its_protocols_remain(
     answers: tuple[str, ...], after: str, risk: str
 ) -> None:
     protocols = ("net-pf-16-proto-12", "net-pf-16-proto-13")
@@ -350,7 +350,7 @@ def test_changed_files_of_loaded_modules_are_reported(
     assert of(Area.MODULES, list(list_boot_changes(before, with_files(then, new), USE))) == found
 
 
-def test_loaded_module_build_and_version_take_precedence_over_file() -> None:
+def test_next_module_is_compared_with_loaded_module_not_with_file_on_disk() -> None:
     loaded = replace(USE, modules=(replace(VXLAN, build_id="aa", version="1"),))
     then = with_files(REBUILT, replace(FILE, build_id="bb"))
     before = with_files(BEFORE, replace(FILE, build_id="bb"))
@@ -378,7 +378,7 @@ def test_unsigned_module_is_rated_danger_if_signatures_are_enforced() -> None:
     assert row.risk is Risk.NOTICE
 
 
-def test_driver_change_is_reported_by_device_modalias() -> None:
+def test_driver_change_is_reported_per_device_modalias() -> None:
     def then(*modules: str) -> BootDetail:
         return without(drivers=(Driver(alias="pci:v15b3", modules=modules),))
 
@@ -473,7 +473,7 @@ FIRMWARE = {
 
 
 @pytest.mark.parametrize(("then", "found"), FIRMWARE.values(), ids=FIRMWARE)
-def test_firmware_risk_is_rated_by_file_resolved_as_in_kernel(
+def test_firmware_change_is_rated_by_the_file_the_kernel_would_load(
     then: BootDetail, found: list[tuple[str, ...]]
 ) -> None:
     assert sorted(
@@ -510,7 +510,7 @@ SILENT = Module(name="ice", firmware=Unknown("ice.ko: no such file"))
 
 
 @pytest.mark.parametrize("modules", [BLIND, (NIC, SILENT)])
-def test_firmware_use_is_unknown_if_module_info_is_unreadable(
+def test_firmware_usage_is_unknown_if_module_info_is_unreadable(
     modules: tuple[Module, ...] | Unknown,
 ) -> None:
     (row,) = rows(firmware(OTHER), replace(USE, modules=modules))
@@ -537,7 +537,7 @@ def test_firmware_is_reported_missing_if_no_requested_file_exists(
     assert [row for row in blind if row.kind is Kind.FIRMWARE_MISSING] == []
 
 
-def test_compressed_firmware_is_missing_if_next_kernel_cannot_decompress() -> None:
+def test_compressed_firmware_is_missing_if_next_kernel_lacks_decompressor() -> None:
     able = (("FW_LOADER_COMPRESS", "y"), ("FW_LOADER_COMPRESS_ZSTD", "y"))
     now = replace(BEFORE, options=able)
     asked = NIC.firmware
@@ -555,14 +555,14 @@ def test_compressed_firmware_is_missing_if_next_kernel_cannot_decompress() -> No
     ]
 
 
-def test_removed_firmware_is_unknown_with_custom_firmware_path() -> None:
+def test_effect_of_removed_firmware_is_unknown_with_custom_firmware_path() -> None:
     line = "ro firmware_class.path=/opt/firmware"
     then = replace(firmware(OTHER), boot_set=replace(BEFORE.boot_set, command_line=line))
     (row,) = [row for row in rows(then) if row.area is Area.FIRMWARE]
     assert row.kind is Kind.FIRMWARE_NOT_KNOWN
 
 
-def test_newly_required_firmware_is_unknown_with_custom_firmware_path() -> None:
+def test_presence_of_new_firmware_is_unknown_with_custom_firmware_path() -> None:
     line = "ro firmware_class.path=/opt/firmware"
     asking = ModuleFile(name="mlx5_core", path="mlx5_core.ko", firmware=("mellanox/new.bin",))
     then = replace(NEXT, boot_set=replace(NEXT.boot_set, command_line=line))
@@ -626,7 +626,7 @@ def beside(
     return told(rows(BEFORE, replace(USE, **shown), ahead))  # type: ignore[arg-type]  # by name
 
 
-def test_staged_kexec_bootnext_and_foreign_one_shot_are_rated_danger() -> None:
+def test_staged_kexec_or_bootnext_or_third_party_one_shot_is_rated_danger() -> None:
     kernel = Kernel(release="6.1-old", version="", command_line="", boot=BootId(""))
     assert beside(kernel=kernel) == []
     assert beside(kernel=replace(kernel, kexec_staged=True)) == [
@@ -639,14 +639,14 @@ def test_staged_kexec_bootnext_and_foreign_one_shot_are_rated_danger() -> None:
     assert beside(FactsOutsideBootSet(once="Linux 6.0")) == [row]
 
 
-def test_dangling_loader_default_is_reported_only_with_other_changes() -> None:
+def test_nonexistent_default_entry_is_reported_only_if_boot_set_changes() -> None:
     lost = FactsOutsideBootSet(fell_back="«gone» names nothing")
     row = ("default", "an entry by name", "the first one", "caution")
     assert of(Area.LOADER, rows(NEXT, USE, lost)) == [row]
     assert rows(BEFORE, USE, lost) == []
 
 
-def test_stale_initrd_is_reported_only_with_other_changes() -> None:
+def test_stale_initrd_is_reported_only_if_boot_set_changes() -> None:
     stale = FactsOutsideBootSet(stale=("the package firmware-x", "/etc/modprobe.d/a.conf"))
     told_as = "older than the package firmware-x, /etc/modprobe.d/a.conf"
     row = ("initrd of 6.2-new", "up to date", told_as, "caution")
@@ -722,7 +722,7 @@ def test_config_file_not_read_at_boot_is_ignored(path: str) -> None:
     assert beside(settings=(now,)) == []
 
 
-def test_unreadable_settings_report_no_changes() -> None:
+def test_no_changes_are_reported_if_settings_are_unreadable() -> None:
     assert beside(settings=BLIND) == beside(FactsOutsideBootSet(settings_then=BLIND)) == []
     now = (setting("blacklist", "vxlan", ""),)
     (found,) = rows(BEFORE, replace(USE, modules=BLIND, settings=now))

@@ -41,7 +41,7 @@ LINKS = {
 def test_firmware_symlinks_are_resolved_as_in_kernel(name: str, found: tuple[str, ...]) -> None:
     files = tuple((path, "1") for path in sorted((*FILES, *LINKS)))
     tree = Tree(files=files, links=tuple(LINKS.items()))
-    assert FirmwareFiles(tree, "6.1", ("", ".zst", ".xz")).resolve_request(name) == found
+    assert FirmwareFiles(tree, "6.1", ("", ".zst", ".xz")).resolve_firmware_name(name) == found
 
 
 WIDE = {
@@ -76,4 +76,4 @@ def test_wildcard_name_expands_to_all_loadable_matches(name: str, found: tuple[s
         files=tuple((path, "1") for path in sorted((*files, *links))), links=tuple(links.items())
     )
     # This kernel reads no .zst.
-    assert FirmwareFiles(tree, "6.1", ("", ".xz")).resolve_request(name) == found
+    assert FirmwareFiles(tree, "6.1", ("", ".xz")).resolve_firmware_name(name) == found

@@ -15,7 +15,7 @@ def loaded(*names: str, references: int = 0) -> list[Module]:
     return [Module(name=name, references=references) for name in names]
 
 
-def test_interface_drivers_count_as_network_modules() -> None:
+def test_interface_drivers_are_listed_as_network_modules() -> None:
     assert find_network_modules(loaded("ice", "igb", "veth"), [ETH1, BOTH, POD, ETH0]) == {
         "ice": ("drives eth0, which the default route needs", True),
         "veth": ("drives cali1", True),

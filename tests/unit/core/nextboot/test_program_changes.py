@@ -105,7 +105,7 @@ def test_boot_loader_binaries_changed_since_boot_are_reported(
 # --- GRUB and its modules -----------------------------------------------------------------------
 
 
-def test_grub_image_and_module_mismatch_is_objection_with_remedy() -> None:
+def test_mismatch_of_grub_image_and_modules_raises_objection_with_remedy() -> None:
     now = replace(BIOS, modules=NEW_MODULES)
     (row,) = boot_program_changes(BIOS, now)
     assert (row.subject, row.before, row.after) == ("GRUB on /dev/sda", *MISFIT)
@@ -114,7 +114,7 @@ def test_grub_image_and_module_mismatch_is_objection_with_remedy() -> None:
     assert "«grub-install /dev/sda»" in why
 
 
-def test_outdated_grub_on_one_raid_disk_is_only_caution() -> None:
+def test_outdated_grub_on_one_raid_disk_is_rated_caution() -> None:
     """grub-install reached one disk of a RAID1."""
     then = replace(BIOS, programs=(SDA, SDB))
     now = BootPrograms(programs=(NEW_SDA, SDB), modules=NEW_MODULES)
@@ -136,7 +136,7 @@ WITHOUT_IMAGE = {
 @pytest.mark.parametrize(
     ("program", "content", "is_misfit"), WITHOUT_IMAGE.values(), ids=WITHOUT_IMAGE
 )
-def test_module_only_change_counts_as_mismatch_if_core_img_is_missing(
+def test_changed_grub_modules_are_a_mismatch_if_core_img_is_missing(
     program: BootProgram,
     content: str,
     is_misfit: bool,
@@ -187,7 +187,7 @@ def test_replaced_shim_is_reported_with_both_versions() -> None:
 
 
 @pytest.mark.parametrize("version", ["", "15.8"])
-def test_shim_with_same_or_missing_version_is_reported_as_replaced(version: str) -> None:
+def test_changed_shim_is_reported_as_replaced_if_version_is_same_or_missing(version: str) -> None:
     newer = replace(SHIM, content="shim 2", version=version)
     (row,) = boot_program_changes(SIGNED, replace(SIGNED, programs=(newer, GRUB)))
     assert (row.before, row.after) == ("as before", "replaced")
@@ -234,7 +234,7 @@ def test_unsigned_kernel_is_objection_if_running_kernel_is_signed() -> None:
         SignedKernels(running=False, following=False),
     ],
 )
-def test_unchanged_or_unchecked_kernel_signing_reports_nothing(
+def test_nothing_is_reported_if_kernel_signing_is_unchanged_or_unchecked(
     kernels: SignedKernels | None,
 ) -> None:
     assert list(unsigned_kernel_changes(kernels, "6.2-new")) == []

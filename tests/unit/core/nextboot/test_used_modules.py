@@ -125,7 +125,7 @@ def test_module_also_missing_from_known_good_is_ignored() -> None:
     ids=["file", "built in", "alias"],
 )
 @pytest.mark.parametrize("loaded", [(NVME,), ()])
-def test_module_present_as_file_built_in_or_alias_raises_no_objection(
+def test_module_available_as_file_builtin_or_alias_raises_no_objection(
     after: ModuleTree, loaded: tuple[Module, ...]
 ) -> None:
     assert not list_objections(compared(tree("nvme_tcp"), after, *loaded, lately=("nvme_tcp",)))

@@ -10,7 +10,7 @@ from trialboot.core.packages.change import (
     diff_packages,
     has_boot_package,
     merge_package_changes,
-    most_relevant_changes,
+    select_most_relevant_changes,
 )
 
 
@@ -54,7 +54,7 @@ def test_each_coinstalled_kernel_version_is_separate_change() -> None:
 
 
 @given(_PACKAGES, _PACKAGES, _PACKAGES)
-def test_merged_consecutive_diffs_equal_first_to_last_diff(
+def test_merging_consecutive_diffs_equals_diff_of_first_and_last_list(
     first: tuple[Package, ...], second: tuple[Package, ...], third: tuple[Package, ...]
 ) -> None:
     over = merge_package_changes(diff_packages(first, second), diff_packages(second, third))
@@ -72,8 +72,8 @@ def test_merging_with_unknown_changes_gives_unknown() -> None:
 
 def test_truncated_change_list_keeps_boot_packages() -> None:
     changes = (change("a"), change("b"), change("linux-image-6.1"))
-    assert most_relevant_changes(changes, 2) == (change("a"), change("linux-image-6.1"))
-    assert most_relevant_changes(changes, 3) == changes
+    assert select_most_relevant_changes(changes, 2) == (change("a"), change("linux-image-6.1"))
+    assert select_most_relevant_changes(changes, 3) == changes
 
 
 BOOTS = """
@@ -100,6 +100,6 @@ def test_boot_related_packages_are_recognized(name: str) -> None:
     assert has_boot_package(("bash", name, "vim"))
 
 
-def test_unrelated_packages_do_not_count_as_boot_packages() -> None:
+def test_unrelated_packages_are_not_recognized_as_boot_packages() -> None:
     assert not has_boot_package(OTHERS.split())
     assert not has_boot_package(())

@@ -3,7 +3,7 @@
 import pytest
 
 from trialboot.core.facts import Unknown
-from trialboot.core.packages.half_installed import list_half_installed
+from trialboot.core.packages.half_installed import list_half_installed_packages
 from trialboot.core.packages.transaction import WHOLE, Condition, HalfDone
 
 
@@ -64,4 +64,4 @@ CUT_OFF = "dnf's transaction 7 has not ended"
 def test_repair_commands_are_listed_with_affected_packages(
     condition: Condition, said: list[tuple[str, str]]
 ) -> None:
-    assert [(row.what, row.command) for row in list_half_installed(condition)] == said
+    assert [(row.what, row.command) for row in list_half_installed_packages(condition)] == said

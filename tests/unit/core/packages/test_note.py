@@ -25,7 +25,7 @@ def note(event: str, *ancestors: Leader) -> HookNote:
         ("", (0, "")),
     ],
 )
-def test_leader_is_topmost_package_manager_else_first_non_shell_ancestor(
+def test_leader_process_is_outermost_package_manager_or_first_non_shell_ancestor(
     told: str, leader: tuple[int, str]
 ) -> None:
     ancestors = tuple(

@@ -129,7 +129,7 @@ def test_dnf_undo_command_only_removes_new_kernel(release: str, kernel: PackageC
         ([row("kmod-zfs", "", "2-1", "x86_64")], "dnf remove kmod-zfs-2-1", ""),
     ],
 )
-def test_undo_command_reverts_non_kernel_boot_packages(
+def test_undo_command_reverts_boot_packages_other_than_kernel(
     rows: list[PackageChange], undo: str, hold: str
 ) -> None:
     advice = f"«{undo}» undoes the update, or wait for a newer one"

@@ -110,7 +110,7 @@ RUN = (note("begin", 10, packages=(PLAN, LEFT_OVER, "")), note("end", 20, pid=10
 # --- stories of notes ---------------------------------------------------------------------------
 
 
-def test_begin_note_opens_transaction_with_plan_and_end_note_closes() -> None:
+def test_begin_note_opens_transaction_and_end_note_closes_it() -> None:
     first, end = RUN
     opened = taken(first)
     assert find_open_transaction(opened) == opened[0]
@@ -279,12 +279,12 @@ def test_abnormal_transaction_end_records_reason(notes: tuple[HookNote, ...], wh
     assert bool(taken(*notes)[0].why) is bool(why)
 
 
-def test_planned_packages_of_all_cycles_are_merged() -> None:
+def test_planned_packages_of_repeated_begin_notes_are_merged() -> None:
     (one,) = taken(*RUN, note("begin", 21, packages=("b 1", PLAN, "b 2")))
     assert one.planned == ("linux-image-6.1", "b")
 
 
-def test_liveness_check_covers_leaders_of_open_runs_and_new_notes() -> None:
+def test_leader_processes_of_open_runs_and_new_notes_are_checked_for_liveness() -> None:
     journal = taken(note("begin", 5))
     fresh = (note("begin", 7, 200), note("end", 9, 200), note("begin", 9, whole=False, pid=300))
     assert list_possibly_dead_leaders(journal) == ((100, 5),)
@@ -306,7 +306,7 @@ def test_database_changes_are_attributed_to_last_run() -> None:
     )
 
 
-def test_cycles_after_reconcile_add_changes_to_same_transaction() -> None:
+def test_run_continued_after_reconcile_adds_changes_to_same_transaction() -> None:
     journal = settled(taken(*RUN), (change("a"), change("b")))
     journal = taken(note("begin", 30), note("end", 40), journal=journal)
     assert not journal[0].settled
@@ -346,7 +346,7 @@ def test_simultaneous_transactions_get_distinct_keys() -> None:
     assert [each.key for each in journal] == ["11111111-900.00-0-1", "11111111-900.00-0-2"]
 
 
-def test_unknown_changes_stay_unknown_for_whole_transaction() -> None:
+def test_transaction_with_unknown_changes_stays_unknown_after_more_changes() -> None:
     (one,) = settled(taken(*RUN), Unknown("no list of before"))
     assert one.changes == Unknown("no list of before")
     (again,) = settled(taken(note("begin", 21), note("end", 22), journal=(one,)), (change("a"),))
@@ -406,7 +406,7 @@ OVER: dict[str, tuple[HookNote, bool, str]] = {
 
 
 @pytest.mark.parametrize(("begin", "locked", "why"), OVER.values(), ids=OVER)
-def test_dead_or_silent_run_is_interrupted_unless_its_dpkg_holds_lock(
+def test_dead_or_timed_out_run_is_interrupted_unless_dpkg_lock_is_held(
     begin: HookNote, *, locked: bool, why: str
 ) -> None:
     state = State.INTERRUPTED if why else State.OPEN
@@ -561,7 +561,7 @@ def runs_of(sizes: list[int]) -> Journal:
     return journal
 
 
-def test_older_transactions_keep_only_change_counts() -> None:
+def test_older_transactions_drop_package_lists_but_keep_change_counts() -> None:
     journal = runs_of([300, 1, 0, 600, 300])
     assert [len(each.planned) for each in journal] == [0, 1, 0, 500, 300]
     assert [each.changed for each in journal] == [300, None, None, None, None]
@@ -569,7 +569,7 @@ def test_older_transactions_keep_only_change_counts() -> None:
     assert describe_transaction(journal[0]) == "apt: 300 packages changed, closed"
 
 
-def test_row_limit_drops_rows_of_all_older_transactions() -> None:
+def test_exceeding_row_limit_drops_package_lists_of_all_older_transactions() -> None:
     journal = runs_of([1, 400, 400, 400])
     assert [len(each.planned) for each in journal] == [0, 0, 400, 400]
     assert [count_changed_packages(each) for each in journal] == [1, 400, 400, 400]
@@ -622,7 +622,7 @@ def test_changes_after_truncation_are_added_to_count() -> None:
     assert (lost.changed, count_changed_packages(lost)) == (None, None)
 
 
-def test_trimming_drops_plan_but_keeps_unknown_changes_marker() -> None:
+def test_trimmed_transaction_loses_planned_packages_but_changes_stay_unknown() -> None:
     journal = settled(taken(*RUN), Unknown("no list"))
     run = (note("begin", 500, 200), note("end", 501, 200))
     old, _ = settled(taken(*run, journal=journal), many(ROWS))

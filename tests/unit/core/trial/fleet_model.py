@@ -14,14 +14,14 @@ from trialboot.core.gate.board import Asked, Candidate, Claim, Membership, Permi
 from trialboot.core.gate.one_shot import (
     make_waiting_record,
     should_keep_waiting_record,
-    waiting_record_if_deferred,
+    waiting_record_if_needs_permission,
 )
-from trialboot.core.gate.shutdown import must_restore_default, why_wrong_default
+from trialboot.core.gate.shutdown import must_restore_default, why_default_may_not_be_known_good
 from trialboot.core.gate.turn import (
     OneShotAction,
     ShutdownFacts,
     decide_candidate_at_shutdown,
-    is_candidate_one_shot,
+    is_one_shot_for_candidate,
 )
 from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce
 from trialboot.core.trial.events import FALLBACK, Booted, Event, RolledBack
@@ -104,7 +104,7 @@ class FleetModel(Model):
         """Return whether a shutdown restores the default, and why it is not the known-good."""
         trial, menu = self.shelf.decisions[stored].trial, menu_of(default, None)
         restores = must_restore_default(trial, menu, armed=armed)
-        return restores, why_wrong_default(menu, trial.known_good)
+        return restores, why_default_may_not_be_known_good(menu, trial.known_good)
 
     def _ask_and_take(self, world: World, told: str, *, permission: bool) -> list[Step]:
         decision = self.shelf.decisions[world.stored]
@@ -125,7 +125,7 @@ class FleetModel(Model):
                 world = world._replace(claim=candidate.boot_set.kernel)
                 found.append((f"{told}; claimed, then power cut", self.start(world)))
         turn = decide_candidate_at_shutdown(self._going_down(world, decision, candidate, answer))
-        ours = world.once is None or is_candidate_one_shot(decision.trial, world.once)
+        ours = world.once is None or is_one_shot_for_candidate(decision.trial, world.once)
         self.demand(ours or turn.move is OneShotAction.STAY, "somebody's one-shot is overwritten")
         if candidate and turn.move is OneShotAction.TAKE:
             found += self._take(world, told, candidate)
@@ -177,7 +177,7 @@ class FleetModel(Model):
     def _down(self, world: World, answer: Asked | None) -> World:
         """Start again after a reboot without permission, or one that had nothing to ask."""
         asked = answer is not None and answer.permission.is_granted
-        ours = world.once is not None and is_candidate_one_shot(self.trial(world), world.once)
+        ours = world.once is not None and is_one_shot_for_candidate(self.trial(world), world.once)
         held = not (world.seen and ours) or asked or world.loader is Ability.NOTHING
         self.demand(held or world.stray, "a candidate is booted by a reboot without permission")
         return self.start(world)
@@ -213,7 +213,9 @@ class FleetModel(Model):
         if not should_keep_waiting_record(trial):
             world = world._replace(waiting=None)
         match action:
-            case BootOnce() if waiting := waiting_record_if_deferred(trial, asks=world.seen):
+            case BootOnce() if waiting := waiting_record_if_needs_permission(
+                trial, asks=world.seen
+            ):
                 world = world._replace(once=None, stray=False, tried=False, spent=False)
                 return world._replace(waiting=NAMES[waiting.fingerprint])
             case BootOnce():
@@ -237,7 +239,7 @@ class FleetModel(Model):
 
     def _is_tried(self, world: World) -> bool:
         """Tell whether the candidate's one-shot is gone after the next start, however it goes."""
-        ours = world.once is not None and is_candidate_one_shot(self.trial(world), world.once)
+        ours = world.once is not None and is_one_shot_for_candidate(self.trial(world), world.once)
         return world.tried or ours
 
     # --- what must never be ---------------------------------------------------------------------

@@ -87,12 +87,12 @@ from trialboot.core.trial.events import (
     Seen,
 )
 from trialboot.core.trial.execution import (
-    event_if_preempting,
+    event_if_it_preempts_decision,
     is_keep_failure,
     may_execute_unsaved_decision,
     must_store_decision_again,
     next_action_batch,
-    skip_failed_action,
+    skip_failed_action_if_allowed,
 )
 from trialboot.core.trial.machine import IllegalMoveError
 from trialboot.core.trial.marks import Foretold, why_rollback_unconfirmed
@@ -100,16 +100,16 @@ from trialboot.core.trial.mode import (
     RebootGate,
     decide_reboot_gate,
     may_run_pin_worker,
-    reduce_to_one_shot_deletion,
+    reduce_decision_to_one_shot_deletion,
 )
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.pinning import (
     boot_sets_to_keep,
-    leading_pin_worker_actions,
+    next_pin_worker_batch,
     unmounted_partition_error,
 )
 from trialboot.core.trial.probation import ABRUPT_ENDS
-from trialboot.core.trial.rollback_check import why_restart_may_miss_boot_set
+from trialboot.core.trial.rollback_check import why_restart_may_not_load_boot_set
 from trialboot.core.trial.values import Decision, Failure, Trial
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
@@ -129,7 +129,7 @@ class Model(Laws):
         self._needed = cache(self._needed_in_vault)
         self._skipped = cache(self._skipped_by_daemon)
         self._why_no_rollback = cache(
-            lambda default, once, good: why_restart_may_miss_boot_set(
+            lambda default, once, good: why_restart_may_not_load_boot_set(
                 menu_of(default, once), SETS[good], ()
             )
         )
@@ -444,7 +444,9 @@ class Model(Laws):
         if left.stage is not Stage.FINISH or left.running is None:
             return found
         policy = POLICIES[self.acts(left), left.cordons, left.probation]
-        event = event_if_preempting(self.shelf.decisions[left.stored], self.booted(left), policy)
+        event = event_if_it_preempts_decision(
+            self.shelf.decisions[left.stored], self.booted(left), policy
+        )
         told = self.tell(left, f"booted: {left.running}", event) if event else found[-1:]
         return [*found[:-1], *told]
 
@@ -643,7 +645,9 @@ class Model(Laws):
         if skipped := self._skipped(world.stored, armed=world.armed):
             lags = world.lags or any(isinstance(a, PinKnownGood) for a in todo[:skipped])
             world = world._replace(lags=lags)
-            rest = reduce_to_one_shot_deletion(self.shelf.decisions[world.stored], skipped)
+            rest = reduce_decision_to_one_shot_deletion(
+                self.shelf.decisions[world.stored], skipped
+            )
             if rest is None:
                 return self._remembered(world, words, then, spare=spare, skipped=skipped)
             if world.full:
@@ -656,7 +660,9 @@ class Model(Laws):
         found: list[Step] = []
         if why := self._refusal(world, todo[0]):
             decision, refusal = self.shelf.decisions[world.stored], VaultError(why)
-            if skip_failed_action(decision, refusal) or not is_keep_failure(decision, refusal):
+            if skip_failed_action_if_allowed(decision, refusal) or not is_keep_failure(
+                decision, refusal
+            ):
                 return self._failed(world, words, then, refusal, spare=spare)
             found = self._unkept(world, f"{words}; {why} {words_of(todo[0])}", then)
             if why in {GONE, DAMAGED}:
@@ -692,7 +698,7 @@ class Model(Laws):
         self, world: World, words: str, then: Stage, error: TrialbootError, *, spare: bool
     ) -> list[Step]:
         decision = self.shelf.decisions[world.stored]
-        if rest := skip_failed_action(decision, error):
+        if rest := skip_failed_action_if_allowed(decision, error):
             left = self._stored(world, self.shelf.number(bare(rest)))
             return self._rest(left, words, then, spare=spare)
         told = f"{words}; {words_of(decision.todo[0])} fails: {error}"
@@ -720,7 +726,7 @@ class Model(Laws):
     def _needed_in_vault(self, stored: int) -> frozenset[str] | None:
         """Return the boot sets that stay, if the next action is the pin worker's last one."""
         decision = self.shelf.decisions[stored]
-        if len(leading_pin_worker_actions(decision)) != 1:
+        if len(next_pin_worker_batch(decision)) != 1:
             return None
         return frozenset(NAMES[each] for each in boot_sets_to_keep(decision.trial))
 

@@ -27,7 +27,12 @@ from trialboot.core.trial.actions import Reboot
 from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.events import Booted, Event, Recalled
 from trialboot.core.trial.probation import why_crashes_block_fleet
-from trialboot.core.trial.values import Decision, Trial, guard_one_shot, usable_previous_known_good
+from trialboot.core.trial.values import (
+    Decision,
+    Trial,
+    probation_guard_one_shot,
+    usable_previous_known_good,
+)
 
 FAMILIES: Final = (Family.LIFE, Family.OTHERS, Family.WISHES, Family.FORGETS, Family.DRILL)
 REPEATED: Final = 3
@@ -89,7 +94,7 @@ class ProbationModel(Model):
         if world.stage is not Stage.OPEN or world.drifted:  # a snapshot repairs the default first
             return
         if (
-            guard_one_shot(self.trial(world))
+            probation_guard_one_shot(self.trial(world))
             and world.default == GOOD
             and world.decay is Decay.NONE
         ):
@@ -124,7 +129,7 @@ class ProbationModel(Model):
 
     def tell(self, world: World, words: str, event: Event) -> list[Step]:
         """Pass on an event. The first law is demanded only as long as there is a guard."""
-        is_lowered = not guard_one_shot(self.shelf.step(world, event)[0].trial)
+        is_lowered = not probation_guard_one_shot(self.shelf.step(world, event)[0].trial)
         if world.decay is Decay.EARLY and is_lowered and world.running != GOOD:
             world = world._replace(decay=Decay.NONE)
         return super().tell(world, words, event)

@@ -7,7 +7,10 @@ import pytest
 from tests.unit.core.trial import samples as trials
 from tests.unit.core.trial.samples import AT, GOOD, LATER, NEW
 from trialboot.core.trial.actions import BootOnce, Reboot
-from trialboot.core.trial.after_downgrade import is_placeholder_record, restore_set_aside_decision
+from trialboot.core.trial.after_downgrade import (
+    is_placeholder_record,
+    restore_pre_downgrade_decision,
+)
 from trialboot.core.trial.arming import on_snapshot
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.values import Decision, Hold, Trial
@@ -20,13 +23,13 @@ ARMED = replace(trials.WAITING, condemned=(FAILED,))
 
 def test_decision_is_restored_unchanged_within_same_boot() -> None:
     older = Decision(trial=ARMED, todo=(BootOnce(NEW.entry),))
-    assert restore_set_aside_decision(older, AT, ARMED.boot) == older
+    assert restore_pre_downgrade_decision(older, AT, ARMED.boot) == older
 
 
 @pytest.mark.parametrize("phase", [Phase.ARMED, Phase.TRIAL, Phase.CONDEMNED, Phase.STRANDED])
-def test_restore_after_reboot_ends_trial_but_keeps_other_state(phase: Phase) -> None:
+def test_restoring_decision_after_reboot_ends_trial_but_keeps_other_state(phase: Phase) -> None:
     before = replace(ARMED, phase=phase, hold=HOLD, cordon=True)
-    found = restore_set_aside_decision(
+    found = restore_pre_downgrade_decision(
         Decision(trial=before, todo=(Reboot("worse", before.boot),)), AT, LATER
     )
     trial = found.trial
@@ -37,7 +40,7 @@ def test_restore_after_reboot_ends_trial_but_keeps_other_state(phase: Phase) -> 
 
 
 def test_candidate_is_rearmed_not_failed_if_trial_result_was_lost() -> None:
-    trial = restore_set_aside_decision(Decision(trial=ARMED), AT, LATER).trial
+    trial = restore_pre_downgrade_decision(Decision(trial=ARMED), AT, LATER).trial
     trial = step(trial, trials.booted(GOOD), trials.ARMED).trial
     trial = on_snapshot(trial, trials.seen(NEW, None), trials.ARMED).trial
     assert (trial.phase, trial.candidate, trial.condemned) == (Phase.ARMED, NEW, (FAILED,))
@@ -51,7 +54,7 @@ def test_candidate_is_rearmed_not_failed_if_trial_result_was_lost() -> None:
         (replace(ARMED, report_only="unreadable"), False),
     ],
 )
-def test_record_is_placeholder_only_if_report_only_without_known_good(
+def test_report_only_record_without_known_good_is_a_placeholder(
     trial: Trial, *, expected: bool
 ) -> None:
     assert is_placeholder_record(trial) is expected

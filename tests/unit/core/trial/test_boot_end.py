@@ -67,7 +67,7 @@ def test_drill_panic_is_not_counted_as_crash() -> None:
     assert found(boots=(CUT,), dumps=(DUMP,), after_drill=True).crashes == ()
 
 
-def test_panic_log_yields_release_and_key_lines_with_addresses_masked() -> None:
+def test_release_and_key_lines_are_extracted_from_panic_log_with_addresses_masked() -> None:
     assert (crashed_kernel_release(LOG), crashed_kernel_release("Kernel panic")) == (
         "7.0.1-amd64",
         "",

@@ -23,7 +23,7 @@ from tests.unit.core.trial.incident import OUTLOOK
 from trialboot.core.record import to_json_value
 from trialboot.core.trial.actions import BootOnce, Reboot
 from trialboot.core.trial.events import Blessed, Retried, Seen
-from trialboot.core.trial.reboot import why_held_back
+from trialboot.core.trial.reboot import why_change_held_back
 from trialboot.core.trial.values import Policy
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Control, Outcome, Phase
@@ -54,7 +54,7 @@ SAME = "the known-good had the same fault"
         (NO_CARD, UNSURE, Phase.CONDEMNED, Control.PENDING, "TrialFailed", "no card"),
     ],
 )
-def test_candidate_and_known_good_verdicts_decide_blame_and_cordon(
+def test_verdicts_on_candidate_and_known_good_determine_phase_and_cordon(
     candidate: Verdict,
     known_good: Verdict,
     *,
@@ -104,7 +104,7 @@ def test_sound_verdict_after_shared_fault_recovers_without_blaming_change(
     assert node.trial.condemned[-1].control is control
 
 
-def test_repaired_node_reports_the_change_as_unproven() -> None:
+def test_node_message_reports_change_as_unproven_once_shared_fault_is_fixed() -> None:
     message = play(*BROKEN_ON_BOTH, SOUND).desired.message
     assert (
         message == f"back on 6.1-good; the change is not proven: trial of 6.1-new: {SAME}: no card"
@@ -133,11 +133,13 @@ def test_change_is_blamed_when_comparison_with_known_good_is_abandoned(
     assert play(*ON_TRIAL, CUT_OFF, *end).trial.condemned[-1].comparison is None
 
 
-def test_held_back_reason_is_unproven_not_failed_for_shared_fault() -> None:
+def test_change_with_shared_fault_is_held_back_as_unproven_instead_of_failed() -> None:
     outlook = replace(OUTLOOK, wanted=NEW)
     for story in ((*ON_TRIAL, CUT_OFF), CUT_OFF_ON_BOTH):
-        assert why_held_back(play(*story).trial, outlook).startswith("6.1-new is not proven here")
-    assert why_held_back(play(*BLAMED).trial, outlook).startswith("6.1-new has failed here")
+        assert why_change_held_back(play(*story).trial, outlook).startswith(
+            "6.1-new is not proven here"
+        )
+    assert why_change_held_back(play(*BLAMED).trial, outlook).startswith("6.1-new has failed here")
 
 
 def test_record_of_blamed_change_omits_comparison_key() -> None:
@@ -145,15 +147,15 @@ def test_record_of_blamed_change_omits_comparison_key() -> None:
 
 
 @pytest.mark.parametrize("story", [CUT_OFF_ON_BOTH, BROKEN_ON_BOTH, (*ON_TRIAL, CUT_OFF)])
-def test_retry_leaves_no_comparison_in_the_record(story: tuple[Step, ...]) -> None:
+def test_retry_removes_known_good_comparison_from_record(story: tuple[Step, ...]) -> None:
     assert "comparison" not in str(to_json_value(play(*story, Retried(at="")).trial))
 
 
-def test_retry_after_shared_fault_records_no_earlier_failure() -> None:
+def test_retry_after_shared_fault_does_not_record_change_as_previously_failed() -> None:
     assert play(*CUT_OFF_ON_BOTH, Retried(at="")).trial.forgiven == ()
 
 
-def test_cordon_at_rest_ignores_possibly_external_faults() -> None:
+def test_possibly_external_fault_does_not_cordon_node_at_rest() -> None:
     assert play(STRICT, GOOD, SOUND, NO_CARD).trial.cordon
     assert not play(STRICT, GOOD, SOUND, NO_DNS).trial.cordon
     assert not play(STRICT, *CUT_OFF_ON_BOTH, CUT_OFF).trial.cordon
@@ -177,7 +179,7 @@ def test_history_blames_change_if_known_good_fails_differently() -> None:
     assert "6.1-new on n1 failed, and 6.1-good fails too" in format_trial_headline(past, "n1")
 
 
-def test_last_sound_start_only_considers_boots_before_failure() -> None:
+def test_last_sound_boot_time_ignores_boots_after_the_failure() -> None:
     node = play(*BROKEN_ON_BOTH, SOUND)
     assert (
         last_sound_boot_start_time(node.history, node.trial.condemned[-1].at) == node.history[0].at

@@ -44,7 +44,7 @@ def test_candidate_that_cannot_be_stored_is_not_counted_as_blessed(before: Decis
     assert counter_to_increment(before, after) == ""
 
 
-def test_first_known_good_is_not_counted_as_trial() -> None:
+def test_blessing_first_known_good_increments_no_counter() -> None:
     first = step(FRESH, judged(SOUND), ARMED)
     assert counter_to_increment(Decision(trial=FRESH), first) == ""
     assert counter_to_increment(first, performed(first)) == ""

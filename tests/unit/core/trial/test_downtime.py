@@ -40,7 +40,7 @@ def test_downtime_continues_while_someone_else_keeps_node_cordoned():
 
 
 @pytest.mark.parametrize("before", [None, replace(AWAY, boot="new", seconds=150.0)])
-def test_finished_or_absent_downtime_record_is_unchanged(before):
+def test_downtime_update_leaves_finished_or_missing_record_unchanged(before):
     assert after(before, PROVEN, 9) == before
 
 

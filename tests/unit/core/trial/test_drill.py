@@ -37,7 +37,7 @@ from trialboot.core.trial.drill_boot import (
     DrillBootFacts,
     ResetFacts,
     drill_recovery_obstacles,
-    why_not_inject_failure,
+    why_failure_must_not_be_injected,
 )
 from trialboot.core.trial.events import Booted, DrillCalledOff, DrillWanted, Event, RolledBack
 from trialboot.core.trial.loader_release import without_completed_actions
@@ -65,7 +65,7 @@ def back(running: Choice, failed_at: str = "", at: str = "2026-01-01T00:02:23Z")
     return replace(booted(running), failed_at=failed_at, at=at)
 
 
-def test_drill_sets_one_shot_for_host_entry() -> None:
+def test_drill_sets_one_shot_to_entry_of_host() -> None:
     decision, todo = decided(ASKED, seen(OWN, None))
     assert todo == "PinKnownGood good, BootOnce own"
     assert decision.trial.phase is Phase.STEADY
@@ -158,7 +158,7 @@ def test_network_drill_fails_if_outage_is_not_detected() -> None:
         assert not after.trial.drilled.survived
 
 
-def test_network_drill_handles_damage_cancel_and_conflicting_commands() -> None:
+def test_network_drill_handles_known_good_damage_cancellation_and_other_commands() -> None:
     damaged = replace(UNKEPT, boot=CUT.boot)
     assert decided(CUT_OFF, damaged)[1] == f"Repair good, {LEAVES}"
     off = DrillCalledOff(at=AT, why="enough")
@@ -242,7 +242,7 @@ def test_cancel_is_refused_without_pending_drill() -> None:
     assert decided(RESTING, off) == (Decision(trial=RESTING), "")
 
 
-def test_pending_drill_is_reported_as_reason_against_reboot() -> None:
+def test_pending_drill_is_listed_as_reboot_obstacle() -> None:
     reasons = reboot_obstacles(READY, None, package_run="", unfinished=False, stale=False)
     assert reasons[0] == "a drill waits: the next boot ends in a panic on purpose"
 
@@ -267,7 +267,7 @@ NOW = DrillBootFacts(
 
 
 def test_failure_is_injected_in_drill_boot() -> None:
-    assert why_not_inject_failure(NOW) == ""
+    assert why_failure_must_not_be_injected(NOW) == ""
 
 
 @pytest.mark.parametrize(
@@ -300,7 +300,7 @@ def test_failure_is_injected_in_drill_boot() -> None:
 def test_failure_is_not_injected_unless_all_preconditions_hold(
     now: DrillBootFacts, why: str
 ) -> None:
-    assert why_not_inject_failure(now).startswith(why)
+    assert why_failure_must_not_be_injected(now).startswith(why)
 
 
 def test_hang_drill_requires_watchdog_armed_by_systemd() -> None:

@@ -40,21 +40,21 @@ from trialboot.core.trial.actions import (
 from trialboot.core.trial.events import DrillCalledOff
 from trialboot.core.trial.execution import (
     Batch,
-    event_if_preempting,
-    is_failed_unpin_postponed,
+    event_if_it_preempts_decision,
     is_keep_failure,
     may_execute_unsaved_decision,
+    may_retry_failed_unpin_later,
     must_store_decision_again,
     next_action_batch,
-    skip_failed_action,
+    skip_failed_action_if_allowed,
 )
-from trialboot.core.trial.values import Decision, Drill, Failure, make_node_update
+from trialboot.core.trial.values import Decision, Drill, Failure, make_node_update_action
 
 KEEP, ONCE, FORGET = Keep(NEW.boot_set, NEW.entry), BootOnce(NEW.entry), ForgetOnce()
 PIN, REPAIR, SECURE, GIVE_UP = (
     kind(GOOD.boot_set) for kind in (PinKnownGood, Repair, Secure, GiveUp)
 )
-TELL = make_node_update(STEADY, AT, "BootProven", "it is sound")
+TELL = make_node_update_action(STEADY, AT, "BootProven", "it is sound")
 REBOOT, PAST_REBOOT = Reboot("worse", HERE), Reboot("worse", LATER)
 FAILED, FULL = HostError("refused"), StoreError("the disk is full")
 
@@ -87,7 +87,9 @@ def test_next_batch_is_one_action_or_all_consecutive_pin_actions(todo, batch) ->
         (STEADY, (FORGET, TELL), False),
     ],
 )
-def test_only_trial_and_rollback_decisions_may_proceed_unsaved(trial, todo, expected) -> None:
+def test_only_trial_and_rollback_decisions_are_executed_if_saving_fails(
+    trial, todo, expected
+) -> None:
     assert may_execute_unsaved_decision(Decision(trial=trial, todo=todo)) is expected
 
 
@@ -108,17 +110,20 @@ def test_decision_with_pending_one_shot_must_be_stored_again(todo, expected) -> 
         (TRYING, booted(NEW), None),
     ],
 )
-def test_only_boot_of_candidate_preempts_unfinished_arming(trial, event, expected) -> None:
-    assert event_if_preempting(Decision(trial=trial, todo=(ONCE,)), event, ARMED) == expected
+def test_unfinished_arming_is_preempted_only_when_candidate_boots(trial, event, expected) -> None:
+    assert (
+        event_if_it_preempts_decision(Decision(trial=trial, todo=(ONCE,)), event, ARMED)
+        == expected
+    )
 
 
-def test_only_cancellation_preempts_an_unprepared_drill() -> None:
+def test_unfinished_drill_setup_is_preempted_only_by_cancellation() -> None:
     off = DrillCalledOff(at=AT, why="the loader takes no write")
     drill = Drill(failure=Failure.PANIC, at=AT, boot=HERE, entry=GOOD.entry)
     unfinished = Decision(trial=replace(STEADY, drill=drill), todo=(BootOnce(GOOD.entry),))
-    assert event_if_preempting(unfinished, off, ARMED) == off
-    assert event_if_preempting(unfinished, RETRY, ARMED) is None
-    assert event_if_preempting(replace(unfinished, trial=STEADY), off, ARMED) is None
+    assert event_if_it_preempts_decision(unfinished, off, ARMED) == off
+    assert event_if_it_preempts_decision(unfinished, RETRY, ARMED) is None
+    assert event_if_it_preempts_decision(replace(unfinished, trial=STEADY), off, ARMED) is None
 
 
 @pytest.mark.parametrize(
@@ -130,10 +135,10 @@ def test_only_cancellation_preempts_an_unprepared_drill() -> None:
         ((FORGET,), True, False, False),
     ],
 )
-def test_failed_unpin_is_postponed_unless_one_shot_would_be_orphaned(
+def test_failed_unpin_is_postponed_unless_one_shot_is_pending_in_observe_mode(
     pins, armed, once_pending, expected
 ) -> None:
-    assert is_failed_unpin_postponed(pins, armed=armed, once_pending=once_pending) is expected
+    assert may_retry_failed_unpin_later(pins, armed=armed, once_pending=once_pending) is expected
 
 
 @pytest.mark.parametrize(
@@ -146,7 +151,9 @@ def test_failed_unpin_is_postponed_unless_one_shot_would_be_orphaned(
         ((KEEP, ONCE), FAILED, False),
     ],
 )
-def test_only_vault_error_while_storing_boot_set_is_keep_failure(todo, error, expected) -> None:
+def test_keep_failure_is_detected_only_for_vault_error_while_storing_boot_set(
+    todo, error, expected
+) -> None:
     assert is_keep_failure(Decision(trial=WAITING, todo=todo), error) is expected
 
 
@@ -168,4 +175,4 @@ def test_only_vault_error_while_storing_boot_set_is_keep_failure(todo, error, ex
 )
 def test_failed_action_is_skipped_only_if_optional(trial, todo, error, rest) -> None:
     expected = None if rest is None else Decision(trial=trial, todo=rest)
-    assert skip_failed_action(Decision(trial=trial, todo=todo), error) == expected
+    assert skip_failed_action_if_allowed(Decision(trial=trial, todo=todo), error) == expected

@@ -46,7 +46,7 @@ def test_no_explored_fault_sequence_violates_an_invariant() -> None:
     assert not explorer.broken, f"{seen}\n{explorer.told()}"
 
 
-def test_fleet_model_never_tries_candidate_without_permission() -> None:
+def test_no_explored_fleet_sequence_tries_candidate_without_permission() -> None:
     explorer = Explorer(model=FleetModel())
     explorer.explore(DEPTH - 2)
     seen = explorer.summary(DEPTH - 2)
@@ -90,7 +90,7 @@ CURES: Final = (
 WRONG: Final = {
     Family.LIFE: {
         "a human's choice of the known-good condemns the candidate": (
-            "booting._on_one_shot_gone: event.instead == PICKED -> False"
+            "booting._on_candidate_one_shot_gone: event.instead == PICKED -> False"
         ),
         "whatever a human picks is on trial": (
             "booting._on_boot_while_armed: not _is_armed_candidate_running(trial, event, "
@@ -179,17 +179,17 @@ WRONG: Final = {
     },
     Family.FORGETS: {
         "a candidate whose one-shot the firmware has lost is condemned": (
-            "booting._on_one_shot_gone: event.unproven -> False"
+            "booting._on_candidate_one_shot_gone: event.unproven -> False"
         ),
     },
     Family.UPDATES: {
         "a candidate whose boot an offline update had is condemned": (
-            "booting._on_one_shot_gone: event.needed_by -> False"
+            "booting._on_candidate_one_shot_gone: event.needed_by -> False"
         ),
     },
     Family.DRILL: {
         "the boot after it does not end a drill": (
-            "booting._on_identified_boot: trial.drill -> False"
+            "booting._on_boot_of_identified_boot_set: trial.drill -> False"
         ),
         "a drill that is called off still boots": (
             "drill.cancel_drill: (ForgetOnce(),) if has_one_shot else () -> ()"
@@ -221,16 +221,16 @@ WRONG: Final = {
     },
     Family.OUTAGE: {
         "a fault that the known-good shares is laid to the change": (
-            "ending._compare_with_failed_trial: common == candidates -> False"
+            "ending._on_worse_verdict_after_rollback: common == candidates -> False"
         ),
         "a change with a fault of its own is excused by a shared one": (
-            "ending._compare_with_failed_trial: common == candidates -> True"
+            "ending._on_worse_verdict_after_rollback: common == candidates -> True"
         ),
         "a fault of the cluster strands the node": (
-            "ending._compare_with_failed_trial: not verdict.elsewhere -> True"
+            "ending._on_worse_verdict_after_rollback: not verdict.elsewhere -> True"
         ),
         "a node that is broken on both boots gets pods": (
-            "ending._compare_with_failed_trial: not verdict.elsewhere -> False"
+            "ending._on_worse_verdict_after_rollback: not verdict.elsewhere -> False"
         ),
     },
     Family.LOST: {
@@ -333,14 +333,14 @@ REBOOTED: Final = {
             "fingerprint) -> asks"
         ),
         "what is only half decided is tried": (
-            "turn._why_not_try_candidate: any((isinstance(action, PIN_ACTIONS) for action in "
+            "turn._why_candidate_must_wait: any((isinstance(action, PIN_ACTIONS) for action in "
             "now.decision.todo)) -> False"
         ),
     },
     Family.OTHERS: {
         "somebody's one-shot is overwritten": (
             "turn.decide_candidate_at_shutdown: once is not None and (not "
-            "is_candidate_one_shot(now.decision.trial, once)) -> False"
+            "is_one_shot_for_candidate(now.decision.trial, once)) -> False"
         ),
     },
 }
@@ -358,7 +358,7 @@ def test_explorer_catches_permission_reused_for_other_boot_set() -> None:
     """It takes boot sets that share a menu entry, which no family has."""
     explorer = Explorer(model=FleetModel())
     name = (
-        "turn._why_candidate_files_changed: '' if is_same else 'its files have changed "
+        "turn._why_candidate_files_may_differ: '' if is_same else 'its files have changed "
         "since it was armed' -> ''"
     )
     with MUTANTS[name].alive():
@@ -383,7 +383,7 @@ def test_explorer_catches_rollback_without_known_good_check(
 
 
 @pytest.mark.parametrize("held", [True, False])
-def test_explorer_catches_always_or_never_acting_on_unsaved_decision(
+def test_explorer_catches_mutants_of_unsaved_decision_rule(
     monkeypatch: pytest.MonkeyPatch, *, held: bool
 ) -> None:
     monkeypatch.setattr(model, "may_execute_unsaved_decision", lambda _: held)

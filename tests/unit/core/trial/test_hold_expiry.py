@@ -6,9 +6,9 @@ import pytest
 
 from trialboot.core.trial.hold_expiry import (
     LOOK_AGAIN,
+    end_hold_if_expired,
     is_hold_expired,
     seconds_until_expiry_check,
-    without_expired_hold,
 )
 from trialboot.core.trial.values import Hold, Trial
 
@@ -20,7 +20,7 @@ HELD: Final = Trial(hold=HOLD)
 
 @pytest.mark.parametrize("at", [END, AFTER, YEARS_AHEAD])
 def test_hold_is_released_at_expiry_time(at: str) -> None:
-    trial = without_expired_hold(HELD, at)
+    trial = end_hold_if_expired(HELD, at)
     assert trial.hold is None
     assert [(moment.at, moment.text) for moment in trial.story] == [
         (at, "the operator's hold has ended")
@@ -39,10 +39,10 @@ def test_hold_is_released_at_expiry_time(at: str) -> None:
 def test_hold_is_kept_if_unexpired_indefinite_or_clock_untrusted(
     trial: Trial, at: str, *, right: bool
 ) -> None:
-    assert without_expired_hold(trial, at, clock_is_right=right) == trial
+    assert end_hold_if_expired(trial, at, clock_is_right=right) == trial
 
 
-def test_next_check_is_at_expiry_or_after_retry_interval_if_overdue() -> None:
+def test_hold_is_checked_at_expiry_time_and_periodically_once_overdue() -> None:
     assert seconds_until_expiry_check(HOLD, BEFORE) == 3601
     assert is_hold_expired(HOLD, YEARS_AHEAD)
     assert seconds_until_expiry_check(HOLD, YEARS_AHEAD) == LOOK_AGAIN

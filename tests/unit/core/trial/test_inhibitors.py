@@ -29,7 +29,7 @@ def test_updater_inhibitor_lock_delays_rollback_beyond_timeout(who: str) -> None
 
 
 @pytest.mark.parametrize("who", ["rsync -a /srv/apt-mirror /mnt", "screen capture", "laptop-mode"])
-def test_lock_with_partial_updater_name_match_still_times_out(who: str) -> None:
+def test_inhibitor_lock_only_resembling_updater_name_still_times_out(who: str) -> None:
     assert who in why_reboot_inhibited([lock(who)], "", PATIENCE - 1)
     assert why_reboot_inhibited([lock(who)], "", PATIENCE) == ""
 

@@ -21,11 +21,11 @@ from tests.unit.core.trial.samples import (
 )
 from trialboot.core.trial.judging import (
     SHORTEST_PAUSE,
-    failed_worker_judgement,
     is_running_boot_set_known,
+    is_verdict_valid_during_shutdown,
     is_worker_failure_excused,
+    make_judgement_for_worker_failure,
     needs_recheck_when_api_returns,
-    result_counts_during_shutdown,
     seconds_to_next_verification,
     verdict_can_wait,
     verification_began_too_early,
@@ -54,13 +54,18 @@ def test_running_boot_set_is_known_only_if_recorded_in_current_boot(trial, boot,
         (replace(TRYING, judged=UNSURE), HERE, False),
     ],
 )
-def test_only_reverification_at_rest_may_be_postponed(trial, boot, expected) -> None:
+def test_only_repeated_verification_at_rest_may_be_postponed(trial, boot, expected) -> None:
     assert verdict_can_wait(trial, boot) is expected
 
 
-def test_only_a_sound_verdict_counts_during_a_shutdown() -> None:
+def test_only_sound_verdict_is_accepted_during_shutdown() -> None:
     results = (judged(SOUND), judged(WORSE), judged(UNSURE), None)
-    assert [result_counts_during_shutdown(each) for each in results] == [True, False, False, False]
+    assert [is_verdict_valid_during_shutdown(each) for each in results] == [
+        True,
+        False,
+        False,
+        False,
+    ]
 
 
 @pytest.mark.parametrize(
@@ -74,7 +79,7 @@ def test_only_a_sound_verdict_counts_during_a_shutdown() -> None:
         (STEADY, True, False),
     ],
 )
-def test_verification_started_before_trial_counts_as_too_early(
+def test_verification_is_too_early_if_started_before_trial_was_detected(
     trial, began_unknown, expected
 ) -> None:
     assert verification_began_too_early(trial, HERE, began_unknown=began_unknown) is expected
@@ -93,7 +98,7 @@ def test_verification_started_before_trial_counts_as_too_early(
         (TRYING, 2, 100.0, False),
     ],
 )
-def test_missing_verdict_is_excused_on_first_cancel_or_before_deadline(
+def test_verify_worker_failure_is_tolerated_if_first_cancel_or_before_deadline(
     trial, cancellations, seconds_left, expected
 ) -> None:
     excused = is_worker_failure_excused(
@@ -103,7 +108,7 @@ def test_missing_verdict_is_excused_on_first_cancel_or_before_deadline(
 
 
 def test_failed_verify_worker_gives_unsure_verdict_with_reason() -> None:
-    found = failed_worker_judgement(HERE, AT, "it was killed")
+    found = make_judgement_for_worker_failure(HERE, AT, "it was killed")
     assert (found.boot, found.at, found.verdict.outcome) == (HERE, AT, Outcome.UNSURE)
     assert found.verdict.reasons == ("this boot was not judged: it was killed",)
 

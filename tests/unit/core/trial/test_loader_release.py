@@ -54,7 +54,7 @@ def test_failed_unpin_is_reported_once_and_can_be_retried(decision: Decision, wo
     assert without_completed_actions(again, 2).trial.story[-1].text == words
 
 
-def test_failed_unpin_restores_pinned_flag_in_older_release_record() -> None:
+def test_failed_unpin_restores_pinned_flag_in_record_of_older_version() -> None:
     todo = step(HELD, TOO_LONG, ARMED).todo
     older = Decision(trial=replace(HELD, pinned=False), todo=todo)
     assert on_unpin_failed(older, WHY).trial.pinned

@@ -432,7 +432,7 @@ def test_lost_record_forces_observe_mode_despite_armed_policy(
     assert outcome(lost, event, EAGER) == end
 
 
-def test_retry_clears_report_only_and_failed_boot_sets() -> None:
+def test_retry_clears_report_only_flag_and_list_of_failed_boot_sets() -> None:
     lost = replace(RECOVERED, report_only="the record was damaged")
     after = step(lost, RETRY, ARMED).trial
     assert (after.report_only, after.condemned, after.candidate) == ("", (), None)
@@ -481,7 +481,7 @@ def test_observe_mode_records_pre_check_refusal_and_accepts_allow() -> None:
 
 
 @pytest.mark.parametrize("wanted", [GOOD, NEW])
-def test_refusal_is_cleared_when_wanted_is_known_good_or_failed(wanted: Choice) -> None:
+def test_refusal_is_cleared_if_wanted_boot_set_is_known_good_or_has_failed(wanted: Choice) -> None:
     refused = replace(STEADY, refused=REFUSED, condemned=(condemned(NEW),))
     assert step(refused, seen(wanted), ARMED).trial.refused is None
 
@@ -515,7 +515,7 @@ def test_deleting_or_restoring_one_shot_is_logged() -> None:
     assert gone.trial.candidate == NEW
 
 
-def test_damaged_known_good_is_replaced_by_previous_and_reported() -> None:
+def test_damaged_known_good_is_replaced_by_previous_known_good_and_reported() -> None:
     decision = step(replace(LEAVING, previous=OTHER.boot_set), UNKEPT, ARMED)
     after = decision.trial
     assert (after.known_good, after.previous) == (OTHER.boot_set, None)
@@ -573,7 +573,7 @@ def test_foreign_one_shot_disarms_candidate_without_failing_it() -> None:
     assert step(waiting, seen(NEW, None), ARMED).trial.phase is Phase.ARMED
 
 
-def test_known_good_damage_is_logged_once_and_repaired_each_time() -> None:
+def test_known_good_damage_is_logged_only_once_but_repaired_every_time() -> None:
     once = step(STEADY, DAMAGED, ARMED)
     assert last_line(once) == (
         "the known-good is damaged, and is being repaired: /lib/modules/6.1-good is gone"
@@ -594,13 +594,13 @@ def test_new_boot_clears_previous_verdict() -> None:
     assert blind.story[-1].text == "what this boot loaded is not known: no permission"
 
 
-def test_repeated_unknown_running_boot_set_changes_nothing() -> None:
+def test_repeated_boot_event_with_unknown_boot_set_changes_nothing() -> None:
     once = step(WAITING, booted(BLIND), ARMED).trial
     assert step(once, booted(BLIND), ARMED) == Decision(trial=once)
     assert step(once, booted(NEW), ARMED).trial.phase is Phase.TRIAL
 
 
-def test_actually_booted_boot_set_becomes_trial_candidate() -> None:
+def test_booted_boot_set_becomes_candidate_even_if_another_was_armed() -> None:
     rebuilt = choice("other", entry="new")
     assert step(WAITING, booted(rebuilt), ARMED).trial.candidate == rebuilt
     left = step(REPLACING, booted(NEW, pending=True), ARMED).trial
@@ -677,7 +677,7 @@ def test_needed_boot_set_is_kept_when_boot_partition_is_full(trial: Trial) -> No
     [(STEADY, None), (BLESSED, GOOD.boot_set)],
     ids=["the first one earned", "the blessed one"],
 )
-def test_known_good_is_reverted_when_vault_copy_fails(
+def test_blessing_is_undone_if_copying_to_vault_fails(
     trial: Trial, known_good: BootSet | None
 ) -> None:
     decision = step(trial, UNKEPT, ARMED)
@@ -689,7 +689,7 @@ def test_known_good_is_reverted_when_vault_copy_fails(
     )
 
 
-def test_candidate_is_refused_when_vault_copy_fails_and_rearmed_later() -> None:
+def test_candidate_is_refused_if_copying_to_vault_fails_and_is_rearmed_later() -> None:
     decision = step(WAITING, UNKEPT, ARMED)
     after = decision.trial
     assert (after.phase, after.known_good, after.pinned) == (Phase.STEADY, GOOD.boot_set, True)
@@ -736,7 +736,7 @@ def test_unsure_verdict_rolls_back_when_configured() -> None:
 
 @pytest.mark.parametrize("trial", [FRESH, STEADY, WAITING, RECOVERED], ids=lambda t: t.phase)
 @pytest.mark.parametrize("cordon", [False, True])
-def test_worse_verdict_at_rest_is_reported_and_cordons_only_by_policy(
+def test_worse_verdict_at_rest_is_reported_but_cordons_only_if_configured(
     trial: Trial, *, cordon: bool
 ) -> None:
     before = replace(trial, cordon=cordon)
@@ -858,12 +858,12 @@ def test_each_outcome_sets_expected_node_condition_message(message: str) -> None
     assert (desired.message, desired.reason) == (message, reason)
 
 
-def test_observe_mode_reports_loader_and_cordon_returned_to_host() -> None:
+def test_observe_mode_reports_that_host_controls_boot_loader_and_cordon_again() -> None:
     desired = wish_of(step(replace(FRESH, cordon=True), seen(NEW), OBSERVE))
     assert desired.message == "observe mode: boot loader and cordon are the host's own again"
 
 
-def test_trial_log_is_reset_on_arming_and_capped() -> None:
+def test_timeline_is_reset_on_arming_and_limited_in_length() -> None:
     old = step(RECOVERED, RETRY, ARMED).trial
     armed = step(old, seen(choice("new", summary="another kernel")), ARMED).trial
     assert [moment.text.split(" (")[0] for moment in armed.story] == ["armed: another kernel"]
@@ -888,7 +888,7 @@ def test_persisted_phase_names_are_stable() -> None:
     assert " ".join(Phase) == "steady armed trial condemned recovered stranded"
 
 
-def test_assert_never_names_unhandled_value() -> None:
+def test_assert_never_error_includes_unhandled_value() -> None:
     with pytest.raises(AssertionError, match="no case for 'x'"):
         assert_never("x")  # type: ignore[arg-type]
 
@@ -977,7 +977,7 @@ def test_reboot_happens_only_as_rollback_to_verified_known_good(
 
 @DEEP
 @given(TRIALS | RESTING, GONE_WRONG, POLICIES)
-def test_cordon_at_rest_affects_only_cordon_after_worse_verdict(
+def test_cordon_at_rest_setting_affects_only_cordoning_after_worse_verdict(
     trial: Trial, event: Event, policy: Policy
 ) -> None:
     strict = step(trial, event, replace(policy, cordon_at_rest=True))
@@ -1022,7 +1022,7 @@ def test_recorded_cordon_flag_matches_last_desired_state(
 
 @DEEP
 @given(TRIALS, POLICIES)
-def test_vault_failure_outside_rollback_only_clears_one_shot_or_cordon(
+def test_vault_failure_outside_rollback_at_most_deletes_one_shot_and_uncordons(
     trial: Trial, policy: Policy
 ) -> None:
     after = step(trial, UNKEPT, policy)
@@ -1062,7 +1062,7 @@ def _without_times(value: Any) -> Any:
 
 @DEEP
 @given(TRIALS, EVENTS, POLICIES)
-def test_decisions_do_not_depend_on_last_verdict_or_trial_log(
+def test_decisions_do_not_depend_on_last_verdict_or_timeline(
     trial: Trial, event: Event, policy: Policy
 ) -> None:
     bare = step(trial, event, policy)
@@ -1076,7 +1076,7 @@ def test_decisions_do_not_depend_on_last_verdict_or_trial_log(
 LOST = replace(booted(GOOD), unproven="the variable is gone")
 
 
-def test_one_shot_lost_twice_becomes_obstacle_until_retry() -> None:
+def test_losing_one_shot_twice_is_an_obstacle_until_retry() -> None:
     once = step(WAITING, LOST, ARMED).trial
     assert (once.condemned, once.story[-1].text) == (
         (),
@@ -1097,7 +1097,7 @@ def test_one_shot_lost_twice_becomes_obstacle_until_retry() -> None:
     assert step(retried, seen(OTHER, None), ARMED).trial.phase is Phase.ARMED
 
 
-def test_consumed_one_shot_clears_lost_one_shot_flag() -> None:
+def test_lost_one_shot_flag_is_cleared_once_a_one_shot_is_consumed() -> None:
     lost = replace(WAITING, once_lost=True)
     assert not step(lost, booted(NEW), ARMED).trial.once_lost
     assert not step(lost, booted(GOOD), ARMED).trial.once_lost

@@ -18,7 +18,7 @@ from trialboot.core.trial.marks import (
     Foretold,
     Mark,
     count_missed_default_boots,
-    find_other_work_that_used_boot,
+    find_other_job_that_needed_boot,
     has_candidate_booted,
     parse_mark,
     why_loader_uses_other_menu,
@@ -66,13 +66,13 @@ def test_known_good_mark_with_same_kernel_is_not_mistaken_for_candidate() -> Non
 
 def test_first_maintenance_reason_in_boot_marks_is_returned() -> None:
     update = replace(RAN, needed_by="an offline update")
-    assert find_other_work_that_used_boot(
+    assert find_other_job_that_needed_boot(
         (RAN, update, replace(RAN, needed_by="an SELinux relabelling"))
     ) == ("an offline update")
-    assert find_other_work_that_used_boot((RAN,)) == ""
+    assert find_other_job_that_needed_boot((RAN,)) == ""
 
 
-def test_trialboot_instead_argument_counts_only_in_known_good_mark() -> None:
+def test_one_shot_skip_reason_is_read_only_from_known_good_boot_mark() -> None:
     picked = replace(KNOWN, command_line=f"{OWN_LINE} trialboot.instead=picked")
     assert why_one_shot_skipped((RAN, picked)) == "picked"
     inherited = replace(RAN, command_line="BOOT_IMAGE=/new trialboot.instead=picked")
@@ -129,7 +129,7 @@ def test_unexplained_boot_is_reported_as_loader_using_another_menu(
     assert bool(why) is bool(seen)
 
 
-def test_entry_reported_by_systemd_boot_explains_unmatched_cmdline() -> None:
+def test_unknown_cmdline_is_accepted_if_systemd_boot_reports_booted_entry() -> None:
     menu = replace(MENU, loader=SYSTEMD_BOOT, booted="first")
     assert why_loader_uses_other_menu(DEFAULT, menu, "initrd=x ro single") == ""
     assert "no entry of the menu" in why_loader_uses_other_menu(

@@ -58,7 +58,9 @@ def test_reboot_is_refused_when_on_trial_failed_or_stranded(phase: Phase, word: 
         (Trial(running=NEW), "no proven boot set is left"),
     ],
 )
-def test_stranded_reason_says_whether_known_good_has_booted(trial: Trial, meaning: str) -> None:
+def test_stranded_node_reboot_refusal_states_whether_known_good_has_booted(
+    trial: Trial, meaning: str
+) -> None:
     assert f"{meaning}: this node needs a human" in reasons(replace(trial, phase=Phase.STRANDED))
 
 
@@ -81,7 +83,7 @@ def test_rollback_in_progress_hides_other_reboot_obstacles() -> None:
         (Trial(running=NEW, report_only="lost"), (NOTED,), True, False),  # it may be pinned
     ],
 )
-def test_armed_host_refuses_changed_boot_before_first_known_good(
+def test_armed_host_refuses_reboot_into_change_until_it_has_a_known_good(
     trial: Trial, changes: tuple[Change, ...] | Unknown, *, armed: bool, speaks: bool
 ) -> None:
     found = reasons(trial, replace(OUTLOOK, changes=changes), armed=armed)
@@ -96,7 +98,7 @@ def test_provisional_known_good_allows_a_reboot_only_for_a_trial() -> None:
     assert reasons(replace(PINNED, phase=Phase.ARMED, candidate=NEW), outlook, armed=True) == ()
 
 
-def test_unknown_next_boot_gives_same_reasons_armed_or_not_if_unpinned() -> None:
+def test_unpinned_host_with_unknown_next_boot_has_same_obstacles_in_both_modes() -> None:
     assert reasons(Trial(), BLIND, armed=True) == reasons(Trial(), BLIND)
     assert reasons(Trial(), None, armed=True) == reasons(Trial(), None)
 
@@ -129,7 +131,7 @@ def test_held_back_change_gives_exactly_one_reboot_obstacle(
 BLIND = replace(OUTLOOK, wanted=Unknown("no kernel"), changes=Unknown("no kernel"))
 
 
-def test_unknown_wanted_and_unknown_next_boot_give_distinct_reasons() -> None:
+def test_unknown_wanted_boot_set_and_unknown_next_boot_give_different_reasons() -> None:
     assert reasons(PINNED, BLIND) == ("what this host itself would boot is not known",)
     no_menu = replace(BLIND, next_entry=Unknown("no menu"))
     assert reasons(PINNED, no_menu) == ("what the next boot loads is not known: no kernel",)
@@ -150,7 +152,7 @@ CHANGED = replace(OUTLOOK, changes=(NOTED,))
         (replace(HELD, phase=Phase.STRANDED), CHANGED, False),
     ],
 )
-def test_without_change_option_waives_only_held_or_failed_change(
+def test_without_change_option_allows_reboot_only_for_held_or_failed_change(
     trial: Trial, outlook: Outlook, *, is_waived: bool
 ) -> None:
     waits = FIRST if trial.phase is Phase.ARMED else ""

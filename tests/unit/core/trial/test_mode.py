@@ -20,9 +20,9 @@ from trialboot.core.trial.mode import (
     RebootGate,
     decide_reboot_gate,
     is_config_error_fatal,
-    may_act,
+    is_daemon_armed,
     may_run_pin_worker,
-    reduce_to_one_shot_deletion,
+    reduce_decision_to_one_shot_deletion,
 )
 from trialboot.core.trial.values import Decision
 
@@ -61,10 +61,10 @@ def test_config_error_blocks_startup_only_if_host_is_unprotected(
         (FRESH, OUTLOOK, False, False, False),
     ],
 )
-def test_acting_needs_controlled_loader_and_armed_or_lost_mode(
+def test_acting_needs_supported_loader_and_armed_mode_or_pinned_host_without_mode(
     trial, outlook, says_armed, has_mode, expected
 ) -> None:
-    assert may_act(trial, outlook, says_armed=says_armed, has_mode=has_mode) is expected
+    assert is_daemon_armed(trial, outlook, says_armed=says_armed, has_mode=has_mode) is expected
 
 
 @pytest.mark.parametrize(
@@ -96,14 +96,16 @@ def test_observe_mode_allows_one_shot_deletion_and_unpin() -> None:
         (True, False, False, RebootGate.STOPPING),
     ],
 )
-def test_reboot_gate_closes_if_daemon_is_stopping_or_disarmed(
+def test_reboot_is_blocked_if_daemon_is_stopping_or_disarmed(
     stopping, armed, on_disk, gate
 ) -> None:
     assert decide_reboot_gate(stopping=stopping, armed=armed, armed_on_disk=on_disk) is gate
 
 
-def test_skipping_actions_keeps_only_one_shot_deletion() -> None:
+def test_skipped_pin_actions_are_dropped_except_one_shot_deletion() -> None:
     pin = PinKnownGood(GOOD.boot_set)
     decision = Decision(trial=STEADY, todo=(pin, ForgetOnce(), Unpin()))
-    assert reduce_to_one_shot_deletion(decision, 1) is None
-    assert reduce_to_one_shot_deletion(decision, 2) == replace(decision, todo=decision.todo[1:])
+    assert reduce_decision_to_one_shot_deletion(decision, 1) is None
+    assert reduce_decision_to_one_shot_deletion(decision, 2) == replace(
+        decision, todo=decision.todo[1:]
+    )

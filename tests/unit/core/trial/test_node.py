@@ -23,11 +23,13 @@ def test_node_state_at_trial_start_is_cordoned() -> None:
 
 
 @pytest.mark.parametrize("before", [None, FREE], ids=["the first wish", "free before"])
-def test_cordon_start_is_time_of_first_cordoned_state(before: DesiredState | None) -> None:
+def test_cordon_start_time_is_taken_from_first_cordoned_desired_state(
+    before: DesiredState | None,
+) -> None:
     assert next_desired_state(before, CORDON).since == "10:00"
 
 
-def test_cordon_start_is_kept_across_reasons_and_reboots() -> None:
+def test_cordon_start_time_survives_reason_changes_and_reboots() -> None:
     first = next_desired_state(None, CORDON)
     second = next_desired_state(first, replace(CORDON, reason="KnownGoodDamaged", at="10:05"))
     third = next_desired_state(second, replace(CORDON, reason="Stranded", boot="b", at="10:10"))
@@ -39,13 +41,13 @@ def test_repeating_desired_state_is_idempotent() -> None:
     assert next_desired_state(first, CORDON) == first
 
 
-def test_new_trial_resets_cordon_start() -> None:
+def test_new_trial_resets_cordon_start_time() -> None:
     stranded = next_desired_state(None, replace(CORDON, reason="Stranded"))
     trial = replace(CORDON, reason=TRIAL_BEGINS, at="12:00")
     assert next_desired_state(stranded, trial).since == "12:00"
 
 
-def test_uncordoned_state_has_no_cordon_start() -> None:
+def test_uncordoned_desired_state_has_no_cordon_start_time() -> None:
     assert next_desired_state(CORDON, FREE) == FREE
 
 

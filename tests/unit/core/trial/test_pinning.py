@@ -45,14 +45,14 @@ NEEDS_FILES = (LoaderError, "no /boot: the boot loader's files are there")
         ((REBOOT, Unpin()), ()),
     ],
 )
-def test_pin_actions_stop_at_first_non_pin_action(todo, performed):
-    assert pinning.leading_pin_worker_actions(Decision(trial=TRIAL, todo=todo)) == performed
+def test_pin_worker_gets_only_actions_before_first_non_pin_action(todo, performed):
+    assert pinning.next_pin_worker_batch(Decision(trial=TRIAL, todo=todo)) == performed
 
 
 @pytest.mark.parametrize(
     ("actions", "found"), [((), False), ((ForgetOnce(),), False), ((ForgetOnce(), Unpin()), True)]
 )
-def test_has_unpin_detects_unpin_among_other_actions(actions, found):
+def test_unpin_action_is_detected_among_other_actions(actions, found):
     assert pinning.has_unpin_action(actions) is found
 
 
@@ -73,7 +73,7 @@ def test_unparsable_menu_does_not_count_as_empty(menu, empty):
     ("menu", "entry"), [(MENU, OWN), (OTHER_DEFAULT, None), (ONCE_NEW, None), (ONCE_UNKNOWN, None)]
 )
 def test_known_good_entry_is_reported_as_next_only_if_certain(menu, entry):
-    assert pinning.known_good_entry_if_next(menu) == entry
+    assert pinning.known_good_entry_if_boots_next(menu) == entry
 
 
 @pytest.mark.parametrize(
@@ -134,10 +134,10 @@ def test_unmounted_boot_partition_allows_only_rollback_actions(action, refusal):
         *((replace(STEADY, phase=p), Repair(GOOD), False) for p in Phase if p is not Phase.STEADY),
     ],
 )
-def test_default_returns_to_host_only_after_failed_repair_at_rest(trial, failed, may):
+def test_host_default_is_restored_only_after_failed_repair_in_steady_phase(trial, failed, may):
     assert pinning.may_restore_host_default(trial, failed) is may
 
 
 @pytest.mark.parametrize(("trial", "spent"), [(STEADY, True), (DRILLING, False)])
-def test_returning_default_to_host_deletes_one_shot_only_in_drill(trial, spent):
-    assert pinning.one_shot_cleanup_before_unpin(trial) == ForgetOnce(spent=spent)
+def test_unpin_deletes_pending_one_shot_only_during_drill(trial, spent):
+    assert pinning.make_one_shot_cleanup_action(trial) == ForgetOnce(spent=spent)

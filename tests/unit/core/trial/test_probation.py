@@ -11,11 +11,11 @@ from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial import events, loader_release
 from trialboot.core.trial.actions import BootOnce, ForgetOnce, PinKnownGood, Repair, Secure, Tell
 from trialboot.core.trial.boot_end import BootEnd, Ending
-from trialboot.core.trial.guard import snapshot_after_guard_end
+from trialboot.core.trial.guard import updated_snapshot_if_guard_ended
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.probation import why_cannot_recall_now, why_crashes_block_fleet
-from trialboot.core.trial.reboot import next_boot_differs, why_held_back
+from trialboot.core.trial.reboot import why_change_held_back, will_next_boot_set_differ
 from trialboot.core.trial.values import (
     Choice,
     Decision,
@@ -24,8 +24,8 @@ from trialboot.core.trial.values import (
     Policy,
     Probation,
     Trial,
-    guard_one_shot,
     pinned_boot_set,
+    probation_guard_one_shot,
 )
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
@@ -108,7 +108,7 @@ def test_guard_sets_one_shot_before_changing_default() -> None:
 def test_guard_one_shot_is_set_again_only_after_it_was_consumed() -> None:
     assert step(GUARDED, seen(once=None), POLICY).todo == (BootOnce(NEW.entry),)
     assert step(GUARDED, seen(), POLICY) == Decision(trial=GUARDED)
-    assert snapshot_after_guard_end(GUARDED, GUARDED, seen()) is None
+    assert updated_snapshot_if_guard_ended(GUARDED, GUARDED, seen()) is None
 
 
 @pytest.mark.parametrize(
@@ -124,37 +124,37 @@ def test_guard_ends_when_no_one_shot_can_boot_the_known_good(event: events.Seen)
     todo = (ForgetOnce(), PinKnownGood(NEW.boot_set))
     decision = step(GUARDED, event, POLICY)
     assert (decision.trial.probation, decision.todo) == (BLESSED.probation, todo)
-    assert snapshot_after_guard_end(GUARDED, BLESSED, event) == replace(event, once=None)
-    assert guard_one_shot(step(BLESSED, replace(event, once=None), POLICY).trial) is None
+    assert updated_snapshot_if_guard_ended(GUARDED, BLESSED, event) == replace(event, once=None)
+    assert probation_guard_one_shot(step(BLESSED, replace(event, once=None), POLICY).trial) is None
 
 
 def test_foreign_one_shot_is_kept_and_ends_guard() -> None:
     event = seen(once=NEXT)
     assert step(GUARDED, event, POLICY).todo == (PinKnownGood(NEW.boot_set),)
-    assert snapshot_after_guard_end(GUARDED, BLESSED, event) == event
+    assert updated_snapshot_if_guard_ended(GUARDED, BLESSED, event) == event
 
 
 def test_drill_ends_the_guard_and_its_panic_is_not_counted() -> None:
     trial = step(replace(GUARDED, drill=DRILL), seen(), POLICY).trial
-    assert guard_one_shot(trial) is None
+    assert probation_guard_one_shot(trial) is None
     assert after(trial, Ending.PANIC).probation == BLESSED.probation
     assert step(trial, UNKEPT, POLICY).trial.known_good == OLD.boot_set
 
 
-def test_previous_stays_default_if_guarded_boot_set_fails_to_boot() -> None:
+def test_previous_known_good_stays_default_if_guarded_boot_set_does_not_boot() -> None:
     decision = step(DISPLACED, seen(NEXT), POLICY)
     assert (decision.trial.known_good, decision.trial.condemned) == (OLD.boot_set, ())
     assert decision.todo == (ForgetOnce(),)
     assert step(DISPLACED, seen(at=LATER), POLICY).trial == DISPLACED
 
 
-def test_probation_ends_only_by_trusted_clock_or_when_disabled() -> None:
+def test_probation_ends_only_if_disabled_or_expired_on_trusted_clock() -> None:
     assert step(GUARDED, seen(at=LATER, clock_is_right=False), POLICY).trial == GUARDED
     for over in (step(GUARDED, seen(at=LATER), POLICY), step(GUARDED, seen(), Policy(armed=True))):
         assert (over.trial.probation, kinds(over)) == (None, "ForgetOnce PinKnownGood")
 
 
-def test_previous_known_good_is_repaired_and_not_deleted_while_guarding() -> None:
+def test_previous_known_good_is_repaired_and_never_deleted_while_guard_is_active() -> None:
     damaged = events.Damaged(at=AT, why=("apt has removed its modules",))
     assert step(GUARDED, damaged, POLICY).todo == (Repair(OLD.boot_set),)
     full = events.BootPartitionFull(at=AT, fingerprint=OLD.boot_set.fingerprint, why="full")
@@ -214,7 +214,7 @@ def test_probation_tolerates_two_power_cuts_and_fails_on_third() -> None:
     assert "ended without a shutdown 3 times" in after(trial, Ending.UNKNOWN).condemned[0].why
 
 
-def test_crashes_before_change_raise_crash_thresholds() -> None:
+def test_crashes_from_before_the_change_increase_number_of_tolerated_crashes() -> None:
     trial = after(GUARDED, Ending.PANIC, Ending.PANIC, past=(old_panic(),))
     assert (trial.phase, why_crashes_block_fleet(trial)) == (Phase.STEADY, "")
     assert why_crashes_block_fleet(after(trial, Ending.PANIC))
@@ -238,7 +238,7 @@ def test_crash_before_daemon_start_is_attributed_by_kernel_release() -> None:
     assert trial.wants_reboot
 
 
-def test_three_failed_boot_attempts_fail_change_without_reboot() -> None:
+def test_change_is_marked_failed_without_reboot_after_three_failed_boot_attempts() -> None:
     trial = after(GUARDED, Ending.ORDERLY, Ending.ORDERLY, runs=OLD)
     assert trial.wants_reboot == f"{NEW.boot_set.release} has not booted"
     decision = ended(trial, Ending.ORDERLY, OLD)
@@ -246,7 +246,7 @@ def test_three_failed_boot_attempts_fail_change_without_reboot() -> None:
     assert (decision.trial.phase, decision.trial.known_good) == (Phase.CONDEMNED, OLD.boot_set)
 
 
-def test_unguarded_failure_pins_running_previous_known_good_without_reboot() -> None:
+def test_probation_failure_causes_no_reboot_if_previous_known_good_is_running() -> None:
     decision = ended(after(BLESSED, Ending.PANIC), Ending.PANIC, OLD)
     assert kinds(decision) == "PinKnownGood ForgetOnce Tell"
 
@@ -259,7 +259,7 @@ def test_unguarded_failure_pins_running_previous_known_good_without_reboot() -> 
         (Ending.UNKNOWN, {"once_pending": True}, True),
     ],
 )
-def test_explained_boot_of_previous_known_good_is_not_counted_as_failure(
+def test_boot_of_previous_known_good_with_known_cause_is_not_counted_as_failure(
     how: Ending, more: dict[str, Any], *, asks: bool
 ) -> None:
     trial = after(DISPLACED, how, runs=OLD, **more)
@@ -267,7 +267,7 @@ def test_explained_boot_of_previous_known_good_is_not_counted_as_failure(
     assert bool(trial.wants_reboot) is asks
 
 
-def test_two_lost_one_shots_revert_to_previous_without_failing_change() -> None:
+def test_two_lost_one_shots_restore_previous_known_good_without_failing_change() -> None:
     trial = after(GUARDED, Ending.ORDERLY, runs=OLD, unproven="the variable is gone")
     assert trial.wants_reboot
     assert not after(trial, Ending.ORDERLY).once_lost
@@ -276,7 +276,7 @@ def test_two_lost_one_shots_revert_to_previous_without_failing_change() -> None:
     assert "loses one-shots" in trial.loses_once
 
 
-def test_no_rollback_without_previous_known_good_or_if_other_boot_set_runs() -> None:
+def test_probation_rollback_needs_previous_known_good_and_crashed_boot_set_running() -> None:
     once = after(BLESSED, Ending.PANIC)
     armed = replace(once, phase=Phase.ARMED, candidate=NEXT)
     for trial, runs in ((replace(once, previous=None), NEW), (once, NEXT), (armed, NEXT)):
@@ -285,7 +285,7 @@ def test_no_rollback_without_previous_known_good_or_if_other_boot_set_runs() -> 
         assert "twice" in why_crashes_block_fleet(decision.trial)
 
 
-def test_failed_probation_without_guard_moves_the_default_first() -> None:
+def test_failed_probation_without_guard_changes_default_before_rebooting() -> None:
     decision = ended(after(BLESSED, Ending.PANIC), Ending.PANIC)
     assert kinds(decision) == "PinKnownGood Tell Secure Reboot"
 
@@ -332,12 +332,15 @@ def test_reboot_after_a_recall_is_not_held_back() -> None:
         sentence="",
         protection=unread,
     )
-    assert (why_held_back(trial, outlook), next_boot_differs(trial, outlook)) == ("", True)
-    assert "is recalled" in why_held_back(after(trial, Ending.ORDERLY, runs=OLD), outlook)
+    assert (why_change_held_back(trial, outlook), will_next_boot_set_differ(trial, outlook)) == (
+        "",
+        True,
+    )
+    assert "is recalled" in why_change_held_back(after(trial, Ending.ORDERLY, runs=OLD), outlook)
 
 
 @pytest.mark.parametrize("change", [{"previous": None}, {"phase": Phase.TRIAL}, {"pinned": False}])
-def test_recall_is_ignored_during_trial_if_unpinned_or_without_previous(
+def test_recall_is_ignored_on_trial_or_unpinned_or_without_previous_known_good(
     change: dict[str, Any],
 ) -> None:
     trial = replace(BLESSED, probation=None, **change)

@@ -59,12 +59,12 @@ def test_cancelled_reboot_uncordons_node():
     assert not desired_state_after_boot(HERE_AT_REST, ahead, AT).cordoned
 
 
-def test_network_worse_cordon_is_kept_across_reboot():
+def test_cordon_for_degraded_network_is_kept_across_reboot():
     worse = replace(PROVEN, cordoned=True, reason="NetworkWorse", condition="False")
     assert desired_state_after_boot(replace(HERE_AT_REST, cordon=True), worse, AT).cordoned
 
 
-def test_observing_node_state_is_carried_over_to_new_boot():
+def test_observe_mode_desired_state_is_carried_over_to_new_boot():
     observing = replace(PROVEN, reason="Observing", condition="Unknown")
     again = desired_state_after_boot(HERE_AT_REST, observing, AT)
     assert again == replace(observing, boot=HERE, at=AT)

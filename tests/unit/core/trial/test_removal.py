@@ -21,7 +21,7 @@ from trialboot.core.trial.actions import BootOnce, ForgetOnce, Repair
 from trialboot.core.trial.removal import (
     decision_for_reinstall,
     is_foreign_one_shot,
-    may_have_pinned,
+    may_have_pinned_known_good,
 )
 from trialboot.core.trial.values import Decision, Trial
 
@@ -84,5 +84,5 @@ def test_reinstall_adds_no_repair_if_unpinned_or_already_pending(record):
         (UNREAD, True),
     ],
 )
-def test_host_counts_as_possibly_pinned_unless_record_shows_unpinned(record, may):
-    assert may_have_pinned(record) is may
+def test_host_is_assumed_pinned_unless_record_shows_it_is_unpinned(record, may):
+    assert may_have_pinned_known_good(record) is may

@@ -95,7 +95,7 @@ def test_observe_mode_ends_a_hold() -> None:
 # --- go-alone -----------------------------------------------------------------------------------
 
 
-def test_go_alone_waives_fleet_permission_for_armed_change() -> None:
+def test_go_alone_command_exempts_armed_change_from_fleet_permission() -> None:
     assert not is_exempt_from_permission(WAITING)
     end, told = done(WAITING, ALONE)
     assert end == "armed"
@@ -103,7 +103,7 @@ def test_go_alone_waives_fleet_permission_for_armed_change() -> None:
     assert is_exempt_from_permission(step(WAITING, ALONE, ARMED).trial)
 
 
-def test_go_alone_applies_to_one_boot_set_and_one_trial() -> None:
+def test_go_alone_exemption_applies_to_only_one_boot_set_and_one_trial() -> None:
     alone = step(WAITING, ALONE, ARMED).trial
     same = step(alone, seen(NEW), ARMED).trial
     assert is_exempt_from_permission(same), "until it is tried"
@@ -117,7 +117,7 @@ def test_go_alone_applies_to_one_boot_set_and_one_trial() -> None:
 # --- roll-back ----------------------------------------------------------------------------------
 
 
-def test_roll_back_command_fails_running_trial_and_reboots() -> None:
+def test_roll_back_command_marks_running_trial_failed_and_reboots() -> None:
     assert done(TRYING, BACK_NOW) == (
         f"condemned: cordon, Secure good, Reboot {HERE}",
         "failed: rolled back by the operator: DNS is slow",

@@ -6,7 +6,10 @@ import pytest
 
 from tests.unit.core.trial.stalled_trial import GOOD, MENU, NEW
 from trialboot.core.facts import Unknown
-from trialboot.core.trial.rollback_check import why_restart_may_miss_boot_set, why_rollback_waits
+from trialboot.core.trial.rollback_check import (
+    why_restart_may_not_load_boot_set,
+    why_rollback_waits,
+)
 
 PINNED = replace(MENU, known_good=GOOD.fingerprint)
 IN_DOUBT = "a restart may not end on the known-good: "
@@ -40,5 +43,5 @@ def test_rollback_waits_if_other_work_is_running_or_unknown(work, why):
         ),
     ],
 )
-def test_rollback_requires_intact_known_good_entry_as_next_boot(change, faults, why):
-    assert why_restart_may_miss_boot_set(replace(PINNED, **change), GOOD, faults) == why
+def test_rollback_requires_that_next_boot_loads_intact_known_good(change, faults, why):
+    assert why_restart_may_not_load_boot_set(replace(PINNED, **change), GOOD, faults) == why

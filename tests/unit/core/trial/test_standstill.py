@@ -10,7 +10,7 @@ from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.menu import KNOWN_GOOD, SYSTEMD_BOOT
-from trialboot.core.trial.standstill import StuckBootFacts, why_not_reboot_stalled_boot
+from trialboot.core.trial.standstill import StuckBootFacts, why_no_reboot_after_stall
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import Phase
 
@@ -38,10 +38,10 @@ def with_line(words: str) -> Kernel:
 
 @pytest.mark.parametrize("phase", [Phase.ARMED, Phase.TRIAL])
 def test_stalled_trial_is_rolled_back(phase: Phase) -> None:
-    assert why_not_reboot_stalled_boot(replace(NOW, trial=replace(TRIAL, phase=phase))) == ""
+    assert why_no_reboot_after_stall(replace(NOW, trial=replace(TRIAL, phase=phase))) == ""
 
 
-def test_systemd_unit_argument_shared_with_known_good_allows_rollback() -> None:
+def test_stalled_boot_is_rolled_back_if_known_good_has_same_systemd_unit_argument() -> None:
     good = replace(GOOD, command_line="ro systemd.unit=node.target")
     own = replace(OWN, arguments=f"ro trialboot.boot={good.fingerprint}")
     now = replace(
@@ -50,8 +50,8 @@ def test_systemd_unit_argument_shared_with_known_good_allows_rollback() -> None:
         kernel=with_line("ro systemd.unit=node.target"),
         menu=replace(MENU, entries=(own, replace(OTHER, arguments="ro systemd.unit=node.target"))),
     )
-    assert why_not_reboot_stalled_boot(now) == ""
-    assert "asks for it" in why_not_reboot_stalled_boot(replace(now, trial=TRIAL))
+    assert why_no_reboot_after_stall(now) == ""
+    assert "asks for it" in why_no_reboot_after_stall(replace(now, trial=TRIAL))
 
 
 @pytest.mark.parametrize(
@@ -112,19 +112,19 @@ def test_systemd_unit_argument_shared_with_known_good_allows_rollback() -> None:
 def test_any_failed_precondition_blocks_rollback_with_reason(
     change: dict[str, Any], why: str
 ) -> None:
-    assert why_not_reboot_stalled_boot(replace(NOW, **change)) == why
+    assert why_no_reboot_after_stall(replace(NOW, **change)) == why
 
 
-def test_unreadable_menu_falls_back_to_state_seen_at_last_shutdown() -> None:
+def test_boot_menu_seen_at_last_shutdown_is_used_if_menu_is_unreadable() -> None:
     lost = replace(NOW, menu=Unknown("/boot is empty"), out_of_reach="")
-    assert why_not_reboot_stalled_boot(lost) == ""
+    assert why_no_reboot_after_stall(lost) == ""
     assert (
-        why_not_reboot_stalled_boot(replace(lost, out_of_reach="nobody looked")) == "nobody looked"
+        why_no_reboot_after_stall(replace(lost, out_of_reach="nobody looked")) == "nobody looked"
     )
-    assert why_not_reboot_stalled_boot(replace(lost, armed=False)) == "trialboot is not armed"
+    assert why_no_reboot_after_stall(replace(lost, armed=False)) == "trialboot is not armed"
     other = replace(KERNEL, release="6.1-old")
     assert (
-        why_not_reboot_stalled_boot(replace(lost, kernel=other))
+        why_no_reboot_after_stall(replace(lost, kernel=other))
         == "the boot loader cannot be read: /boot is empty"
     )
 
@@ -132,51 +132,50 @@ def test_unreadable_menu_falls_back_to_state_seen_at_last_shutdown() -> None:
 @pytest.mark.parametrize("word", ["single", "emergency", "systemd.unit=rescue.target"])
 def test_rescue_mode_requested_on_cmdline_blocks_rollback(word: str) -> None:
     now = replace(NOW, kernel=with_line(f"ro {word}"))
-    assert why_not_reboot_stalled_boot(now) == f"«{word}» on the command line asks for it"
+    assert why_no_reboot_after_stall(now) == f"«{word}» on the command line asks for it"
 
 
 def test_candidate_with_inherited_trialboot_argument_is_rolled_back() -> None:
     """kernel-install copies the running command line into the next kernel's entry."""
     words = f"ro trialboot.boot={GOOD.fingerprint}"
     menu = replace(MENU, entries=(OWN, replace(OTHER, arguments=words), OLD))
-    assert why_not_reboot_stalled_boot(replace(NOW, menu=menu, kernel=with_line(words))) == ""
+    assert why_no_reboot_after_stall(replace(NOW, menu=menu, kernel=with_line(words))) == ""
     loader = replace(menu, loader=SYSTEMD_BOOT, default_spec=KNOWN_GOOD, booted="new")
     kernel = replace(KERNEL, command_line=f"initrd=\\initrd {words}")
-    assert why_not_reboot_stalled_boot(replace(NOW, menu=loader, kernel=kernel)) == ""
+    assert why_no_reboot_after_stall(replace(NOW, menu=loader, kernel=kernel)) == ""
     own = replace(loader, booted=KNOWN_GOOD)
     assert (
-        why_not_reboot_stalled_boot(replace(NOW, menu=own, kernel=kernel)) == "the known-good runs"
+        why_no_reboot_after_stall(replace(NOW, menu=own, kernel=kernel)) == "the known-good runs"
     )
 
 
 @pytest.mark.parametrize("phase", sorted(set(Phase) - {Phase.ARMED, Phase.TRIAL}))
 def test_no_rollback_outside_armed_and_trial_phases(phase: Phase) -> None:
     assert (
-        why_not_reboot_stalled_boot(replace(NOW, trial=replace(TRIAL, phase=phase)))
+        why_no_reboot_after_stall(replace(NOW, trial=replace(TRIAL, phase=phase)))
         == "no trial is on"
     )
 
 
 def test_candidate_with_trialboot_kexec_argument_is_rolled_back() -> None:
     assert (
-        why_not_reboot_stalled_boot(replace(NOW, kernel=with_line("ro trialboot.kexec=0123")))
-        == ""
+        why_no_reboot_after_stall(replace(NOW, kernel=with_line("ro trialboot.kexec=0123"))) == ""
     )
 
 
 def test_candidate_is_recognized_despite_earlier_duplicate_menu_entry() -> None:
     simple = replace(OTHER, id=EntryId("simple"), place=(3,))
     assert (
-        why_not_reboot_stalled_boot(replace(NOW, menu=replace(MENU, entries=(OWN, simple, OTHER))))
+        why_no_reboot_after_stall(replace(NOW, menu=replace(MENU, entries=(OWN, simple, OTHER))))
         == ""
     )
 
 
 def test_candidate_is_rolled_back_even_if_its_menu_entry_changed() -> None:
     menu = replace(MENU, entries=(OWN, replace(OTHER, arguments="ro quiet"), OLD))
-    assert why_not_reboot_stalled_boot(replace(NOW, menu=menu)) == ""
+    assert why_no_reboot_after_stall(replace(NOW, menu=menu)) == ""
     others = replace(KERNEL, release="6.1-other")
-    assert NOT_KNOWN in why_not_reboot_stalled_boot(replace(NOW, menu=menu, kernel=others))
+    assert NOT_KNOWN in why_no_reboot_after_stall(replace(NOW, menu=menu, kernel=others))
 
 
 def test_stalled_boot_of_replaced_candidate_is_rolled_back() -> None:
@@ -184,9 +183,7 @@ def test_stalled_boot_of_replaced_candidate_is_rolled_back() -> None:
     before = Choice(entry=EntryId("old"), boot_set=boot_set("before"))
     ran = replace(KERNEL, command_line="BOOT_IMAGE=/old ro")
     assert (
-        why_not_reboot_stalled_boot(
-            replace(NOW, trial=replace(TRIAL, replaced=before), kernel=ran)
-        )
+        why_no_reboot_after_stall(replace(NOW, trial=replace(TRIAL, replaced=before), kernel=ran))
         == ""
     )
 
@@ -195,18 +192,18 @@ def test_candidate_is_rolled_back_if_its_entry_now_boots_newer_kernel() -> None:
     """As «gnulinux-simple» is by a package run early in the candidate's own boot."""
     taken = replace(OTHER, kernel="/vmlinuz-newer")
     menu = replace(MENU, entries=(OWN, taken, replace(OTHER, id=EntryId("advanced>new"))))
-    assert why_not_reboot_stalled_boot(replace(NOW, menu=menu)) == ""
+    assert why_no_reboot_after_stall(replace(NOW, menu=menu)) == ""
 
 
-def test_entry_reported_by_systemd_boot_decides_between_equal_cmdlines() -> None:
+def test_entry_reported_by_systemd_boot_identifies_boot_if_cmdlines_are_equal() -> None:
     """There all kernels have the same command line."""
     menu = replace(MENU, loader=SYSTEMD_BOOT, default_spec=KNOWN_GOOD)
     kernel = replace(KERNEL, command_line="initrd=\\initrd ro")
     taken = replace(NOW, kernel=kernel, menu=replace(menu, booted="new"))
-    assert why_not_reboot_stalled_boot(taken) == ""
+    assert why_no_reboot_after_stall(taken) == ""
     other = replace(taken, menu=replace(menu, booted="old"))
-    assert why_not_reboot_stalled_boot(other) == "«old» runs, which is not on trial"
+    assert why_no_reboot_after_stall(other) == "«old» runs, which is not on trial"
     untold = replace(taken, menu=menu)
-    assert why_not_reboot_stalled_boot(untold) == ""
+    assert why_no_reboot_after_stall(untold) == ""
     old = replace(kernel, release="6.1-old")
-    assert "more than one entry" in why_not_reboot_stalled_boot(replace(untold, kernel=old))
+    assert "more than one entry" in why_no_reboot_after_stall(replace(untold, kernel=old))

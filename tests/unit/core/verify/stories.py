@@ -12,7 +12,7 @@ from trialboot.core.facts import ApiServer, Unknown
 from trialboot.core.verify.checks import (
     check_basic_network_health,
     compare_with_contract,
-    missing_modules,
+    find_missing_network_modules,
 )
 from trialboot.core.verify.cni import SPLAT
 from trialboot.core.verify.contract import (
@@ -36,7 +36,7 @@ from trialboot.core.verify.running import (
     check_cni_agents,
     check_processes_running,
     check_units_running,
-    refusals_for_missing_programs,
+    find_refusals_of_missing_programs,
 )
 from trialboot.core.verify.verdict import Check, Verdict
 from trialboot.core.words import Outcome
@@ -182,7 +182,7 @@ def _samples(story: Story, contract: Contract | None) -> Iterator[Sample]:
             checks = checks_of(contract, node, story, young)
         shown, known = node, young
         yield Sample(
-            at=at, checks=checks, refusals=refusals_for_missing_programs(checks, node.cni)
+            at=at, checks=checks, refusals=find_refusals_of_missing_programs(checks, node.cni)
         )
 
 
@@ -213,7 +213,7 @@ def _told(story: Story, contract: Contract | None, verdict: Verdict, at: int) ->
         at=at,
         reasons=reasons,
         notes=tuple(note for check in verdict.checks for note in check.notes),
-        missing=missing_modules(contract, last.modules) if contract else (),
+        missing=find_missing_network_modules(contract, last.modules) if contract else (),
         splats=tuple(line for line in last.kernel_log if SPLAT.search(line)),
         elsewhere=verdict.elsewhere,
     )

@@ -162,7 +162,7 @@ def test_contract_line_keys_omit_counts_and_values() -> None:
     assert named["agent: cilium-agent"] == "agent: cilium-agent"
 
 
-def test_multiple_sysctl_values_and_mac_origins_share_one_line() -> None:
+def test_contract_lists_differing_sysctl_values_or_mac_origins_on_one_line() -> None:
     mixed = promise(
         CALICO.with_sysctl("net.ipv4.conf.cali0a1b2c3d4e1.rp_filter", "0").mapped(
             "links", lambda x: replace(x, mac_origin="random") if x.name.endswith("e1") else x
@@ -173,13 +173,13 @@ def test_multiple_sysctl_values_and_mac_origins_share_one_line() -> None:
     assert "pod macs: cali*: random, set" in lines
 
 
-def test_unresponsive_gateway_is_learned_as_silent() -> None:
+def test_unresponsive_gateway_is_recorded_as_silent_in_contract() -> None:
     silent = CILIUM.changed("gateways", answers=False)
     lines = [item.line for item in iter_promises(promise(silent))]
     assert [line for line in lines if "gateway:" in line] == ["gateway: IPv4 on eth0: silent"]
 
 
-def test_attach_mechanism_is_stored_separately_from_role() -> None:
+def test_ebpf_attach_mechanism_is_stored_separately_from_role() -> None:
     ways = dict(promise(CILIUM).ways)
     assert ways["dev:eth0|skb|ingress|cil_from_netdev"] == "tc"
     assert ways["pod:lxc*|skb|ingress|cil_from_container"] == "tc"
@@ -384,7 +384,7 @@ def test_arbitrary_line_parses_or_raises_only_value_error(line: str) -> None:
 
 
 @given(WORD, st.lists(WORD).map(tuple))
-def test_arbitrary_pattern_never_raises_and_line_matches_itself(
+def test_pattern_matching_never_raises_and_every_line_matches_itself(
     line: str, patterns: tuple[str, ...]
 ) -> None:
     assert line_matches_any_pattern(line, (*patterns, line))
@@ -460,7 +460,7 @@ def test_sysctl_name_follows_interface_rename(name: str, after: str) -> None:
 
 
 @given(st.text(), st.text())
-def test_renaming_accepts_arbitrary_sysctl_names(name: str, other: str) -> None:
+def test_interface_rename_accepts_arbitrary_sysctl_names(name: str, other: str) -> None:
     assert rename_sysctl_interface(rename_sysctl_interface(name, {}), {}) == name
     assert isinstance(rename_sysctl_interface(name, {name: other}), str)
     assert learn_sysctl_promises((), lambda _: None, frozenset()) == ()

@@ -97,7 +97,7 @@ def test_program_owner_is_derived_from_name(program: str, owner: str) -> None:
         (("handle_ingress", "cil_x", "odd"), {"cilium", "aws"}),
     ],
 )
-def test_unrecognized_programs_are_judged_only_without_known_cni(
+def test_unrecognized_ebpf_programs_are_checked_only_if_no_known_cni_is_present(
     programs: tuple[str, ...], owners: set[str]
 ) -> None:
     assert pod_network_program_owners(programs) == owners
@@ -160,7 +160,7 @@ def test_chained_cnis_have_a_profile_each(
         ("", None, False, False),
     ],
 )
-def test_interface_is_classified_by_name_as_pod_temporary_or_peer(
+def test_interface_name_determines_whether_link_is_pod_temporary_or_per_peer(
     name: str, pods: str | None, *, temporary: bool, peer: bool
 ) -> None:
     assert (classify_pod_link(name), is_temporary_link(name), is_per_peer_link(name)) == (

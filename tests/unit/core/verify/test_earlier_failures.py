@@ -58,7 +58,7 @@ def watch(
     return verdict, failures
 
 
-def test_deleting_faulty_pod_gives_unsure_not_sound() -> None:
+def test_verdict_is_unsure_instead_of_sound_after_faulty_pod_is_deleted() -> None:
     verdict, failures = watch(BARE, BARE, NO_PODS)
     assert verdict.outcome is Outcome.UNSURE
     assert verdict.reasons == (OPEN, "no pod interface lxc* now, 5 before")
@@ -152,7 +152,9 @@ def test_removing_device_does_not_clear_its_earlier_failure(
         {"attachments": without(WHOLE, CONNECT).attachments},
     ],
 )
-def test_device_independent_failure_clears_when_item_returns(lost: dict[str, object]) -> None:
+def test_failure_unrelated_to_a_device_clears_when_missing_item_returns(
+    lost: dict[str, object],
+) -> None:
     ill = replace(WHOLE, **lost)  # type: ignore[arg-type]
     assert watch(ill, learned=WHOLE)[0].outcome is Outcome.WORSE
     assert watch(ill, ill, WHOLE, learned=WHOLE)[0].outcome is Outcome.SOUND
@@ -165,7 +167,7 @@ def test_gateway_failure_clears_only_when_gateway_answers() -> None:
     assert watch(silent, silent, forgotten, WHOLE, learned=WHOLE)[0].outcome is Outcome.SOUND
 
 
-def test_wrong_sysctl_is_not_cleared_by_disappearing() -> None:
+def test_wrong_sysctl_failure_is_not_cleared_when_sysctl_disappears() -> None:
     right = replace(NETWORK, sysctls=(LASTING,))
     wrong = replace(NETWORK, sysctls=(replace(LASTING, value="0"),))
     gone = replace(NETWORK, sysctls=())
@@ -200,7 +202,7 @@ def follow_agent(
     return next(check for check in checks if check.name == "agents"), failures
 
 
-def test_crash_loop_clears_only_after_agent_stays_up() -> None:
+def test_crash_loop_failure_clears_only_after_agent_stays_up() -> None:
     known: tuple[BrokenPromise, ...] = ()
     for age in (5, 10):
         check, known = follow_agent(known, agent(age, restarts=4))

@@ -163,7 +163,9 @@ LOSSES = [
 
 
 @pytest.mark.parametrize("change", LOSSES)
-def test_lost_driver_mount_or_raid_fails_only_on_trial_or_if_pinned(change: Change) -> None:
+def test_lost_driver_mount_or_raid_fails_check_only_on_trial_or_if_line_is_pinned(
+    change: Change,
+) -> None:
     assert_fails(remarkable(change), change.words)
     assert remarkable(change)[0].clear == change.clear
     assert_note(remarkable(change, on_trial=False), change.words)
@@ -193,7 +195,7 @@ def test_lost_driver_mount_or_raid_fails_only_on_trial_or_if_pinned(change: Chan
         ),
     ],
 )
-def test_missing_pod_loaded_driver_or_network_mount_is_awaited(change: Change) -> None:
+def test_check_waits_for_missing_network_mount_or_driver_loaded_by_pod(change: Change) -> None:
     (check,) = remarkable(change)
     assert (check.answer, check.reasons) == (CheckAnswer.NO_VERDICT, (change.words,))
     assert check.waits
@@ -230,7 +232,7 @@ def test_missing_pod_loaded_driver_or_network_mount_is_awaited(change: Change) -
         Change({"boot_raids": ()}, {"raids": ()}, f"{STOPPED}, and mdadm.conf does not list it"),
     ],
 )
-def test_deliberate_removal_is_only_noted_unless_pinned(change: Change) -> None:
+def test_deliberate_removal_only_adds_note_unless_contract_line_is_pinned(change: Change) -> None:
     assert_note(remarkable(change), change.words)
     assert_fails(remarkable(change, pin=True), change.words)
 
@@ -250,7 +252,9 @@ def test_deliberate_removal_is_only_noted_unless_pinned(change: Change) -> None:
         ),
     ],
 )
-def test_changed_driver_or_raid_rebuild_is_only_noted_even_if_pinned(change: Change) -> None:
+def test_changed_driver_or_raid_rebuild_only_adds_note_even_if_line_is_pinned(
+    change: Change,
+) -> None:
     assert_note(remarkable(change, pin=True), change.words)
 
 
@@ -330,7 +334,9 @@ def test_kernel_warning_is_noted_without_failing(
         ("kernel", "kernel"),
     ],
 )
-def test_unreadable_part_leaves_only_its_check_undecided(part: str, name: str) -> None:
+def test_unreadable_host_data_gives_no_verdict_only_for_affected_check(
+    part: str, name: str
+) -> None:
     (check,) = remarkable(Change({}, {part: Unknown("denied")}))
     assert (check.name, check.answer) == (name, CheckAnswer.NO_VERDICT)
     assert (check.reasons, check.waits) == ((f"{name}: denied",), False)

@@ -155,7 +155,9 @@ def test_devices_of_same_model_share_one_contract_line() -> None:
         mounted("/tank/.zfs/snapshot/monday", "zfs", "tank@monday"),
     ],
 )
-def test_pod_manual_and_snap_mounts_are_not_in_contract(mount: MountedFileSystem) -> None:
+def test_mounts_made_by_pods_users_or_snap_are_left_out_of_contract(
+    mount: MountedFileSystem,
+) -> None:
     state = HostState(mounts=(ROOT, mount), boot_mounts=fstab("/snap/core/17"))
     assert lines(learn_mount_promises, state) == ["mount: /: ext4"]
 

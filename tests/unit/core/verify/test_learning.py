@@ -68,7 +68,7 @@ def test_pod_network_is_expected_if_cni_config_or_kubelet_exists(
         ),
     ],
 )
-def test_unlearned_contract_reports_remaining_wait_for_young_agents(
+def test_missing_contract_reason_includes_wait_for_recently_started_agents(
     agents: tuple[object, ...], expected: Unlearned
 ) -> None:
     assert (

@@ -550,7 +550,7 @@ def test_flannel_fixture_attaches_pods_to_cni0() -> None:
     assert {x.master for x in FLANNEL.links if x.name in VETH} == {"cni0"}  # type: ignore[union-attr]
 
 
-def test_missing_per_pod_device_in_older_contract_is_only_noted() -> None:
+def test_missing_per_pod_device_from_older_contract_only_adds_note() -> None:
     limit = NodeLink(name="bwp0a1b2c3d4e5f", kind="ifb")
     older = replace(promise(FLANNEL), links=(limit, *promise(FLANNEL).links))
     found = {

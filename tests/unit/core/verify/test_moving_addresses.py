@@ -72,7 +72,7 @@ def test_loss_of_fixed_address_link_or_route_is_worse(name: str) -> None:
     assert verdict(*LOSSES[name]) is WORSE
 
 
-def test_virtual_ip_route_in_older_contract_is_matched_while_present() -> None:
+def test_virtual_ip_route_in_older_contract_passes_while_node_holds_address() -> None:
     holder = with_address(NODE, VIP, VIP)
     learned = replace(holder, addresses=NODE.addresses)  # so that the route is promised
     assert verdict(learned, holder) is SOUND

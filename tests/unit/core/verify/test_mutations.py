@@ -81,7 +81,9 @@ EQUIVALENT: dict[str, str] = {
         "not None and (one.age < _LOOP_SECONDS) -> one.restarts >= _LOOP_RESTARTS and "
         "one.age < _LOOP_SECONDS"
     ): ("it is only called for pods that are up, whose lasting containers all have an age"),
-    "datapath.check_node_programs: ', ' -> ''": "the state is compared with itself and not shown",
+    "datapath.check_node_bpf_programs: ', ' -> ''": (
+        "the state is compared with itself and not shown"
+    ),
     "datapath._find_reduced_pod_coverage: 0 -> -1 (the 2th)": (
         "a class without pods is bare with neither"
     ),

@@ -10,7 +10,7 @@ from trialboot.core.verify.operator_checks import (
     OperatorCheck,
     combine_operator_checks,
     judge_operator_check_exit,
-    make_not_run_result,
+    make_result_for_unrunnable_check,
     sanitize_output,
 )
 from trialboot.core.verify.verdict import Check, CheckAnswer
@@ -62,7 +62,7 @@ def said(
 PASSES = ended(0, b"ok")
 FAILS = ended(2, b"away", "required.d/20-b")
 UNCLEAR = ended(1, b"slow", "required.d/30-c")
-REFUSED = make_not_run_result("required.d/40-d", REQUIRED, "it is not executable")
+REFUSED = make_result_for_unrunnable_check("required.d/40-d", REQUIRED, "it is not executable")
 WANTED_FAILS = ended(2, b"poor", "wanted.d/10-e", WANTED)
 WANTED_UNCLEAR = ended(None, b"", "wanted.d/20-f", WANTED)
 
@@ -104,7 +104,7 @@ WANTED_UNCLEAR = ended(None, b"", "wanted.d/20-f", WANTED)
         ),
     ],
 )
-def test_required_checks_set_result_and_optional_checks_only_add_notes(
+def test_required_checks_determine_result_and_optional_checks_only_add_notes(
     results: tuple[OperatorCheck, ...],
     answer: CheckAnswer,
     reasons: tuple[str, ...],

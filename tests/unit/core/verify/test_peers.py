@@ -65,7 +65,7 @@ def test_unreadable_network_yields_no_tunnel_endpoints(part: str) -> None:
         ("aws", (), []),
     ],
 )
-def test_peer_bridge_and_own_pod_addresses_are_found_on_recorded_nodes(
+def test_remote_bridge_and_local_pod_addresses_are_found_in_recorded_networks(
     name: str, bridges: tuple[str, ...], sources: list[str]
 ) -> None:
     network, _ = recorded(name)
@@ -89,7 +89,7 @@ def test_unrelated_routes_add_no_peer_node(destination: str, gateway: str) -> No
     assert remote_bridge_addresses(more, ()) == BRIDGES
 
 
-def test_node_without_bridge_keeps_known_peers_with_routes() -> None:
+def test_node_without_bridge_keeps_known_peers_only_if_still_routed() -> None:
     own = tuple(one for one in empty_if_unknown(HOST_GW.addresses) if one.link != "cni0")
     drained = replace(HOST_GW, addresses=own)
     assert remote_bridge_addresses(drained, ()) == ()
@@ -127,7 +127,7 @@ def test_mtu_comes_from_longest_prefix_route_or_its_link() -> None:
     assert mtus == [1450, 1500, 1500, 0]
 
 
-def test_tunnel_with_routes_to_other_nodes_counts_as_pod_network() -> None:
+def test_tunnel_is_part_of_pod_network_if_it_has_routes_to_other_nodes() -> None:
     address = Address(link="overlay", address="10.244.0.0/32", scope=0)
     idle = replace(FLANNEL, links=(link("overlay", "vxlan"),), addresses=(address,), routes=())
     used = with_routes(idle, route("10.244.1.0/24", gateway="10.244.1.0", device="overlay"))

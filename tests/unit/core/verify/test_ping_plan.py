@@ -18,10 +18,10 @@ from trialboot.core.verify.ping_plan import (
     PingOrder,
     build_ping_request,
     collect_ping_results,
-    describe_untried_groups,
+    describe_untried_ping_groups,
+    group_probes_by_sender,
     is_waiting_for_dns_pods,
     plan_pings,
-    probes_by_sender,
 )
 from trialboot.core.verify.pings import Group, Ping, judge_pings, update_ping_baseline
 from trialboot.core.verify.proof import Means, Way
@@ -52,7 +52,7 @@ def send(
     plan = plan_pings(order, around)
     errors = {
         (sender, way): "no answer" if is_lost(way) else ""
-        for sender, ways in probes_by_sender(plan).items()
+        for sender, ways in group_probes_by_sender(plan).items()
         for way in ways
     }
     return collect_ping_results(plan, errors)
@@ -80,18 +80,18 @@ def test_only_services_with_cluster_ip_and_backends_are_pinged() -> None:
     )
 
 
-def test_unpingable_known_service_is_reported_as_untried() -> None:
+def test_previously_answering_service_is_untried_if_it_cannot_be_pinged() -> None:
     before, now = update_ping_baseline(send(ORDER, FLANNEL), ()), send(PingOrder(), FLANNEL)
     moving = replace(CLUSTER, dns_service=replace(DNS, backends=()))
-    assert list(describe_untried_groups(now, moving, before, ())) == [
+    assert list(describe_untried_ping_groups(now, moving, before, ())) == [
         "not tried: reach: cluster DNS over IPv4, because it has no ready backend"
     ]
-    assert list(describe_untried_groups(now, Unknown("away"), before, ("*DNS*",))) == [
+    assert list(describe_untried_ping_groups(now, Unknown("away"), before, ("*DNS*",))) == [
         "not tried: reach: API Service over IPv4, because the API server does not answer"
     ]
-    assert list(describe_untried_groups(now, moving, (), ())) == []
+    assert list(describe_untried_ping_groups(now, moving, (), ())) == []
     for cluster in (CLUSTER, None, replace(CLUSTER, dns_service=None)):
-        assert list(describe_untried_groups(now, cluster, before, ())) == []
+        assert list(describe_untried_ping_groups(now, cluster, before, ())) == []
 
 
 def test_dns_is_awaited_only_while_local_dns_pods_may_be_starting() -> None:
@@ -110,9 +110,11 @@ def test_dns_is_awaited_only_while_local_dns_pods_may_be_starting() -> None:
         assert not is_waiting_for_dns_pods(cluster, before, ())
 
 
-def test_previously_answering_group_without_result_is_reported_as_untried() -> None:
+def test_ping_group_from_baseline_is_reported_as_untried_if_not_pinged_now() -> None:
     before = update_ping_baseline(send(PingOrder(), FLANNEL), ())
-    assert [line.partition(",")[0] for line in describe_untried_groups((), None, before, ())] == [
+    assert [
+        line.partition(",")[0] for line in describe_untried_ping_groups((), None, before, ())
+    ] == [
         "not tried: reach: other nodes over IPv4",
         "not tried: reach: full MTU over IPv4",
         "not tried: reach: pod egress over IPv4",
@@ -135,7 +137,7 @@ def test_an_ignored_group_is_not_pinged(pattern: str, group: Group) -> None:
     assert {ping.group for ping in pings} == set(Group) - {group}
 
 
-def test_ping_groups_missing_from_older_record_cannot_fail_and_are_learned() -> None:
+def test_ping_groups_missing_from_older_baseline_are_learned_without_failing() -> None:
     released = ("ping nodes IPv4 10.244.50.0", "ping pods IPv4 coredns")
     lost = send(ORDER, FLANNEL, lambda way: way.port or way.size or way.source)
     assert judge_pings(lost, released)[0] == []
@@ -199,7 +201,7 @@ def test_previous_packet_size_is_still_tested_after_mtu_shrinks() -> None:
     assert failure.startswith("other nodes answer small packets, but none of the full MTU")
 
 
-def test_larger_mtu_is_tested_but_cannot_fail() -> None:
+def test_increased_mtu_is_pinged_but_does_not_fail_check() -> None:
     before = send(PingOrder(), FLANNEL)
     now = send(PingOrder(), with_mtu(65536, before), lambda way: way.size > 1450)
     assert names(now, Group.FULL_SIZE)[0] == "10.244.50.0 at 65535"
@@ -235,7 +237,7 @@ def dns_on(*backends: Backend) -> PingOrder:
         ((HERE, THERE), True, (HERE,), True),
     ],
 )
-def test_silent_remote_dns_fails_only_if_remote_dns_answered_before(
+def test_unanswered_remote_dns_query_fails_only_if_it_was_answered_before(
     earlier: tuple[Backend, ...], has_policy: bool, later: tuple[Backend, ...], fails: bool
 ) -> None:
     before = send(dns_on(*earlier), FLANNEL, lambda w: has_policy and w.address == THERE.address)
@@ -244,7 +246,7 @@ def test_silent_remote_dns_fails_only_if_remote_dns_answered_before(
     assert failures(before, now) == ([silence] if fails else [])
 
 
-def test_service_is_reachable_if_any_flow_answers() -> None:
+def test_service_is_reachable_if_any_connection_attempt_succeeds() -> None:
     pings = send(ORDER, FLANNEL, lambda way: way.address.startswith("10.96.") and way.flow < 2)
     assert all(ping.answered for ping in pings)
 
@@ -266,10 +268,10 @@ def test_egress_falls_back_to_remote_api_server_if_gateway_ignores_pings() -> No
     assert targets(PingOrder(api=replace(API, backends=(Backend(address="10.0.0.11"),)))) == []
 
 
-def test_pings_come_from_host_and_optional_cni_health_endpoint_only() -> None:
-    assert set(probes_by_sender(plan_pings(ORDER, FLANNEL))) == {""}
+def test_pings_are_sent_only_from_host_and_cni_health_endpoint() -> None:
+    assert set(group_probes_by_sender(plan_pings(ORDER, FLANNEL))) == {""}
     plan = plan_pings(PingOrder(), CILIUM)
-    ways = probes_by_sender(plan)
+    ways = group_probes_by_sender(plan)
     assert ways["lxc_health"] == [Way(means=Means.ECHO, address="172.31.7.1")]
     pings = collect_ping_results(plan, {("", way): "" for way in ways[""]})
     assert names(pings, Group.EGRESS) == ["from cilium_host to the gateway"]
@@ -298,12 +300,14 @@ def test_unusable_backend_or_peer_address_is_not_pinged() -> None:
     backends = tuple(Backend(address=address) for address in (*odd, HERE.address))
     order = PingOrder(api=replace(API, backends=backends), dns=replace(DNS, backends=backends))
     around = replace(FLANNEL, nodes=(Peer(name="n2", addresses=odd),))
-    assert {way.address for way in probes_by_sender(plan_pings(order, around))[""]}.isdisjoint(odd)
+    assert {
+        way.address for way in group_probes_by_sender(plan_pings(order, around))[""]
+    }.isdisjoint(odd)
     assert build_ping_request(ClusterView(is_of_this_boot=True), ()) == PingOrder()
 
 
 def test_each_dns_query_is_reverse_lookup_of_dns_service_address() -> None:
-    ways = probes_by_sender(plan_pings(ORDER, FLANNEL))[""]
+    ways = group_probes_by_sender(plan_pings(ORDER, FLANNEL))[""]
     assert {way.name for way in ways if way.means is Means.DNS} == {DNS.address}
 
 
@@ -318,6 +322,6 @@ def test_dns_pods_are_queried_directly_even_if_node_pings_are_ignored() -> None:
     assert (ping.names, ping.why) == (("from any pod", "from a pod on another node"), "")
 
 
-def test_direct_pod_answers_are_not_credited_to_silent_dns_service() -> None:
+def test_answers_from_dns_pods_do_not_hide_unresponsive_dns_service() -> None:
     pings = send(dns_on(HERE, THERE), FLANNEL, lambda way: way.address == DNS.address)
     assert [ping.names for ping in pings if ping.group is Group.DNS] == [("from any pod",)]

@@ -10,7 +10,7 @@ from trialboot.core.verify.pings import (
     Group,
     Ping,
     judge_pings,
-    may_have_external_cause,
+    may_ping_group_fail_externally,
     ping_subjects_and_lines,
     update_ping_baseline,
 )
@@ -86,7 +86,7 @@ DNS, WEB, VPN = pod("coredns"), pod("nginx"), mute("openvpn")
         ),
     ],
 )
-def test_ping_group_fails_only_if_all_silent_and_some_answered_before(
+def test_ping_group_fails_only_if_no_target_answers_but_some_did_before(
     before: tuple[Ping, ...], now: tuple[Ping, ...], failed: list[str]
 ) -> None:
     assert lost(before, now) == failed
@@ -165,7 +165,7 @@ def test_message_truncates_long_list_of_targets() -> None:
 
 
 @pytest.mark.parametrize("group", [Group.API, Group.DNS, Group.FULL_SIZE, Group.EGRESS])
-def test_single_known_target_can_fail_group_and_its_error_is_quoted(group: Group) -> None:
+def test_ping_group_with_one_silent_target_fails_and_quotes_its_error(group: Group) -> None:
     before = Ping(group=group, family="IPv4", names=("it",), answered=True)
     now = replace(before, answered=False, why="10.96.0.1 port 443: no answer")
     (reason,) = lost((before,), (now,))
@@ -209,7 +209,7 @@ def test_each_answering_ping_group_becomes_a_contract_line() -> None:
 def test_only_dns_and_mtu_failures_count_as_possibly_external(
     subject: str, elsewhere: bool
 ) -> None:
-    assert may_have_external_cause(subject) is elsewhere
+    assert may_ping_group_fail_externally(subject) is elsewhere
 
 
 def test_new_ping_results_replace_baseline_only_for_their_group() -> None:

@@ -15,8 +15,8 @@ from trialboot.core.verify.proof import (
     Reach,
     Target,
     Way,
-    answers_by_traffic_kind,
     check_active_proof,
+    judge_each_traffic_kind,
     parse_target,
     resolve_service_target,
     update_reachability_baseline,
@@ -155,13 +155,13 @@ NOT_NOW = "b is not reached from 2 pods (lxc*): no answer"
         ),
     ],
 )
-def test_only_previously_reached_targets_can_fail(
+def test_only_previously_reached_targets_can_fail_active_proof(
     now: Proof | Unknown | None, before: tuple[str, ...] | Unknown | None, wanted: Check
 ) -> None:
     assert check_active_proof(now, before) == wanted
 
 
-def test_reached_targets_are_remembered_and_kept_when_no_pod_exists() -> None:
+def test_baseline_stores_reached_targets_and_is_kept_if_node_has_no_pods() -> None:
     assert update_reachability_baseline(proof("lxc*", b="", a="", c="no answer"), ("old",)) == (
         "a",
         "b",
@@ -204,10 +204,10 @@ def test_each_probe_group_fails_only_if_it_succeeded_before(
     before: tuple[str, ...] | Unknown | None,
     answers: tuple[CheckAnswer, CheckAnswer],
 ) -> None:
-    assert answers_by_traffic_kind(proof, before) == dict(
+    assert judge_each_traffic_kind(proof, before) == dict(
         zip((TARGETS, PODS), answers, strict=True)
     )
 
 
 def test_no_answers_are_reported_when_nothing_was_sent() -> None:
-    assert answers_by_traffic_kind(Proof(pods=()), BEFORE) == {}
+    assert judge_each_traffic_kind(Proof(pods=()), BEFORE) == {}

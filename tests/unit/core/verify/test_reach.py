@@ -34,12 +34,12 @@ from trialboot.core.facts import ApiServer, Unknown
 from trialboot.core.verify.facts import Gateway, Unit, UnitState
 from trialboot.core.verify.host_promises import HostMount
 from trialboot.core.verify.pings import Group, Ping, update_ping_baseline
-from trialboot.core.verify.proof import Proof, answers_by_traffic_kind
+from trialboot.core.verify.proof import Proof, judge_each_traffic_kind
 from trialboot.core.verify.reach import (
     check_api_server,
     excuse_control_plane_outage,
     mark_if_cause_is_external,
-    mark_packet_loss_as_certain,
+    mark_unexplained_packet_loss_certain,
 )
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome
@@ -263,7 +263,7 @@ def test_unreachable_gateway_or_api_server_gets_expected_verdict(story: Story) -
 @pytest.mark.parametrize(
     ("group", "outcome"), [(Group.NODES, Outcome.UNSURE), (Group.PODS, Outcome.WORSE)]
 )
-def test_api_outage_excuses_unreachable_nodes_but_not_own_pods(
+def test_api_outage_tolerates_unreachable_nodes_but_not_unreachable_local_pods(
     group: Group, outcome: Outcome
 ) -> None:
     pings = tuple(
@@ -272,7 +272,7 @@ def test_api_outage_excuses_unreachable_nodes_but_not_own_pods(
         for name in ("one", "another")
     )
     before = update_ping_baseline([replace(ping, answered=True) for ping in pings], ())
-    broken = tuple(answers_by_traffic_kind(Proof(pods=(), pings=pings), before))
+    broken = tuple(judge_each_traffic_kind(Proof(pods=(), pings=pings), before))
     check = Check(name="proof", answer=CheckAnswer.FAIL, broken=broken)
     worse = Verdict(outcome=Outcome.WORSE, reasons=("silence",), checks=(check,))
     nothing = contract(replace(NETWORK, links=(), routes=(), rules=(), attachments=()))
@@ -298,7 +298,7 @@ FAILS = Check(name="links", answer=CheckAnswer.FAIL)
 def test_packet_loss_is_clear_failure_only_if_no_other_check_fails(
     slow: Check, others: tuple[Check, ...], clear: tuple[str, ...]
 ) -> None:
-    assert mark_packet_loss_as_certain((slow,), others) == (replace(slow, clear=clear),)
+    assert mark_unexplained_packet_loss_certain((slow,), others) == (replace(slow, clear=clear),)
 
 
 @pytest.mark.parametrize(

@@ -40,7 +40,7 @@ def test_log_quote_spans_from_kernel_error_to_end_of_field(line: str, quote: str
     assert extract_refusal_quote(line) == quote
 
 
-def test_refusal_kind_includes_program_name_but_no_details() -> None:
+def test_refusal_kind_includes_program_name_but_omits_error_details() -> None:
     assert refusal_kind(f"{LOAD}: R3 at 0xffff") == "program cil_to_host: load program:"
     assert refusal_kind("failed to probe") == ""
 

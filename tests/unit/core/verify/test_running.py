@@ -22,9 +22,9 @@ from trialboot.core.verify.running import (
     check_cni_agents,
     check_processes_running,
     check_units_running,
+    find_refusals_of_missing_programs,
+    find_unreported_refusals,
     is_unit_unhealthy,
-    refusals_for_missing_programs,
-    unreported_refusals,
 )
 from trialboot.core.verify.verdict import Check, CheckAnswer
 
@@ -87,7 +87,7 @@ UNITS: dict[str, tuple[tuple[Unit, ...] | Unknown, tuple[str, ...], Found]] = {
 
 
 @pytest.mark.parametrize(("units", "refusals", "found"), UNITS.values(), ids=UNITS)
-def test_inactive_service_fails_conclusively_only_with_kernel_refusal(
+def test_inactive_service_fails_conclusively_only_if_kernel_refused_a_program(
     units: tuple[Unit, ...] | Unknown, refusals: tuple[str, ...], found: Found
 ) -> None:
     check = check_units_running(units, refusals)
@@ -140,7 +140,7 @@ def test_service_is_healthy_only_if_active_without_restarts() -> None:
         ("bpf_set_retval is not supported", False),
     ],
 )
-def test_kernel_refusal_messages_are_matched_and_rated_decisive_or_not(
+def test_kernel_refusal_messages_are_matched_and_classified_as_decisive_or_weak(
     line: str, *, decisive: bool
 ) -> None:
     assert REFUSAL.search(line)
@@ -193,7 +193,7 @@ def test_kernel_refusal_is_cited_only_if_it_explains_missing_programs(name: str)
     cni = Cni(
         configuration=None, agents=tuple(replace(a, refusals=(line,)) for a in running(agent))
     )
-    found = refusals_for_missing_programs(
+    found = find_refusals_of_missing_programs(
         (Check(name=check, answer=CheckAnswer.FAIL, broken=broken),), cni
     )
     assert found == ((f"the kernel refused {agent}: {line}",) if explains else ())
@@ -260,7 +260,7 @@ def test_new_kernel_refusal_fails_agent_check_only_while_it_repeats(name: str) -
     assert check_cni_agents(promise, cni) == check
 
 
-def test_previously_seen_refusal_leaves_crash_loop_inconclusive() -> None:
+def test_crash_loop_is_not_conclusive_if_kernel_refusal_was_seen_before() -> None:
     looping = refused(0, age=5.0, restarts=3)
     new, usual = check_cni_agents(CLEAN, looping), check_cni_agents(USUAL, looping)
     assert (new.answer, new.conclusive) == (CheckAnswer.FAIL, True)
@@ -312,7 +312,9 @@ def test_agent_of_known_cni_is_awaited_when_no_contract_exists(name: str) -> Non
     assert bool(found.idle) == (not empty_if_unknown(cni.agents))
 
 
-def test_refusals_not_quoted_in_reasons_are_listed_once() -> None:
+def test_refusals_missing_from_verdict_reasons_are_listed_once() -> None:
     proxy = Agent(name="kube-proxy", age=99.0, restarts=0, image="", refusals=("old", "quoted"))
     cni = Cni(configuration=None, agents=(proxy, proxy))
-    assert unreported_refusals(cni, ("no DNS", "it said: quoted")) == ("kube-proxy logged: old",)
+    assert find_unreported_refusals(cni, ("no DNS", "it said: quoted")) == (
+        "kube-proxy logged: old",
+    )

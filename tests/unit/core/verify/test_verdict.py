@@ -165,7 +165,9 @@ def stories(draw: st.DrawFn) -> list[Sample]:
 
 
 @given(stories())
-def test_verdict_is_never_before_minimum_and_always_due_at_deadline(story: list[Sample]) -> None:
+def test_verdict_comes_no_earlier_than_minimum_time_and_no_later_than_deadline(
+    story: list[Sample],
+) -> None:
     verdict, latest = judge_samples(story, PATIENCE), story[-1]
     if latest.at < PATIENCE.minimum_settle:
         assert verdict is None
@@ -201,7 +203,7 @@ def test_worse_verdict_requires_same_item_failing_across_samples() -> None:
     assert (same.outcome, same.reasons) == (Outcome.WORSE, ("link: a is gone",))
 
 
-def test_awaited_item_absent_at_deadline_is_only_noted() -> None:
+def test_item_still_awaited_at_deadline_only_adds_note() -> None:
     found = judge_samples(samples((570, WAITS), (600, WAITS)), PATIENCE)
     assert found is not None
     assert found.notes == ("a pod of another class is bare", "no pod interface lxc* now")

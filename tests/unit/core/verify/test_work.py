@@ -19,8 +19,8 @@ from tests.unit.core.verify.stories import Story, expected, promise, same, told,
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.cluster_checks import (
     build_cluster_checks,
-    is_poll_due,
-    mark_checks_as_waiting,
+    is_cluster_view_refresh_due,
+    mark_unmet_checks_as_waiting,
 )
 from trialboot.core.verify.cluster_view import ClusterView, NodePod, PodContainer
 from trialboot.core.verify.contract import (
@@ -403,7 +403,7 @@ def test_just_started_pod_is_named_in_reason() -> None:
     assert checks[1].reasons == ("daemonset ns/csi has just started",)
 
 
-def test_only_workload_refused_by_runtime_is_clear_failure() -> None:
+def test_workload_failure_is_clear_only_if_container_runtime_refused_it() -> None:
     checks = build_cluster_checks(
         promise(node()), view(refused(CSI), unready(ETCD), APP), on_trial=True
     )
@@ -426,11 +426,15 @@ def test_host_network_pods_add_no_pod_network_line_to_contract() -> None:
     )
 
 
-def test_failing_workload_and_resource_checks_do_not_delay_pings() -> None:
+def test_failing_workload_and_resource_checks_are_marked_as_waiting() -> None:
     broken = replace(view(unready(CSI), ETCD), unready="PLEG")
-    waiting = mark_checks_as_waiting(build_cluster_checks(promise(node()), broken, on_trial=True))
+    waiting = mark_unmet_checks_as_waiting(
+        build_cluster_checks(promise(node()), broken, on_trial=True)
+    )
     assert [check.waits for check in waiting] == [False, True, True]
-    healthy = mark_checks_as_waiting(build_cluster_checks(promise(node()), HEALTHY, on_trial=True))
+    healthy = mark_unmet_checks_as_waiting(
+        build_cluster_checks(promise(node()), HEALTHY, on_trial=True)
+    )
     assert not any(check.waits for check in healthy)
 
 
@@ -457,4 +461,4 @@ def failing(name: str) -> tuple[Check, ...]:
 def test_api_poll_repeats_only_during_trial_or_after_failure(
     seen: object, last: tuple[Check, ...], age: float, on_trial: bool, is_due: bool
 ) -> None:
-    assert is_poll_due(seen, last, age, on_trial=on_trial) is is_due
+    assert is_cluster_view_refresh_due(seen, last, age, on_trial=on_trial) is is_due

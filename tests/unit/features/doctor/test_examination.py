@@ -44,7 +44,7 @@ def keep_what_runs(host: Debian, *, pinned: bool) -> None:
     snapshot.work(host.host)
     found: Any = store.load(host.host, store.OUTLOOK, Outlook)
     good = found.running.boot_set
-    boot_sets.keep_boot_set(
+    boot_sets.store_boot_set_in_vault(
         host.host,
         good,
         BootSetSources(
@@ -193,7 +193,7 @@ def test_board_is_not_queried_without_kubelet_credential(tmp_path: Path) -> None
 @pytest.mark.parametrize(
     "text", ["node.enabled = false", 'fleet.lock = "https://lock.example"', "mod = 1"]
 )
-def test_board_is_skipped_if_disabled_replaced_or_config_is_invalid(
+def test_board_is_not_read_if_disabled_or_fleetlock_is_used_or_config_is_invalid(
     node: Debian, text: str
 ) -> None:
     node.write("/etc/trialboot/trialboot.toml", text)
@@ -226,7 +226,7 @@ def test_invalid_board_settings_are_reported(node: Debian, server: ApiServer) ->
     )
 
 
-def test_unreachable_api_server_does_not_count_as_missing_board(
+def test_unreachable_api_server_is_not_reported_as_missing_board(
     node: Debian, server: ApiServer
 ) -> None:
     server.refuse_connections()
@@ -250,7 +250,7 @@ def test_corrupt_membership_record_makes_board_status_unknown(node: Debian) -> N
     assert isinstance(look(node).board, Unknown)
 
 
-def test_arm_reports_board_and_triggers_daemon_poll(
+def test_arm_command_reports_board_and_triggers_daemon_poll(
     tmp_path: Path, keys: pki.PKI, server: ApiServer
 ) -> None:
     shell = Shell(protected(tmp_path))

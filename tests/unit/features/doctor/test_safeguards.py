@@ -82,7 +82,7 @@ def test_infinite_grub_timeout_is_detected(node: BootHost) -> None:
     assert safeguards.read_grub_files(node.host).waits
 
 
-def test_grub_password_counts_only_if_host_entries_are_restricted() -> None:
+def test_grub_password_is_reported_only_if_host_entries_are_restricted() -> None:
     locked = f'set superusers="root"\npassword_pbkdf2 root grub.x\n{OURS}'
     assert menu_requires_password(locked)
     free = locked.replace("--class gnu-linux", "--class gnu-linux --unrestricted")
@@ -91,7 +91,7 @@ def test_grub_password_counts_only_if_host_entries_are_restricted() -> None:
     assert not menu_requires_password(f'set superusers=""\n{OURS}')
 
 
-def test_missing_grub_cfg_is_unknown_with_its_path(node: BootHost) -> None:
+def test_missing_grub_cfg_gives_unknown_with_path_in_reason(node: BootHost) -> None:
     (node.root / "boot/grub/grub.cfg").unlink()
     assert "/boot/grub/grub.cfg" in safeguards.read_grub_files(node.host).why
 
@@ -118,7 +118,7 @@ def test_free_space_is_unknown_if_root_does_not_exist() -> None:
 
 
 def test_rescue_and_boot_check_units_are_detected_by_symlinks(node: BootHost) -> None:
-    missing = safeguards.find_missing_rescue_links(node.host)
+    missing = safeguards.find_missing_rescue_unit_symlinks(node.host)
     assert len(missing) == 3
     assert not safeguards.is_boot_check_enabled(node.host)
     links = (*missing, "boot-complete.target.requires/trialboot-boot-check.service")
@@ -126,11 +126,11 @@ def test_rescue_and_boot_check_units_are_detected_by_symlinks(node: BootHost) ->
         place = node.root / "etc/systemd/system" / link
         place.parent.mkdir(parents=True, exist_ok=True)
         place.symlink_to("/usr/lib/systemd/system/x.service")
-    assert safeguards.find_missing_rescue_links(node.host) == ()
+    assert safeguards.find_missing_rescue_unit_symlinks(node.host) == ()
     assert safeguards.is_boot_check_enabled(node.host)
 
 
-def test_release_protected_from_apt_autoremove_is_read_back(node: BootHost) -> None:
+def test_kernel_release_protected_from_autoremove_is_read_from_apt_config(node: BootHost) -> None:
     def kept() -> str | Unknown | None:
         return safeguards.read_apt_protected_release(
             node.host, apt_protection.FOLDER, apt_protection.FILE
@@ -151,7 +151,7 @@ def test_release_protected_from_apt_autoremove_is_read_back(node: BootHost) -> N
     assert isinstance(kept(), Unknown)
 
 
-def test_staged_kernel_and_active_kexec_tools_are_reported(node: BootHost) -> None:
+def test_loaded_kexec_kernel_and_enabled_kexec_tools_are_reported(node: BootHost) -> None:
     assert safeguards.read_kexec_bypass_reasons(node.host) == ()
     node.write("/sbin/kexec")
     node.write("/etc/init.d/kexec")
@@ -215,7 +215,7 @@ def test_truncated_or_unreadable_secure_boot_variable_is_unknown(node: BootHost)
     assert isinstance(safeguards.read_secure_boot(node.host), Unknown)
 
 
-def test_rpm_host_has_rpm_database_and_no_dpkg_status(node: BootHost) -> None:
+def test_rpm_host_is_detected_by_rpm_database_without_dpkg_status(node: BootHost) -> None:
     assert not safeguards.uses_rpm(node.host)
     node.write("/var/lib/rpm/rpmdb.sqlite")
     assert safeguards.uses_rpm(node.host)

@@ -85,7 +85,7 @@ def test_set_panic_mentions_rd_emergency_only_on_dracut_hosts(
     assert ("rd.emergency=reboot" in machine.err) is dracut
 
 
-def test_set_and_unset_panic_change_drop_in_and_regenerate_menu(machine: Machine) -> None:
+def test_set_panic_and_unset_panic_update_drop_in_and_regenerate_menu(machine: Machine) -> None:
     assert machine.cli("--set", "panic") == 0
     assert machine.has(PANIC)
     assert machine.menu() == PLAIN
@@ -194,7 +194,7 @@ def test_set_panic_updates_bls_entries_and_defaults_but_not_known_good(
     assert host.files() == before
 
 
-def test_panic_is_undone_if_grubby_fails_halfway(tmp_path: Path) -> None:
+def test_set_panic_is_undone_if_grubby_fails_halfway(tmp_path: Path) -> None:
     host = Fedora(tmp_path)
     host.fails_at, before = FEDORA_NEW, host.files()
     assert host.run("doctor", "--set", "panic") == 74

@@ -71,10 +71,10 @@ def is_cordoned(server):
 
 
 def said(server):
-    return parse_board(server.board, "").entry_of("node-a")
+    return parse_board(server.board, "").entry_for_node("node-a")
 
 
-def test_first_node_writes_trying_entry_gets_permission_and_cordons(down, server):
+def test_first_node_posts_trying_entry_then_gets_permission_and_is_cordoned(down, server):
     asked = down.asks()
     assert asked.permission.answer is Answer.GO
     assert asked.fingerprint == ARMED.candidate.boot_set.fingerprint
@@ -91,8 +91,8 @@ def test_earlier_failure_of_this_node_stays_on_board(down, server):
     failed = replace(says("node-a", Said.WORSE, 0, "kernel 1"), why="no route")
     server.add_board({MINE: serialize_entry(failed)})
     assert down.asks().permission.is_granted
-    assert [each.said for each in said(server).all] == [Said.TRYING, Said.WORSE]
-    assert failed in said(server).all
+    assert [each.said for each in said(server).all_reports] == [Said.TRYING, Said.WORSE]
+    assert failed in said(server).all_reports
 
 
 def test_second_node_waits_and_writes_no_board_entry(down, server):
@@ -116,7 +116,7 @@ def alone(down):
 
 
 @pytest.mark.parametrize("others", [Said.TRYING, Said.WORSE])
-def test_go_alone_overrides_denial_and_writes_trying_entry(alone, server, others):
+def test_go_alone_exemption_overrides_denial_and_posts_trying_entry(alone, server, others):
     server.add_board({"node.worker-1": serialize_entry(says("worker-1", others))})
     asked = alone.asks()
     assert asked.permission.answer is Answer.GO
@@ -126,14 +126,14 @@ def test_go_alone_overrides_denial_and_writes_trying_entry(alone, server, others
     assert store.load_fleet_membership(alone.host).claim.candidate == NEW
 
 
-def test_go_alone_gives_permission_with_api_server_down(alone, server):
+def test_go_alone_exemption_grants_permission_even_if_api_server_is_down(alone, server):
     server.refuse_connections()
     asked = alone.asks()
     assert asked.permission.answer is Answer.GO
     assert store.load_fleet_membership(alone.host).claim.candidate == NEW
 
 
-def test_go_alone_still_waits_if_outlook_is_missing(alone):
+def test_go_alone_exemption_grants_no_permission_if_outlook_is_missing(alone):
     """Without what it changes nothing can be claimed, and a failure would not count."""
     alone.host.path(store.OUTLOOK).unlink()
     assert alone.asks().permission.answer is Answer.WAIT
@@ -167,7 +167,7 @@ def test_deleted_board_ends_fleet_membership(down, server):
     assert is_candidate_waiting(down.host, ARMED)
 
 
-def test_waiting_candidate_needs_no_request_after_board_is_gone(down, server):
+def test_waiting_candidate_sends_no_request_after_board_is_deleted(down, server):
     candidate = ARMED.candidate
     store.save(down.host, store.MEMBERSHIP, Membership())
     waiting = Waiting(entry=candidate.entry, fingerprint=candidate.boot_set.fingerprint)
@@ -183,7 +183,7 @@ def single(down):
     return down
 
 
-def test_node_without_board_cordons_without_requesting_permission(single, server, capsys):
+def test_node_without_board_is_cordoned_without_requesting_permission(single, server, capsys):
     server.date = "Tue, 22 Dec 2026 12:00:00 GMT"
     assert single.asks() is None
     assert capsys.readouterr().err == ""
@@ -218,7 +218,7 @@ def test_reboot_without_trial_sends_no_board_request_and_does_not_cordon(down, s
     assert not is_cordoned(server)
 
 
-def test_candidate_armed_in_earlier_boot_does_not_cordon(single, server):
+def test_node_is_not_cordoned_for_candidate_armed_in_earlier_boot(single, server):
     single.host.path("/proc/sys/kernel/random/boot_id").write_text("another\n")
     assert single.asks() is None
     assert not is_cordoned(server)
@@ -265,7 +265,7 @@ def test_candidate_missing_from_outlook_waits_without_board_request(down, server
     assert sent(server) == []
 
 
-def test_permission_that_cannot_be_stored_becomes_wait(down):
+def test_node_waits_if_granted_permission_cannot_be_stored(down):
     """Else a candidate that fails would count as one that was never tried."""
     down.host.path(f"{store.STATE}/.fleet.json.draft").mkdir()
     asked = down.asks()

@@ -40,13 +40,13 @@ def test_read_board_returns_settings_and_entries_in_one_request(
     assert sent(server) == [("GET", 200)]
 
 
-def test_without_a_configmap_there_is_no_board(api: Api, server: ApiServer) -> None:
+def test_read_board_returns_none_if_configmap_is_missing(api: Api, server: ApiServer) -> None:
     server.add_board()
     server.remove_board()
     assert read_board(api) is None
 
 
-def test_forbidden_read_names_missing_role_and_rolebinding(api: Api) -> None:
+def test_forbidden_read_error_mentions_missing_role_and_rolebinding(api: Api) -> None:
     with pytest.raises(RefusedError, match=r"no right to read .*Role and RoleBinding"):
         read_board(api)
 
@@ -64,7 +64,7 @@ ODD: dict[str, dict[str, Any]] = {
 
 
 @pytest.mark.parametrize("case", ODD)
-def test_malformed_configmap_counts_as_cluster_unreachable(
+def test_malformed_configmap_is_treated_as_unreachable_cluster(
     api: Api, server: ApiServer, case: str
 ) -> None:
     server.add_board()
@@ -83,7 +83,7 @@ def test_malformed_configmap_counts_as_cluster_unreachable(
     ],
     ids=["a web server", "odd details", "no such path", "another object"],
 )
-def test_unrelated_404_does_not_count_as_missing_board(
+def test_404_from_non_api_server_is_not_treated_as_missing_board(
     api: Api, server: ApiServer, page: Refused
 ) -> None:
     server.fail_next(404, answer=page)
@@ -97,7 +97,7 @@ def test_unrelated_404_does_not_count_as_missing_board(
 def test_node_can_create_update_and_remove_its_entry(api: Api, server: ApiServer) -> None:
     server.add_board({"gate": "asks"})
     board = write_entry(api, read(api), "node-a", entry())
-    assert board.entry_of("node-a") == entry()
+    assert board.entry_for_node("node-a") == entry()
     board = write_entry(api, board, "node-a", entry(Said.WORSE, why="no route"))
     assert server.board == {
         "gate": "asks",
@@ -161,23 +161,25 @@ def test_full_board_rejects_new_entries_but_allows_update_and_removal(
 
 
 @pytest.mark.parametrize("wanted", [entry(), None])
-def test_timed_out_write_that_was_applied_is_not_repeated(
+def test_timed_out_write_is_not_repeated_if_server_applied_it(
     api: Api, server: ApiServer, wanted: Entry | None
 ) -> None:
     server.add_board({MINE: serialize_entry(entry(Said.SOUND))})
     board = read(api)
     server.fail_next(504, method="PATCH", applied=True)
     board = write_entry(api, board, "node-a", wanted)
-    assert board.entry_of("node-a") == wanted
+    assert board.entry_for_node("node-a") == wanted
     assert board == read(api)
     assert len(server.writes) == 1
 
 
-def test_timed_out_unapplied_write_is_retried_once(api: Api, server: ApiServer) -> None:
+def test_timed_out_write_is_retried_once_if_server_did_not_apply_it(
+    api: Api, server: ApiServer
+) -> None:
     server.add_board()
     board = read(api)
     server.fail_next(504, method="PATCH")
-    assert write_entry(api, board, "node-a", entry()).entry_of("node-a") == entry()
+    assert write_entry(api, board, "node-a", entry()).entry_for_node("node-a") == entry()
     server.fail_next(504, method="PATCH", times=2)
     with pytest.raises(ClusterAwayError):
         write_entry(api, read(api), "node-a", None)

@@ -69,7 +69,7 @@ def test_exactly_one_of_200_concurrent_writes_succeeds(server: ApiServer, tmp_pa
     assert Counter(sent(server)) == answers
 
 
-def test_concurrent_nodes_fill_exactly_the_free_turns_with_few_requests(
+def test_concurrent_nodes_claim_exactly_the_available_turns_using_few_requests(
     server: ApiServer, tmp_path: Path
 ) -> None:
     def ask_for_a_place(api: Api, board: Board, name: str) -> bool:

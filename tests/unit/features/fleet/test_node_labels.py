@@ -9,7 +9,7 @@ from tests.fakes.apiserver import ApiServer
 from tests.fakes.folder import folder_host, write
 from tests.unit.features.fleet.rules.nodes import BLESSED, RECOVERED, WAITING
 from trialboot.core.errors import ClusterAwayError
-from trialboot.core.trial.values import Decision, Trial, make_node_update
+from trialboot.core.trial.values import Decision, Trial, make_node_update_action
 from trialboot.features.fleet.rules.summary import RETRY, SUMMARY, parse_summary
 from trialboot.host.door import Host
 from trialboot.workers import node, uninstall
@@ -30,7 +30,7 @@ def host(host: Host, server: ApiServer) -> Host:
 def deliver(host: Host, trial: Trial, reason: str = "BootProven") -> None:
     write(host.root, "/proc/sys/kernel/random/boot_id", f"{trial.boot}\n")
     store.save_decision(host, Decision(trial=trial))
-    store.save_desired_state(host, make_node_update(trial, AT, reason, "words").desired)
+    store.save_desired_state(host, make_node_update_action(trial, AT, reason, "words").desired)
     node.work(host)
 
 
@@ -42,7 +42,7 @@ def conditions(server: ApiServer) -> set[str]:
     return {condition["type"] for condition in server.nodes["node-a"]["status"]["conditions"]}
 
 
-def test_waiting_release_label_becomes_known_good_label_after_bless(
+def test_blessing_moves_kernel_release_from_waiting_label_to_known_good_label(
     host: Host, server: ApiServer
 ) -> None:
     deliver(host, WAITING)

@@ -30,7 +30,7 @@ from trialboot.core.words import Answer, Said
 from trialboot.features.fleet import ask_worker, poll_worker
 from trialboot.features.fleet.rules.messages import parse_board, serialize_entry
 from trialboot.features.fleet.rules.poll import Looked
-from trialboot.features.fleet.stored_state import LOOKED, read_no_permission_reason
+from trialboot.features.fleet.stored_state import LOOKED, read_reason_permission_is_missing
 from trialboot.host.door import Host
 from trialboot.writers import reboot_flag, store
 
@@ -65,13 +65,13 @@ def sent(server: ApiServer) -> list[str]:
 
 
 def said(server: ApiServer) -> Said | None:
-    entry = parse_board(server.board, "").entry_of("node-a")
+    entry = parse_board(server.board, "").entry_for_node("node-a")
     return entry.said if entry else None
 
 
 def has_called(host: Host, server: ApiServer) -> bool:
     """Return whether the node requests its reboot. An offer to go first is no request."""
-    entry = parse_board(server.board, "").entry_of("node-a")
+    entry = parse_board(server.board, "").entry_for_node("node-a")
     return looked(host).calls or (entry is not None and not entry.volunteers)
 
 
@@ -88,7 +88,7 @@ def test_node_needs_no_permission_if_board_rbac_was_never_applied(
     assert asked(host).fingerprint == trials.NEW.boot_set.fingerprint
     membership = store.load_fleet_membership(host)
     assert (membership.seen, membership.looked_at) == (False, asked(host).at)
-    assert read_no_permission_reason(host, WAITING) == ""
+    assert read_reason_permission_is_missing(host, WAITING) == ""
 
 
 def test_missing_kubelet_credential_is_an_error_only_for_fleet_member(
@@ -104,7 +104,7 @@ def test_missing_kubelet_credential_is_an_error_only_for_fleet_member(
     assert asked(host).permission.answer is Answer.AWAY
 
 
-def test_idle_poll_is_one_get_plus_version_check_on_first_poll(
+def test_idle_poll_sends_one_get_and_checks_server_version_only_first_time(
     host: Host, server: ApiServer
 ) -> None:
     remembers(host, trials.STEADY)
@@ -132,14 +132,14 @@ def test_unreachable_api_server_denies_permission_once_board_was_seen(
     server.refuse_connections()
     with pytest.raises(ClusterAwayError):
         poll_worker.work(host)
-    assert read_no_permission_reason(host, WAITING) == ""
+    assert read_reason_permission_is_missing(host, WAITING) == ""
     server.accept_connections()
     poll_worker.work(host)
     looked_at = store.load_fleet_membership(host).looked_at
     server.refuse_connections()
     with pytest.raises(ClusterAwayError):
         poll_worker.work(host)
-    assert "did not answer" in read_no_permission_reason(host, WAITING)
+    assert "did not answer" in read_reason_permission_is_missing(host, WAITING)
     assert store.load_fleet_membership(host).looked_at == looked_at
 
 
@@ -151,10 +151,10 @@ def test_lost_read_access_denies_permission_and_raises_error(
     with pytest.raises(RefusedError, match="no right to read"):
         poll_worker.work(host)
     assert store.load_fleet_membership(host).seen
-    assert "no right to read" in read_no_permission_reason(host, WAITING)
+    assert "no right to read" in read_reason_permission_is_missing(host, WAITING)
 
 
-def test_node_enabled_false_ends_membership_without_requests(
+def test_disabling_node_integration_ends_membership_without_requests(
     host: Host, server: ApiServer
 ) -> None:
     poll_worker.work(host)
@@ -193,14 +193,14 @@ def test_answer_names_node_on_trial_and_lists_related_entries(
     server.add_board({f"node.{entry.node}": serialize_entry(entry) for entry in (first, other)})
     poll_worker.work(host)
     assert sent(server) == ["GET"]
-    assert read_no_permission_reason(host, WAITING) == "worker-1 tries it first"
+    assert read_reason_permission_is_missing(host, WAITING) == "worker-1 tries it first"
     assert (asked(host).candidate, asked(host).entries) == (NEW, (first,))
 
 
 def test_boot_set_changed_since_arming_gets_no_permission(host: Host) -> None:
     store.save(host, store.OUTLOOK, replace(OUTLOOK, wanted=trials.OTHER, parts=NEW.parts))
     poll_worker.work(host)
-    assert "was not read since it was armed" in read_no_permission_reason(host, WAITING)
+    assert "was not read since it was armed" in read_reason_permission_is_missing(host, WAITING)
 
 
 @pytest.mark.parametrize(
@@ -229,7 +229,9 @@ def test_trying_entry_is_kept_while_record_is_from_previous_boot(
     assert said(server) is Said.TRYING
 
 
-def test_board_deleted_during_write_retry_ends_membership(host: Host, server: ApiServer) -> None:
+def test_membership_ends_if_board_is_deleted_during_write_retry(
+    host: Host, server: ApiServer
+) -> None:
     had_leave(host)
     remembers(host, BLESSED)
     server.fail_next(409, method="PATCH")

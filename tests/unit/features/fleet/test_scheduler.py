@@ -122,7 +122,7 @@ def test_each_operator_request_triggers_a_poll(desk: FleetDesk, *, seen: bool) -
     desk.seen = seen
     desk.later(DAY)
     for _ in range(2):
-        desk.fleet.request()  # as LookAtBoard does
+        desk.fleet.request_poll()  # as LookAtBoard does
         assert desk.later(20) == [10]
 
 
@@ -130,7 +130,7 @@ def test_operator_request_before_first_snapshot_starts_no_poll(desk: FleetDesk) 
     desk.remembers(Membership(seen=True))
     desk.decision = Decision(trial=replace(trials.STEADY, boot=trials.LATER))
     desk.later(20)
-    desk.fleet.request()
+    desk.fleet.request_poll()
     assert desk.later(20) == []
 
 
@@ -158,38 +158,38 @@ def test_no_poll_until_running_and_next_boot_are_known(desk: FleetDesk) -> None:
     assert desk.later(20) == [10]
 
 
-def test_node_enabled_false_disables_polling(desk: FleetDesk) -> None:
+def test_disabled_node_integration_prevents_polling(desk: FleetDesk) -> None:
     desk.config = Config(node=NodeConfig(enabled=False))
     desk.arms()
     assert desk.later(3 * DAY) == []
     assert desk.fleet.why_no_permission == ""
 
 
-def test_setting_node_enabled_false_triggers_one_final_poll(desk: FleetDesk) -> None:
+def test_disabling_node_integration_triggers_one_final_poll(desk: FleetDesk) -> None:
     desk.arms()
     desk.later(HOUR)
     desk.config, desk.seen = Config(node=NodeConfig(enabled=False)), False
     assert len(desk.later(DAY)) == 1
 
 
-def test_poll_backs_off_on_outage_and_is_rare_on_access_denial(desk: FleetDesk) -> None:
+def test_poll_backs_off_during_outage_and_runs_rarely_if_access_is_denied(desk: FleetDesk) -> None:
     desk.later(DAY)
     desk.arms()
     desk.error = ClusterAwayError("no answer")
     starts = desk.later(2 * HOUR)
     assert [b - a for a, b in pairwise(starts)][:5] == [60, 120, 240, 480, SOON]
-    assert desk.publisher.trouble == ("fleet: no answer",)
+    assert desk.publisher.trouble_lines == ("fleet: no answer",)
     desk.error = RefusedError("no right")
     assert len(desk.later(DAY / 2)) < 20
     desk.error = None
     desk.later(RARELY)
-    assert desk.publisher.trouble == ()
+    assert desk.publisher.trouble_lines == ()
 
 
 def test_unreachable_api_server_is_not_reported_if_no_board_was_seen(desk: FleetDesk) -> None:
     desk.error = ClusterAwayError("no answer")
     assert 20 < len(desk.later(DAY)) < 35
-    assert desk.publisher.trouble == ()
+    assert desk.publisher.trouble_lines == ()
 
 
 def test_unstarted_or_hung_poll_is_retried(desk: FleetDesk) -> None:
@@ -207,7 +207,7 @@ def test_unstarted_or_hung_poll_is_retried(desk: FleetDesk) -> None:
 def test_corrupt_membership_record_is_reported_without_crashing(desk: FleetDesk) -> None:
     desk.remembers(Membership(seen=True, looked_at="yesterday"))
     assert desk.later(HOUR / 2) == []
-    (trouble,) = desk.publisher.trouble
+    (trouble,) = desk.publisher.trouble_lines
     assert trouble.startswith("fleet: when to read the rollout board: Invalid isoformat")
 
 
@@ -221,7 +221,7 @@ def test_fleetlock_slot_is_released_once_per_boot(desk: FleetDesk) -> None:
     assert (desk.fleet.last_answer, desk.fleet.why_no_permission) == (None, "")
 
 
-def test_overdue_candidate_needs_fleetlock_answer_before_next_reboot(
+def test_overdue_candidate_waits_until_fleetlock_server_grants_slot(
     desk: FleetDesk,
 ) -> None:
     desk.config = Config(fleet=FleetConfig(lock="http://127.0.0.1:1"))
@@ -231,7 +231,7 @@ def test_overdue_candidate_needs_fleetlock_answer_before_next_reboot(
     assert desk.later(20) == [10]
     assert desk.fleet.why_no_permission == NO.permission.why
     desk.permission = GO.permission
-    desk.fleet.request()  # as may-reboot does
+    desk.fleet.request_poll()  # as may-reboot does
     assert desk.later(20) == [10]
     assert desk.fleet.why_no_permission == ""
     assert desk.later(DAY) == []
@@ -250,7 +250,7 @@ def test_denial_reason_is_exposed_until_permission_is_given(desk: FleetDesk) -> 
     assert desk.fleet.why_no_permission == ""
 
 
-def test_reboot_required_flag_exists_only_during_own_turn(desk: FleetDesk) -> None:
+def test_reboot_required_flag_exists_only_while_node_has_its_turn(desk: FleetDesk) -> None:
     flag = desk.host.path(reboot_flag.FLAG)
     desk.arms()
     desk.calls = True
@@ -282,7 +282,7 @@ def test_unwritable_reboot_required_flag_is_reported(desk: FleetDesk) -> None:
     place.joinpath("reboot-required").unlink()
     place.joinpath(".reboot-required.draft").mkdir()
     desk.later(SOON)
-    (trouble,) = desk.publisher.trouble
+    (trouble,) = desk.publisher.trouble_lines
     assert trouble.startswith("reboot-required: /run/reboot-required cannot be written")
 
 
@@ -293,23 +293,23 @@ def test_invalid_board_setting_is_reported_until_corrected(desk: FleetDesk) -> N
     desk.arms()
     desk.more = {"mistakes": ("colour: no such setting",)}
     desk.later(20)
-    assert list(desk.publisher.trouble) == ["rollout board: colour: no such setting"]
+    assert list(desk.publisher.trouble_lines) == ["rollout board: colour: no such setting"]
     desk.more = {}
     desk.later(SOON)
-    assert not desk.publisher.trouble
+    assert not desk.publisher.trouble_lines
 
 
 def test_recall_is_applied_or_reported_as_impossible(desk: FleetDesk) -> None:
     desk.more = {"recall": Recall(fingerprint=CLAIM.fingerprint, part="kernel 2")}
     desk.decision = Decision(trial=replace(BLESSED, previous=None))
     desk.later(20)
-    (trouble,) = desk.publisher.trouble
+    (trouble,) = desk.publisher.trouble_lines
     assert trouble.startswith("recall: kernel 2 is recalled, but this node cannot go back")
     assert desk.recalls == []
     desk.decision = Decision(trial=BLESSED)
     desk.later(2 * DAY)
     assert desk.recalls[0] == (CLAIM.fingerprint, "the rollout board says «recall: kernel 2»")
-    assert not desk.publisher.trouble
+    assert not desk.publisher.trouble_lines
 
 
 @pytest.mark.parametrize(("turn", "is_raised"), [(GO.permission, True), (NO.permission, False)])
@@ -322,7 +322,7 @@ def test_recalled_node_sets_reboot_required_only_in_its_turn(
     assert desk.host.exists(reboot_flag.FLAG) is is_raised
 
 
-def test_go_alone_node_needs_no_reservation(desk: FleetDesk) -> None:
+def test_node_with_go_alone_exemption_needs_no_reservation(desk: FleetDesk) -> None:
     desk.arms()
     desk.more = {"must_reserve": True}
     desk.later(20)

@@ -51,7 +51,7 @@ def test_unknown_cohort_is_not_marked_as_another_kind_of_node() -> None:
     assert "another kind" not in "".join(lines(asked=unknown, is_member=True, no_permission=FIRST))
 
 
-def test_large_fleet_lists_failures_first_and_counts_the_rest() -> None:
+def test_screen_of_large_fleet_lists_failures_first_and_summarizes_the_rest() -> None:
     proofs = [says(f"w-{number}", Said.SOUND) for number in range(300)]
     found = reports(waiting(*proofs, says("bad", Said.WORSE)))
     assert found[0].split()[:2] == ["bad", "failed"]
@@ -68,11 +68,13 @@ def test_large_fleet_lists_failures_first_and_counts_the_rest() -> None:
         ({"is_member": True, "asked": replace(ASKED, fingerprint="f" * 64)}, NOT_KNOWN),
     ],
 )
-def test_missing_or_stale_answer_shows_no_board_or_unknown_status(view: Any, said: str) -> None:
+def test_screen_shows_no_board_or_unknown_if_answer_is_missing_or_stale(
+    view: Any, said: str
+) -> None:
     assert lines(**view)[0] == said
 
 
-def test_state_file_without_fleet_key_shows_no_board() -> None:
+def test_screen_shows_no_board_status_if_state_file_lacks_fleet_key() -> None:
     made = state(trial(Phase.STEADY))
     del made["fleet"]
     assert render_fleet_screen(made, "")[0].state == "NO BOARD"
@@ -96,7 +98,7 @@ def test_idle_screen_shows_last_tried_candidate() -> None:
     assert lines(Phase.STEADY, asked=asked, is_member=True)[2:] == ["  asked  4 minutes ago"]
 
 
-def test_recalled_node_shows_name_of_node_ahead() -> None:
+def test_screen_of_recalled_node_shows_which_node_goes_first() -> None:
     asked = replace(ASKED, return_turn=Permission(answer=Answer.WAIT, why="a goes first"))
     found = lines(Phase.RECOVERED, asked=asked, is_member=True)
     assert found[0] == "WAITING: this node needs a reboot, but a goes first"
@@ -117,12 +119,12 @@ def test_change_part_is_shown_without_its_digest(part: str, shown: str) -> None:
     assert format_change_part(part) == shown
 
 
-def test_go_alone_is_shown_as_cleared_by_operator() -> None:
+def test_go_alone_exemption_is_shown_as_cleared_by_operator() -> None:
     reboot = lines(asked=ASKED, is_member=True)[0]
     assert reboot == f"CLEARED: by the operator's decision, although {FIRST}"
 
 
-def test_unreachable_board_shows_no_answer_with_reason() -> None:
+def test_screen_shows_no_answer_status_and_reason_if_board_is_unreachable() -> None:
     away = replace(ASKED, permission=Permission(answer=Answer.AWAY, why="no route to host"))
     said = lines(asked=away, is_member=True, no_permission="no route to host")
     assert said[0] == "NO ANSWER: no route to host"
@@ -140,7 +142,7 @@ def test_silent_nodes_and_invalid_board_settings_are_shown() -> None:
     assert "  mistake  on the board, colour: no such setting" in found
 
 
-def test_required_reservation_shows_may_reboot_hint() -> None:
+def test_screen_suggests_may_reboot_command_if_reservation_is_required() -> None:
     go = Permission(answer=Answer.GO, why="this node tries it first")
     found = lines(asked=replace(ASKED, permission=go, must_reserve=True), is_member=True)
     assert found[-1] == "Reserve the turn before the reboot: trialboot may-reboot"

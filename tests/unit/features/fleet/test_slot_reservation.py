@@ -82,7 +82,7 @@ def test_poll_acquires_no_slot_and_marks_reservation_as_required(node: Node) -> 
     assert node.slots == set()
 
 
-def test_may_reboot_is_denied_until_a_slot_is_free(node: Node) -> None:
+def test_may_reboot_command_is_denied_until_a_slot_is_free(node: Node) -> None:
     node.slots.add("a node that has failed")
     assert "gives no slot" in node.may_reboot().permission.why
     node.slots.clear()
@@ -108,7 +108,7 @@ def test_unused_slot_is_released_after_an_hour(node: Node) -> None:
     assert node.slots == set()
 
 
-def test_permission_is_denied_after_two_reserved_reboots_without_trial(node: Node) -> None:
+def test_permission_is_denied_after_two_reservations_lead_to_no_trial(node: Node) -> None:
     for boot in ("second", "third"):
         assert node.may_reboot().permission.is_granted
         assert node.shut_down() is Answer.GO

@@ -59,7 +59,7 @@ class Node:
 
     def poll(self, minute: int) -> Entry | None:
         poll_worker.work(self.at(minute))
-        return parse_board(self.server.board, "").entry_of("node-a")
+        return parse_board(self.server.board, "").entry_for_node("node-a")
 
     def shut_down_without_api_server(self, minute: int) -> Answer:
         self.server.refuse_connections()
@@ -133,7 +133,9 @@ def reserve(node: Node, minute: int) -> Entry | None:
     return node.poll(minute)
 
 
-def test_control_plane_reserves_no_turn_without_may_reboot(control_plane: Node) -> None:
+def test_control_plane_reserves_no_turn_unless_may_reboot_command_is_run(
+    control_plane: Node,
+) -> None:
     assert control_plane.poll(0) is None
     asked = read_last_fleet_answer(control_plane.at(0))
     assert asked is not None

@@ -58,7 +58,7 @@ def test_a_wide_terminal_shows_more_of_the_reason() -> None:
     assert reason in lines(incident().history, 120)[2]
 
 
-def test_history_shows_unbooted_candidate_and_earlier_worse_verdict() -> None:
+def test_history_shows_candidate_that_never_booted_and_earlier_worse_verdict() -> None:
     node = stories.played(*stories.NEVER_CAME_UP, WORSE, SOUND)
     assert lines(node.history) == [
         "started UTC boot   kernel   took trial end       why",

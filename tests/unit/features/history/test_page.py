@@ -17,9 +17,9 @@ from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.features.history.page import render_trial_page
 from trialboot.features.history.rules.boots import End, History, PastBoot
 from trialboot.features.history.rules.past_trial import (
+    find_last_failure_or_trial_index,
     find_trial_for_boot_index,
     format_trial_headline,
-    index_of_latest_trial,
 )
 from trialboot.features.history.timeline import MAX_DOTS
 
@@ -59,7 +59,7 @@ class Page(HTMLParser):
 
 
 def page_of(history: History, node: str = "node-7") -> Page:
-    told = find_trial_for_boot_index(history, index_of_latest_trial(history))
+    told = find_trial_for_boot_index(history, find_last_failure_or_trial_index(history))
     return Page(render_trial_page(told, node, "2026-12-22T08:00:00Z"))
 
 
@@ -134,7 +134,7 @@ def test_html_and_control_characters_are_escaped() -> None:
     assert not re.search(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u202e\ud800-\udfff]", page.text)
 
 
-def test_a_verdict_without_checks_has_one_list_of_reasons() -> None:
+def test_page_shows_single_list_of_reasons_if_verdict_has_no_checks() -> None:
     good, bad, back = incident().history
     (judged,) = bad.verdicts
     flat = replace(judged, verdict=Verdict(outcome=judged.verdict.outcome, reasons=("a", "b")))

@@ -72,7 +72,7 @@ def test_nothing_is_recorded_while_trial_record_is_from_another_boot(host: Host)
     [(BLESSING, End.BLESSED), (step(BLESSING.trial, UNKEPT, ARMED), End.NOT_KEPT)],
     ids=["kept", "not kept"],
 )
-def test_bless_completed_after_reboot_updates_trial_boot_outcome(
+def test_trial_outcome_is_updated_when_blessing_completes_after_reboot(
     host: Host, after: Decision, end: End
 ) -> None:
     """A pin worker that fails tries again, also after a reboot that comes in between."""

@@ -166,7 +166,7 @@ def test_install_from_source_checkout_is_refused(machine: Machine) -> None:
         machine.install(command.current_python_environment())
 
 
-def test_failed_enable_and_start_are_repeated_by_next_install(machine: Machine) -> None:
+def test_next_install_retries_enable_and_start_if_enabling_units_failed(machine: Machine) -> None:
     machine.refused = "systemctl --no-reload enable"
     with pytest.raises(HostError, match="not now"):
         machine.install()
@@ -234,7 +234,7 @@ def test_install_is_refused_if_python_environment_lacks_a_library(machine: Machi
         ("/var/lib/dpkg/info/trialboot.list", "apt purge trialboot"),
     ],
 )
-def test_install_is_refused_if_package_is_installed_or_not_purged(
+def test_install_is_refused_if_distro_package_is_installed_or_not_purged(
     machine: Machine, path: str, why: str
 ) -> None:
     machine.write(path, "")

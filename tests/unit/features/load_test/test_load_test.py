@@ -76,7 +76,7 @@ def judged(host: Host, found: LoadTest) -> CheckAnswer:
     return load_test.judge_stored_load_test(host).answer
 
 
-def test_objects_are_loaded_when_kept_and_again_on_new_kernel(tmp_path: Path) -> None:
+def test_objects_are_loaded_when_saved_and_loaded_again_on_new_kernel(tmp_path: Path) -> None:
     before = Kernel()
     keep_objects_for_load_test(node(tmp_path), seconds=9, ask=before.ask)
     assert before.asked == [b"lxc", b"sock"]
@@ -153,7 +153,7 @@ def test_low_memory_skips_loading_without_failing_the_check(
     assert judged(host, found) is CheckAnswer.PASS
 
 
-def test_objects_left_at_timeout_get_unknown_result(tmp_path: Path) -> None:
+def test_objects_not_tried_before_timeout_get_unknown_result(tmp_path: Path) -> None:
     keep_objects_for_load_test(node(tmp_path), seconds=9, ask=Kernel().ask)
     after = Kernel()
     host = node(tmp_path, "6.18", seconds=5)
@@ -170,7 +170,7 @@ def test_damaged_copy_gets_unknown_result(tmp_path: Path) -> None:
     assert {one.result for one in found.objects} == {Unknown("its copy is damaged")}
 
 
-def test_repeated_keep_loads_only_new_objects(tmp_path: Path) -> None:
+def test_saving_objects_again_loads_only_new_objects(tmp_path: Path) -> None:
     keep_objects_for_load_test(node(tmp_path), seconds=9, ask=Kernel().ask)
     again = Kernel()
     keep_objects_for_load_test(node(tmp_path), seconds=9, ask=again.ask)
@@ -183,7 +183,7 @@ def test_repeated_keep_loads_only_new_objects(tmp_path: Path) -> None:
     assert len(list((tmp_path / object_store.FOLDER.strip("/")).iterdir())) == 2
 
 
-def test_keep_on_new_kernel_reloads_all_objects(tmp_path: Path) -> None:
+def test_saving_objects_on_new_kernel_reloads_all_objects(tmp_path: Path) -> None:
     keep_objects_for_load_test(node(tmp_path), seconds=9, ask=Kernel().ask)
     after = Kernel()
     keep_objects_for_load_test(node(tmp_path, "6.18"), seconds=9, ask=after.ask)
@@ -201,7 +201,7 @@ def _calico(root: Path) -> None:
     (folder / "to_wep_debug.o").write_text("debug")
 
 
-def test_only_image_objects_loaded_by_the_cni_are_kept(tmp_path: Path) -> None:
+def test_objects_from_agent_image_are_kept_only_if_cni_has_loaded_them(tmp_path: Path) -> None:
     host = node(tmp_path)
     _calico(tmp_path)
     other = Accepted(programs=(replace(TAIL, tag="bb"),))
@@ -289,7 +289,7 @@ def test_leftover_object_from_earlier_cni_config_is_not_kept(tmp_path: Path) -> 
     assert kept(made.host).left_out == ("1 objects that the CNI does not use",)
 
 
-def test_unused_object_sharing_a_program_name_is_not_kept(tmp_path: Path) -> None:
+def test_unused_object_is_not_kept_even_if_it_shares_a_program_name(tmp_path: Path) -> None:
     made = Node(tmp_path, "cil_from_container", "drop_00")
     made.write("bpf_lxc.o", LXC.replace(b"tail_00", b"drop_00"))
     made.write("bpf_alignchecker.o", HOST.replace(b"cil_from_test", b"drop_00\0\0\0\0\0\0"))

@@ -7,7 +7,7 @@ from trialboot.host.door import Host
 FOLDER = "var/lib/trialboot/objects"
 
 
-def test_stored_object_is_read_back_and_readable_only_by_owner(host: Host) -> None:
+def test_stored_object_round_trips_and_is_readable_only_by_owner(host: Host) -> None:
     digest = object_store.store_object(host, b"object")
     assert object_store.store_object(host, b"object") == digest
     assert object_store.read_stored_object(host, digest) == b"object"

@@ -88,7 +88,7 @@ def asked(
     return {probe.name: probe.result for probe in run_feature_probes(host, syscall)}
 
 
-def test_all_non_root_probes_pass_on_accepting_kernel(tmp_path: Path) -> None:
+def test_all_unprivileged_probes_pass_if_kernel_accepts_every_program(tmp_path: Path) -> None:
     (tmp_path / "sys/kernel/btf").mkdir(parents=True)
     (tmp_path / "sys/kernel/btf/vmlinux").touch()
     assert {result for name, result in asked(tmp_path).items() if name != MARK} == {Accepted()}
@@ -145,7 +145,7 @@ def _root() -> None:
         (NO_MARK_1_8_7, 'ip6tables v1.8.7 (nf_tables): unknown option "--set-xmark"'),
     ],
 )
-def test_mark_probe_is_refused_if_only_mark_target_is_missing(
+def test_mark_probe_fails_if_ip6tables_works_but_lacks_mark_target(
     tmp_path: Path, answer: ProgramResult, line: str
 ) -> None:
     found = asked(tmp_path, mark=answer)[MARK]

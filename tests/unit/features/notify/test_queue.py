@@ -16,7 +16,7 @@ def taken(host, *without):
     found = []
     while queued := queue.read_oldest_queued_delivery(host, without):
         found.append(queued.delivery.notification.text)
-        queue.remove_delivery(queued)
+        queue.remove_queued_delivery(queued)
     return found
 
 

@@ -66,11 +66,11 @@ def test_failed_delivery_is_reported_and_retried(desk: NoticeDesk) -> None:
     desk.error = HostError("10-a said «no route» (exit 7)")
     desk.learns(TRIAL)
     desk.later(1)
-    assert desk.publisher.trouble == ("notify: 10-a said «no route» (exit 7)",)
+    assert desk.publisher.trouble_lines == ("notify: 10-a said «no route» (exit 7)",)
     desk.error = None
     assert desk.later(FIRST_PAUSE - 1) == 0
     assert desk.later(1) == 1
-    assert desk.publisher.trouble == ()
+    assert desk.publisher.trouble_lines == ()
 
 
 def test_delivery_is_retried_even_if_worker_exit_was_missed(desk: NoticeDesk) -> None:
@@ -116,7 +116,7 @@ def test_blessed_event_is_queued_only_after_known_good_is_pinned(desk: NoticeDes
     assert waiting(desk.host) == ["trial-began", "blessed"]
 
 
-def test_newly_added_program_receives_no_past_events(desk: NoticeDesk) -> None:
+def test_newly_added_notifier_program_receives_no_past_events(desk: NoticeDesk) -> None:
     desk.program.chmod(0o644)
     desk.learns(TRIAL)
     desk.program.chmod(0o755)
@@ -129,24 +129,24 @@ def test_unwritable_queue_is_reported_and_event_is_queued_later(desk: NoticeDesk
     for folder in (FOLDER, BESIDE):
         desk.write(folder, "")
     desk.learns(TRIAL)
-    (trouble,) = desk.publisher.trouble
+    (trouble,) = desk.publisher.trouble_lines
     assert trouble.startswith("notices: a notification cannot be stored: ")
     desk.notices.deliver_before_reboot()
     assert desk.starts == []
     for folder in (FOLDER, BESIDE):
         desk.host.path(folder).unlink()
     desk.learns(TRIAL)
-    assert (waiting(desk.host), desk.publisher.trouble) == (["trial-began"], ())
+    assert (waiting(desk.host), desk.publisher.trouble_lines) == (["trial-began"], ())
 
 
 def test_event_queued_during_worker_exit_is_delivered_without_error(desk: NoticeDesk) -> None:
     desk.learns(TRIAL)
     desk.notices.on_worker_ended("done")
-    assert desk.publisher.trouble == ()
+    assert desk.publisher.trouble_lines == ()
     assert desk.later(FIRST_PAUSE) == 1
 
 
-def test_known_damage_is_not_notified_again_after_restart(desk: NoticeDesk) -> None:
+def test_already_reported_damage_is_not_reported_again_after_restart(desk: NoticeDesk) -> None:
     desk.notices.queue_new_events(Decision(trial=desk.trial), ("vmlinuz differs",))
     desk.begins()
     desk.notices.queue_new_events(Decision(trial=TRIAL), None)

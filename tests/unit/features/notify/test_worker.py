@@ -129,7 +129,7 @@ def test_wrong_clock_just_after_boot_does_not_expire_events(host):
     assert queue.has_pending_deliveries(host)
 
 
-def test_events_left_at_total_time_limit_stay_queued(host):
+def test_events_not_delivered_within_total_time_limit_stay_queued(host):
     program(host, "10-a", 'echo "$2" >>$log')
     happens(host, "one", "two")
     clock = iter([0.0, 0.0, worker.MAX_SECONDS])

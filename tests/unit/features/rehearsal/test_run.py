@@ -140,7 +140,7 @@ def test_passing_rehearsal_is_not_repeated_and_removes_its_files(guests: Guests)
     assert not guests.host.host.exists(FOLDER)
 
 
-def test_refusal_triggers_retry_and_control_run_on_current_kernel(guests: Guests) -> None:
+def test_refusal_is_retried_and_compared_with_running_kernel(guests: Guests) -> None:
     guests.refusing = "new"
     found = _rehearse(guests)
     assert [each.program for each in found.refused] == ["cil_sock"]
@@ -170,7 +170,7 @@ def test_failed_kvm_guest_falls_back_to_emulation(guests: Guests) -> None:
     [((NEW,), "", "Decoding failed"), ((OLD, NEW), "", ""), ((), "", ""), ((NEW,), OLD, "")],
     ids=["the next one alone", "both", "none", "the next one, and no answer of the running one"],
 )
-def test_initrd_failure_counts_only_if_current_initrd_works_in_guest(
+def test_initrd_failure_is_reported_only_if_current_initrd_works_in_guest(
     guests: Guests, complaining: tuple[str, ...], mute: str, why: str
 ) -> None:
     guests.complaining, guests.mute = complaining, mute
@@ -187,7 +187,7 @@ def test_guest_initramfs_includes_libbpf_from_host(host: BootHost, library: str)
     assert b"the library" in door.path("/image").read_bytes()
 
 
-def test_multiple_initrds_are_concatenated_like_grub(guests: Guests) -> None:
+def test_multiple_initrds_are_concatenated_the_same_way_as_by_grub(guests: Guests) -> None:
     guests.host.write("/boot/microcode.img", "odd")
     guests.host.write(
         "/boot/grub/grub.cfg", MENU.replace("initrd /", "initrd /boot/microcode.img /")
@@ -202,7 +202,7 @@ def test_multiple_initrds_are_concatenated_like_grub(guests: Guests) -> None:
     assert f"odd\0initrd {NEW}".encode() in joined
 
 
-def test_missing_initrd_starts_no_guest(guests: Guests) -> None:
+def test_no_guest_is_started_if_initrd_is_missing(guests: Guests) -> None:
     (guests.host.root / f"boot/initrd.img-{NEW}").unlink()
     found = _rehearse(guests)
     assert "is missing: GRUB would load none" in found.unknown
@@ -240,7 +240,7 @@ def _link(host: BootHost, path: str, target: str) -> None:
     place.symlink_to(host.root / target.lstrip("/"))
 
 
-def test_unchanged_or_unknown_boot_set_starts_no_guest(guests: Guests) -> None:
+def test_no_guest_is_started_for_unchanged_or_unknown_boot_set(guests: Guests) -> None:
     unchanged = replace(OUTLOOK, wanted=OUTLOOK.running)
     assert (
         rehearse(guests.host.host, unchanged, guests.run, lambda _release: NetworkNeeds()) is None
@@ -303,7 +303,9 @@ def test_stored_result_is_valid_until_cni_programs_change(host: BootHost) -> Non
     )
 
 
-def test_success_in_cohort_downgrades_refusal_of_locally_compiled_program(host: BootHost) -> None:
+def test_refusal_of_locally_compiled_program_is_downgraded_if_other_node_passed(
+    host: BootHost,
+) -> None:
     refused = LostProgram(name="sock.o", program="cil_sock", why="EINVAL: no", shipped=False)
     store.save(host.host, RECORD, replace(SHOWN, refused=(refused,)))
     (row, _) = read_changes_with_rehearsal_result(host.host, WANTED, (ROW,), CANDIDATE).rows

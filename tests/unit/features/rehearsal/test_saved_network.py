@@ -66,7 +66,7 @@ def test_state_of_each_loaded_netfilter_subsystem_is_saved(tmp_path: Path) -> No
     }
 
 
-def test_built_in_subsystem_counts_as_loaded(tmp_path: Path) -> None:
+def test_subsystem_built_into_kernel_is_treated_as_loaded(tmp_path: Path) -> None:
     _node(tmp_path, "ipset", "nft")
     write(tmp_path, "proc/sys/kernel/osrelease", "6.1\n")
     write(tmp_path, "lib/modules/6.1/modules.builtin", "kernel/net/netfilter/ipset/ip_set.ko\n")

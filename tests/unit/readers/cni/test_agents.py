@@ -78,7 +78,7 @@ def test_agent_with_generic_process_name_is_identified_by_container_name(node: N
     assert only(node) == Agent(name="calico-node", age=450.0, restarts=0, image=IMAGE, pod=CILIUM)
 
 
-def test_empty_node_yields_no_agents(node: Node) -> None:
+def test_no_agents_are_found_on_empty_node(node: Node) -> None:
     assert agents(node) == ()
 
 
@@ -209,7 +209,7 @@ def test_restart_count_is_unknown_if_systemd_does_not_know_unit(node: Node) -> N
     assert only(node).restarts is None
 
 
-def test_old_and_new_pod_of_rollout_are_separate_agents(node: Node) -> None:
+def test_old_and_new_pods_during_rolling_update_are_separate_agents(node: Node) -> None:
     """The pod of before may still have logs: until it has ended there are two agents."""
     cilium(node)
     other = CILIUM.replace("6f", "7f")
@@ -275,7 +275,7 @@ def folder(place: Path, _root: Path) -> None:
 
 
 @pytest.mark.parametrize("make", [pipe, link, link_around, link_to_a_link, loop, folder])
-def test_fifo_folder_or_unsafe_symlink_in_place_of_log_is_not_read(
+def test_log_is_not_read_if_it_is_a_fifo_directory_or_unsafe_symlink(
     node: Node, make: Callable[[Path, Path], None]
 ) -> None:
     for path in ("/etc/shadow", SECRET, "/var/lib/docker/containers/x"):

@@ -12,7 +12,7 @@ from tests.unit.readers.cni.samples import CALICO
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.facts import CniConfiguration
 from trialboot.host.door import Host
-from trialboot.readers.cni.configuration import parse_configuration, read_configuration
+from trialboot.readers.cni.configuration import parse_cni_configuration, read_cni_configuration
 
 SINGLE = b'{"cniVersion": "0.3.1", "name": "cilium", "type": "cilium-cni"}'
 FOLDER = "/etc/cni/net.d"
@@ -20,7 +20,7 @@ K3S = "/var/lib/rancher/k3s/agent/etc/cni/net.d"
 
 
 def read(root: Path) -> CniConfiguration | Unknown | None:
-    return read_configuration(Host(root=root))
+    return read_cni_configuration(Host(root=root))
 
 
 def why(root: Path) -> str:
@@ -38,7 +38,7 @@ def test_folder_with_only_unrelated_files_yields_no_configuration(tmp_path: Path
     assert read(tmp_path) is None
 
 
-def test_alphabetically_first_file_is_used(tmp_path: Path) -> None:
+def test_alphabetically_first_cni_config_file_is_used(tmp_path: Path) -> None:
     write(tmp_path, f"{FOLDER}/87-podman-bridge.conflist", SINGLE)
     write(tmp_path, f"{FOLDER}/10-calico.conflist", CALICO)
     assert read(tmp_path) == CniConfiguration(
@@ -197,7 +197,7 @@ def test_multus_cluster_network_is_resolved_by_path_or_name(
     assert plugins(tmp_path) == ("multus-shim", "calico", "portmap")
 
 
-def test_multus_container_path_is_mapped_to_k3s_host_folder(tmp_path: Path) -> None:
+def test_multus_path_inside_container_is_mapped_to_k3s_folder_on_host(tmp_path: Path) -> None:
     write(tmp_path, f"{K3S}/10-flannel.conflist", CALICO)
     multus(tmp_path, f"{K3S}/00-multus.conf", clusterNetwork=f"/host{FOLDER}/10-flannel.conflist")
     assert plugins(tmp_path) == ("multus", "calico", "portmap")
@@ -232,5 +232,5 @@ def test_multus_digest_changes_with_cluster_network_file(tmp_path: Path) -> None
 
 
 def test_control_characters_in_plugin_and_file_names_are_sanitized() -> None:
-    assert parse_configuration("a.conf", b'{"type": "a\\u001bb"}').plugins == ("a b",)
-    assert parse_configuration("\x1b.conf", b"7").why == ".conf: it is not a CNI configuration"
+    assert parse_cni_configuration("a.conf", b'{"type": "a\\u001bb"}').plugins == ("a b",)
+    assert parse_cni_configuration("\x1b.conf", b"7").why == ".conf: it is not a CNI configuration"

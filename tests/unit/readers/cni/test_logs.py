@@ -68,7 +68,7 @@ def test_verifier_bug_lines_are_deduplicated_newest_first(tmp_path: Path) -> Non
     assert {"--dmesg", "--boot"} <= set(journal.asked[0])
 
 
-def test_long_kernel_log_line_is_quoted_starting_at_match(tmp_path: Path) -> None:
+def test_quote_from_long_kernel_log_line_starts_at_matching_text(tmp_path: Path) -> None:
     journal = Journal(f"{'R1=scalar() ' * 40}verifier bug: not inlined")
     assert read_verifier_kernel_warnings(journal.host(tmp_path)) == ("verifier bug: not inlined",)
 

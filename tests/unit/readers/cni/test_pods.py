@@ -46,7 +46,7 @@ def test_restart_count_is_derived_from_log_files_and_container_starts(
     assert pods.count_restarts(logs, starts) == restarts, case
 
 
-def test_logs_are_attributed_to_this_boot_by_mtime(tmp_path: Path) -> None:
+def test_log_mtime_decides_whether_log_belongs_to_current_boot(tmp_path: Path) -> None:
     node = Node(tmp_path)
     pod = f"kube-system_cilium-1_{CILIUM}"
     node.log(pod, "agent", 10, at=BEGAN + 5)
@@ -135,7 +135,7 @@ OTHER = CILIUM.replace(CILIUM[:8], "00000000")
     ],
 )
 @pytest.mark.parametrize("root", ["var/lib/kubelet", "var/lib/k0s/kubelet"])
-def test_non_host_network_pods_are_counted_from_kubelet_folders(
+def test_only_pods_without_host_networking_are_counted(
     tmp_path: Path,
     root: str,
     hosts: dict[str, str | None] | None,
@@ -151,4 +151,4 @@ def test_non_host_network_pods_are_counted_from_kubelet_folders(
         folder.mkdir()
         if text is not None:
             (folder / "etc-hosts").write_text(text)
-    assert pods.count_pod_network_pods(folder_host(tmp_path)) == bound
+    assert pods.count_pods_on_pod_network(folder_host(tmp_path)) == bound

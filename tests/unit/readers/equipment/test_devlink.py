@@ -38,7 +38,7 @@ def test_empty_dump_yields_no_devices_or_errors() -> None:
     assert read_devlink_firmware_versions(kernel(FOUND + ended(2), DONE)) == ((), ())
 
 
-def test_done_message_without_error_code_counts_as_success() -> None:
+def test_netlink_done_message_without_error_code_is_treated_as_success() -> None:
     devices, _ = read_devlink_firmware_versions(
         kernel(FOUND + ended(2), WAITING + message(3, b""))
     )

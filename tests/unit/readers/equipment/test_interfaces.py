@@ -86,7 +86,7 @@ def test_placeholder_firmware_version_is_parsed_as_empty(firmware: str) -> None:
     assert interfaces.parse_driver_info(drvinfo("veth", firmware)) == ("veth", "", "")
 
 
-def test_only_usable_default_routes_yield_interfaces() -> None:
+def test_only_interfaces_of_usable_default_routes_are_returned() -> None:
     assert interfaces.parse_default_route_links(IPV4, "") == {"bond0.7", "wlan0"}
     assert interfaces.parse_default_route_links("", IPV6) == {"br0"}
 
@@ -134,7 +134,7 @@ def test_bus_address_falls_back_to_sysfs_device_symlink(tmp_path: Path) -> None:
     assert found == (Interface(name="eth0", driver="bnxt_en", bus="0000:3b:00.0"),)
 
 
-def test_cycle_in_lower_devices_does_not_loop(tmp_path: Path) -> None:
+def test_cycle_in_lower_devices_does_not_cause_infinite_loop(tmp_path: Path) -> None:
     net = Net(tmp_path)
     net.add("bond0.7", lower=("eth0",))
     net.add("eth0", lower=("bond0.7", "gone"))

@@ -97,7 +97,7 @@ def check_cloned_boot_partition(device: str) -> DoctorRow | None:
     return note(text, remedy)
 
 
-def check_one_shot(host: DoctorFacts) -> DoctorRow:
+def check_one_shot_carrier(host: DoctorFacts) -> DoctorRow:
     """Judge what holds the one-shot, or why nothing can hold it."""
     protection = host.protection
     if isinstance(protection, Unknown):
@@ -123,7 +123,7 @@ def check_known_good(host: DoctorFacts) -> DoctorRow:
     if kept is None and host.uncontrolled:
         return note("none: it needs a boot loader that trialboot can write")
     if kept is None or not kept.pinned:
-        return _check_boot_set_can_be_kept(host) or _make_nothing_kept_row(host, kept)
+        return _check_boot_set_can_be_kept(host) or _make_no_known_good_yet_row(host, kept)
     return _check_pinned_known_good(host, kept)
 
 
@@ -154,7 +154,7 @@ def _check_boot_set_can_be_kept(host: DoctorFacts) -> DoctorRow | None:
     return warning(text, FIRST_REBOOT)
 
 
-def _make_nothing_kept_row(host: DoctorFacts, kept: KnownGoodFacts | None) -> DoctorRow:
+def _make_no_known_good_yet_row(host: DoctorFacts, kept: KnownGoodFacts | None) -> DoctorRow:
     """Describe a host on which nothing is kept yet, but can be."""
     remedy = "" if host.is_armed else "trialboot arm"
     if host.provisional:
@@ -173,7 +173,7 @@ def check_known_good_entry(host: DoctorFacts) -> DoctorRow | None:
     """Judge whether our entry is the first of the menu, or will be."""
     if isinstance(host.menu, Unknown):
         return None
-    return _check_grub_scripts(host.grub) or _check_entry_in_menu(host, host.menu)
+    return _check_grub_scripts(host.grub) or _check_known_good_entry_in_menu(host, host.menu)
 
 
 def _check_grub_scripts(grub: GrubConfigFacts | Unknown | None) -> DoctorRow | None:
@@ -191,7 +191,7 @@ def _check_grub_scripts(grub: GrubConfigFacts | Unknown | None) -> DoctorRow | N
     return None
 
 
-def _check_entry_in_menu(host: DoctorFacts, menu: Menu) -> DoctorRow:
+def _check_known_good_entry_in_menu(host: DoctorFacts, menu: Menu) -> DoctorRow:
     kept = host.kept
     if isinstance(kept, Unknown):
         return unknown(kept.why, _sudo_hint(host))
@@ -331,7 +331,7 @@ def check_secure_boot(host: DoctorFacts) -> DoctorRow | None:
     return fine("off")
 
 
-def check_rpm_host(host: DoctorFacts) -> DoctorRow | None:
+def warn_if_rpm_or_bls_host(host: DoctorFacts) -> DoctorRow | None:
     """Warn on a host with rpm or with BLS entries: trials there are untested on real hosts."""
     is_bls = isinstance(host.menu, Menu) and host.menu.loader == GRUB_BLS
     if not (host.rpm or is_bls):

@@ -17,7 +17,7 @@ from trialboot.features.doctor.rules.facts import DoctorFacts, DoctorRow, Severi
 
 ROWS: Final[Mapping[str, Callable[[DoctorFacts], DoctorRow | None]]] = {
     "boot loader": boot.check_boot_loader,
-    "one-shot": boot.check_one_shot,
+    "one-shot": boot.check_one_shot_carrier,
     "known-good": boot.check_known_good,
     "known-good entry": boot.check_known_good_entry,
     "default": boot.check_default_entry,
@@ -48,7 +48,7 @@ ROWS: Final[Mapping[str, Callable[[DoctorFacts], DoctorRow | None]]] = {
     "metrics": cluster.check_metrics_socket,
     "kexec": boot.check_kexec,
     "Secure Boot": boot.check_secure_boot,
-    "rpm host": boot.check_rpm_host,
+    "rpm host": boot.warn_if_rpm_or_bls_host,
 }
 """The function that judges each subject. docs/operations/arming.md lists the same subjects."""
 _WITHOUT_TRIALS: Final = frozenset({

@@ -52,10 +52,12 @@ def check_panic_argument(which: str, host: DoctorFacts) -> DoctorRow:
     """Judge whether a panic of the `running` or the `next` kernel ends in a reset."""
     command_line = host.running if which == "running" else host.following
     against = panic_reset_obstacles(which, command_line)
-    return _row_from_problems(against, "panic= is set", _panic_remedy(host), command_line)
+    return _row_from_problems(
+        against, "panic= is set", _remedy_for_missing_panic_argument(host), command_line
+    )
 
 
-def _panic_remedy(host: DoctorFacts) -> str:
+def _remedy_for_missing_panic_argument(host: DoctorFacts) -> str:
     """Return the next step to get panic= onto the running command line."""
     loader = host.menu.loader if isinstance(host.menu, Menu) else ""
     if not panic_reset_obstacles("next", host.following):
@@ -85,7 +87,10 @@ def check_runtime_watchdog(host: DoctorFacts) -> DoctorRow:
     good = "" if isinstance(seconds, Unknown) else _describe_timeout(seconds)
     remedy = "systemctl daemon-reexec" if host.watchdogs.asked_runtime else _SET_WATCHDOG
     return _row_from_problems(
-        runtime_watchdog_obstacles(seconds), good, _remedy_if_has_watchdog(host, remedy), seconds
+        runtime_watchdog_obstacles(seconds),
+        good,
+        _remedy_if_host_has_watchdog(host, remedy),
+        seconds,
     )
 
 
@@ -93,7 +98,7 @@ def _describe_timeout(seconds: float) -> str:
     return "after the device's own time" if math.isinf(seconds) else f"{seconds:.0f} s"
 
 
-def _remedy_if_has_watchdog(host: DoctorFacts, command: str) -> str:
+def _remedy_if_host_has_watchdog(host: DoctorFacts, command: str) -> str:
     """Return `command` if the host has a hardware watchdog, otherwise an empty string."""
     return "" if hardware_watchdog_obstacles(host.watchdogs.identities) else command
 
@@ -102,7 +107,9 @@ def check_initrd_watchdog(host: DoctorFacts) -> DoctorRow:
     """Judge whether a hang before systemd runs ends in a reset."""
     early = host.watchdogs.early
     rebuild = initrd_rebuild_command(has_dracut=host.has_dracut)
-    remedy = rebuild if host.watchdogs.asked_early else _remedy_if_has_watchdog(host, _SET_EARLY)
+    remedy = (
+        rebuild if host.watchdogs.asked_early else _remedy_if_host_has_watchdog(host, _SET_EARLY)
+    )
     return _row_from_problems(initrd_watchdog_obstacles(early), "armed there", remedy, early)
 
 
@@ -119,7 +126,7 @@ def check_reboot_watchdog(host: DoctorFacts) -> DoctorRow:
     if seconds:
         return fine(_describe_timeout(seconds))
     text = "off: a roll-back whose shutdown hangs waits for somebody"
-    return note(text, _remedy_if_has_watchdog(host, _SET_WATCHDOG))
+    return note(text, _remedy_if_host_has_watchdog(host, _SET_WATCHDOG))
 
 
 def check_lockup_sysctls(host: DoctorFacts) -> DoctorRow | None:

@@ -43,7 +43,7 @@ SUBJECTS: Final = frozenset(subject for needs in _NEEDS.values() for subject in 
 """The subjects whose rows the recoveries sum up."""
 
 
-def assess_recoveries(rows: Iterable[DoctorRow]) -> tuple[FailureRecovery, ...]:
+def assess_recovery_per_failure(rows: Iterable[DoctorRow]) -> tuple[FailureRecovery, ...]:
     """Return the answer for each failure, on a host that can be armed."""
     missing = {row.subject: row for row in rows if row.severity is not Severity.FINE}
     return tuple(_assess_recovery(failure, missing) for failure in _NEEDS)

@@ -11,7 +11,7 @@ from trialboot import __version__
 from trialboot.core.errors import TrialbootError
 from trialboot.features.fleet.kubectl import commands
 from trialboot.host.kubectl import Kubectl
-from trialboot.host.output import write
+from trialboot.host.output import write_and_flush
 from trialboot.report.layout import Block, Command, detect_terminal_style, render_blocks
 
 PASSED_ON: Final = ("context", "kubeconfig", "cluster", "user", "as", "request-timeout")
@@ -98,7 +98,7 @@ def _require_confirmation(plan: Sequence[Block], *, yes: bool) -> None:
     """Show what will be done, and raise unless the user agrees. Without a terminal that is no."""
     _print_screen(sys.stderr, plan)
     if not yes and sys.stdin.isatty():
-        write(sys.stderr, "Go on? [y/N] ")
+        write_and_flush(sys.stderr, "Go on? [y/N] ")
         yes = sys.stdin.readline().strip().lower() in {"y", "yes"}
     if not yes:
         raise TrialbootError("nothing was done; --yes skips the question")
@@ -112,7 +112,7 @@ def _print_screen(stream: TextIO, screen: Sequence[Block], options: Sequence[str
         else block
         for block in screen
     )
-    write(
+    write_and_flush(
         stream,
         "".join(f"{line}\n" for line in render_blocks(blocks, detect_terminal_style(stream))),
     )

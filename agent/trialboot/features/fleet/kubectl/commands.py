@@ -22,7 +22,7 @@ from trialboot.features.fleet.kubectl.status_screen import (
     render_status_screen,
 )
 from trialboot.features.fleet.kubectl.why_screen import render_why_screen
-from trialboot.features.fleet.rules.decision import find_recalled_part
+from trialboot.features.fleet.rules.decision import find_recalled_change_part
 from trialboot.features.fleet.rules.messages import entry_key
 from trialboot.features.fleet.rules.overview import (
     NodeRolloutStatus,
@@ -81,7 +81,7 @@ def request_retry(kubectl: Kubectl, name: str, confirm: Confirm) -> list[Block]:
     """Request `trialboot retry` on a node; of a deleted Node, remove the entry."""
     nodes, stored = read_nodes(kubectl), read_stored_board(kubectl)
     board = stored.board if stored else None
-    entry = board.entry_of(name) if board else None
+    entry = board.entry_for_node(name) if board else None
     if stored and entry_key(name) in stored.data and all(node.name != name for node in nodes):
         confirm([f"{name} is not in the cluster. Its entry, with any failure, will be removed."])
         patch_board(kubectl, {entry_key(name): None}, stored.board.version)
@@ -92,7 +92,7 @@ def request_retry(kubectl: Kubectl, name: str, confirm: Confirm) -> list[Block]:
         raise TrialbootError(
             f"{name} is not armed, or has trialboot 0.3.0 or older: run «trialboot retry» there"
         )
-    reports = (each for each in entry.all if each.said is not Said.SOUND) if entry else ()
+    reports = (each for each in entry.all_reports if each.said is not Said.SOUND) if entry else ()
     reasons = dict.fromkeys(filter(None, (summary.failure, *(each.why for each in reports))))
     if not reasons and standing.stage not in {RolloutStage.FAILED, RolloutStage.STRANDED}:
         raise TrialbootError(f"nothing has failed on {name}")
@@ -105,7 +105,7 @@ def request_retry(kubectl: Kubectl, name: str, confirm: Confirm) -> list[Block]:
 
 def recall_change(kubectl: Kubectl, change: str, confirm: Confirm) -> list[Block]:
     """Add a change to the board's recalls."""
-    part, stored = _parse_change(change), _require_board(kubectl)
+    part, stored = _parse_change_part(change), _require_board(kubectl)
     if part not in stored.board.rules.recall:
         found = derive_node_statuses(read_nodes(kubectl), stored.board, kubectl.timestamp())
         confirm(_preview_recall(part, found, stored.board))
@@ -116,7 +116,7 @@ def recall_change(kubectl: Kubectl, change: str, confirm: Confirm) -> list[Block
 
 def cancel_recall(kubectl: Kubectl, change: str) -> list[Block]:
     """Remove a change from the board's recalls."""
-    part = _parse_change(change)
+    part = _parse_change_part(change)
     if part not in _require_board(kubectl).board.rules.recall:
         raise TrialbootError(f"{part} is not recalled")
     _write_recalls(
@@ -152,7 +152,7 @@ def _parse_recall_setting(text: str) -> tuple[str, ...]:
     return parse_rules({"recall": text})[0].recall
 
 
-def _parse_change(text: str) -> str:
+def _parse_change_part(text: str) -> str:
     """Return one part as the board names it. An invalid one would stop all nodes."""
     parts = _parse_recall_setting(text)
     if len(parts) != 1 or len(split_recall_setting(text)) != 1:
@@ -179,9 +179,9 @@ def _preview_recall(part: str, found: Sequence[NodeRolloutStatus], board: Board)
         last = max(proven, key=lambda e: e.at, default=None)
         kernel = f"kernel {summary.known_good if summary else node.kernel}"
         others = (p for p in (last.candidate.parts if last else ()) if not p.startswith("kernel "))
-        if find_recalled_part(rules, (kernel, *others)):
+        if find_recalled_change_part(rules, (kernel, *others)):
             (having if summary else older).append(node.name)
-        elif find_recalled_part(rules, each.parts):
+        elif find_recalled_change_part(rules, each.parts):
             (wanting if summary else older).append(node.name)
     rows = (
         ("will go back", having),

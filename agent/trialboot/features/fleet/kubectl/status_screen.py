@@ -12,7 +12,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import ENOUGH, Board, Gate, Rules
 from trialboot.core.timestamp import Timestamp, format_short_time, seconds_between
 from trialboot.features.fleet.board_reports import format_change, render_board_error_rows
-from trialboot.features.fleet.rules.decision import find_recalled_part
+from trialboot.features.fleet.rules.decision import find_recalled_change_part
 from trialboot.features.fleet.rules.messages import NAME, NAMESPACE
 from trialboot.features.fleet.rules.overview import (
     ChangeProgress,
@@ -73,7 +73,7 @@ def render_status_screen(
     headline, command = next(_headlines_by_urgency(_NodesByStage(found), board, now))
     changes = [_render_change_row(each) for each in summarize_changes(found, board, now)]
     header = ("CHANGE", "PROVEN", "TRYING", "WAITING", "FAILED", "")
-    rules = _describe_rules(board.rules) if board else "none: nodes take no turns"
+    rules = _describe_rollout_rules(board.rules) if board else "none: nodes take no turns"
     has_older = any(_runs_older_trialboot(each) for each in found)
     return [
         headline,
@@ -147,14 +147,16 @@ class _NodesByStage:
     def __init__(self, found: Sequence[NodeRolloutStatus]) -> None:
         self._found = found
 
-    def in_stages(self, *stages: RolloutStage) -> list[NodeRolloutStatus]:
+    def nodes_in_stages(self, *stages: RolloutStage) -> list[NodeRolloutStatus]:
         """Return the nodes at these stages, in the order of the stages."""
         return [each for stage in stages for each in self._found if each.stage is stage]
 
     def format_stage_counts(self, *stages: RolloutStage) -> str:
         """Return how many nodes are at each of these stages: `1 trying, 2 waiting`."""
         return ", ".join(
-            f"{len(self.in_stages(stage))} {stage}" for stage in stages if self.in_stages(stage)
+            f"{len(self.nodes_in_stages(stage))} {stage}"
+            for stage in stages
+            if self.nodes_in_stages(stage)
         )
 
 
@@ -175,8 +177,8 @@ def _headlines_by_urgency(
         text = f"no node begins a trial{busy and f'; {busy}'}"
         yield Headline(Tone.WARNING, "PAUSED", text), "kubectl trialboot resume"
     yield from _recall_and_failure_headlines(fleet, rules)
-    yield from _rollout_headlines(fleet, board, now)
-    if steady := fleet.in_stages(RolloutStage.STEADY):
+    yield from _rollout_progress_headlines(fleet, board, now)
+    if steady := fleet.nodes_in_stages(RolloutStage.STEADY):
         text = f"no change is under way on {format_count(len(steady), 'armed node')}"
         yield Headline(Tone.GOOD, "STEADY", text), ""
     yield Headline(Tone.WARNING, "NOT ARMED", "trialboot is armed on no node of this cluster"), ""
@@ -186,14 +188,14 @@ def _format_kubectl_why_command(standing: NodeRolloutStatus) -> str:
     return f"kubectl trialboot why {standing.node.name}"
 
 
-def _format_names_from_statuses(found: Iterable[NodeRolloutStatus]) -> str:
+def _format_node_names_from_statuses(found: Iterable[NodeRolloutStatus]) -> str:
     return format_node_names(each.node.name for each in found)
 
 
 def _headlines_for_urgent_nodes(fleet: _NodesByStage, rules: Rules) -> Iterator[_Answer]:
-    if urgent := fleet.in_stages(*NEEDS_PERSON):
+    if urgent := fleet.nodes_in_stages(*NEEDS_PERSON):
         first, *others = urgent
-        more = f"; see also {_format_names_from_statuses(others)}" if others else ""
+        more = f"; see also {_format_node_names_from_statuses(others)}" if others else ""
         yield (
             Headline(Tone.BAD, "NEEDS YOU", f"{first.node.name} is {first.stage}{more}"),
             _format_kubectl_why_command(first),
@@ -205,15 +207,15 @@ def _headlines_for_urgent_nodes(fleet: _NodesByStage, rules: Rules) -> Iterator[
 
 def _recall_and_failure_headlines(fleet: _NodesByStage, rules: Rules) -> Iterator[_Answer]:
     """Yield the headlines for recalls, failures, and nodes that got worse."""
-    if recalled := fleet.in_stages(RolloutStage.RECALLED):
+    if recalled := fleet.nodes_in_stages(RolloutStage.RECALLED):
         text = (
             f"{format_count(len(recalled), 'node')} still to go back: "
-            f"{_format_names_from_statuses(recalled)}"
+            f"{_format_node_names_from_statuses(recalled)}"
         )
         yield Headline(Tone.WARNING, "RECALLING", text), ""
     yield from _failure_headlines(fleet, rules)
-    if worse := fleet.in_stages(RolloutStage.WORSE):
-        text = f"{_format_names_from_statuses(worse)} got worse, with no change to blame"
+    if worse := fleet.nodes_in_stages(RolloutStage.WORSE):
+        text = f"{_format_node_names_from_statuses(worse)} got worse, with no change to blame"
         yield Headline(Tone.BAD, "WORSE", text), _format_kubectl_why_command(worse[0])
 
 
@@ -221,16 +223,16 @@ def _failure_headlines(fleet: _NodesByStage, rules: Rules) -> Iterator[_Answer]:
     """Yield the headline for a failed change, unless nodes have moved on to another one."""
     blocked = [
         each
-        for each in fleet.in_stages(RolloutStage.BLOCKED)
-        if not find_recalled_part(rules, each.parts)
+        for each in fleet.nodes_in_stages(RolloutStage.BLOCKED)
+        if not find_recalled_change_part(rules, each.parts)
     ]
-    going = fleet.in_stages(RolloutStage.TRYING, RolloutStage.SOAKING, RolloutStage.CLEARED)
-    for first in (*blocked, *fleet.in_stages(RolloutStage.FAILED))[:1]:
+    going = fleet.nodes_in_stages(RolloutStage.TRYING, RolloutStage.SOAKING, RolloutStage.CLEARED)
+    for first in (*blocked, *fleet.nodes_in_stages(RolloutStage.FAILED))[:1]:
         failed, exposed = (
-            _nodes_sharing_change(fleet.in_stages(RolloutStage.FAILED), first),
-            _nodes_sharing_change(going, first),
+            _nodes_with_overlapping_change(fleet.nodes_in_stages(RolloutStage.FAILED), first),
+            _nodes_with_overlapping_change(going, first),
         )
-        where = f" on {_format_names_from_statuses(failed)}" if failed else ""
+        where = f" on {_format_node_names_from_statuses(failed)}" if failed else ""
         text = f"{format_change(first.parts) or 'a change'} has failed{where}"
         command = _format_kubectl_why_command((*failed, first)[0])
         if exposed:
@@ -241,17 +243,17 @@ def _failure_headlines(fleet: _NodesByStage, rules: Rules) -> Iterator[_Answer]:
             yield Headline(Tone.BAD, "STOPPED", f"{text}{more}"), command
 
 
-def _nodes_sharing_change(
+def _nodes_with_overlapping_change(
     found: Iterable[NodeRolloutStatus], one: NodeRolloutStatus
 ) -> list[NodeRolloutStatus]:
     return [each for each in found if each is one or {*each.parts} & {*one.parts}]
 
 
-def _rollout_headlines(
+def _rollout_progress_headlines(
     fleet: _NodesByStage, board: Board | None, now: Timestamp
 ) -> Iterator[_Answer]:
     stages = (RolloutStage.TRYING, RolloutStage.SOAKING, *_WAITS)
-    busy = fleet.in_stages(*stages)
+    busy = fleet.nodes_in_stages(*stages)
     if not busy:
         return
     first, *others = dict.fromkeys(format_change(each.parts) or "a change" for each in busy)
@@ -259,10 +261,10 @@ def _rollout_headlines(
     changes = (each for each in summarize_changes(busy, board, now) if each.trying or each.waiting)
     proven = len({name for each in changes for name in each.proven})
     tally = f"{f'{proven} proven, ' if proven else ''}{fleet.format_stage_counts(*stages)}"
-    if fleet.in_stages(RolloutStage.TRYING, RolloutStage.SOAKING):
+    if fleet.nodes_in_stages(RolloutStage.TRYING, RolloutStage.SOAKING):
         yield Headline(Tone.GOOD, "ROLLING OUT", f"{what}: {tally}"), ""
-    elif cleared := fleet.in_stages(RolloutStage.CLEARED):
-        text = f"{what} needs a reboot of {_format_names_from_statuses(cleared)}"
+    elif cleared := fleet.nodes_in_stages(RolloutStage.CLEARED):
+        text = f"{what} needs a reboot of {_format_node_names_from_statuses(cleared)}"
         yield Headline(Tone.WARNING, "WAITING", text), ""
     else:
         yield (
@@ -318,7 +320,7 @@ def _render_change_row(change: ChangeProgress) -> tuple[Cell, ...]:
     )
 
 
-def _describe_rules(rules: Rules) -> str:
+def _describe_rollout_rules(rules: Rules) -> str:
     settings = (
         f"gate {'not known' if isinstance(rules.gate, Unknown) else rules.gate}",
         f"soak {_format_duration(rules.soak)}",

@@ -19,7 +19,7 @@ from trialboot.core.gate.board import (
     Gate,
     Permission,
     Rules,
-    is_confirmation_overdue,
+    is_soak_confirmation_overdue,
 )
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.words import Answer, Said
@@ -57,15 +57,17 @@ def decide_permission(  # noqa: PLR0911  a table: the first row that fits is the
     - `control_plane`: the node lets a worker of its cohort go first.
     - `reserved`: the node has its turn already. Only a failure or the operator can end that.
     """
-    if permission := _answer_by_gate_or_recall(board.rules, candidate):
+    if permission := _permission_from_gate_or_recall(board.rules, candidate):
         return permission
     own = (e for e in board.reports_by(node) if e.candidate.parts == candidate.parts)
     if failed := next((each for each in own if each.said is Said.WORSE), None):
         return _make_failed_answer(
             f"{_describe_failure(failed, 'this node')}; «trialboot retry» forgives it"
         )
-    others = [e for e in board.reports_by_others(node) if entry_concerns_parts(e, candidate.parts)]
-    successes = other_nodes_confirmed_successes(board, node, candidate, now)
+    others = [
+        e for e in board.reports_by_others(node) if is_entry_about_change_parts(e, candidate.parts)
+    ]
+    successes = confirmed_successes_on_other_nodes(board, node, candidate, now)
     old = [success for success in successes if seconds_between(success.at, now) >= late]
     proven = [success for success in old if success.candidate.like == candidate.like]
     failures = [e for e in others if _is_blocking_failure(e, candidate, proven)]
@@ -83,17 +85,17 @@ def decide_permission(  # noqa: PLR0911  a table: the first row that fits is the
         )
     settled = [e for e in others if is_confirmed_success(e, board.rules, now)]
     rivals = (e for e in others if control_plane or not e.control_plane)
-    busy = [e for e in rivals if _entry_holds_turn(e, board, now, calls=calls)]
+    busy = [e for e in rivals if _does_entry_hold_rollout_turn(e, board, now, calls=calls)]
     first = _find_entry_ahead_in_queue(busy, settled, candidate, proven)
     against = (
-        _describe_node_ahead(first, board.rules, now)
+        _describe_node_ahead_in_queue(first, board.rules, now)
         if first
         else _why_wait_for_outage_to_end(others)
     )
     worker = (
         find_waiting_worker_node(others, candidate, now) if control_plane and not proven else None
     )
-    if against := against or _why_others_go_first(board.rules, node, settled, worker):
+    if against := against or _why_other_nodes_go_first(board.rules, node, settled, worker):
         return _make_wait_answer(against)
     why = f"proven by {count_distinct_nodes(successes)}: this node is next"
     return Permission(answer=Answer.GO, why=why if successes else _FIRST, claims=True)
@@ -110,7 +112,7 @@ def grant_by_operator_override(permission: Permission) -> Permission:
     return Permission(answer=Answer.GO, why=why, claims=True)
 
 
-def find_recalled_part(rules: Rules, parts: Iterable[str]) -> str:
+def find_recalled_change_part(rules: Rules, parts: Iterable[str]) -> str:
     """Return the operator's words for the first recalled one of these parts; or empty."""
     pairs = ((recall, part) for part in parts for recall in rules.recall)
     return next((recall for recall, part in pairs if f"{part} ".startswith(f"{recall} ")), "")
@@ -120,13 +122,13 @@ def is_proven_on_enough_nodes(
     board: Board, node: str, candidate: Candidate, now: Timestamp
 ) -> bool:
     """Return whether enough nodes of this cohort have proven a candidate for all to proceed."""
-    successes = other_nodes_confirmed_successes(board, node, candidate, now)
+    successes = confirmed_successes_on_other_nodes(board, node, candidate, now)
     return (
         count_distinct_nodes(p for p in successes if p.candidate.like == candidate.like) >= ENOUGH
     )
 
 
-def other_nodes_confirmed_successes(
+def confirmed_successes_on_other_nodes(
     board: Board, node: str, candidate: Candidate, now: Timestamp
 ) -> list[Entry]:
     """Return other nodes' successes that cover all parts of a candidate and outlasted the soak."""
@@ -141,7 +143,10 @@ def other_nodes_confirmed_successes(
 def reports_for_change_parts(board: Board, parts: Sequence[str]) -> tuple[Entry, ...]:
     """Return the reports of all nodes on these parts as a flat tuple."""
     return tuple(
-        said for e in board.entries for said in e.all if entry_concerns_parts(said, parts)
+        said
+        for e in board.entries
+        for said in e.all_reports
+        if is_entry_about_change_parts(said, parts)
     )
 
 
@@ -150,8 +155,8 @@ def count_distinct_nodes(entries: Iterable[Entry]) -> int:
     return len({entry.node for entry in entries})
 
 
-def _answer_by_gate_or_recall(rules: Rules, candidate: Candidate) -> Permission | None:
-    if part := find_recalled_part(rules, candidate.parts):
+def _permission_from_gate_or_recall(rules: Rules, candidate: Candidate) -> Permission | None:
+    if part := find_recalled_change_part(rules, candidate.parts):
         return _make_failed_answer(f"the operator has recalled {part}")
     match gate := rules.gate:
         case Unknown():
@@ -175,7 +180,7 @@ def _make_failed_answer(why: str) -> Permission:
 # --- what an entry means for a candidate --------------------------------------------------------
 
 
-def entry_concerns_parts(entry: Entry, parts: Sequence[str]) -> bool:
+def is_entry_about_change_parts(entry: Entry, parts: Sequence[str]) -> bool:
     """Return whether an entry is about one of these parts; one without parts is about any."""
     own = entry.candidate.parts
     return not own or not {*own}.isdisjoint(parts)
@@ -212,7 +217,9 @@ def is_fresh_reboot_request(entry: Entry, now: Timestamp) -> bool:
     return entry.said is Said.NEXT and seconds_between(entry.at, now) < NEXT_LASTS
 
 
-def _entry_holds_turn(entry: Entry, board: Board, now: Timestamp, *, calls: bool) -> bool:
+def _does_entry_hold_rollout_turn(
+    entry: Entry, board: Board, now: Timestamp, *, calls: bool
+) -> bool:
     match entry.said:
         case Said.TRYING:
             return entry.is_under_way
@@ -233,9 +240,9 @@ def _find_entry_ahead_in_queue(
         if first := next(alike, None):
             return first
     for part in candidate.parts:
-        trying = [entry for entry in busy if entry_concerns_parts(entry, (part,))]
+        trying = [entry for entry in busy if is_entry_about_change_parts(entry, (part,))]
         proven_by = count_distinct_nodes(
-            entry for entry in settled if entry_concerns_parts(entry, (part,))
+            entry for entry in settled if is_entry_about_change_parts(entry, (part,))
         )
         if count_distinct_nodes(trying) >= max(1, proven_by):
             return trying[0]
@@ -254,7 +261,7 @@ def find_waiting_worker_node(
     return next((e for e in alike if {*candidate.parts} <= {*e.candidate.parts}), None)
 
 
-def _why_others_go_first(
+def _why_other_nodes_go_first(
     rules: Rules, node: str, settled: Sequence[Entry], worker: Entry | None
 ) -> str:
     """Return why other nodes go before this one; `worker` is one that this node yields to."""
@@ -287,14 +294,14 @@ def _why_wait_for_outage_to_end(others: Sequence[Entry]) -> str:
 
 
 def _describe_pending_soak(entry: Entry, rules: Rules, now: Timestamp) -> str:
-    if is_confirmation_overdue(entry, rules.soak, now):
+    if is_soak_confirmation_overdue(entry, rules.soak, now):
         return f"{entry.node} is silent: it has not confirmed its soak, and may hang"
     if entry.why:
         return f"{entry.node} cannot confirm its soak: {entry.why}"
     return f"{entry.node} has just proven it, and its soak time has not passed"
 
 
-def _describe_node_ahead(first: Entry, rules: Rules, now: Timestamp) -> str:
+def _describe_node_ahead_in_queue(first: Entry, rules: Rules, now: Timestamp) -> str:
     if not first.candidate.parts:
         return f"{first.node} may be trying it: its entry does not say what it tries"
     match first.said:

@@ -46,15 +46,15 @@ def identify_changed_parts(
     if before.boot_set.fingerprint == after.boot_set.fingerprint:
         return ()
     kinds = {
-        "kernel": _kernel_change_parts(before, after),
-        "firmware": _firmware_change_parts(after, rows),
-        "module": _module_change_parts(before, after),
-        "argument": _cmdline_change_parts(before, after),
+        "kernel": _identify_kernel_changes(before, after),
+        "firmware": _identify_firmware_changes(after, rows),
+        "module": _identify_module_changes(before, after),
+        "argument": _identify_cmdline_changes(before, after),
     }
     parts = sorted(
         part for kind, found in kinds.items() for part in _collapse_parts_if_too_many(kind, found)
     )
-    return tuple(parts) or (_initrd_change_part(after, packages),)
+    return tuple(parts) or (_identify_initrd_change(after, packages),)
 
 
 def compute_cohort_id(
@@ -100,7 +100,7 @@ def _short_digest(texts: Iterable[str]) -> str:
     return hashlib.sha256("\n".join(texts).encode("utf-8", "replace")).hexdigest()[:SHOWN_DIGITS]
 
 
-def _kernel_change_parts(before: BootDetail, after: BootDetail) -> list[str]:
+def _identify_kernel_changes(before: BootDetail, after: BootDetail) -> list[str]:
     """Name the kernel by its banner: an image that the host has signed has another hash."""
     old, new = before.boot_set, after.boot_set
     is_same_build = bool(after.build) and before.build == after.build
@@ -109,14 +109,14 @@ def _kernel_change_parts(before: BootDetail, after: BootDetail) -> list[str]:
     return [f"kernel {new.release} {after.build or new.kernel[:SHOWN_DIGITS]}"]
 
 
-def _firmware_change_parts(after: BootDetail, rows: Iterable[Change]) -> list[str]:
+def _identify_firmware_changes(after: BootDetail, rows: Iterable[Change]) -> list[str]:
     """Name the changed firmware files that a loaded module requests, or may request."""
     files = dict(after.firmware.files)
     paths = [row.subject for row in rows if row.kind in _FIRMWARE]
     return [f"firmware {path} {files.get(path, 'gone')[:SHOWN_DIGITS]}" for path in paths]
 
 
-def _module_change_parts(before: BootDetail, after: BootDetail) -> list[str]:
+def _identify_module_changes(before: BootDetail, after: BootDetail) -> list[str]:
     """Name changed out-of-tree modules in use, and module files that were added or removed."""
     old, new = _out_of_tree_modules(before), _out_of_tree_modules(after)
     changed = [f"module {name} {new[name]}" for name in new if old.get(name) != new[name]]
@@ -136,13 +136,13 @@ def _out_of_tree_modules(boot: BootDetail) -> Mapping[str, str]:
     }
 
 
-def _cmdline_change_parts(before: BootDetail, after: BootDetail) -> list[str]:
+def _identify_cmdline_changes(before: BootDetail, after: BootDetail) -> list[str]:
     """Name the added and removed kernel arguments. The others differ from host to host."""
     old, new = ({*boot.boot_set.command_line.split()} for boot in (before, after))
     return [*(f"argument {word}" for word in new - old), *(f"no argument {w}" for w in old - new)]
 
 
-def _initrd_change_part(after: BootDetail, packages: Iterable[Package] | Unknown) -> str:
+def _identify_initrd_change(after: BootDetail, packages: Iterable[Package] | Unknown) -> str:
     """Name the locally built initrd by the packages from which it is built."""
     known = () if isinstance(packages, Unknown) else packages
     makers = sorted({f"{p.name} {p.version}" for p in known if _MAKES_INITRDS.fullmatch(p.name)})

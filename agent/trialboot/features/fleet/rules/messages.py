@@ -48,7 +48,7 @@ def parse_board(data: Mapping[str, str], version: str) -> Board:
     return Board(
         rules=rules,
         entries=tuple(
-            _placeholder_entry(key) if isinstance(entry, Unknown) else entry
+            _placeholder_for_unreadable_entry(key) if isinstance(entry, Unknown) else entry
             for key, entry in said.items()
         ),
         version=version,
@@ -74,7 +74,7 @@ def _describe_parse_errors(found: Mapping[str, object]) -> Iterator[str]:
 # --- entries ------------------------------------------------------------------------------------
 
 
-def _placeholder_entry(key: str) -> Entry:
+def _placeholder_for_unreadable_entry(key: str) -> Entry:
     """Return the placeholder for an unreadable entry: its author may be trying anything."""
     return Entry(node=_entry_author(key), said=Said.TRYING, at=NEVER, candidate=ANY)
 
@@ -100,8 +100,8 @@ def _parse_report(key: str, found: Mapping[str, Any]) -> Entry | Unknown:
     except ValueError:
         return Unknown(f"`is` is none of {', '.join(Said)}")
     at, like, why = (_string_or_empty(found, key) for key in ("at", "like", "why"))
-    time, parts = parse_rfc3339_time(at), _parse_parts(found, "parts")
-    unless = _parse_parts(found, "unless")
+    time, parts = parse_rfc3339_time(at), _parse_change_parts(found, "parts")
+    unless = _parse_change_parts(found, "unless")
     if isinstance(parts, Unknown):
         return parts
     if isinstance(unless, Unknown):
@@ -141,7 +141,7 @@ def _string_or_empty(found: Mapping[str, Any], key: str) -> str:
     return value if isinstance(value, str) else ""
 
 
-def _parse_parts(found: Mapping[str, Any], key: str) -> tuple[str, ...] | Unknown:
+def _parse_change_parts(found: Mapping[str, Any], key: str) -> tuple[str, ...] | Unknown:
     value = found.get(key, [])
     if not isinstance(value, list) or not all(isinstance(part, str) and part for part in value):
         return Unknown(f"`{key}` is not a list of strings")
@@ -160,7 +160,9 @@ def _entry_to_dict(entry: Entry) -> dict[str, Any]:
         "is": Said.TRYING if entry.soaking else entry.said,
         "at": entry.at,
         "like": _sanitize_short_value(entry.candidate.like),
-        "parts": list(_parts_within_size_limit(map(replace_unprintable, entry.candidate.parts))),
+        "parts": list(
+            _truncate_parts_to_size_limit(map(replace_unprintable, entry.candidate.parts))
+        ),
         "why": _truncate_reason(entry.why),
         "set": entry.boot_set,
         "unless": list(entry.unless),
@@ -174,7 +176,7 @@ def _entry_to_dict(entry: Entry) -> dict[str, Any]:
     return {key: value for key, value in row.items() if value}
 
 
-def _parts_within_size_limit(parts: Iterable[str]) -> Iterator[str]:
+def _truncate_parts_to_size_limit(parts: Iterable[str]) -> Iterator[str]:
     room = MAX_PARTS_BYTES
     for part in parts:
         room -= json_size(part)

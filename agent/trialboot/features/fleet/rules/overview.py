@@ -10,7 +10,7 @@ from functools import partial
 from typing import Final
 
 from trialboot.core.dataclass import dataclass
-from trialboot.core.gate.board import Board, Entry, Permission, Rules, is_confirmation_overdue
+from trialboot.core.gate.board import Board, Entry, Permission, Rules, is_soak_confirmation_overdue
 from trialboot.core.language import Word
 from trialboot.core.timestamp import NEVER, Timestamp, add_seconds, seconds_between
 from trialboot.core.trial.node import TRIAL_BEGINS
@@ -19,7 +19,7 @@ from trialboot.core.words import Answer, Phase, Said
 from trialboot.features.fleet.rules.cluster_nodes import ClusterNode
 from trialboot.features.fleet.rules.decision import (
     decide_permission,
-    find_recalled_part,
+    find_recalled_change_part,
     is_confirmed_success,
     is_fresh_reboot_request,
     reports_for_change_parts,
@@ -108,7 +108,7 @@ def derive_node_statuses(
     names = {node.name for node in nodes}
     found = [_derive_node_status(node, board, now) for node in nodes]
     for entry in board.entries if board else ():
-        holds = (e for e in entry.all if e.is_under_way or e.soaking)
+        holds = (e for e in entry.all_reports if e.is_under_way or e.soaking)
         report = next(holds, None)
         if report and entry.node not in names and not entry.node.startswith(NOTE):
             gone, why = ClusterNode(name=entry.node), "its Node is deleted, and it keeps its turn"
@@ -156,7 +156,7 @@ def _status_if_on_trial(
         parts=(summary and summary.parts) or parts,
         why=node.message
         if stage not in {None, RolloutStage.TRYING}
-        else _describe_turn(turn, stage),
+        else _describe_rollout_turn(turn, stage),
         since=turn.at if turn else NEVER,
     )
     is_overdue = not node.is_ready and seconds_between(found.since, now) >= SILENT_TRIAL
@@ -165,7 +165,7 @@ def _status_if_on_trial(
     yield found
 
 
-def _describe_turn(turn: Entry | None, stage: RolloutStage | None) -> str:
+def _describe_rollout_turn(turn: Entry | None, stage: RolloutStage | None) -> str:
     return (turn and turn.why) or ("" if stage else "it has its turn")
 
 
@@ -180,7 +180,7 @@ def _status_if_soaking(
             node=node, stage=RolloutStage.SOAKING, parts=report.candidate.parts
         )
         end = add_seconds(report.at, rules.soak)
-        if is_confirmation_overdue(report, rules.soak, now):
+        if is_soak_confirmation_overdue(report, rules.soak, now):
             yield replace(
                 soak, stage=RolloutStage.SILENT, why="it has not confirmed its soak", since=end
             )
@@ -196,13 +196,15 @@ def _status_from_summary(
     """Return the standing of a node at rest."""
     release = (f"kernel {summary.release}",) if summary.release else ()
     found = NodeRolloutStatus(node=node, stage=RolloutStage.STEADY, parts=summary.parts or release)
-    recalled = find_recalled_part(board.rules, (f"kernel {summary.known_good}",)) if board else ""
+    recalled = (
+        find_recalled_change_part(board.rules, (f"kernel {summary.known_good}",)) if board else ""
+    )
     if summary.returns:
         return replace(
             found, stage=RolloutStage.RECALLED, why=f"it needs a reboot: {summary.returns}"
         )
     if summary.failure and not summary.waits:
-        is_recalled = board is not None and find_recalled_part(board.rules, found.parts)
+        is_recalled = board is not None and find_recalled_change_part(board.rules, found.parts)
         if is_recalled:
             return replace(found, why="it is back from a recalled change")
         return replace(found, stage=RolloutStage.FAILED, why=summary.failure)
@@ -232,7 +234,7 @@ def _status_of_waiting_node(
         return replace(found, stage=RolloutStage.BLOCKED, why=permission.why)
     ends = (
         end
-        for end in _future_permission_change_times(board, summary, now)
+        for end in _times_when_permission_may_change(board, summary, now)
         if answer(end, confirmed=True).is_granted
     )
     return replace(found, stage=RolloutStage.WAITING, why=permission.why, until=next(ends, NEVER))
@@ -243,7 +245,7 @@ def _predict_permission(
 ) -> Permission:
     """Return a node's answer at a time; with `confirmed`, if each soak ends well and in time."""
     if confirmed:
-        board = replace(board, entries=tuple(map(_with_soak_confirmed, board.entries)))
+        board = replace(board, entries=tuple(map(_assume_soaks_confirmed, board.entries)))
     return decide_permission(
         board,
         node.name,
@@ -255,19 +257,21 @@ def _predict_permission(
     )
 
 
-def _with_soak_confirmed(entry: Entry) -> Entry:
+def _assume_soaks_confirmed(entry: Entry) -> Entry:
     soaking = entry.soaking and bool(entry.why)
-    return replace(entry, soaking=soaking, earlier=tuple(map(_with_soak_confirmed, entry.earlier)))
+    return replace(
+        entry, soaking=soaking, earlier=tuple(map(_assume_soaks_confirmed, entry.earlier))
+    )
 
 
-def _future_permission_change_times(
+def _times_when_permission_may_change(
     board: Board, summary: NodeSummary, now: Timestamp
 ) -> list[Timestamp]:
     """Return the future times at which the answer may change by itself, in their order."""
     successes = [
         each for each in reports_for_change_parts(board, summary.parts) if each.said is Said.SOUND
     ]
-    if any(is_confirmation_overdue(each, board.rules.soak, now) for each in successes):
+    if any(is_soak_confirmation_overdue(each, board.rules.soak, now) for each in successes):
         return []
     delays = (board.rules.soak, summary.late)
     ends = {add_seconds(each.at, delay) for each in successes for delay in delays}
@@ -300,7 +304,7 @@ def summarize_changes(
     said = (
         each
         for entry in board.entries
-        for each in entry.all
+        for each in entry.all_reports
         if not is_non_trial_reboot_report(each)
     )
     reports = sorted(said, key=lambda each: each.at, reverse=True)
@@ -332,7 +336,7 @@ def _summarize_change(
     busy = {name for name, stage in stages.items() if stage not in idle}
     return ChangeProgress(
         parts=parts,
-        is_recalled=bool(find_recalled_part(rules, parts)),
+        is_recalled=bool(find_recalled_change_part(rules, parts)),
         proven=frozenset(proven),
         trying=frozenset(busy - waiting - failed),
         waiting=frozenset(waiting),

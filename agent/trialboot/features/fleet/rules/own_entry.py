@@ -80,11 +80,11 @@ def build_own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | 
     """
     trial, node = this.trial, this.node
     if trial.report_only:
-        return board.entry_of(node)
+        return board.entry_for_node(node)
     wanted = this.wanted if trial.phase is Phase.ARMED else None
     waits = None if isinstance(wanted, Unknown) else wanted
     said = [
-        narrow_failure_report(each, waits)
+        exempt_candidate_from_failure_report(each, waits)
         for each in board.reports_by(node)
         if not is_non_trial_reboot_report(each)
     ]
@@ -96,14 +96,14 @@ def build_own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | 
         result = None
     due = (
         reserved or _pending_reboot_request(said, trial, now),
-        result and narrow_failure_report(result, waits),
+        result and exempt_candidate_from_failure_report(result, waits),
         this.refused,
     )
     named = (replace(entry, node=node) for entry in due if entry)
     new = list(_drop_redundant_reports(board, said, named, now))
     back = filter(None, (current_non_trial_reboot_report(board, node, trial, now),))
     return merge_reports_into_entry(
-        *new, *still_valid_reports(said, new, board, trial, now), *back
+        *new, *select_still_valid_reports(said, new, board, trial, now), *back
     )
 
 
@@ -127,16 +127,18 @@ def _build_reservation_report(this: ThisNode, waits: Candidate | None) -> Entry 
     )
 
 
-def build_entry_with_claim(board: Board, this: ThisNode, claim: Claim) -> Entry | None:
+def build_entry_for_permitted_trial(board: Board, this: ThisNode, claim: Claim) -> Entry | None:
     """Return a node's entry once it has permission for a candidate, with its earlier reports.
 
     The result of its last claim may not be on the board yet.
     """
     told = build_own_entry(board, this, now=claim.at)
     entry = replace(_build_trial_started_report(claim), node=this.node)
-    before = [each for each in told.all if not is_non_trial_reboot_report(each)] if told else []
+    before = (
+        [each for each in told.all_reports if not is_non_trial_reboot_report(each)] if told else []
+    )
     return merge_reports_into_entry(
-        entry, *still_valid_reports(before, (entry,), board, this.trial, claim.at)
+        entry, *select_still_valid_reports(before, (entry,), board, this.trial, claim.at)
     )
 
 
@@ -177,9 +179,9 @@ def _build_trial_result_report(
     if claim is None:
         return None
     entry = _build_trial_started_report(claim)
-    if failed := _find_claimed_candidate_failure(trial, claim):
+    if failed := _find_failure_of_permitted_trial(trial, claim):
         return _build_failure_report(failed, entry)
-    if _is_claimed_trial_in_progress(trial, claim, now):
+    if _is_permitted_trial_in_progress(trial, claim, now):
         return entry
     if trial.known_good and trial.known_good.fingerprint == claim.fingerprint:
         return _build_proven_candidate_report(
@@ -217,7 +219,7 @@ def _is_redundant_report(board: Board, entry: Entry, now: Timestamp) -> bool:
     return is_open or is_proven_on_enough_nodes(board, entry.node, entry.candidate, now)
 
 
-def _find_claimed_candidate_failure(trial: Trial, claim: Claim) -> Condemned | None:
+def _find_failure_of_permitted_trial(trial: Trial, claim: Claim) -> Condemned | None:
     """Return the failure of the candidate that had permission; None if it has not failed.
 
     A package run between the permission and the boot changes the candidate's fingerprint. So the
@@ -232,7 +234,7 @@ def _find_claimed_candidate_failure(trial: Trial, claim: Claim) -> Condemned | N
     return next((failed for failed in trial.condemned if failed.at >= claim.at), None)
 
 
-def _is_claimed_trial_in_progress(trial: Trial, claim: Claim, now: Timestamp) -> bool:
+def _is_permitted_trial_in_progress(trial: Trial, claim: Claim, now: Timestamp) -> bool:
     """Return whether the candidate that had permission is running, or its reboot is under way."""
     candidate = candidate_if_armed(trial)
     if candidate is None or candidate.boot_set.fingerprint != claim.fingerprint:
@@ -323,7 +325,7 @@ def _report_sort_key(report: Entry) -> int:
     return _ORDER.index(Said.SOUND if is_elsewhere else said)
 
 
-def still_valid_reports(
+def select_still_valid_reports(
     said: Iterable[Entry], new: Sequence[Entry], board: Board, trial: Trial, now: Timestamp
 ) -> Iterator[Entry]:
     """Yield the node's earlier reports that are still valid and not replaced by `new` ones."""
@@ -369,7 +371,7 @@ def _is_failure_withdrawn(bad: Entry, trial: Trial) -> bool:
     )
 
 
-def narrow_failure_report(bad: Entry, wanted: Candidate | None) -> Entry:
+def exempt_candidate_from_failure_report(bad: Entry, wanted: Candidate | None) -> Entry:
     """Narrow a failure report so that it does not block the candidate now armed on the same node.
 
     Otherwise nodes on which the same change has failed would wait for one another. The same change

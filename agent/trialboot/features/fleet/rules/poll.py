@@ -16,9 +16,9 @@ from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet.rules.decision import (
+    confirmed_successes_on_other_nodes,
     decide_permission,
     find_waiting_worker_node,
-    other_nodes_confirmed_successes,
 )
 from trialboot.features.fleet.rules.own_entry import (
     ThisNode,
@@ -26,7 +26,7 @@ from trialboot.features.fleet.rules.own_entry import (
     merge_reports_into_entry,
 )
 from trialboot.features.fleet.rules.recall import (
-    decide_non_trial_reboot_turn,
+    decide_non_trial_reboot_permission,
     is_non_trial_reboot_report,
 )
 
@@ -76,8 +76,8 @@ def trial_for_current_boot(trial: Trial, boot: BootId) -> Trial:
 
 def decide_entry_and_permission(board: Board, this: ThisNode, *, now: Timestamp) -> PollDecision:
     """Return the entry that a node must write, and whether a reboot would try its candidate."""
-    result = _decide_for_candidate(board, this, now)
-    turn, report = decide_non_trial_reboot_turn(board, this.node, this.trial, now)
+    result = _decide_candidate_permission(board, this, now)
+    turn, report = decide_non_trial_reboot_permission(board, this.node, this.trial, now)
     entry = (
         _with_report_replaced(result.entry, report, is_non_trial_reboot_report)
         if report
@@ -86,7 +86,7 @@ def decide_entry_and_permission(board: Board, this: ThisNode, *, now: Timestamp)
     return replace(result, entry=entry, return_turn=turn)
 
 
-def _decide_for_candidate(board: Board, this: ThisNode, now: Timestamp) -> PollDecision:
+def _decide_candidate_permission(board: Board, this: ThisNode, now: Timestamp) -> PollDecision:
     node, wanted, entry = this.node, this.wanted, build_own_entry(board, this, now=now)
     if candidate_if_armed(this.trial) is None:
         return PollDecision(
@@ -111,7 +111,7 @@ def _decide_for_candidate(board: Board, this: ThisNode, now: Timestamp) -> PollD
         permission = Permission(answer=Answer.WAIT, why=this.in_vain)
     result = PollDecision(entry=entry, permission=permission)
     # Nothing rebooted this node in time, so other nodes may request their reboots first.
-    had_its_turn = _find_reboot_request(board.entry_of(node)) != _find_reboot_request(entry)
+    had_its_turn = _find_reboot_request(board.entry_for_node(node)) != _find_reboot_request(entry)
     can_call = this.must_call and permission.is_granted and not had_its_turn
     if can_call and (turn := may(calls=True)).is_granted:
         return _with_reboot_request(result, this, wanted, now, claims=turn.claims)
@@ -124,7 +124,7 @@ def _is_reboot_request(report: Entry) -> bool:
 
 def _find_reboot_request(entry: Entry | None) -> Entry | None:
     """Return the reboot request in a node's entry; None if there is none."""
-    reports = entry.all if entry else ()
+    reports = entry.all_reports if entry else ()
     return next(
         (each for each in reports if _is_reboot_request(each) and not each.volunteers), None
     )
@@ -134,7 +134,7 @@ def _with_report_replaced(
     entry: Entry | None, report: Entry | None, replaces: Callable[[Entry], bool]
 ) -> Entry | None:
     """Return an entry without the reports that `replaces` selects, and with a new one if given."""
-    rest = [each for each in entry.all if not replaces(each)] if entry else []
+    rest = [each for each in entry.all_reports if not replaces(each)] if entry else []
     return merge_reports_into_entry(report, *rest) if report else merge_reports_into_entry(*rest)
 
 
@@ -169,10 +169,10 @@ def _volunteer_to_go_first(
         return result
     proven = (
         e
-        for e in other_nodes_confirmed_successes(board, node, wanted, now)
+        for e in confirmed_successes_on_other_nodes(board, node, wanted, now)
         if e.candidate.like == wanted.like
     )
-    own = find_waiting_worker_node(entry.all if entry else (), wanted, now)
+    own = find_waiting_worker_node(entry.all_reports if entry else (), wanted, now)
     is_ready = result.permission.claims and this.is_control_plane is False
     is_leaving = entry is not None and entry.is_under_way
     is_needed = not any(proven) and not find_waiting_worker_node(
@@ -181,7 +181,7 @@ def _volunteer_to_go_first(
     report = None
     if is_ready and is_needed and not is_leaving:
         report = own or Entry(node=node, said=Said.NEXT, at=now, candidate=wanted, volunteers=True)
-    elif entry is None or not any(each.volunteers for each in entry.all):
+    elif entry is None or not any(each.volunteers for each in entry.all_reports):
         return result
     return replace(result, entry=_with_report_replaced(entry, report, _is_reboot_request))
 
@@ -193,16 +193,19 @@ def build_poll_record(
     role = {True: CONTROL_PLANE, False: WORKER, None: ""}[this.is_control_plane]
     soak = board.rules.soak
     last = Looked(boot=boot, entry=result.entry, soak=soak, calls=result.calls, role=role)
-    entry, claim = _own_entry_on_empty_board(last, replace(this, observed=None), now), this.claim
+    entry, claim = (
+        _build_own_entry_for_empty_board(last, replace(this, observed=None), now),
+        this.claim,
+    )
     if entry and claim:
-        written = result.entry.all if result.entry else ()
+        written = result.entry.all_reports if result.entry else ()
         entry = merge_reports_into_entry(
-            *(_backdate_unwritten_success(claim, each, written) for each in entry.all)
+            *(_backdate_unreported_success(claim, each, written) for each in entry.all_reports)
         )
     return replace(last, entry=entry)
 
 
-def _backdate_unwritten_success(claim: Claim, said: Entry, written: Sequence[Entry]) -> Entry:
+def _backdate_unreported_success(claim: Claim, said: Entry, written: Sequence[Entry]) -> Entry:
     """Date a success that was never written from its permission: nobody waits for it."""
     is_new = said.said is Said.SOUND and said not in written
     return replace(said, at=claim.at, soaking=False) if is_new else said
@@ -217,11 +220,11 @@ def has_own_entry_changed(last: Looked | None, this: ThisNode, *, now: Timestamp
     A `trying` entry without a reason does not count, because the node wrote it before the reboot.
     """
     last = last or Looked(boot=this.trial.boot)
-    entry = _own_entry_on_empty_board(last, this, now)
+    entry = _build_own_entry_for_empty_board(last, this, now)
     return entry != last.entry and not (entry and entry.is_under_way and not entry.why)
 
 
-def _own_entry_on_empty_board(last: Looked, this: ThisNode, now: Timestamp) -> Entry | None:
+def _build_own_entry_for_empty_board(last: Looked, this: ThisNode, now: Timestamp) -> Entry | None:
     """Return the entry that a node would write if no other node had one."""
     entries = (last.entry,) if last.entry else ()
     board = Board(rules=Rules(soak=last.soak), entries=entries, version="")

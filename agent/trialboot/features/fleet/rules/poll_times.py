@@ -71,7 +71,7 @@ def seconds_until_next_poll(known: LocalFleetState, *, now: Timestamp) -> float:
         has_own_entry_changed(known.last, this, now=now) or _needs_fresh_fleet_answer(known)
     ):
         return 0.0
-    pause = min(_poll_intervals(known, now), default=None) if membership.seen else None
+    pause = min(_applicable_poll_intervals(known, now), default=None) if membership.seen else None
     if pause is None:
         return _seconds_until_daily_poll(membership.looked_at, now, known.share)
     age = seconds_between(membership.looked_at, now)
@@ -86,7 +86,7 @@ def _needs_fresh_fleet_answer(known: LocalFleetState) -> bool:
     return known.asked is None and known.trial.phase is Phase.RECOVERED
 
 
-def _poll_intervals(known: LocalFleetState, now: Timestamp) -> Iterator[float]:
+def _applicable_poll_intervals(known: LocalFleetState, now: Timestamp) -> Iterator[float]:
     """Yield the longest pause after the last poll for each reason to poll."""
     trial, claim, last = known.trial, known.membership.claim, known.last
     if candidate_if_armed(trial):
@@ -97,7 +97,7 @@ def _poll_intervals(known: LocalFleetState, now: Timestamp) -> Iterator[float]:
     good = trial.known_good.fingerprint if trial.known_good else None
     if claim and claim.fingerprint == good and seconds_between(claim.at, now) < RECALL_WATCH:
         yield RARELY
-    for report in last.entry.all if last and last.entry else ():
+    for report in last.entry.all_reports if last and last.entry else ():
         if last and report.soaking:
             yield _soak_poll_interval(report, last, trial, known.membership.looked_at)
 
@@ -140,12 +140,14 @@ def seconds_until_slot_release(
     trial, claim = known.trial, known.membership.claim
     if reservation_renewed_at(known.reservation, now):
         return SOON
-    if trial.boot != boot or why_keep_slot(trial, claim, now=now, uptime=uptime):
+    if trial.boot != boot or why_keep_fleetlock_slot(trial, claim, now=now, uptime=uptime):
         return SOON
     return 0.0
 
 
-def why_keep_slot(trial: Trial, claim: Claim | None, *, now: Timestamp, uptime: float) -> str:
+def why_keep_fleetlock_slot(
+    trial: Trial, claim: Claim | None, *, now: Timestamp, uptime: float
+) -> str:
     """Return why this node keeps its slot for now; empty if it releases it.
 
     `claim` is the last candidate for which it had a slot. Without a claim it may still hold a

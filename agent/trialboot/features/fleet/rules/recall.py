@@ -22,7 +22,7 @@ from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.trial.probation import why_cannot_recall_now
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Answer, Outcome, Said
-from trialboot.features.fleet.rules.decision import count_distinct_nodes, find_recalled_part
+from trialboot.features.fleet.rules.decision import count_distinct_nodes, find_recalled_change_part
 
 TURN_LASTS: Final = 26 * 3600.0
 """Seconds for which the others wait for a node's return: it may be rebooted only at night."""
@@ -37,7 +37,7 @@ def find_recall_of_known_good(rules: Rules, trial: Trial, claim: Claim | None) -
     if good is None:
         return None
     tried = claim.candidate.parts if claim and claim.fingerprint == good.fingerprint else ()
-    part = find_recalled_part(rules, (f"kernel {good.release}", *tried))
+    part = find_recalled_change_part(rules, (f"kernel {good.release}", *tried))
     return Recall(fingerprint=good.fingerprint, part=part) if part else None
 
 
@@ -69,7 +69,7 @@ def current_non_trial_reboot_report(
     return own
 
 
-def decide_non_trial_reboot_turn(
+def decide_non_trial_reboot_permission(
     board: Board, node: str, trial: Trial, now: Timestamp
 ) -> tuple[Permission | None, Entry | None]:
     """Return whether a node may have the reboot that it wants, and a new report that says so."""

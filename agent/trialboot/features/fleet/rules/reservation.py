@@ -11,7 +11,7 @@ from typing import Final
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId
-from trialboot.core.gate.armed import IN_VAIN, armed_since, candidate_if_armed
+from trialboot.core.gate.armed import IN_VAIN, candidate_armed_time, candidate_if_armed
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_between
 from trialboot.core.trial.values import Choice, Trial
 from trialboot.core.words import Phase
@@ -50,10 +50,11 @@ def reservation_for_this_boot(stored: Reservation | None, trial: Trial) -> Reser
     return replace(stored, boot=trial.boot, is_held=False, missed=stored.missed + stored.is_held)
 
 
-def has_reboot_missed_candidate(trial: Trial, now: Timestamp, uptime: float) -> bool:
+def has_reboot_skipped_candidate(trial: Trial, now: Timestamp, uptime: float) -> bool:
     """Return whether the candidate was armed before this boot, so that a reboot has missed it."""
     return (
-        candidate_if_armed(trial) is not None and seconds_between(armed_since(trial), now) > uptime
+        candidate_if_armed(trial) is not None
+        and seconds_between(candidate_armed_time(trial), now) > uptime
     )
 
 
@@ -71,7 +72,9 @@ def why_no_more_reboot_requests(reservation: Reservation | None) -> str:
     return IN_VAIN if reservation and reservation.missed >= MAX_MISSED else ""
 
 
-def would_reboot_go_unanswered(reservation: Reservation | None, *, control_plane: bool) -> bool:
+def expects_no_fleet_answer_at_shutdown(
+    reservation: Reservation | None, *, control_plane: bool
+) -> bool:
     """Return whether a reboot that does not ask `may-reboot` would again get no answer.
 
     On a worker, a single missing answer may be chance.
@@ -91,7 +94,7 @@ def release_reservation(before: Reservation) -> Reservation:
     return replace(before, is_held=False)
 
 
-def count_unanswered_shutdown(
+def increment_unanswered_shutdowns(
     before: Reservation | None, trial: Trial, candidate: Choice, now: Timestamp
 ) -> Reservation:
     """Return the record of a shutdown that had neither a reservation nor an answer."""

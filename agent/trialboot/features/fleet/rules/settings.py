@@ -27,9 +27,9 @@ def parse_rules(data: Mapping[str, str]) -> tuple[Rules, dict[str, Unknown]]:
     gate = _parse_gate(data.get("gate", Gate.ASKS))
     soak = _parse_soak_duration(data["soak"]) if "soak" in data else _DEFAULT.soak
     failures = _parse_failure_limit(data["failures"]) if "failures" in data else _DEFAULT.failures
-    recall = [*map(_parse_recalled_part, split_recall_setting(data.get("recall", "")))]
+    recall = [*map(_parse_recall_item, split_recall_setting(data.get("recall", "")))]
     unread = next((each for each in recall if isinstance(each, Unknown)), None)
-    strange = {key: _unknown_key_error(key) for key in data if key not in _SETTINGS}
+    strange = {key: _describe_unknown_setting(key) for key in data if key not in _SETTINGS}
     misspelled = next((key for key in strange if key.lower() in _SETTINGS), "")
     found = {"gate": gate, "soak": soak, "failures": failures, "recall": unread, **strange}
     if misspelled:
@@ -51,7 +51,7 @@ def split_recall_setting(setting: str) -> list[str]:
     return [text for text in _SEPARATOR.split(setting) if text]
 
 
-def _unknown_key_error(key: str) -> Unknown:
+def _describe_unknown_setting(key: str) -> Unknown:
     if key.lower() in _SETTINGS:
         return Unknown(f"the setting is «{key.lower()}», and nobody goes until it is renamed")
     return Unknown("no such setting")
@@ -61,7 +61,7 @@ def _parse_gate(text: str) -> Gate | Unknown:
     try:
         return Gate(text.strip())
     except ValueError:
-        return Unknown(f"{_quote_truncated(text)} is none of {', '.join(Gate)}, so nobody goes")
+        return Unknown(f"{_truncate_and_quote(text)} is none of {', '.join(Gate)}, so nobody goes")
 
 
 def _parse_soak_duration(text: str) -> float | Unknown:
@@ -71,28 +71,28 @@ def _parse_soak_duration(text: str) -> float | Unknown:
     seconds = 0.0 if duration == "0" else parse_duration(duration)
     if seconds is None:
         return Unknown(
-            f"{_quote_truncated(text)} is not a duration such as 1h30m, so one day is used"
+            f"{_truncate_and_quote(text)} is not a duration such as 1h30m, so one day is used"
         )
     return count * seconds
 
 
 def _parse_failure_limit(text: str) -> int | Unknown:
     if not _FAILURES.fullmatch(text.strip()):
-        return Unknown(f"{_quote_truncated(text)} is not a positive number, so 1 is used")
+        return Unknown(f"{_truncate_and_quote(text)} is not a positive number, so 1 is used")
     return int(text)
 
 
-def _parse_recalled_part(text: str) -> str | Unknown:
+def _parse_recall_item(text: str) -> str | Unknown:
     """Return one recalled part; empty for a blank. A bare release names a kernel."""
     part = " ".join(text.split())
     if _RELEASE.fullmatch(part):
         return f"kernel {part}"
     if part and not _PART.fullmatch(part):
         return Unknown(
-            f"{_quote_truncated(part)} is not a change such as «kernel 6.12.9», so nobody goes"
+            f"{_truncate_and_quote(part)} is not a change such as «kernel 6.12.9», so nobody goes"
         )
     return part
 
 
-def _quote_truncated(text: str) -> str:
+def _truncate_and_quote(text: str) -> str:
     return f"«{text[:_LONGEST_QUOTE]}»"

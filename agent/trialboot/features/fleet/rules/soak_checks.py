@@ -12,7 +12,7 @@ from trialboot.core.timestamp import Timestamp, seconds_between
 from trialboot.core.verify.cluster_checks import (
     RUNTIME_REFUSES,
     describe_container_failure,
-    lost_resources,
+    find_resource_shortfalls,
     why_workload_excused,
 )
 from trialboot.core.verify.cluster_promises import Resource, Workload
@@ -58,7 +58,7 @@ def check_workloads_during_soak(
         one for one in baseline.workloads if not promise_matches_any_pattern(one, ignored)
     ]
     troubles = (
-        *(words for _, words in lost_resources(resources, view)),
+        *(words for _, words in find_resource_shortfalls(resources, view)),
         *_describe_lost_workloads(workloads, view),
         *_describe_stuck_applications(view.pods, patience, now),
     )
@@ -85,7 +85,7 @@ def _describe_stuck_applications(
     old = (pod for pod in own if seconds_between(pod.bound_at, now) >= patience)
     stuck = {pod.application: pod for pod in old if pod.application not in started}
     with_volumes = [
-        pod for pod in stuck.values() if pod.has_volumes and _has_no_container_created(pod)
+        pod for pod in stuck.values() if pod.has_volumes and _are_all_containers_uncreated(pod)
     ]
     if len(with_volumes) >= MIN_APPLICATIONS:
         yield f"pods with volumes do not start: {_format_pod_names(with_volumes)}"
@@ -96,10 +96,10 @@ def _describe_stuck_applications(
 def _is_pod_stuck_starting(pod: NodePod) -> bool:
     """Return whether no program of a pod was started, though its image is not what it lacks."""
     is_refused = any({one.trouble, one.last_end} & RUNTIME_REFUSES for one in pod.containers)
-    return not pod.is_ready and (is_refused or _has_no_container_created(pod))
+    return not pod.is_ready and (is_refused or _are_all_containers_uncreated(pod))
 
 
-def _has_no_container_created(pod: NodePod) -> bool:
+def _are_all_containers_uncreated(pod: NodePod) -> bool:
     pending = [one for one in pod.containers if one.is_lasting or one.last_end != "Completed"]
     return bool(pending) and all(one.trouble in _NOT_CREATED for one in pending)
 

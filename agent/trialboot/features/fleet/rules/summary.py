@@ -13,13 +13,13 @@ from typing import Any, Final
 from trialboot.core.candidate import Candidate
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
-from trialboot.core.gate.armed import armed_since, candidate_if_armed
+from trialboot.core.gate.armed import candidate_armed_time, candidate_if_armed
 from trialboot.core.regex import regex
 from trialboot.core.sha256 import sha256
 from trialboot.core.timestamp import NEVER, Timestamp, parse_rfc3339_time
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.probation import why_crashes_block_fleet
-from trialboot.core.trial.reboot import why_held_back
+from trialboot.core.trial.reboot import why_change_held_back
 from trialboot.core.trial.values import (
     AT_REST,
     Choice,
@@ -110,13 +110,13 @@ def build_node_summary(
     if trial.phase not in AT_REST:
         return summary
     is_exempt = is_exempt_from_permission(trial)
-    held = why_held_back(trial, outlook, no_permission="" if is_exempt else in_vain)
+    held = why_change_held_back(trial, outlook, no_permission="" if is_exempt else in_vain)
     return replace(
         summary,
         waits=True,
         held=held[:_LONGEST_REASON],
         alone=has_lock or is_exempt,
-        since=armed_since(trial) if candidate_if_armed(trial) else NEVER,
+        since=candidate_armed_time(trial) if candidate_if_armed(trial) else NEVER,
         late=int(late),
     )
 
@@ -131,7 +131,7 @@ def _find_pending_or_failed_boot_set(trial: Trial, outlook: Outlook | None) -> C
     return None if wanted.boot_set.fingerprint == good.fingerprint else wanted
 
 
-def node_labels_for_summary(summary: NodeSummary | None) -> dict[str, str]:
+def build_node_labels(summary: NodeSummary | None) -> dict[str, str]:
     """Return the value of each of our labels; an empty one is not to be set."""
     if summary is None:
         return dict.fromkeys((PHASE, KNOWN_GOOD, WAITING), "")

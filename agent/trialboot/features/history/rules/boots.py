@@ -108,7 +108,7 @@ History: TypeAlias = tuple[PastBoot, ...]
 def update_history(history: History, trial: Trial, now: RunningBoot) -> History:
     """Return the history, updated from a trial that has already seen the running boot."""
     for failed in trial.condemned:
-        history = _record_failure(history, trial, failed, now)
+        history = _record_failed_boot_set(history, trial, failed, now)
     history = _record_running_boot(history, trial, now)
     return tuple(_add_candidate_changes(past, now.outlook) for past in history)[-MAX_BOOTS:]
 
@@ -138,7 +138,7 @@ def last_sound_boot_start_time(history: History, before: Timestamp) -> Timestamp
 # --- failed boot sets ---------------------------------------------------------------------------
 
 
-def _record_failure(
+def _record_failed_boot_set(
     history: History, trial: Trial, failed: Condemned, now: RunningBoot
 ) -> History:
     """Mark the boot of a failed boot set, or add one if none is known."""
@@ -146,14 +146,14 @@ def _record_failure(
         return tuple(_add_shared_fault_to_boot(past, failed) for past in history)
     if len(history) >= MAX_BOOTS and failed.at < history[1].at:
         return history  # already dropped; the first entry may be the boot that reported it
-    boot = _boot_id_of_failure(trial, failed)
+    boot = _find_failed_boot_id(trial, failed)
     last = history[-1] if history else None
-    if last and _is_boot_that_failed(last, boot, failed):
+    if last and _did_failure_occur_in_boot(last, boot, failed):
         ended = replace(
             last,
             end=End.CONDEMNED,
             condemned_at=failed.at,
-            why=_failure_reason_beyond_verdict(failed),
+            why=_failure_reason_not_in_verdict(failed),
         )
         return (*history[:-1], ended)
     return (*history, _build_failed_boot_entry(trial, failed, boot, now.version))
@@ -169,11 +169,11 @@ def _add_shared_fault_to_boot(past: PastBoot, failed: Condemned) -> PastBoot:
     return replace(past, why=failed.why) if is_shared else past
 
 
-def _failure_reason_beyond_verdict(failed: Condemned) -> str:
+def _failure_reason_not_in_verdict(failed: Condemned) -> str:
     return failed.why if failed.is_shared or not failed.reasons else ""
 
 
-def _boot_id_of_failure(trial: Trial, failed: Condemned) -> BootId:
+def _find_failed_boot_id(trial: Trial, failed: Condemned) -> BootId:
     """Return the boot in which a boot set has failed; NO_BOOT if trialboot never ran in it."""
     if trial.running and trial.running.boot_set.fingerprint == failed.fingerprint:
         return trial.boot
@@ -182,7 +182,7 @@ def _boot_id_of_failure(trial: Trial, failed: Condemned) -> BootId:
     return next((moment.boot for moment in trial.story if moment.at == failed.at), NO_BOOT)
 
 
-def _is_boot_that_failed(past: PastBoot, boot: BootId, failed: Condemned) -> bool:
+def _did_failure_occur_in_boot(past: PastBoot, boot: BootId, failed: Condemned) -> bool:
     if boot != NO_BOOT:
         return past.boot == boot
     # It went down before it was proven.
@@ -207,7 +207,7 @@ def _build_failed_boot_entry(
         summary=candidate.summary if candidate else "",
         known_good=trial.known_good.release if is_last and trial.known_good else "",
         condemned_at=failed.at,
-        why=_failure_reason_beyond_verdict(failed),
+        why=_failure_reason_not_in_verdict(failed),
         verdicts=judged,
         story=tuple(m for m in trial.story if m.at <= failed.at) if is_last else (),
         version=version,
@@ -219,9 +219,9 @@ def _build_failed_boot_entry(
 
 def _record_running_boot(history: History, trial: Trial, now: RunningBoot) -> History:
     """Add the running boot once it is a trial or has a verdict, and update its entry."""
-    running, on_trial = trial.running, _is_on_trial(trial)
+    running, on_trial = trial.running, _is_running_boot_a_trial(trial)
     if running:
-        history = tuple(_mark_unfinished_trial_cut_short(past, trial.boot) for past in history)
+        history = tuple(_mark_trial_cut_short_if_unfinished(past, trial.boot) for past in history)
     place = next((i for i, past in enumerate(history) if past.boot == trial.boot), len(history))
     if place == len(history):
         if trial.judged is None and not on_trial:
@@ -236,7 +236,7 @@ def _record_running_boot(history: History, trial: Trial, now: RunningBoot) -> Hi
         away=now.away or past.away,
         trial=past.trial or on_trial,
         known_good=trial.known_good.release if on_trial and trial.known_good else past.known_good,
-        verdicts=_merge_verdict(past, trial.judged, now.at),
+        verdicts=_add_or_update_verdict(past, trial.judged, now.at),
         story=_merge_timeline_events(past, trial, everything=on_trial),
         version=now.version,
         drill=_drill_result_text(past, trial),
@@ -250,7 +250,7 @@ def _drill_result_text(past: PastBoot, trial: Trial) -> str:
     return last.text if last and last.boot == past.boot else past.drill
 
 
-def _is_on_trial(trial: Trial) -> bool:
+def _is_running_boot_a_trial(trial: Trial) -> bool:
     """Return whether the running boot is a trial; the phase may date from the previous boot."""
     running, candidate = trial.running, trial.candidate
     if trial.phase is not Phase.TRIAL or running is None or candidate is None:
@@ -258,13 +258,13 @@ def _is_on_trial(trial: Trial) -> bool:
     return running.boot_set.fingerprint == candidate.boot_set.fingerprint
 
 
-def _mark_unfinished_trial_cut_short(past: PastBoot, running: BootId) -> PastBoot:
+def _mark_trial_cut_short_if_unfinished(past: PastBoot, running: BootId) -> PastBoot:
     """Mark an earlier boot that is still recorded as on trial as cut short."""
     is_open = past.end is End.ON_TRIAL and past.boot != running
     return replace(past, end=End.CUT_SHORT) if is_open else past
 
 
-def _merge_verdict(
+def _add_or_update_verdict(
     past: PastBoot, verdict: Verdict | None, at: Timestamp
 ) -> tuple[Judgement, ...]:
     """Add a verdict if the outcome has changed; otherwise keep the verdict with more reasons."""
@@ -297,7 +297,7 @@ def _merge_timeline_events(
 
 
 def _derive_boot_outcome(past: PastBoot, trial: Trial, before: Sequence[PastBoot]) -> End:
-    if _is_on_trial(trial):
+    if _is_running_boot_a_trial(trial):
         is_unsure = trial.judged is not None and trial.judged.outcome is Outcome.UNSURE
         return End.UNSURE if is_unsure else End.ON_TRIAL
     if trial.phase is Phase.STRANDED:

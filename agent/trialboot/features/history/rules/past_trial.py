@@ -29,7 +29,7 @@ class PastTrial:
         return tuple(dict.fromkeys(moments))
 
 
-def index_of_latest_trial(history: History) -> int:
+def find_last_failure_or_trial_index(history: History) -> int:
     """Return the index of the last failed trial, or else of the last trial or the last boot.
 
     The history must not be empty.
@@ -43,13 +43,13 @@ def index_of_latest_trial(history: History) -> int:
 def find_trial_for_boot_index(history: History, place: int) -> PastTrial:
     """Return the trial to which the boot at this index of the history belongs."""
     if history[place].end in {End.RECOVERED, End.STRANDED}:
-        place = _index_of_previous_failure(history, place)
+        place = _find_previous_failed_boot_index(history, place)
     boot = history[place]
-    after = _boots_until_recovery(history[place + 1 :]) if boot.end in FAILED else ()
+    after = _collect_boots_until_recovery(history[place + 1 :]) if boot.end in FAILED else ()
     return PastTrial(boot=boot, before=history[place - 1] if place else None, after=after)
 
 
-def _index_of_previous_failure(history: History, place: int) -> int:
+def _find_previous_failed_boot_index(history: History, place: int) -> int:
     """Return the index of the failed boot that caused a rollback; `place` if it is not known."""
     for earlier in range(place, -1, -1):
         if history[earlier].condemned_at:
@@ -57,7 +57,7 @@ def _index_of_previous_failure(history: History, place: int) -> int:
     return place
 
 
-def _boots_until_recovery(later: History) -> History:
+def _collect_boots_until_recovery(later: History) -> History:
     found: list[PastBoot] = []
     for past in later:
         if past.trial or past.condemned_at:

@@ -103,7 +103,7 @@ CHECK_FOLDERS: Final = (
 _OUR_ACTIONS_SINCE: Final = (5, 2, 10)
 
 
-def is_actions_plugin_new_enough(version: str) -> bool:
+def is_dnf5_plugin_version_supported(version: str) -> bool:
     """Return whether this version of dnf5's actions plugin knows all words of our file.
 
     One word that it does not know makes every run of dnf5 fail.

@@ -18,7 +18,7 @@ from trialboot.features.load_test.rules.btf import (
     BtfType,
     decode_map_attribute,
     iter_struct_members,
-    read_types,
+    parse_btf_types,
 )
 
 _PROGRAM_SECTIONS: Final = ("tc/", "xdp/")
@@ -72,7 +72,7 @@ def _drop_initial_map_values(content: bytearray, sections: list[bpf_elf.Section]
 
 def _replace_unsupported_pinning(content: bytearray, section: bpf_elf.Section) -> None:
     """Replace each pinning mode that libbpf does not support with pinning by name."""
-    types, strings = read_types(content, section.offset)
+    types, strings = parse_btf_types(content, section.offset)
     members = dict(_find_pinning_struct_members(content, types, strings))
     kinds = {at: decode_map_attribute(content, types, pointer) for at, pointer in members.items()}
     unknown = [at for at, kind in kinds.items() if kind not in (None, *_KNOWN_PINNING)]

@@ -35,7 +35,7 @@ class BtfType:
     name_at: int = 0
 
 
-def read_types(content: bytes | bytearray, offset: int) -> tuple[list[BtfType], int]:
+def parse_btf_types(content: bytes | bytearray, offset: int) -> tuple[list[BtfType], int]:
     """Return the types, of which number 0 is «void», and the offset of the strings.
 
     Raises `ValueError`, and `struct.error` for a damaged section.

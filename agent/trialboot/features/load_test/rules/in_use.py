@@ -37,7 +37,7 @@ class LoadedProgram:
     """Only the first characters of the name are known."""
 
 
-def find_programs_in_known_objects(objects: Iterable[Collection[str]]) -> frozenset[str]:
+def programs_in_recognized_objects(objects: Iterable[Collection[str]]) -> frozenset[str]:
     """Return the programs of those objects that have a known entry point."""
     return frozenset(name for names in objects if _ENTRIES.intersection(names) for name in names)
 
@@ -83,7 +83,7 @@ def _may_be_loaded_on_demand(program: str) -> bool:
 # --- the fewest objects that hold them ----------------------------------------------------------
 
 
-def select_objects_covering_programs(objects: Sequence[KeptObject]) -> tuple[KeptObject, ...]:
+def select_objects_for_used_programs(objects: Sequence[KeptObject]) -> tuple[KeptObject, ...]:
     """Return a small set of objects that hold all programs in use, those with the most first.
 
     Objects that were compiled on this node are always kept, and come before the others, because
@@ -93,7 +93,7 @@ def select_objects_covering_programs(objects: Sequence[KeptObject]) -> tuple[Kep
     chosen = _select_objects_greedily(optional)
     for one in sorted(chosen, key=_count_unused_programs, reverse=True):
         others = [other for other in chosen if other is not one]
-        if _used_program_tags([one]) <= _used_program_tags(others):
+        if _collect_tags_of_used_programs([one]) <= _collect_tags_of_used_programs(others):
             chosen = others
     kept = [one for one in optional if one in chosen]
     kept.sort(key=lambda one: len(one.used), reverse=True)
@@ -106,21 +106,21 @@ def _select_objects_greedily(objects: Sequence[KeptObject]) -> list[KeptObject]:
     In a tie, the object with the fewest unused programs wins.
     """
     chosen: list[KeptObject] = []
-    missing = _used_program_tags(objects)
+    missing = _collect_tags_of_used_programs(objects)
     while missing:
         best = max(
             objects,
             key=lambda one: (
-                len(_used_program_tags([one]) & missing),
+                len(_collect_tags_of_used_programs([one]) & missing),
                 -_count_unused_programs(one),
             ),
         )
         chosen.append(best)
-        missing -= _used_program_tags([best])
+        missing -= _collect_tags_of_used_programs([best])
     return chosen
 
 
-def _used_program_tags(objects: Iterable[KeptObject]) -> set[str]:
+def _collect_tags_of_used_programs(objects: Iterable[KeptObject]) -> set[str]:
     """Return the tags of the programs in use: variants share names, not instructions."""
     return {program.tag for one in objects for program in one.used}
 

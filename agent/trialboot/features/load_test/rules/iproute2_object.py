@@ -90,7 +90,7 @@ def is_iproute2_format(raw: bytes) -> bool:
     return _OLD_MAPS in names or any(map(_TAIL_CALL.fullmatch, names))
 
 
-def parse_object(raw: bytes) -> ParsedBpfObject:
+def parse_iproute2_object(raw: bytes) -> ParsedBpfObject:
     """Return the maps and programs of an object. Raises `ValueError` for a damaged one."""
     try:
         return _Parser(raw).parse()
@@ -192,7 +192,7 @@ class _Parser:
         described = next((one for one in self._sections if one.name == ".BTF"), None)
         if described is None:
             raise ValueError("its maps are not described")
-        types, strings = btf.read_types(self._content, described.offset)
+        types, strings = btf.parse_btf_types(self._content, described.offset)
         variables = {
             bpf_elf.read_c_string(self._content, strings + one.name_at): one.third
             for one in types

@@ -27,7 +27,7 @@ _UNRESOLVED: Final = "<invalid CO-RE relocation>"
 _MAX_LINE_LENGTH: Final = 400
 
 
-def parse_load_failure(
+def parse_libbpf_failure_log(
     messages: Sequence[str], names: Mapping[str, str]
 ) -> RefusedProgram | Unknown:
     """Return which program the kernel refused, from the log of a failed load, or Unknown.

@@ -172,10 +172,10 @@ def judge_load_test(
         passed = replace(passed, untried=(f"load test: {words}",))
     if manifest is None or not isinstance(test, LoadTest) or test.boot != boot:
         return passed
-    reasons, notes = _judge_objects(manifest, test)
+    reasons, notes = _describe_refusals_by_severity(manifest, test)
     notes += [
         *_iter_verifier_limit_warnings(test),
-        *_describe_lost_kernel_features(manifest, test),
+        *_describe_newly_refused_features(manifest, test),
     ]
     answer = CheckAnswer.FAIL if reasons else CheckAnswer.PASS
     return replace(
@@ -218,7 +218,9 @@ def _format_unique_names(names: Iterable[str]) -> str:
     return ", ".join([*different[:_NAMES_SHOWN], *([f"{more} more"] if more > 0 else [])])
 
 
-def downgrade_harmless_refusal(check: Check, others: Iterable[Check], *, changed: bool) -> Check:
+def downgrade_harmless_refusal_to_note(
+    check: Check, others: Iterable[Check], *, changed: bool
+) -> Check:
     """Turn a refusal into a note if the CNI does not need the refused program.
 
     That is the case if the CNI was changed since its objects were kept, or if its own checks pass:
@@ -232,7 +234,9 @@ def downgrade_harmless_refusal(check: Check, others: Iterable[Check], *, changed
     return replace(check, answer=CheckAnswer.PASS, reasons=(), notes=notes, conclusive=False)
 
 
-def _judge_objects(manifest: Manifest, test: LoadTest) -> tuple[list[str], list[str]]:
+def _describe_refusals_by_severity(
+    manifest: Manifest, test: LoadTest
+) -> tuple[list[str], list[str]]:
     """Return refusals that prove that the CNI cannot work on this kernel, and notes on others."""
     reasons: list[str] = []
     notes: list[str] = []
@@ -314,7 +318,7 @@ def format_verifier_limit_warning(program: str, instructions: int) -> str:
     return f"{word}{program} took the verifier {instructions:,} of {_LIMIT:,} instructions"
 
 
-def _describe_lost_kernel_features(manifest: Manifest, test: LoadTest) -> Iterator[str]:
+def _describe_newly_refused_features(manifest: Manifest, test: LoadTest) -> Iterator[str]:
     """Yield a note for each feature that this kernel refuses and the previous one accepted."""
     had = {probe.name for probe in manifest.probes if isinstance(probe.result, Accepted)}
     for probe in test.probes:

@@ -8,8 +8,8 @@ from trialboot.core.trial.values import (
     AT_REST,
     Trial,
     is_known_good,
+    is_last_failure_a_shared_fault,
     is_network_drill_active,
-    last_failure_is_shared,
     last_failure_reason,
     summarize_verdict_reasons,
 )
@@ -35,13 +35,13 @@ def derive_notifications(before: Known, after: Known, at: Timestamp) -> tuple[No
     """Return the events between two states, in the order in which they happened."""
     told = {
         NotifiedEvent.TRIAL_BEGAN: _detect_trial_started(before.trial, after.trial),
-        NotifiedEvent.TRIAL_UNSURE: _detect_trial_unsure(before.trial, after.trial),
+        NotifiedEvent.TRIAL_UNSURE: _detect_unsure_trial_verdict(before.trial, after.trial),
         NotifiedEvent.BLESSED: _detect_blessing(before.trial, after.trial),
         NotifiedEvent.TRIAL_FAILED: _detect_trial_failed(before.trial, after.trial),
         NotifiedEvent.KNOWN_GOOD_DAMAGED: _detect_known_good_damaged(before, after),
         NotifiedEvent.STRANDED: _detect_stranded(before.trial, after.trial),
         NotifiedEvent.RECOVERED: _detect_recovered(before.trial, after.trial),
-        NotifiedEvent.NETWORK_WORSE: _detect_network_worse(before.trial, after.trial),
+        NotifiedEvent.NETWORK_WORSE: _detect_worse_verdict_at_rest(before.trial, after.trial),
     }
     if not any(told.values()):
         told = {NotifiedEvent.RESOLVED: _detect_problem_resolved(before, after)}
@@ -75,7 +75,7 @@ def _detect_trial_started(before: Trial, after: Trial) -> _Told:
     return f"the trial of {_candidate_kernel_release(after)} has begun", ()
 
 
-def _detect_trial_unsure(before: Trial, after: Trial) -> _Told:
+def _detect_unsure_trial_verdict(before: Trial, after: Trial) -> _Told:
     """Return the event of the first unsure verdict on a trial: the node stays cordoned."""
     verdict = after.judged
     if after.phase is not Phase.TRIAL or verdict is None or verdict.outcome is not Outcome.UNSURE:
@@ -146,7 +146,7 @@ def _detect_recovered(before: Trial, after: Trial) -> _Told:
         f"the node has recovered on {_known_good_kernel_release(after)}, after "
         f"{_candidate_kernel_release(after)} failed"
     )
-    if last_failure_is_shared(after):
+    if is_last_failure_a_shared_fault(after):
         words = (
             f"the node is back in service on {_known_good_kernel_release(after)}, and "
             f"{_candidate_kernel_release(after)} is "
@@ -155,7 +155,7 @@ def _detect_recovered(before: Trial, after: Trial) -> _Told:
     return f"{words}: {last_failure_reason(after)}", _last_failure_reasons(after)
 
 
-def _detect_network_worse(before: Trial, after: Trial) -> _Told:
+def _detect_worse_verdict_at_rest(before: Trial, after: Trial) -> _Told:
     verdict = after.judged
     if after.phase not in AT_REST or verdict is None or verdict.outcome is not Outcome.WORSE:
         return None

@@ -28,7 +28,7 @@ class InitramfsBuilder:
         self._members: dict[str, bytes] = {}
         self._libraries: dict[str, str] | None = None
 
-    def pack(self) -> bytes:
+    def pack_archive(self) -> bytes:
         """Return the archive."""
         return b"".join([*self._members.values(), END])
 
@@ -39,7 +39,7 @@ class InitramfsBuilder:
             f"{self._resolve_and_add_symlinks(folder)}/{name}", _FILE | permissions, content
         )
 
-    def copy(self, path: str, target: str) -> None:
+    def add_host_file_at(self, path: str, target: str) -> None:
         """Add a file of this host at another path."""
         with suppress(OSError):
             self.add_file(target, self._host.path(path).read_bytes())
@@ -77,7 +77,7 @@ class InitramfsBuilder:
 
     def add_host_library(self, name: str) -> None:
         """Add a library, found as the dynamic loader finds it."""
-        if path := self._library_paths().get(name):
+        if path := self._library_paths_by_name().get(name):
             self.add_host_file(path)
 
     def _add_archive_member(
@@ -122,7 +122,7 @@ class InitramfsBuilder:
         ):
             self.add_host_library(name)
 
-    def _library_paths(self) -> dict[str, str]:
+    def _library_paths_by_name(self) -> dict[str, str]:
         """Map each library that the dynamic loader knows to its path."""
         if self._libraries is None:
             self.add_host_file(_LINKER_CACHE)

@@ -57,4 +57,4 @@ def write_initramfs(host: Host, path: str, contents: GuestContents) -> None:
     target = host.path(path)
     with reraise_oserror_as(StoreError, f"{path} cannot be written"):
         target.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-        target.write_bytes(files.pack())
+        target.write_bytes(files.pack_archive())

@@ -28,7 +28,7 @@ def write_root_disk(host: Host, folder: str, disk: RootDisk) -> str:
             (place / name).mkdir(parents=True, exist_ok=True)
         (place / "usr/lib/os-release").write_text("ID=rehearsal\n", encoding="ascii")
         program = place / ARRIVED.lstrip("/")
-        program.write_bytes(build_exit_only_elf(ARRIVED_CODE, host.architecture))
+        program.write_bytes(build_elf_that_only_exits(ARRIVED_CODE, host.architecture))
         program.chmod(0o755)
         host.path(image).unlink(missing_ok=True)
     names = ("-U", disk.uuid, "-L", disk.label)
@@ -37,7 +37,7 @@ def write_root_disk(host: Host, folder: str, disk: RootDisk) -> str:
     return image
 
 
-def build_exit_only_elf(code: int, architecture: Architecture) -> bytes:
+def build_elf_that_only_exits(code: int, architecture: Architecture) -> bytes:
     """Return a program that only exits with `code`, and needs no library: elf(5)."""
     work = architecture.exit(code)
     header, segment = struct.Struct("<16sHHIQQQIHHHHHH"), struct.Struct("<IIQQQQQQ")

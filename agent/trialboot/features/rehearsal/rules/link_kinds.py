@@ -65,21 +65,21 @@ _NEGATED: Final = frozenset({"learning"})
 
 def parse_link_kinds(text: str) -> frozenset[str]:
     """Return the kinds of links in the output of `ip -json -details link`."""
-    return frozenset(kind for kind, _ in _parse_links(text))
+    return frozenset(kind for kind, _ in _parse_link_kinds_and_options(text))
 
 
 def build_link_test_steps(text: str) -> tuple[Step, ...]:
     """Return a step for each kind of link in the output of `ip -json -details link`."""
     steps = (
         _build_link_test_step(kind, _KINDS[kind], data)
-        for kind, data in _parse_links(text)
+        for kind, data in _parse_link_kinds_and_options(text)
         if kind in _KINDS
     )
     found = {step.name: step for step in steps}
     return tuple(found[name] for name in sorted(found))
 
 
-def _parse_links(text: str) -> Iterator[tuple[str, Mapping[str, Any]]]:
+def _parse_link_kinds_and_options(text: str) -> Iterator[tuple[str, Mapping[str, Any]]]:
     """Yield the kind of each link that has one, and its options."""
     for link in _parse_json_objects(text):
         details = link.get("linkinfo")
@@ -147,7 +147,7 @@ _SELECTORS: Final[Mapping[str, str]] = {
 """Each selector of a rule, with an example. Address selectors need no kernel feature."""
 
 
-def build_policy_rule_steps(text: str, family: int) -> tuple[Step, ...]:
+def build_routing_rule_test_steps(text: str, family: int) -> tuple[Step, ...]:
     """Return a step for the policy rules of a family in the output of `ip -json rule`."""
     kinds = sorted({
         tuple(name for name in _SELECTORS if name in rule) for rule in _parse_json_objects(text)

@@ -9,7 +9,7 @@ from trialboot.core.nextboot.used_modules import module_name_from_path
 from trialboot.features.rehearsal.rules.guest import Step
 from trialboot.features.rehearsal.rules.link_kinds import (
     build_link_test_steps,
-    build_policy_rule_steps,
+    build_routing_rule_test_steps,
     parse_link_kinds,
 )
 from trialboot.features.rehearsal.rules.pod_path import (
@@ -17,8 +17,8 @@ from trialboot.features.rehearsal.rules.pod_path import (
     choose_pod_traffic_path,
 )
 from trialboot.features.rehearsal.rules.rule_kinds import (
-    build_ipset_restore_input_by_type,
-    build_ipvsadm_input_by_scheduler,
+    build_ipset_restore_scripts,
+    build_ipvsadm_restore_scripts,
     parse_ipset_names,
     shorten_iptables_tables,
     shorten_nft_tables,
@@ -46,9 +46,9 @@ def build_network_test_steps(saved: Saved) -> tuple[Step, ...]:
         *(
             step
             for name, family in RULES.items()
-            for step in build_policy_rule_steps(texts.get(name, ""), family)
+            for step in build_routing_rule_test_steps(texts.get(name, ""), family)
         ),
-        *_build_rule_set_steps(texts),
+        *_build_firewall_test_steps(texts),
         *([build_pod_traffic_step(way)] if way else []),
     )
 
@@ -57,10 +57,10 @@ def _filter_successful_tool_outputs(saved: Saved) -> dict[str, str]:
     return {subject: text for subject, text in saved.items() if isinstance(text, str)}
 
 
-def _build_rule_set_steps(texts: Mapping[str, str]) -> Iterator[Step]:
+def _build_firewall_test_steps(texts: Mapping[str, str]) -> Iterator[Step]:
     """Return the steps for rule sets. They share a namespace, because rules refer to sets."""
     sets = texts.get(IPSET, "")
-    for kind, text in build_ipset_restore_input_by_type(sets).items():
+    for kind, text in build_ipset_restore_scripts(sets).items():
         yield Step(name=f"ipset of type {kind}", command=("ipset", "restore"), text=text)
     for tool in IPTABLES:
         for table, text in shorten_iptables_tables(
@@ -70,7 +70,7 @@ def _build_rule_set_steps(texts: Mapping[str, str]) -> Iterator[Step]:
             yield Step(name=name, command=(f"{tool}-restore",), text=text)
     for table, text in shorten_nft_tables(texts.get(NFT, "")).items():
         yield Step(name=f"nftables table {table}", command=("nft", "-f", "-"), text=text)
-    for scheduler, text in build_ipvsadm_input_by_scheduler(texts.get(IPVS, "")).items():
+    for scheduler, text in build_ipvsadm_restore_scripts(texts.get(IPVS, "")).items():
         yield Step(name=f"IPVS by {scheduler}", command=_IPVS_RESTORE, text=text)
 
 

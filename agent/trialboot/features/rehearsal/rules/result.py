@@ -117,7 +117,7 @@ def add_guest_results_to_rehearsal(
         doubts = [report.why for report in (again, control) if isinstance(report, Unknown)]
         return replace(found, unknown=f"it refuses something, and {'; '.join(doubts)}")
     refused = tuple(_find_newly_refused_programs(manifest, first, again, control))
-    lost = tuple(_find_newly_failing_features(first, again, control))
+    lost = tuple(_find_new_module_and_step_failures(first, again, control))
     unmade = map_failed_steps_to_errors([*first.modules, *first.steps]).keys() - {
         each.name for each in lost
     }
@@ -165,7 +165,9 @@ def _find_newly_refused_programs(
             )
 
 
-def _find_newly_failing_features(first: Report, again: Report, control: Report) -> Iterator[Lost]:
+def _find_new_module_and_step_failures(
+    first: Report, again: Report, control: Report
+) -> Iterator[Lost]:
     """Yield the modules and steps that fail in both guests but not under the running kernel."""
     parts = (
         (first.modules, again.modules, control.modules),
@@ -284,7 +286,7 @@ def why_rehearsal_must_wait(meminfo: str, pressure: Mapping[str, str], room: int
     return ""
 
 
-def merge_with_previous_result(known: Rehearsal | None, found: Rehearsal) -> Rehearsal:
+def keep_earlier_refusal_if_undecided(known: Rehearsal | None, found: Rehearsal) -> Rehearsal:
     """Return the result to store: a refusal is kept until a later rehearsal gives an answer."""
     if known is None or known.fingerprint != found.fingerprint or not found.unknown:
         return found
@@ -293,7 +295,7 @@ def merge_with_previous_result(known: Rehearsal | None, found: Rehearsal) -> Reh
     return replace(known, programs=found.programs, at=found.at, unknown=found.unknown)
 
 
-def has_accepted_all_programs(rehearsal: Rehearsal) -> bool:
+def were_programs_and_initrd_accepted(rehearsal: Rehearsal) -> bool:
     """Return whether a kernel accepted all programs of the CNI, and can use its initrd."""
     doubts = rehearsal.refused or rehearsal.initrd or rehearsal.unknown or rehearsal.untried
     return bool(rehearsal.programs and rehearsal.taken and not doubts)

@@ -220,7 +220,7 @@ def _drop_unreferenced_sets(blocks: list[str], chains: str) -> list[str]:
 # --- ipset and IPVS ------------------------------------------------------------------------------
 
 
-def build_ipset_restore_input_by_type(text: str) -> dict[str, str]:
+def build_ipset_restore_scripts(text: str) -> dict[str, str]:
     """Return input that recreates the sets of `ipset save`, by type, with one member each."""
     members: dict[str, str] = {}
     created: dict[str, dict[str, str]] = {}
@@ -244,7 +244,7 @@ def parse_ipset_names(text: str) -> frozenset[str]:
     return frozenset(line.split()[1] for line in text.splitlines() if line.startswith("create "))
 
 
-def build_ipvsadm_input_by_scheduler(text: str) -> dict[str, str]:
+def build_ipvsadm_restore_scripts(text: str) -> dict[str, str]:
     """Return input for `ipvsadm`, by scheduler: one service of each kind, with one server."""
     found: dict[str, dict[str, list[str]]] = {}
     lines: list[str] = []

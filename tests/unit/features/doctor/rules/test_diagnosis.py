@@ -36,7 +36,7 @@ from trialboot.core.safety import SafetyFacts, assess_protection, grubenv_write_
 from trialboot.core.words import Level
 from trialboot.features.doctor.rules.diagnosis import ROWS, arming_obstacles, diagnose
 from trialboot.features.doctor.rules.facts import BoardStatus, DiskSpace, DoctorFacts, Severity
-from trialboot.features.doctor.rules.recovery import SUBJECTS, assess_recoveries
+from trialboot.features.doctor.rules.recovery import SUBJECTS, assess_recovery_per_failure
 
 UNREAD: Final = {"unread_running": "no kernel", "unread_wanted": "no kernel"}
 
@@ -81,7 +81,7 @@ def test_healthy_host_is_fine_in_every_row() -> None:
     }
 
 
-def test_unsupported_boot_loader_omits_advice_on_trials() -> None:
+def test_advice_on_trials_is_omitted_if_boot_loader_is_unsupported() -> None:
     found = diagnose(replace(WELL, uncontrolled="it is lilo", rehearses=False, kept=None))
     assert [row.found for row in found.rows if row.severity is not Severity.FINE] == ["it is lilo"]
     assert {row.subject for row in found.rows} == {
@@ -410,7 +410,7 @@ def test_protection_level_is_set_by_weakest_safeguard(
         (WHY, "partition", "the file system of /boot/grub is not known"),
     ],
 )
-def test_storage_where_grub_cannot_write_grubenv_is_reported(
+def test_storage_unwritable_by_grub_is_reported_as_grubenv_obstacle(
     file_system: str | Unknown, device: str | Unknown, words: str
 ) -> None:
     found = grubenv_write_obstacles(file_system, device)
@@ -431,11 +431,11 @@ def test_storage_where_grub_cannot_write_grubenv_is_reported(
         (dogs(runtime=WHY), "hang", "unknown", "RuntimeWatchdogSec of systemd is not known"),
     ],
 )
-def test_missing_safeguard_marks_affected_failure_and_suggests_fix(
+def test_missing_safeguard_is_reported_with_affected_failure_type_and_fix(
     other: dict[str, Any], failure: str, answer: str, next_step: str
 ) -> None:
     rows = diagnose(replace(WELL, **other)).rows
-    (found,) = (each for each in assess_recoveries(rows) if each.recovers != "yes")
+    (found,) = (each for each in assess_recovery_per_failure(rows) if each.recovers != "yes")
     assert (found.failure, found.recovers) == (failure, answer)
     assert found.next_step.startswith(next_step)
 
@@ -444,7 +444,7 @@ def test_recovery_summary_refers_only_to_existing_rows() -> None:
     assert set(ROWS) >= SUBJECTS
 
 
-def test_arming_is_refused_without_one_shot_or_known_protection() -> None:
+def test_arming_is_refused_if_one_shot_is_unavailable_or_protection_is_unknown() -> None:
     assert arming_obstacles(diagnose(replace(WELL, protection=NO_BLOCK))) == (
         "one-shot: GRUB cannot write its environment block through md",
     )

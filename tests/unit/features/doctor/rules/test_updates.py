@@ -31,7 +31,7 @@ def judged(found: AptKernels | DnfKernels) -> DoctorRow | None:
         ("6.8.0-1015-aws", "6.8.0-1015.16~22.04.1", "apt-get install linux-image-aws"),
     ],
 )
-def test_missing_kernel_metapackage_warns_with_install_command(
+def test_missing_kernel_metapackage_causes_warning_with_install_command(
     release: str, version: str, remedy: str
 ) -> None:
     row = judged(kernels(release, release, f"{release}-dbg", version=version))
@@ -39,7 +39,7 @@ def test_missing_kernel_metapackage_warns_with_install_command(
     assert (row.is_warning, row.remedy) == (True, remedy)
 
 
-def test_held_metapackage_warns_unless_another_is_not_held() -> None:
+def test_held_kernel_metapackage_causes_warning_unless_an_unheld_one_exists() -> None:
     held = ("linux-image-amd64",)
     row = judged(kernels(DEBIAN, DEBIAN, "amd64", held=held))
     assert row

@@ -8,7 +8,7 @@ from trialboot.features.fleet.kubectl import commands
 from trialboot.features.fleet.rules.summary import RETRY
 
 
-def test_pause_closes_gate_and_resume_sets_gate_to_asks() -> None:
+def test_pause_closes_gate_and_resume_restores_default_gate() -> None:
     laptop, before = Laptop("soak"), SAMPLES["soak"].board
     assert (laptop.type("pause"), laptop.board) == (0, {**before, "gate": "closed"})
     assert (laptop.type("resume"), laptop.board) == (0, {**before, "gate": "asks"})

@@ -21,7 +21,7 @@ from trialboot.core.words import Said
 from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.own_entry import (
     ThisNode,
-    build_entry_with_claim,
+    build_entry_for_permitted_trial,
     build_own_entry,
     merge_reports_into_entry,
 )
@@ -255,7 +255,9 @@ def _claim(
 ) -> tuple[Words, ...]:
     new = rollout.claim(number, node._replace(claimed=NOW, claims=node.has))
     assert new is not None
-    return _words(build_entry_with_claim(rollout.board(words), rollout.this(number, node), new))
+    return _words(
+        build_entry_for_permitted_trial(rollout.board(words), rollout.this(number, node), new)
+    )
 
 
 def _words(entry: Entry | None) -> tuple[Words, ...]:
@@ -267,7 +269,7 @@ def _words(entry: Entry | None) -> tuple[Words, ...]:
             each.boot_set,
             each.unless,
         )
-        for each in (entry.all if entry else ())
+        for each in (entry.all_reports if entry else ())
     )
 
 

@@ -37,7 +37,7 @@ def turn(why: str) -> Permission:
     return Permission(answer=Answer.GO, why=why, claims=True)
 
 
-def test_entries_for_a_change_include_earlier_results() -> None:
+def test_reports_for_a_change_include_earlier_results_of_a_node() -> None:
     before = says("a", Said.WORSE, 0, KERNEL)
     now = replace(says("a", Said.TRYING, 5, FIRMWARE), earlier=(before,))
     assert reports_for_change_parts(board(now, says("b", Said.SOUND, 1, FIRMWARE)), (KERNEL,)) == (
@@ -74,7 +74,7 @@ def test_node_waits_while_first_node_is_on_trial() -> None:
     assert answer(says("a", Said.TRYING)) == wait("a tries it first")
 
 
-def test_success_counts_only_after_soak_time() -> None:
+def test_success_permits_next_node_only_after_soak_time() -> None:
     assert answer(says("a", Said.SOUND, 571)) == wait(
         "a has just proven it, and its soak time has not passed"
     )
@@ -94,7 +94,7 @@ def test_each_cohort_starts_with_a_single_node() -> None:
     assert answer(*elsewhere, says("a", Said.TRYING, like="mlx5")).claims
 
 
-def test_success_counts_only_if_it_covers_all_parts_of_candidate() -> None:
+def test_success_is_counted_only_if_it_covers_all_parts_of_candidate() -> None:
     firmware = [says(f"{n}", Said.SOUND, 0, FIRMWARE) for n in range(ENOUGH)]
     kernel = says("other", Said.TRYING, like="mlx5")
     assert answer(*firmware, candidate=BOTH) == turn("this node tries it first")
@@ -104,7 +104,7 @@ def test_success_counts_only_if_it_covers_all_parts_of_candidate() -> None:
     )
 
 
-def test_cohort_starts_trial_even_if_candidate_has_extra_part() -> None:
+def test_first_node_of_cohort_gets_turn_even_if_its_change_has_extra_part() -> None:
     busy = [says(f"busy-{n}", Said.TRYING, like="mlx5") for n in range(3)]
     assert answer(*proofs(4, like="mlx5"), *busy, candidate=BOTH).claims
 
@@ -114,7 +114,7 @@ def test_entries_for_unrelated_changes_are_ignored() -> None:
     assert answer(*other) == turn("this node tries it first")
 
 
-def test_node_is_not_blocked_by_its_own_trying_or_sound_entry() -> None:
+def test_node_is_not_blocked_by_its_own_trial_or_success_entry() -> None:
     assert answer(says("me", Said.TRYING)).claims
     assert answer(says("me", Said.SOUND, 599)).claims
     assert answer(*proofs(ENOUGH - 1), says("me", Said.SOUND)).claims
@@ -166,7 +166,7 @@ def test_entry_with_unknown_candidate_matches_every_change() -> None:
     assert answer(replace(unread, said=Said.WORSE), *proofs(2)).answer is Answer.FAILED
 
 
-def test_note_without_cohort_counts_as_failure_but_not_as_success() -> None:
+def test_board_note_without_cohort_can_report_failure_but_not_success() -> None:
     assert answer(*proofs(3), says("note.x", Said.WORSE, like="")) == failed("it failed on note.x")
     good = [says(f"note.{n}", Said.SOUND, like="") for n in range(ENOUGH)]
     assert answer(*good).claims
@@ -201,7 +201,7 @@ def test_delayed_node_goes_first_after_delay_if_no_other_node_has_change() -> No
 
 
 @pytest.mark.parametrize(("hours", "waits"), [(47, True), (48, False)])
-def test_reboot_request_blocks_only_other_reboot_requests_for_48_hours(
+def test_reboot_request_blocks_other_reboot_requests_for_48_hours_but_not_trials(
     hours: int, *, waits: bool
 ) -> None:
     called = board(replace(says("a", Said.NEXT), at="2026-01-01T00:00:00Z"))
@@ -217,7 +217,7 @@ def test_reboot_request_blocks_only_other_reboot_requests_for_48_hours(
 
 
 @pytest.mark.parametrize("answer", [Answer.WAIT, Answer.FAILED, Answer.AWAY])
-def test_operator_override_turns_denial_into_claimed_turn(answer: Answer) -> None:
+def test_operator_override_converts_denial_into_permission(answer: Answer) -> None:
     told = "by the operator's decision, although worker-1 tries it first"
     assert grant_by_operator_override(
         Permission(answer=answer, why="worker-1 tries it first")
@@ -230,5 +230,5 @@ def test_operator_override_leaves_granted_permission_unchanged(answer: Answer) -
     assert grant_by_operator_override(permission) is permission
 
 
-def test_success_without_timestamp_never_completes_soak() -> None:
+def test_success_without_timestamp_never_permits_next_node() -> None:
     assert answer(replace(says("a", Said.SOUND), at="")).answer is Answer.WAIT

@@ -37,7 +37,7 @@ def test_control_plane_waits_for_worker_with_same_change() -> None:
         pytest.param((OFFER, says("w2", Said.SOUND)), id="proven"),
     ],
 )
-def test_control_plane_proceeds_without_a_pending_offer_from_similar_worker(
+def test_control_plane_gets_permission_if_no_similar_worker_offers_to_go_first(
     entries: tuple[Entry, ...],
 ) -> None:
     assert decide_entry_and_permission(board(*entries), MASTER, now=at(60)).permission.is_granted

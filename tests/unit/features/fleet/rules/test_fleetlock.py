@@ -107,7 +107,7 @@ def test_denial_includes_sanitized_server_message(raw, words):
 @pytest.mark.parametrize(
     "raw", [b"", b"<html>", b"\xff", b"[1]", b"{}", b'{"value": 1}', b"[" * 100_000]
 )
-def test_error_without_fleetlock_body_counts_as_server_unavailable(raw):
+def test_http_error_without_fleetlock_body_is_treated_as_server_unavailable(raw):
     away = Permission(answer=Answer.AWAY, why="no FleetLock server: it answers 502")
     assert parse_permission(502, raw) == away
     assert why_slot_not_released(502, raw) == "it answers 502"

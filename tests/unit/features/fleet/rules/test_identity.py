@@ -86,7 +86,7 @@ def test_kernel_without_banner_is_identified_by_hash() -> None:
 # --- firmware -----------------------------------------------------------------------------------
 
 
-def test_firmware_change_counts_only_if_loaded_module_uses_it() -> None:
+def test_firmware_change_is_listed_only_if_loaded_module_uses_the_file() -> None:
     after = with_firmware(("mellanox/a.bin.zst", "3" * 64), ("other.bin", "4" * 64))
     assert parts(after) == ("firmware mellanox/a.bin.zst 333333333333",)
     gone = with_firmware(("other.bin", "2" * 64))
@@ -122,7 +122,7 @@ def test_out_of_tree_module_is_identified_by_its_version() -> None:
     )
 
 
-def test_added_modules_count_only_if_kernel_is_unchanged() -> None:
+def test_added_modules_are_listed_as_change_only_if_kernel_is_unchanged() -> None:
     more = replace(INITRD, modules=replace(TREE, names=("ice", *TREE.names)))
     (part,) = parts(more)
     assert part.startswith("modules 6.1-old ")
@@ -133,7 +133,7 @@ def test_added_modules_count_only_if_kernel_is_unchanged() -> None:
 # --- command line and initrd --------------------------------------------------------------------
 
 
-def test_only_added_or_removed_kernel_arguments_count() -> None:
+def test_only_added_or_removed_kernel_arguments_are_listed_as_changes() -> None:
     before = with_words("root=UUID=1 ro quiet", BEFORE)
     after = with_words("ro root=UUID=1 mitigations=off", BEFORE)
     assert parts(after, before) == ("argument mitigations=off", "no argument quiet")

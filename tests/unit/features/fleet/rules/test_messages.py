@@ -144,7 +144,7 @@ def test_timestamps_are_converted_to_utc_or_dropped_if_invalid(at: str, read: st
         '{"is": "worse", "earlier": [{"is": "paused"}]}',
     ],
 )
-def test_malformed_entry_counts_as_trying_any_change(text: str) -> None:
+def test_malformed_entry_is_treated_as_running_trial_of_any_change(text: str) -> None:
     read = board(node__a=text, node__b=serialize_entry(FAILED))
     assert read.entries[0] == Entry(node="a", said=Said.TRYING, at="", candidate=ANY)
     assert read.entries[1].said is Said.WORSE

@@ -78,7 +78,7 @@ def test_waiting_node_shows_end_time_only_for_time_based_waits(name: str, until:
     assert read(SAMPLES[name])[0][1].until == until
 
 
-def test_delayed_node_shows_end_time_of_its_delay() -> None:
+def test_delayed_node_is_shown_with_end_time_of_its_delay() -> None:
     late = node("w2", replace(ARMED, late=7200, since=at(30)))
     assert standing(late, report("w1", Said.SOUND, 10)).until == at(130)
     assert standing(late).until == at(150)
@@ -100,12 +100,12 @@ def test_node_not_ready_15_minutes_into_trial_is_shown_as_silent(
     assert standing(gone, report("w1", Said.TRYING, minute)).stage == stage
 
 
-def test_reserved_turn_counts_as_trying() -> None:
+def test_node_with_reserved_turn_is_shown_as_trying() -> None:
     found = standing(node("w1", ARMED), report("w1", Said.TRYING, 59))
     assert (found.stage, found.why) == ("trying", "it has its turn")
 
 
-def test_node_failure_is_shown_even_if_board_still_says_trying() -> None:
+def test_node_is_shown_as_failed_even_if_board_entry_is_still_trying() -> None:
     assert standing(node("w1", RECOVERED), report("w1", Said.TRYING, 55)).stage == "failed"
 
 
@@ -115,13 +115,13 @@ def test_earlier_failure_is_not_attributed_to_running_trial() -> None:
     assert standing(node("w1", ON_TRIAL, "TrialUnsure", "no pods")).why == "no pods"
 
 
-def test_stage_of_exempt_unidentified_or_unarmed_change_ignores_board() -> None:
+def test_board_does_not_affect_stage_of_exempt_unidentified_or_unarmed_change() -> None:
     assert standing(node("w2", replace(ARMED, alone=True)), FAILURE).stage == "cleared"
     assert standing(node("w2", replace(ARMED, parts=()))).stage == "waiting"
     assert standing(node("w2", replace(ARMED, phase=Phase.STEADY))).stage == "held"
 
 
-def test_stage_of_node_on_older_release_comes_from_its_newest_report() -> None:
+def test_stage_of_node_with_older_trialboot_is_taken_from_its_newest_report() -> None:
     older = node("w1")
     assert standing(older).stage == "steady"
     assert standing(older, report("w1", Said.NEXT, 5)).stage == "cleared"

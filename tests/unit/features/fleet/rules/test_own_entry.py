@@ -32,7 +32,7 @@ from trialboot.features.fleet.rules.messages import MAX_BYTES, parse_board, seri
 from trialboot.features.fleet.rules.own_entry import (
     CROWDED,
     ThisNode,
-    build_entry_with_claim,
+    build_entry_for_permitted_trial,
     build_own_entry,
     build_rehearsal_refusal_report,
     merge_reports_into_entry,
@@ -59,7 +59,7 @@ def say(
 # --- trying -------------------------------------------------------------------------------------
 
 
-def test_trying_entry_expires_ten_minutes_after_unused_permission() -> None:
+def test_trying_entry_expires_if_permission_is_unused_for_ten_minutes() -> None:
     assert say(trials.WAITING, minute=10) == TRYING
     assert say(trials.WAITING, TRYING, minute=19) == TRYING
     assert say(trials.WAITING, TRYING, minute=20) is None
@@ -95,7 +95,7 @@ def test_trying_entry_is_removed_when_another_candidate_is_armed() -> None:
 # --- sound --------------------------------------------------------------------------------------
 
 
-def test_blessed_candidate_is_reported_as_soaking_and_stays_sound() -> None:
+def test_blessed_candidate_is_reported_as_soaking_and_sound_entry_is_kept() -> None:
     assert say(BLESSED, TRYING) == soaking(21)
     assert say(BLESSED, SOUND, minute=700) == SOUND
     assert say(replace(BLESSED, judged=None), SOUND, minute=700) == SOUND
@@ -183,7 +183,7 @@ def test_failure_entry_is_kept_if_new_candidate_has_same_parts() -> None:
     assert say(REARMED, BAD, wanted=NEW) == BAD
 
 
-def test_failure_does_not_block_nodes_with_same_possible_fix() -> None:
+def test_failure_does_not_block_candidate_containing_same_possible_fix() -> None:
     told = say(REARMED, BAD, wanted=BOTH.candidate)
     assert told == replace(BAD, unless=(FIRMWARE,))
     assert decide_permission(board(told), "other", BOTH.candidate, now=at(30)).claims
@@ -195,7 +195,7 @@ def test_failure_does_not_block_nodes_with_same_possible_fix() -> None:
 # --- next ---------------------------------------------------------------------------------------
 
 
-def test_reboot_request_entry_is_kept_two_days_while_candidate_waits() -> None:
+def test_reboot_request_entry_is_kept_for_two_days_while_candidate_waits() -> None:
     called = says("me", Said.NEXT, 21)
     assert say(trials.WAITING, called, claim=None) == called
     assert say(trials.WAITING, called, claim=None, minute=10) == called
@@ -239,7 +239,7 @@ def test_failed_rehearsal_is_reported_as_refused_with_reason() -> None:
         (REFUSED, replace(REFUSING, wanted=trials.OTHER)),
     ],
 )
-def test_refused_entry_requires_failed_rehearsal_of_wanted_boot_set(
+def test_refusal_is_reported_only_for_failed_rehearsal_of_wanted_boot_set(
     trial: Trial, outlook: Outlook | None
 ) -> None:
     assert build_rehearsal_refusal_report(trial, outlook) is None
@@ -263,7 +263,7 @@ def me(trial: Trial, claim: Claim | None) -> ThisNode:
 def goes(trial: Trial, *said: Entry, size: int = 0) -> Entry:
     """Give what a node says that has permission for the second candidate."""
     this = replace(me(trial, CLAIM), wanted=SECOND.candidate)
-    entry = build_entry_with_claim(replace(board(*said), size=size), this, SECOND)
+    entry = build_entry_for_permitted_trial(replace(board(*said), size=size), this, SECOND)
     assert entry is not None
     return entry
 
@@ -271,13 +271,13 @@ def goes(trial: Trial, *said: Entry, size: int = 0) -> Entry:
 def later(trial: Trial, said: Entry, minute: int = 90) -> tuple[Entry, ...]:
     """Give what the node says at its next look."""
     entry = build_own_entry(board(said), me(trial, SECOND), now=at(minute))
-    return entry.all if entry else ()
+    return entry.all_reports if entry else ()
 
 
 @pytest.mark.parametrize("told", [BAD, TRYING], ids=["was told", "was not told yet"])
-def test_earlier_failure_is_kept_beside_next_trying_entry(told: Entry) -> None:
+def test_earlier_failure_stays_in_entry_during_next_trial(told: Entry) -> None:
     entry = goes(FAILED, told)
-    assert entry.all == (TRYING_NEWER, BAD)
+    assert entry.all_reports == (TRYING_NEWER, BAD)
     seen = board(entry)
     assert decide_permission(seen, "other", NEW, now=at(61)).answer is Answer.FAILED
     assert decide_permission(seen, "other", NEWER, now=at(61)).why == "me tries it first"
@@ -300,7 +300,7 @@ def test_soak_failure_is_kept_until_failed_boot_set_is_sound_again() -> None:
     broke = replace(mine(Said.WORSE, 30), why="because worse")
     trial = replace(BROKEN, phase=trials.WAITING.phase, candidate=trials.OTHER)
     entry = goes(trial, broke)
-    assert entry.all == (TRYING_NEWER, broke)
+    assert entry.all_reports == (TRYING_NEWER, broke)
     back = replace(FAILED, condemned=(trials.condemned(trials.OTHER),), running=trials.NEW)
     assert broke in later(replace(back, judged=None), entry)
     assert broke not in later(replace(back, judged=trials.SOUND), entry)
@@ -317,20 +317,22 @@ def test_operator_rollback_turns_earlier_success_into_failure() -> None:
 def test_new_result_replaces_earlier_entry_for_same_change() -> None:
     """The operator had it tried again with another initrd."""
     again = replace(SECOND, candidate=NEW)
-    entry = build_entry_with_claim(board(BAD), replace(me(FAILED, CLAIM), wanted=NEW), again)
+    entry = build_entry_for_permitted_trial(
+        board(BAD), replace(me(FAILED, CLAIM), wanted=NEW), again
+    )
     assert entry is not None
-    assert [each.said for each in entry.all] == [Said.TRYING, Said.WORSE]
+    assert [each.said for each in entry.all_reports] == [Said.TRYING, Said.WORSE]
     good = replace(BLESSED, known_good=trials.OTHER.boot_set, running=trials.OTHER)
     said = build_own_entry(board(entry), me(good, again), now=at(90))
     assert said is not None
-    assert [each.said for each in said.all] == [Said.SOUND]
+    assert [each.said for each in said.all_reports] == [Said.SOUND]
 
 
-def test_refused_entry_does_not_replace_failure_entry() -> None:
+def test_rehearsal_refusal_does_not_replace_failure_entry() -> None:
     refused = replace(says("", Said.REFUSED, 80), why="its kernel refused a program")
     said = build_own_entry(board(BAD), replace(me(FAILED, SECOND), refused=refused), now=at(90))
     assert said is not None
-    assert [each.said for each in said.all] == [Said.WORSE, Said.REFUSED]
+    assert [each.said for each in said.all_reports] == [Said.WORSE, Said.REFUSED]
 
 
 def test_second_failure_is_reported_with_its_own_reason() -> None:
@@ -343,13 +345,13 @@ def test_second_failure_is_reported_with_its_own_reason() -> None:
 # --- proofs -------------------------------------------------------------------------------------
 
 
-def test_soaked_success_is_kept_beside_next_trial_unless_board_is_crowded() -> None:
+def test_confirmed_success_stays_in_entry_during_next_trial_unless_board_is_large() -> None:
     trial = replace(BLESSED, phase=trials.WAITING.phase, candidate=trials.OTHER)
-    assert goes(trial, SOUND).all == (TRYING_NEWER, SOUND)
+    assert goes(trial, SOUND).all_reports == (TRYING_NEWER, SOUND)
     fresh = mine(Said.SOUND, 31)
-    assert goes(trial, fresh).all == (TRYING_NEWER,)
-    assert goes(trial, SOUND, size=CROWDED + 1).all == (TRYING_NEWER,)
-    assert goes(FAILED, BAD, size=CROWDED + 1).all == (TRYING_NEWER, BAD)
+    assert goes(trial, fresh).all_reports == (TRYING_NEWER,)
+    assert goes(trial, SOUND, size=CROWDED + 1).all_reports == (TRYING_NEWER,)
+    assert goes(FAILED, BAD, size=CROWDED + 1).all_reports == (TRYING_NEWER, BAD)
 
 
 def test_node_with_several_matching_reports_is_counted_once() -> None:
@@ -370,7 +372,7 @@ def test_oversized_entry_keeps_newest_failures_first() -> None:
     entry = merge_reports_into_entry(TRYING, *proofs, *failures)
     assert entry is not None
     assert len(serialize_entry(entry).encode()) <= MAX_BYTES
-    kept = [each for each in entry.all if each.said is Said.WORSE]
+    kept = [each for each in entry.all_reports if each.said is Said.WORSE]
     assert kept == failures[::-1][: len(kept)]
     assert 10 < len(kept) < 20
     assert entry.said is Said.TRYING

@@ -55,7 +55,7 @@ def late(minutes: int) -> str:
 # --- the answer ---------------------------------------------------------------------------------
 
 
-def test_poll_gives_waiting_node_permission_according_to_board() -> None:
+def test_poll_grants_or_denies_permission_based_on_board_entries() -> None:
     assert look(WAITING).permission.is_granted
     taken = look(WAITING, says("worker-1", Said.TRYING))
     assert (taken.permission.answer, taken.permission.why) == (
@@ -74,7 +74,7 @@ def test_own_failure_no_longer_blocks_after_retry() -> None:
     assert (found.entry, found.permission.is_granted) == (None, True)
 
 
-def test_unknown_change_waits_and_writes_no_entry() -> None:
+def test_unidentified_change_gets_no_permission_and_no_board_entry() -> None:
     finding = look(replace(CALLING, wanted=Unknown("not read")))
     assert finding == PollDecision(
         entry=None, permission=Permission(answer=Answer.WAIT, why="not read")
@@ -104,7 +104,7 @@ def test_node_needing_reboot_announces_turn_and_requests_reboot() -> None:
     assert (again.entry, again.calls) == (NEXT, True)
 
 
-def test_other_nodes_reboot_request_blocks_own_request_not_permission() -> None:
+def test_reboot_request_of_other_node_blocks_own_request_but_not_permission() -> None:
     finding = look(CALLING, says("worker-1", Said.NEXT, 50))
     assert finding.permission.is_granted
     assert (finding.entry, finding.calls) == (None, False)
@@ -115,7 +115,7 @@ def test_node_without_permission_does_not_request_reboot() -> None:
     assert (finding.entry, finding.calls) == (NEXT, False)
 
 
-def test_widely_proven_change_requests_reboot_without_an_entry() -> None:
+def test_widely_proven_change_requests_reboot_without_writing_board_entry() -> None:
     finding = look(CALLING, *others(Said.SOUND))
     assert (finding.entry, finding.calls) == (None, True)
 
@@ -127,7 +127,7 @@ def test_expired_reboot_request_is_withdrawn_before_being_renewed() -> None:
     assert decide_entry_and_permission(board(), CALLING, now=now).calls
 
 
-def test_reboot_request_entry_is_updated_to_armed_candidate() -> None:
+def test_reboot_request_entry_is_updated_to_match_armed_candidate() -> None:
     before = says("me", Said.NEXT, 50, FIRMWARE)
     finding = look(CALLING, before)
     assert finding.entry == says("me", Said.NEXT, 50, KERNEL)
@@ -138,7 +138,7 @@ def test_failure_is_listed_before_reboot_request_in_entry() -> None:
     claim = replace(CLAIM, candidate=replace(NEW, parts=(FIRMWARE,)))
     finding = look(replace(CALLING, trial=failed, claim=claim))
     assert finding.entry is not None
-    assert ([each.said for each in finding.entry.all], finding.calls) == (
+    assert ([each.said for each in finding.entry.all_reports], finding.calls) == (
         [Said.WORSE, Said.NEXT],
         True,
     )

@@ -22,7 +22,7 @@ from trialboot.features.fleet.rules.poll_times import (
     jitter_fraction,
     seconds_until_next_poll,
     seconds_until_slot_release,
-    why_keep_slot,
+    why_keep_fleetlock_slot,
 )
 from trialboot.features.fleet.rules.reservation import Reservation
 
@@ -70,7 +70,7 @@ def test_newly_armed_candidate_triggers_poll_even_without_known_board() -> None:
         assert seconds_until_next_poll(other, now=at(60)) == 0
 
 
-def test_waiting_node_polls_every_ten_minutes_or_hourly_after_failure() -> None:
+def test_waiting_node_polls_every_ten_minutes_but_hourly_if_change_has_failed() -> None:
     assert seconds_until_next_poll(WAITING, now=at(60)) == SOON
     assert seconds_until_next_poll(WAITING, now=at(67)) == 3 * MINUTE
     assert seconds_until_next_poll(WAITING, now=at(70)) == 0
@@ -112,7 +112,7 @@ def until_back(known: LocalFleetState, uptime: float = 1800.0) -> float | None:
     return seconds_until_slot_release(known, boot=trials.HERE, uptime=uptime, now=at(60))
 
 
-def test_slot_is_released_once_per_boot_after_30_minutes() -> None:
+def test_fleetlock_slot_is_released_once_per_boot_after_30_minutes() -> None:
     assert until_back(PROVEN, uptime=1799.0) == SOON
     assert until_back(PROVEN) == 0
     assert until_back(replace(PROVEN, last=Looked(boot=trials.LATER))) == 0
@@ -145,7 +145,7 @@ FAILED_HERE = replace(trials.RECOVERED, judged=trials.SOUND)
 def why(
     trial: Trial, claim: Claim | None = CLAIM, *, minute: int = 50, uptime: float = 2000.0
 ) -> str:
-    return why_keep_slot(trial, claim, now=at(minute), uptime=uptime)
+    return why_keep_fleetlock_slot(trial, claim, now=at(minute), uptime=uptime)
 
 
 def test_slot_of_blessed_candidate_is_released_after_soak() -> None:

@@ -58,7 +58,7 @@ def test_recalled_change_is_not_tried_even_with_an_open_gate() -> None:
     ).is_granted
 
 
-def test_recall_matches_known_good_by_kernel_release_or_tried_part() -> None:
+def test_recall_matches_known_good_by_kernel_release_or_by_changed_part() -> None:
     by_kernel, by_part = Rules(recall=(RUNNING,)), Rules(recall=(KERNEL,))
     assert find_recall_of_known_good(by_kernel, BLESSED, None) == Recall(
         fingerprint=CLAIM.fingerprint, part=RUNNING
@@ -70,7 +70,7 @@ def test_recall_matches_known_good_by_kernel_release_or_tried_part() -> None:
     assert find_recall_of_known_good(by_kernel, Trial(), None) is None
 
 
-def test_recall_rollback_is_refused_if_previous_has_same_kernel() -> None:
+def test_recall_is_refused_if_previous_known_good_has_same_kernel() -> None:
     recall = Recall(fingerprint=CLAIM.fingerprint, part=RUNNING)
     assert not why_recall_impossible(BLESSED, recall)
     same = replace(trials.GOOD.boot_set, release=trials.NEW.boot_set.release)
@@ -79,7 +79,7 @@ def test_recall_rollback_is_refused_if_previous_has_same_kernel() -> None:
 
 def test_second_recalled_node_waits_until_first_is_rolled_back_and_sound() -> None:
     first = going("a")
-    assert [each.said for each in first.all] == [Said.NEXT]
+    assert [each.said for each in first.all_reports] == [Said.NEXT]
     assert may_go(poll("a", first))
     assert not may_go(poll("b", first))
     assert poll("a", first, trial=replace(BACK, judged=None)).entry == first
@@ -111,7 +111,7 @@ def test_recall_turn_expires_if_node_is_not_rebooted() -> None:
     assert may_go(poll("b", going("a"), now=later))
 
 
-def test_may_reboot_refuses_until_recalled_node_has_its_turn() -> None:
+def test_may_reboot_command_refuses_until_recalled_node_has_its_turn() -> None:
     why = why_no_permission(RECALLED, asked_of(poll("b", going("a"))), seen=True)
     reasons = reboot_obstacles(
         RECALLED, OUTLOOK, package_run="", unfinished=False, stale=False, no_permission=why

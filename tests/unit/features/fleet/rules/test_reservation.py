@@ -13,14 +13,14 @@ from trialboot.core.words import Phase, Said
 from trialboot.features.fleet.rules.decision import decide_permission
 from trialboot.features.fleet.rules.poll import decide_entry_and_permission
 from trialboot.features.fleet.rules.reservation import (
-    count_unanswered_shutdown,
-    has_reboot_missed_candidate,
+    expects_no_fleet_answer_at_shutdown,
+    has_reboot_skipped_candidate,
+    increment_unanswered_shutdowns,
     release_reservation,
     renew_reservation,
     reservation_for_this_boot,
     reservation_renewed_at,
     why_no_more_reboot_requests,
-    would_reboot_go_unanswered,
 )
 
 HELD = renew_reservation(None, WAITING, trials.NEW, at(10))
@@ -38,7 +38,7 @@ def test_reservation_expires_after_an_hour_or_a_reboot() -> None:
     assert not reservation_renewed_at(release_reservation(HELD), at(11))
 
 
-def test_reservation_ends_with_bless_new_candidate_or_retry() -> None:
+def test_reservation_ends_on_blessing_or_new_candidate_or_retry() -> None:
     others = (replace(WAITING, candidate=trials.OTHER), replace(WAITING, forgiven_at=at(11)))
     assert [reservation_for_this_boot(HELD, trial) for trial in (BLESSED, *others)] == [
         None,
@@ -50,7 +50,7 @@ def test_reservation_ends_with_bless_new_candidate_or_retry() -> None:
 def test_other_nodes_wait_until_reserved_turn_ends() -> None:
     entry = decide_entry_and_permission(board(), replace(RESERVED, claim=CLAIM), now=at(10)).entry
     assert entry is not None
-    assert [each.said for each in entry.all] == [Said.TRYING]
+    assert [each.said for each in entry.all_reports] == [Said.TRYING]
     assert decide_permission(board(entry), "other", NEW, now=at(50)).why == "me tries it first"
     assert decide_entry_and_permission(board(entry), waiting_node(), now=at(71)).entry is None
 
@@ -68,7 +68,7 @@ def test_reserved_turn_is_revoked_only_by_failure_or_closed_gate() -> None:
     assert given == [True, False, False]
 
 
-def test_reboot_requests_stop_after_two_reserved_reboots_without_trial() -> None:
+def test_reboot_requests_stop_after_two_reservations_lead_to_no_trial() -> None:
     once = reservation_for_this_boot(HELD, SECOND)
     assert not why_no_more_reboot_requests(once)
     again = renew_reservation(once, SECOND, trials.NEW, at(30))
@@ -82,12 +82,12 @@ def test_reboot_requests_stop_after_two_reserved_reboots_without_trial() -> None
     assert (result.permission.why, result.calls) == (IN_VAIN, False)
 
 
-def test_reboot_flag_is_withheld_after_unanswered_shutdown_requests() -> None:
-    once = count_unanswered_shutdown(None, WAITING, trials.NEW, at(10))
-    twice = count_unanswered_shutdown(once, SECOND, trials.NEW, at(20))
+def test_reboot_is_not_requested_after_unanswered_permission_requests_at_shutdown() -> None:
+    once = increment_unanswered_shutdowns(None, WAITING, trials.NEW, at(10))
+    twice = increment_unanswered_shutdowns(once, SECOND, trials.NEW, at(20))
     for control_plane, expected in ((True, [False, True, True]), (False, [False, False, True])):
         found = [
-            would_reboot_go_unanswered(each, control_plane=control_plane)
+            expects_no_fleet_answer_at_shutdown(each, control_plane=control_plane)
             for each in (None, once, twice)
         ]
         assert found == expected
@@ -95,8 +95,8 @@ def test_reboot_flag_is_withheld_after_unanswered_shutdown_requests() -> None:
 
 def test_candidate_armed_before_current_boot_is_overdue() -> None:
     armed = replace(WAITING, story=(Moment(at=at(0), boot=WAITING.boot, text="armed"),))
-    assert [has_reboot_missed_candidate(armed, at(10), uptime) for uptime in (599, 600)] == [
+    assert [has_reboot_skipped_candidate(armed, at(10), uptime) for uptime in (599, 600)] == [
         True,
         False,
     ]
-    assert not has_reboot_missed_candidate(replace(armed, phase=Phase.TRIAL), at(10), 5)
+    assert not has_reboot_skipped_candidate(replace(armed, phase=Phase.TRIAL), at(10), 5)

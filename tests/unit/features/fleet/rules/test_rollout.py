@@ -122,25 +122,25 @@ BAD_TWICE = {
         "node -> node"
     ),
     "nobody waits for a node that tries it": (
-        "decision._entry_holds_turn: return entry.is_under_way -> return ()"
+        "decision._does_entry_hold_rollout_turn: return entry.is_under_way -> return ()"
     ),
     "a failure is forgotten when its node tries a newer kernel": (
-        "own_entry.still_valid_reports: yield (each if (each.said, each.shared) == "
+        "own_entry.select_still_valid_reports: yield (each if (each.said, each.shared) == "
         "(report.said, report.shared) else report) -> pass"
     ),
     "a node on trial takes its entry back": (
-        "own_entry._build_trial_result_report: _is_claimed_trial_in_progress(trial, claim, "
-        "now) -> False"
+        "own_entry._build_trial_result_report: _is_permitted_trial_in_progress(trial, "
+        "claim, now) -> False"
     ),
 }
 STUCK = {
     "a permission that was not used is never given back": (
-        "own_entry._build_trial_result_report: _is_claimed_trial_in_progress(trial, claim, "
-        "now) -> True"
+        "own_entry._build_trial_result_report: _is_permitted_trial_in_progress(trial, "
+        "claim, now) -> True"
     ),
     "a success counts as trying for ever": (
-        "decision._entry_holds_turn: return not is_confirmed_success(entry, board.rules, "
-        "now) -> return True"
+        "decision._does_entry_hold_rollout_turn: return not is_confirmed_success(entry, "
+        "board.rules, now) -> return True"
     ),
     "nobody is ever late enough": (
         "decision.decide_permission: seconds_between(success.at, now) >= late -> "
@@ -150,18 +150,18 @@ STUCK = {
 
 
 @pytest.mark.parametrize("name", BAD_TWICE.values(), ids=BAD_TWICE)
-def test_model_detects_mutant_booting_bad_candidate_twice(name: str) -> None:
+def test_rollout_model_catches_mutant_that_boots_bad_candidate_twice(name: str) -> None:
     with MUTANTS[name].alive():
         assert _booted_twice(Rollout("aa", bad="a", newer="a"))
 
 
 @pytest.mark.parametrize("name", STUCK.values(), ids=STUCK)
-def test_model_detects_mutant_stalling_good_candidate(name: str) -> None:
+def test_rollout_model_catches_mutant_that_stalls_good_candidate(name: str) -> None:
     with MUTANTS[name].alive():
         assert _stuck(Rollout("aB"))
 
 
-def test_model_detects_mutant_deadlocking_failed_nodes() -> None:
+def test_rollout_model_catches_mutant_that_deadlocks_failed_nodes() -> None:
     rule = "entry.unless and {*entry.unless} <= {*candidate.parts}"
     with MUTANTS[f"decision._is_blocking_failure: {rule} -> False"].alive():
         assert _stuck(Rollout("aa", worse="a", newer="a", next=MORE))

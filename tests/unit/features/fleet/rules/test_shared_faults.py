@@ -29,7 +29,7 @@ from trialboot.features.fleet.rules.own_entry import (
     merge_reports_into_entry,
 )
 from trialboot.features.fleet.rules.poll import Looked, has_own_entry_changed
-from trialboot.features.fleet.rules.poll_times import why_keep_slot
+from trialboot.features.fleet.rules.poll_times import why_keep_fleetlock_slot
 
 CLAIM = Claim(fingerprint=faults.NEW.boot_set.fingerprint, candidate=NEW, at=at(2))
 NOW = at(20)
@@ -43,7 +43,7 @@ def written(before: Board, node: ThisNode, now: str = NOW) -> Board:
     """Return the board after a poll of n1, as another node reads it."""
     entry = build_own_entry(before, node, now=now)
     read = parse_board({"node.n1": serialize_entry(entry)} if entry else {}, "1")
-    assert read.entry_of("n1") == entry
+    assert read.entry_for_node("n1") == entry
     return read
 
 
@@ -83,7 +83,7 @@ def test_next_node_gets_same_answer_even_if_first_node_reports_late(
     assert why in answer(late).why
 
 
-def test_external_fault_is_never_written_as_failure_and_leaves_no_entry() -> None:
+def test_external_fault_is_never_posted_as_failure_and_its_entry_is_removed() -> None:
     story = (*CUT_OFF_ON_BOTH, SOUND)
     boards = [after_each_step(story[:end]) for end in range(len(ON_TRIAL), len(story) + 1)]
     assert {each.said for found in boards for each in found.reports_by("n1")} == {Said.TRYING}
@@ -95,7 +95,9 @@ def test_known_good_comparison_result_is_published_promptly_and_once(
     story: tuple[Step, ...],
 ) -> None:
     for polled, is_news in ((story[:-1], True), (story, False)):
-        last = Looked(boot=this(story).trial.boot, entry=after_each_step(polled).entry_of("n1"))
+        last = Looked(
+            boot=this(story).trial.boot, entry=after_each_step(polled).entry_for_node("n1")
+        )
         assert has_own_entry_changed(last, this(story), now=NOW) is is_news
 
 
@@ -108,21 +110,21 @@ def test_two_nodes_with_persistent_external_fault_block_the_fleet() -> None:
     )
 
 
-def test_failure_is_listed_before_shared_fault_for_older_releases() -> None:
+def test_entry_lists_failure_before_shared_fault_for_backward_compatibility() -> None:
     failed = says("a", Said.WORSE, 0, "kernel 1")
     entry = merge_reports_into_entry(replace(says("a", Said.TRYING, 5), shared=True), failed)
     assert entry
-    assert entry.all[0] == failed
+    assert entry.all_reports[0] == failed
 
 
 @pytest.mark.parametrize("value", ['"yes"', "1", "null"])
-def test_entry_with_invalid_shared_flag_still_counts_as_trying(value: str) -> None:
+def test_trying_entry_with_invalid_shared_flag_still_makes_other_nodes_wait(value: str) -> None:
     found = parse_board({"node.a": f'{{"is":"trying","shared":{value}}}'}, "1")
     assert answer(found).answer is Answer.WAIT
 
 
 def report_in(found: Board) -> tuple[Said, str]:
-    entry: Entry | None = found.entry_of("n1")
+    entry: Entry | None = found.entry_for_node("n1")
     assert entry
     return entry.said, entry.why
 
@@ -148,5 +150,5 @@ def test_external_fault_during_soak_is_reported_as_trying_until_resolved() -> No
 def test_fleetlock_slot_is_released_once_external_fault_is_resolved(
     story: tuple[Step, ...], why: str
 ) -> None:
-    found = why_keep_slot(play(*story).trial, CLAIM, now=NOW, uptime=3600)
+    found = why_keep_fleetlock_slot(play(*story).trial, CLAIM, now=NOW, uptime=3600)
     assert found.partition(":")[0] == why

@@ -68,13 +68,13 @@ def test_next_node_gets_permission_once_soak_is_confirmed() -> None:
     assert next_node(CONFIRMED, 50).is_granted
 
 
-def test_unconfirmed_soak_blocks_fleet_and_names_silent_node() -> None:
+def test_unconfirmed_soak_blocks_fleet_and_reason_names_unresponsive_node() -> None:
     answer = next_node(BEGUN, 1400)
     assert (answer.answer, answer.why[:13]) == (Answer.WAIT, "me is silent:")
     assert poll(BEGUN, 60, seen=None) == BEGUN
 
 
-def test_soak_is_serialized_as_trying_then_sound_for_older_releases() -> None:
+def test_soak_is_serialized_as_trying_until_confirmed_for_backward_compatibility() -> None:
     beside_failure = merge_reports_into_entry(BEGUN, says("me", Said.WORSE, 0, "kernel 1"))
     assert beside_failure is not None
     assert json.loads(serialize_entry(beside_failure))["is"] == "trying"
@@ -82,7 +82,7 @@ def test_soak_is_serialized_as_trying_then_sound_for_older_releases() -> None:
     assert (written["is"], written["at"]) == ("sound", at(20))
 
 
-def test_success_from_older_release_counts_once_soak_time_has_passed() -> None:
+def test_success_from_older_trialboot_permits_next_node_after_soak_time() -> None:
     old = says("old", Said.SOUND, 20)
     assert [next_node(old, minute).is_granted for minute in (49, 50)] == [False, True]
 
@@ -126,7 +126,7 @@ def test_worse_verdict_is_reported_only_until_soak_is_confirmed() -> None:
     assert poll(CONFIRMED, 600, STUCK, broken) == CONFIRMED
 
 
-def test_raising_soak_time_reopens_a_confirmed_soak() -> None:
+def test_increasing_soak_time_resets_confirmed_soak_to_unconfirmed() -> None:
     assert poll(CONFIRMED, 60, soak=7200) == BEGUN
 
 
@@ -148,7 +148,7 @@ def test_only_unconfirmed_success_counts_as_soaking() -> None:
     assert found == [True, False]
 
 
-def test_permission_from_before_retry_creates_no_entry() -> None:
+def test_permission_granted_before_retry_creates_no_board_entry() -> None:
     retried = this_node(replace(WAITING, forgiven_at=at(14)), wanted=NEW)
     assert build_own_entry(board(), retried, now=at(15)) is None
     permitted_again = replace(retried, claim=replace(CLAIM, at=at(15)))

@@ -18,10 +18,10 @@ from trialboot.core.trial.values import Moment, Trial
 from trialboot.core.words import Phase
 from trialboot.features.fleet.rules.summary import (
     NodeSummary,
+    build_node_labels,
     build_node_summary,
     format_summary_annotation,
     kernel_release_to_label_value,
-    node_labels_for_summary,
     parse_summary,
 )
 
@@ -47,16 +47,14 @@ LABEL_VALUE = re.compile(r"(([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?")
 def test_node_labels_show_phase_known_good_and_pending_release(
     trial: Trial, outlook: Outlook | None, labels: list[str]
 ) -> None:
-    assert [*node_labels_for_summary(build_node_summary(trial, outlook)).values()] == labels
+    assert [*build_node_labels(build_node_summary(trial, outlook)).values()] == labels
 
 
 def test_without_a_summary_all_labels_are_empty() -> None:
-    assert node_labels_for_summary(None) == dict.fromkeys(
-        node_labels_for_summary(NodeSummary()), ""
-    )
+    assert build_node_labels(None) == dict.fromkeys(build_node_labels(NodeSummary()), "")
 
 
-def test_summary_of_armed_node_has_all_inputs_of_board_rules() -> None:
+def test_summary_of_armed_node_includes_fields_needed_to_decide_permission() -> None:
     trial = replace(WAITING, story=(Moment(at=at(5), boot=WAITING.boot, text="armed"),))
     summary = build_node_summary(trial, CHANGED, late=60.0)
     assert (summary.candidate, summary.since, summary.late) == (NEW, at(5), 60)

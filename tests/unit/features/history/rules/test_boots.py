@@ -104,7 +104,7 @@ def test_empty_history_is_backfilled_from_trial_record() -> None:
     assert trial.changes == OUTLOOK.changes
 
 
-def test_failure_missing_from_timeline_gets_minimal_entry() -> None:
+def test_failure_missing_from_timeline_gets_minimal_history_entry() -> None:
     node = Node()
     node.trial = replace(TRIAL, story=())
     node.remember("2026-12-21T05:00:00Z")
@@ -133,7 +133,7 @@ def test_history_is_capped_and_evicted_failure_is_not_added_again() -> None:
     assert {past.end for past in node.history} == {End.SOUND}
 
 
-def test_repeated_verdicts_collapse_to_most_detailed_and_are_capped() -> None:
+def test_repeated_verdicts_are_merged_into_most_detailed_one_and_list_is_capped() -> None:
     node = played(*ARMED)
     full = Verdict(outcome=Outcome.WORSE, reasons=("a", "b"))
     for verdict in (WORSE, full, WORSE, SOUND):

@@ -7,7 +7,7 @@ from trialboot.core.facts import Unknown
 from trialboot.features.install.rules.layout import (
     Digests,
     format_installed_files_list,
-    is_actions_plugin_new_enough,
+    is_dnf5_plugin_version_supported,
     merge_file_digests,
     parse_installed_files_list,
     plan_file_changes,
@@ -29,7 +29,7 @@ def test_up_to_date_file_is_not_rewritten() -> None:
     assert (made.write, made.remove, made.left) == ((), (), ())
 
 
-def test_upgrade_replaces_own_files_and_removes_obsolete_files() -> None:
+def test_upgrade_replaces_installed_files_and_removes_obsolete_files() -> None:
     made = plan_file_changes({"a": "new"}, {"a": "old", "gone": "x"}, listed(a="old", gone="x"))
     assert (made.write, made.remove, made.left) == (("a",), ("gone",), ())
     assert made.listed == listed(a="new")
@@ -49,7 +49,7 @@ def test_deleted_obsolete_file_is_dropped_from_file_list() -> None:
     assert plan_file_changes({}, {}, listed(gone="1")).listed == {}
 
 
-def test_interrupted_install_allows_overwriting_old_or_new_version() -> None:
+def test_files_left_by_interrupted_install_can_be_overwritten() -> None:
     during = merge_file_digests(listed(a="old", b="1"), listed(a="new", c="1"))
     assert during == listed(a="old new", b="1", c="1")
     for found in ("old", "new"):
@@ -82,9 +82,10 @@ def test_corrupt_file_list_is_parsed_as_unknown() -> None:
     assert parse_installed_files_list("1 /a\n\0\0\0") == Unknown("«\0\0\0» names no file")
 
 
-def test_dnf5_actions_file_requires_version_5_2_10() -> None:
+def test_dnf5_actions_plugin_must_be_version_5_2_10_or_newer() -> None:
     assert [
-        is_actions_plugin_new_enough(v) for v in ("5.2.10.0", "5.3.0.0", "5.2.9.0", "5.2.6.2", "")
+        is_dnf5_plugin_version_supported(v)
+        for v in ("5.2.10.0", "5.3.0.0", "5.2.9.0", "5.2.6.2", "")
     ] == [
         *(True, True),
         *(False, False, False),

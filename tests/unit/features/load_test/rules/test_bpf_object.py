@@ -67,7 +67,7 @@ def btf_of(content: bytearray) -> tuple[list[btf.BtfType], dict[int, int]]:
     section = next(
         s for s in bpf_elf.read_sections(content) if content[s.offset : s.offset + 3] == MAGIC
     )
-    types, strings = btf.read_types(content, section.offset)
+    types, strings = btf.parse_btf_types(content, section.offset)
     return types, dict(bpf_object._find_pinning_struct_members(content, types, strings))
 
 
@@ -93,11 +93,11 @@ def test_cilium_specific_pinning_is_patched_to_pin_by_name() -> None:
     assert pinnings(bytearray(patch_object_for_libbpf(CILIUM))) == [BY_NAME, BY_NAME]
 
 
-def test_pinning_falls_back_to_any_valid_value_if_no_map_pins_by_name() -> None:
+def test_other_valid_pinning_is_used_if_no_map_is_pinned_by_name() -> None:
     assert pinnings(bytearray(patch_object_for_libbpf(bytes(all_foreign()))))[0] in (0, 1)
 
 
-def test_object_without_btf_type_for_valid_pinning_is_rejected() -> None:
+def test_object_is_rejected_if_no_btf_type_encodes_a_valid_pinning_value() -> None:
     content = all_foreign()
     types, _ = btf_of(content)
     for kind in types:
@@ -163,7 +163,7 @@ def test_truncated_section_is_rejected(offset: int, size: int, why: str) -> None
         patch_object_for_libbpf(bytes(content))
 
 
-def test_map_relocation_not_pointing_at_a_function_is_not_patched() -> None:
+def test_map_relocation_to_non_function_is_not_patched() -> None:
     content = bytearray(CILIUM)
     sections = bpf_elf.read_sections(content)
     table = next(section for section in sections if section.name == ".rel.maps")

@@ -8,9 +8,9 @@ from trialboot.core.facts import Unknown
 from trialboot.features.load_test.rules.in_use import (
     XDP,
     LoadedProgram,
-    find_programs_in_known_objects,
     find_programs_in_use,
-    select_objects_covering_programs,
+    programs_in_recognized_objects,
+    select_objects_for_used_programs,
 )
 from trialboot.features.load_test.rules.result import Accepted, AcceptedProgram, KeptObject
 
@@ -59,8 +59,8 @@ def test_programs_in_use_are_matched_by_name_and_type(
     assert find_programs_in_use(f"/var/run/cilium/state/{name}", declared, loaded) == used
 
 
-def test_program_name_shared_by_two_objects_does_not_count_as_use() -> None:
-    claimed = find_programs_in_known_objects([(*HOST, "notify"), ("notify", "own")])
+def test_program_name_shared_by_two_objects_does_not_mark_object_as_used() -> None:
+    claimed = programs_in_recognized_objects([(*HOST, "notify"), ("notify", "own")])
     assert claimed == {*HOST, "notify"}
     assert find_programs_in_use("a.o", ("notify", "own"), [_loaded("notify")], claimed) == set()
     both = [_loaded("notify"), _loaded("own")]
@@ -77,7 +77,7 @@ def test_locally_compiled_objects_with_same_tag_are_both_kept() -> None:
         )
         for number in "12"
     )  # fmt: skip
-    assert select_objects_covering_programs(kept) == kept
+    assert select_objects_for_used_programs(kept) == kept
 
 
 # --- the fewest objects ----------------------------------------------------------------------
@@ -113,7 +113,7 @@ def shipped(name: str, used: str, unused: str = "") -> KeptObject:
 def test_selection_drops_redundant_objects(
     objects: list[tuple[str, ...]], kept: list[str]
 ) -> None:
-    found = select_objects_covering_programs([shipped(*one) for one in objects])
+    found = select_objects_for_used_programs([shipped(*one) for one in objects])
     assert [one.name for one in found] == kept
 
 
@@ -123,7 +123,7 @@ def test_selection_keeps_objects_with_unknown_usage(control: Accepted | Unknown)
     odd = KeptObject(
         name="odd", digest="o", size=9, shipped=True, control=control, used=shipped("", "9").used
     )
-    found = select_objects_covering_programs(
+    found = select_objects_for_used_programs(
         [shipped("a", "1"), odd, shipped("b", "12"), compiled]
     )
     assert [one.name for one in found] == ["bpf_lxc.o", "b", "odd"]
@@ -144,8 +144,8 @@ def test_selection_covers_all_used_programs_without_redundant_objects(
     def tags(some: tuple[KeptObject, ...] | list[KeptObject]) -> set[str]:
         return {program.tag for one in some for program in one.used}
 
-    found = select_objects_covering_programs(objects)
+    found = select_objects_for_used_programs(objects)
     assert tags(found) == tags(objects)
     for one in (one for one in found if one.used):
         assert tags([other for other in found if other != one]) != tags(objects)
-    assert select_objects_covering_programs(found) == found
+    assert select_objects_for_used_programs(found) == found

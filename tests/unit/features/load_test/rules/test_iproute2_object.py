@@ -16,7 +16,7 @@ from trialboot.features.load_test.rules.iproute2_object import (
     BpfProgramCode,
     ParsedBpfObject,
     is_iproute2_format,
-    parse_object,
+    parse_iproute2_object,
 )
 
 OLD = build("iproute2")
@@ -49,13 +49,13 @@ def test_program_names_are_read_from_iproute2_and_libbpf_objects(name: str) -> N
 
 @pytest.mark.parametrize("raw", [b"", OLD[:80], OLD[:2000], elf64({".text": b"code"})])
 def test_truncated_or_non_ebpf_file_is_rejected_by_all_parsers(raw: bytes) -> None:
-    for read in (is_iproute2_format, parse_object, read_program_names):
+    for read in (is_iproute2_format, parse_iproute2_object, read_program_names):
         with pytest.raises(ValueError, match=r"not a little-endian|cut short|not an eBPF"):
             read(raw)
 
 
 def test_legacy_and_btf_map_definitions_are_parsed() -> None:
-    found = parse_object(OLD)
+    found = parse_iproute2_object(OLD)
     assert found.licence == b"Dual BSD/GPL"
     assert {one.name: one.section for one in found.programs} == PROGRAMS
     assert set(found.maps) == {
@@ -69,7 +69,7 @@ def test_legacy_and_btf_map_definitions_are_parsed() -> None:
 
 
 def test_map_references_are_resolved_for_each_program() -> None:
-    found = parse_object(OLD)
+    found = parse_iproute2_object(OLD)
     used = {
         name: [found.maps[one.map].kind for one in _program(found, name).references]
         for name in PROGRAMS
@@ -79,7 +79,7 @@ def test_map_references_are_resolved_for_each_program() -> None:
 
 def test_called_functions_are_appended_to_the_calling_program() -> None:
     """It calls `rank` twice, and that calls `limit`, which is in the same section."""
-    second = _program(parse_object(OLD), "tail_second").instructions
+    second = _program(parse_iproute2_object(OLD), "tail_second").instructions
     calls = [
         at + 8 + number * 8
         for at in range(0, len(second), 8)
@@ -92,10 +92,10 @@ def test_called_functions_are_appended_to_the_calling_program() -> None:
         assert second[begin - 8] == 0x95  # what is before it ends with its exit
 
 
-def test_constant_is_inlined_until_cilium_1_16_and_in_a_map_from_1_17() -> None:
+def test_constant_is_inlined_up_to_cilium_1_16_and_read_from_map_since_1_17() -> None:
     load = struct.pack("<BBhiBBhi", 0x18, 3, 0, 7, 0, 0, 0, 0)
-    assert load in _program(parse_object(OLD), "cil_from_test").instructions
-    found = parse_object(IN_MEMORY)
+    assert load in _program(parse_iproute2_object(OLD), "cil_from_test").instructions
+    found = parse_iproute2_object(IN_MEMORY)
     program = _program(found, "cil_from_test")
     assert load not in program.instructions
     (config,) = (one for one in program.references if one.offset is not None)
@@ -137,7 +137,7 @@ def _with_types_of_the_kernel() -> bytes:
 )
 def test_unsupported_or_damaged_object_is_rejected_with_reason(raw: bytes, why: str) -> None:
     with pytest.raises(ValueError, match=why):
-        parse_object(raw)
+        parse_iproute2_object(raw)
 
 
 def test_symbol_table_with_invalid_string_section_is_rejected() -> None:

@@ -3,7 +3,7 @@
 import pytest
 
 from trialboot.core.facts import Unknown
-from trialboot.features.load_test.rules.load_log import parse_load_failure
+from trialboot.features.load_test.rules.load_log import parse_libbpf_failure_log
 from trialboot.features.load_test.rules.result import RefusedProgram
 
 NAMES = {
@@ -58,14 +58,14 @@ def version_0(words: str, *log: str) -> list[str]:
 def test_load_failure_with_verifier_log_is_parsed_as_refusal(
     messages: list[str], error: str
 ) -> None:
-    assert parse_load_failure(messages, NAMES) == RefusedProgram(
+    assert parse_libbpf_failure_log(messages, NAMES) == RefusedProgram(
         program="probe", error=error, log=LOG
     )
 
 
 def test_subprog_statistics_are_excluded_from_refusal_log() -> None:
     each = [f"subprog {n} (f{n}) static insns_self 9 insns_total 9 stack 8" for n in range(9)]
-    found = parse_load_failure(version_1("-EACCES", *LOG[:2], *each, LOG[2]), NAMES)
+    found = parse_libbpf_failure_log(version_1("-EACCES", *LOG[:2], *each, LOG[2]), NAMES)
     assert found == RefusedProgram(program="probe", error="EACCES", log=LOG)
 
 
@@ -86,19 +86,19 @@ def test_subprog_statistics_are_excluded_from_refusal_log() -> None:
     ],
 )
 def test_failure_not_caused_by_verifier_is_unknown(messages: list[str], why: str) -> None:
-    found = parse_load_failure(messages, NAMES)
+    found = parse_libbpf_failure_log(messages, NAMES)
     assert isinstance(found, Unknown)
     assert why in found.why
 
 
 def test_only_last_six_verifier_log_lines_are_kept() -> None:
-    found = parse_load_failure(version_1("Invalid argument", *map(str, range(100))), NAMES)
+    found = parse_libbpf_failure_log(version_1("Invalid argument", *map(str, range(100))), NAMES)
     assert isinstance(found, RefusedProgram)
     assert found.log == ("94", "95", "96", "97", "98", "99")
 
 
 def test_log_of_last_load_attempt_is_used() -> None:
     both = [*version_1("Invalid argument", "first"), *version_1("Invalid argument", "second")]
-    found = parse_load_failure(both, NAMES)
+    found = parse_libbpf_failure_log(both, NAMES)
     assert isinstance(found, RefusedProgram)
     assert found.log == ("second",)

@@ -16,7 +16,7 @@ from trialboot.features.load_test.rules.result import (
     Probe,
     RefusedProgram,
     Tried,
-    downgrade_harmless_refusal,
+    downgrade_harmless_refusal_to_note,
     find_refusals,
     format_untried_object_count,
     judge_load_test,
@@ -52,7 +52,9 @@ def tried(result: Accepted | RefusedProgram | Unknown, kept: KeptObject = COMPIL
 
 
 @pytest.mark.parametrize("kept", [COMPILED, SHIPPED])
-def test_refusal_of_previously_accepted_program_fails_conclusively(kept: KeptObject) -> None:
+def test_check_fails_conclusively_if_previously_accepted_program_is_refused(
+    kept: KeptObject,
+) -> None:
     check = judge_load_test(KEPT, tried(REFUSED, kept), BOOT)
     assert (check.name, check.answer, check.conclusive) == ("load", CheckAnswer.FAIL, True)
     (reason,) = check.reasons
@@ -79,7 +81,7 @@ def test_refusal_of_previously_accepted_program_fails_conclusively(kept: KeptObj
         (COMPILED, REFUSED, "6.12.43+deb13-amd64", "it was compiled for a newer kernel"),
     ],
 )
-def test_inconclusive_refusal_passes_with_a_note(
+def test_check_passes_with_a_note_if_program_refusal_is_inconclusive(
     kept: KeptObject, result: RefusedProgram, release: str, why: str
 ) -> None:
     original = SHIPPED if kept.shipped else COMPILED
@@ -90,12 +92,12 @@ def test_inconclusive_refusal_passes_with_a_note(
     assert why in note
 
 
-def test_refusal_by_rebuild_of_same_kernel_version_fails_the_check() -> None:
+def test_check_fails_if_rebuild_of_same_kernel_version_refuses_program() -> None:
     found = replace(tried(REFUSED), release="6.12.57+deb13.1-amd64")
     assert judge_load_test(KEPT, found, BOOT).answer is CheckAnswer.FAIL
 
 
-def test_refusal_of_shipped_object_by_older_kernel_fails_the_check() -> None:
+def test_check_fails_if_older_kernel_refuses_object_shipped_by_cni() -> None:
     found = replace(tried(REFUSED, SHIPPED), release="6.1.0-40-amd64")
     assert judge_load_test(KEPT, found, BOOT).answer is CheckAnswer.FAIL
 
@@ -186,7 +188,7 @@ NONE_KEPT = "load test: no compiled programs of a CNI are kept"
         (manifest(TOOK, TOOK), SAME, "", ()),
     ],
 )
-def test_check_counts_and_names_untried_objects(
+def test_check_reports_number_and_names_of_untried_objects(
     kept: Manifest | Unknown | None, test: LoadTest | None, idle: str, untried: tuple[str, ...]
 ) -> None:
     check = judge_load_test(kept, test, BOOT)
@@ -211,7 +213,7 @@ def test_long_list_of_untried_objects_is_abbreviated() -> None:
     )
 
 
-def test_untried_text_is_singular_for_one_object_and_empty_for_none() -> None:
+def test_untried_objects_message_is_singular_for_one_and_empty_for_none() -> None:
     assert format_untried_object_count([("a.o", OLD)]).startswith("1 of 1 object could not")
     assert format_untried_object_count([("a.o", TOOK), ("b.o", REFUSED)]) == ""
 
@@ -227,25 +229,27 @@ WHOLE = tuple(
 
 
 @pytest.mark.parametrize("ill", ["roles", "pods", "agents"])
-def test_refusal_stays_conclusive_until_all_cni_checks_pass(ill: str) -> None:
+def test_refusal_is_not_downgraded_while_any_cni_check_has_no_verdict(ill: str) -> None:
     waits = Check(name=ill, answer=CheckAnswer.NO_VERDICT)
     others = tuple(waits if check.name == ill else check for check in WHOLE)
-    assert downgrade_harmless_refusal(REFUSED_CHECK, others, changed=False) == REFUSED_CHECK
+    assert (
+        downgrade_harmless_refusal_to_note(REFUSED_CHECK, others, changed=False) == REFUSED_CHECK
+    )
 
 
 def test_refusal_becomes_a_note_if_cni_is_healthy() -> None:
-    found = downgrade_harmless_refusal(REFUSED_CHECK, WHOLE, changed=False)
+    found = downgrade_harmless_refusal_to_note(REFUSED_CHECK, WHOLE, changed=False)
     assert (found.answer, found.conclusive) == (CheckAnswer.PASS, False)
     assert found.notes == ("too large (the CNI works without it)",)
 
 
 def test_refusal_becomes_a_note_if_cni_has_changed() -> None:
-    found = downgrade_harmless_refusal(REFUSED_CHECK, (), changed=True)
+    found = downgrade_harmless_refusal_to_note(REFUSED_CHECK, (), changed=True)
     assert (found.answer, found.conclusive) == (CheckAnswer.PASS, False)
     assert found.notes == ("too large (the CNI itself was changed since)",)
 
 
 @pytest.mark.parametrize("changed", [True, False])
-def test_downgrade_leaves_passed_check_unchanged(*, changed: bool) -> None:
+def test_passed_check_is_unchanged_by_refusal_downgrade(*, changed: bool) -> None:
     passed = Check(name="load", answer=CheckAnswer.PASS, notes=("head-room",))
-    assert downgrade_harmless_refusal(passed, WHOLE, changed=changed) == passed
+    assert downgrade_harmless_refusal_to_note(passed, WHOLE, changed=changed) == passed

@@ -41,7 +41,7 @@ from trialboot.features.notify.rules.notification import (
     Known,
     NotifiedEvent,
     format_notification_line,
-    has_pending_keep_or_pin,
+    is_boot_set_keep_or_pin_pending,
     notification_to_json,
 )
 
@@ -122,11 +122,11 @@ def test_repeated_or_uneventful_step_produces_no_notification(before, event, pol
     assert derive_notifications(Known(trial=before), Known(trial=after), AT) == ()
 
 
-def test_no_blessed_event_if_boot_set_could_not_be_kept():
+def test_blessed_event_is_not_sent_if_boot_set_cannot_be_saved_to_vault():
     decision = step(TRYING, judged(SOUND), ARMED)
-    assert has_pending_keep_or_pin(decision)
+    assert is_boot_set_keep_or_pin_pending(decision)
     after = step(decision.trial, UNKEPT, ARMED)
-    assert not has_pending_keep_or_pin(after)
+    assert not is_boot_set_keep_or_pin_pending(after)
     assert after.trial.phase is Phase.STEADY
     assert derive_notifications(Known(trial=TRYING), Known(trial=after.trial), AT) == ()
 
@@ -140,10 +140,10 @@ def test_no_blessed_event_if_boot_set_could_not_be_kept():
     ],
 )
 def test_pending_keep_or_pin_action_is_detected(action, is_unkept):
-    assert has_pending_keep_or_pin(Decision(trial=TRYING, todo=(action,))) is is_unkept
+    assert is_boot_set_keep_or_pin_pending(Decision(trial=TRYING, todo=(action,))) is is_unkept
 
 
-def test_rollback_to_damaged_known_good_notifies_failed_then_stranded():
+def test_rollback_to_damaged_known_good_sends_failed_and_stranded_events():
     """One call of the vault lies between the verdict and this end, and nobody asks before it."""
     condemned = step(TRYING, judged(WORSE), ARMED).trial
     after = step(condemned, UNKEPT, ARMED).trial
@@ -154,7 +154,7 @@ def test_rollback_to_damaged_known_good_notifies_failed_then_stranded():
     )
 
 
-def test_known_good_damage_is_notified_once():
+def test_damaged_known_good_triggers_only_one_notification():
     whole, damaged = Known(trial=STEADY), Known(trial=STEADY, damage=("vmlinuz differs", "more"))
     (told,) = derive_notifications(whole, damaged, AT)
     assert told.text == "the known-good 6.1-good is damaged on disk: vmlinuz differs"

@@ -45,7 +45,7 @@ def _files(root: Path) -> set[str]:
         GuestModules(release="7.2", folder="/kept/modules"),
         ["overlay", "my_own", "none"],
     )
-    return _names(files.pack())
+    return _names(files.pack_archive())
 
 
 def test_modules_and_dependencies_are_packed_under_lib_modules(tmp_path: Path) -> None:

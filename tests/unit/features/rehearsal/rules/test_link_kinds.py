@@ -6,7 +6,7 @@ import pytest
 
 from trialboot.features.rehearsal.rules.link_kinds import (
     build_link_test_steps,
-    build_policy_rule_steps,
+    build_routing_rule_test_steps,
 )
 
 
@@ -31,7 +31,7 @@ def _link(kind: str, **data: object) -> dict[str, object]:
         (_link("wireguard"), "wireguard", None),
     ],
 )
-def test_link_step_keeps_kernel_dependent_options(
+def test_link_test_step_preserves_options_that_need_kernel_support(
     link: dict[str, object], name: str, made: str | None
 ) -> None:
     (step,) = build_link_test_steps(json.dumps([link, link]))
@@ -70,10 +70,10 @@ def test_ip_rules_are_deduplicated_by_selector_into_one_step() -> None:
         {"priority": 10, "src": "all", "fwmark": "0xa00", "fwmask": "0xf00", "table": "2005"},
         {"priority": 20, "src": "10.1.0.9", "iif": "eth0", "table": "7"},
     ]
-    (step,) = build_policy_rule_steps(json.dumps(rules), 4)
+    (step,) = build_routing_rule_test_steps(json.dumps(rules), 4)
     assert step.name == "IPv4 rules by fwmark, iif"
     assert step.text.splitlines()[2:] == [
         "rule add fwmark 0x200/0xf00 table 2004 priority 1",
         "rule add iif lo table 2004 priority 2",
     ]
-    assert not build_policy_rule_steps(json.dumps(rules[:1]), 6)
+    assert not build_routing_rule_test_steps(json.dumps(rules[:1]), 6)

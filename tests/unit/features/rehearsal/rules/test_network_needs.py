@@ -18,7 +18,7 @@ table ip own {
 """
 
 
-def test_saved_network_gives_steps_with_readable_names() -> None:
+def test_saved_network_is_converted_to_test_steps_with_readable_names() -> None:
     saved = {
         "nft": NFT,
         "ip6tables-nft": MARK,

@@ -39,12 +39,12 @@ from trialboot.features.rehearsal.rules.result import (
     LostProgram,
     Rehearsal,
     add_guest_results_to_rehearsal,
-    has_accepted_all_programs,
     has_guest_passed_all_tests,
     is_rehearsal_due,
-    merge_with_previous_result,
+    keep_earlier_refusal_if_undecided,
     rehearsal_to_changes,
     summarize_rehearsal,
+    were_programs_and_initrd_accepted,
     why_rehearsal_must_wait,
 )
 from trialboot.features.rehearsal.rules.root_disk import RootDisk, choose_root_disk
@@ -81,12 +81,12 @@ FOUND = Rehearsal(
 UNTRIED = "1 of 2 objects could not be tried: sock.o (its maps are not known)"
 
 
-def test_passing_first_report_counts_all_objects_and_steps_as_accepted() -> None:
+def test_all_objects_and_steps_are_accepted_if_first_guest_run_passes() -> None:
     report = _report(YES, steps=[Done(name="rules of iptables")])
     assert has_guest_passed_all_tests(_manifest(_kept()), report)
     found = add_guest_results_to_rehearsal(FOUND, _manifest(_kept()), report)
     assert (found.taken, found.steps, found.refused, found.unknown) == (1, 1, (), "")
-    assert has_accepted_all_programs(found)
+    assert were_programs_and_initrd_accepted(found)
     assert summarize_rehearsal(replace(found, finds_root=True)) == (
         "Rehearsed: 7.2 accepted 1 eBPF object and 1 network feature. Its initrd found the root "
         "file system."
@@ -101,7 +101,7 @@ def test_passing_first_report_counts_all_objects_and_steps_as_accepted() -> None
         (_report(NO), _report(NO), False),  # no evidence: the running kernel refuses it, too
     ],
 )
-def test_refusal_counts_only_if_repeated_and_running_kernel_accepts(
+def test_refusal_is_reported_only_if_repeatable_and_absent_on_running_kernel(
     again: Report, control: Report, *, refused: bool
 ) -> None:
     found = add_guest_results_to_rehearsal(FOUND, _manifest(_kept()), _report(NO), again, control)
@@ -110,10 +110,10 @@ def test_refusal_counts_only_if_repeated_and_running_kernel_accepts(
         (each,) = found.refused
         assert (each.program, each.why) == ("cil_sock", "EINVAL: R1 is not a scalar")
     assert bool(found.untried) is not refused
-    assert not has_accepted_all_programs(replace(found, taken=1))
+    assert not were_programs_and_initrd_accepted(replace(found, taken=1))
 
 
-def test_refused_object_compiled_for_newer_kernel_counts_as_untried() -> None:
+def test_refused_object_is_reported_as_untried_if_compiled_for_newer_kernel() -> None:
     """The CNI compiles its programs again for the older kernel that is to boot."""
     newer = replace(_manifest(_kept()), release="7.3")
     found = add_guest_results_to_rehearsal(FOUND, newer, _report(NO))
@@ -128,10 +128,10 @@ def test_untried_object_is_recorded_and_not_counted_as_accepted() -> None:
     found = add_guest_results_to_rehearsal(FOUND, _manifest(_kept()), report)
     assert found.taken == 1
     assert found.untried == UNTRIED
-    assert not has_accepted_all_programs(found)
+    assert not were_programs_and_initrd_accepted(found)
 
 
-def test_failed_network_step_is_a_caution_only_if_running_kernel_passes() -> None:
+def test_failed_network_step_is_a_caution_only_if_it_works_on_running_kernel() -> None:
     lost, both = Done(name="netkit", why="Unknown device type"), Done(name="wg", why="no")
     refuses, control = _report(steps=[lost, both]), _report(steps=[Done(name="netkit"), both])
     found = add_guest_results_to_rehearsal(FOUND, None, refuses, refuses, control)
@@ -144,7 +144,7 @@ def test_failed_network_step_is_a_caution_only_if_running_kernel_passes() -> Non
     assert list_objections([row]) == ()
 
 
-def test_refusal_without_control_run_gives_unknown_result() -> None:
+def test_refusal_gives_unknown_result_if_running_kernel_cannot_be_compared() -> None:
     refuses = _report(NO)
     found = add_guest_results_to_rehearsal(
         FOUND, _manifest(_kept()), refuses, refuses, Unknown("no entry")
@@ -166,7 +166,7 @@ def _refused(*, shipped: bool) -> Rehearsal:
     return replace(FOUND, refused=(refused,))
 
 
-def test_refused_shipped_program_is_objection_even_if_other_node_passed() -> None:
+def test_refusal_of_shipped_program_is_objection_even_if_other_node_passed() -> None:
     rows = rehearsal_to_changes(_refused(shipped=True), proven="node-b")
     assert list_objections(rows) == (
         "in a rehearsal its kernel refused the CNI's program cil_sock of sock.o (EINVAL: no)",
@@ -174,7 +174,7 @@ def test_refused_shipped_program_is_objection_even_if_other_node_passed() -> Non
     assert summarize_changes(rows).endswith("its kernel refuses 1 program of the CNI.")
 
 
-def test_refused_compiled_program_is_only_caution_if_other_node_passed() -> None:
+def test_refusal_of_locally_compiled_program_is_caution_if_other_node_passed() -> None:
     found = _refused(shipped=False)
     (objection,) = list_objections(rehearsal_to_changes(found))
     assert "compiles it on this node" in objection
@@ -227,7 +227,7 @@ def test_summary_mentions_untried_objects() -> None:
         (replace(FOUND, unknown="busy"), "cni-1", "2025-01-01T12:00:00Z", True),
     ],
 )
-def test_rehearsal_is_due_again_after_cni_change_or_an_hour_without_result(
+def test_rehearsal_is_due_again_after_cni_change_or_an_hour_after_unknown_result(
     known: Rehearsal | None, programs: str, now: str, *, due: bool
 ) -> None:
     assert is_rehearsal_due(known, programs, now) is due
@@ -236,17 +236,17 @@ def test_rehearsal_is_due_again_after_cni_change_or_an_hour_without_result(
 def test_inconclusive_rehearsal_keeps_earlier_refusals() -> None:
     before = _refused(shipped=True)
     silent = replace(FOUND, programs="cni-2", unknown="it did not finish")
-    kept = merge_with_previous_result(before, silent)
+    kept = keep_earlier_refusal_if_undecided(before, silent)
     assert (kept.refused, kept.programs, kept.unknown) == (
         before.refused,
         "cni-2",
         silent.unknown,
     )
     cured = replace(FOUND, programs="cni-2", taken=1)
-    assert merge_with_previous_result(before, cured) == cured
-    assert merge_with_previous_result(FOUND, silent) == silent
+    assert keep_earlier_refusal_if_undecided(before, cured) == cured
+    assert keep_earlier_refusal_if_undecided(FOUND, silent) == silent
     other = replace(silent, fingerprint=Fingerprint("a" * 64))
-    assert merge_with_previous_result(before, other) == other
+    assert keep_earlier_refusal_if_undecided(before, other) == other
 
 
 # --- the guest ----------------------------------------------------------------------------------

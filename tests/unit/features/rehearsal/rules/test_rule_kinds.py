@@ -3,8 +3,8 @@
 import pytest
 
 from trialboot.features.rehearsal.rules.rule_kinds import (
-    build_ipset_restore_input_by_type,
-    build_ipvsadm_input_by_scheduler,
+    build_ipset_restore_scripts,
+    build_ipvsadm_restore_scripts,
     deduplicate_chains_by_kind,
     parse_ipset_names,
     shorten_iptables_tables,
@@ -158,7 +158,7 @@ table inet host {
 """
 
 
-def test_reduced_nft_table_keeps_used_sets_and_maps_interfaces_to_lo() -> None:
+def test_reduced_nft_table_keeps_used_sets_and_replaces_interfaces_with_lo() -> None:
     """Rules that look for a link by its index find `lo`.
 
     A table with extensions of iptables is left out.
@@ -189,7 +189,7 @@ tcp dport { 80, 443, 8080 } accept
     }
 
 
-def test_ipsets_are_grouped_by_type_with_one_member_and_list_sets_last() -> None:
+def test_ipset_restore_input_is_grouped_by_type_with_list_sets_last() -> None:
     text = """\
 create all list:set size 8
 create ports bitmap:port range 0-1024
@@ -200,7 +200,7 @@ add pods 10.1.0.2
 # a remark
 add all pods
 """
-    assert build_ipset_restore_input_by_type(text) == {
+    assert build_ipset_restore_scripts(text) == {
         "bitmap:port": "create ports bitmap:port range 0-1024\n",
         "hash:ip": """\
 create pods hash:ip family inet hashsize 1024 maxelem 65536
@@ -209,7 +209,7 @@ add pods 10.1.0.1
 """,
         "list:set": "create all list:set size 8\nadd all pods\n",
     }
-    assert list(build_ipset_restore_input_by_type(text)) == ["bitmap:port", "hash:ip", "list:set"]
+    assert list(build_ipset_restore_scripts(text)) == ["bitmap:port", "hash:ip", "list:set"]
     assert parse_ipset_names(text) == {"all", "ports", "pods", "hosts"}
 
 
@@ -223,7 +223,7 @@ def test_ipvs_services_are_deduplicated_and_grouped_by_scheduler() -> None:
 -A -t 10.96.0.3:80 -s rr -p 10800
 -A -u 10.96.0.4:53 -s sh
 """
-    assert build_ipvsadm_input_by_scheduler(text) == {
+    assert build_ipvsadm_restore_scripts(text) == {
         "rr": """\
 -A -t 10.96.0.1:443 -s rr
 -a -t 10.96.0.1:443 -r 10.0.0.1:6443 -m -w 1
