@@ -60,6 +60,11 @@ _NOTIFIER: Final = f"#!/bin/sh\ntest -e {_HEARS}\n"
 _CONFUSING: Final = "if [ \n"
 """For GRUB's `custom.cfg`: nobody knows what boots behind a mistake."""
 
+_SYNCHRONISE: Final = (
+    "python3 -c 'import ctypes; ctypes.CDLL(None).adjtimex((ctypes.c_long * 32)(0x04 | 0x10))'"
+)
+"""Clears the clock's error estimate (ADJ_MAXERROR) and status (ADJ_STATUS), as NTP clients do."""
+
 _BOARD: Final = MappingProxyType({"soak": "0"})
 """A fleet's board in the node's cluster; releases that know of none do not look."""
 
@@ -106,6 +111,7 @@ def _hear(node: Node) -> None:
 
 def _lose_sight(node: Node) -> None:
     """Have a boot menu for a while that cannot be followed."""
+    node.exec(_SYNCHRONISE)  # since 0.3.0 the time is only stored with a synchronised clock
     node.write("/boot/grub/custom.cfg", _CONFUSING)
     _wait_file(node, f"{_STATE}/next-unknown.json", there=True)
     node.say("it does not know what boots next")
