@@ -303,8 +303,8 @@ def kept_disk(
     made_by = (image.folder.name.encode(), CONFIG.encode(), Path(__file__).read_bytes())
     key = hashlib.sha256(b"\0".join((package.read_bytes(), *made_by))).hexdigest()[:16]
     folder = cache() / f"disks-{key}"
-    # Those of the last two builds and of the release stay; each is some hundred MiB.
-    forget_old((f for f in cache().glob("disks-*") if f != folder), keep=2)
+    # Those of two builds and of each release stay: another story may be running on one.
+    forget_old((f for f in cache().glob("disks-*") if f != folder), keep=4)
     folder.mkdir(parents=True, exist_ok=True)
 
     def make(draft: Path) -> None:
