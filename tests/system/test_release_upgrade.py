@@ -74,6 +74,8 @@ def test_armed_node_upgrades_to_debian_13_and_new_kernel_is_blessed(node: Node) 
     node.boot()
     assert (node.booted.release, node.booted.is_known_good) == (NEW, False)
     machine.wait_for(("trialboot", "status"), f"known-good  {NEW}", timeout=200)
+    # The status names it before its files are kept and the boot loader is set.
+    machine.wait_for(("sh", "-c", "trialboot may-reboot; echo code=$?"), "code=0", timeout=60)
     node.shut_down()
     node.boot()
     assert (node.booted.release, node.booted.is_known_good) == (NEW, True)
