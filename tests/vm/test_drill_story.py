@@ -38,12 +38,18 @@ def test_host_returns_to_known_good_after_drill(
         words = Failure(failure).display_name
         node.wait_serial(f"this is a drill: a {words} on purpose", 900)
         node.say(f"the host boots by its own entry, and ends there in a {words}")
+        # The drill's boot still answers for a moment after its announcement.
         if failure == "network":
             left = node.wait_reboot(left, 300)
-            links = node.exec("ls -d /sys/class/net/*/device || true").stdout
-            assert not links.strip(), "no card has a driver"
+            assert node.wait_until(lambda: not _network_cards(node), 60), "a card has a driver"
+        assert node.wait_until(lambda: node.starts_of(node.good) > 2, 900), "no reset followed"
         node.wait_release(node.good, left, timeout=900)
         _assert_survived(node, failure)
+
+
+def _network_cards(node: Node) -> list[str]:
+    """Return the network cards that have a driver."""
+    return node.exec("ls -d /sys/class/net/*/device || true").stdout.split()
 
 
 def _assert_survived(node: Node, failure: str) -> None:
