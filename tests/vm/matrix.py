@@ -119,6 +119,8 @@ class _Play:
             node.start()
         try:
             if fault.act:
+                if self._left:  # the boot that goes down still answers for a moment
+                    node.wait_reboot(self._left)
                 fault.act(node)
             if not node.wait_until(self._is_the_end, fault.patience):
                 node.fail(f"after {fault.patience:.0f} s not the end: phase {self._seen.phase}")
@@ -127,7 +129,11 @@ class _Play:
         self._check()
 
     def _is_the_end(self) -> bool:
-        """The kernel that is to stay has its verdict, and the phase is one to end in."""
+        """The kernel that is to stay has its verdict, and the phase is one to end in.
+
+        If a fault has changed the candidate's files, `recovered` lasts only until the next
+        snapshot, which may end before the cluster knows. So `_check` waits for the cluster.
+        """
         node, seen = self._node, self._seen
         boot, release, state = node.boot_id(), node.release(), node.state()
         if boot == self._left or state["boot"] != boot or release != self._last:
@@ -135,7 +141,7 @@ class _Play:
         if boot != seen.boot and (self._fault.blessed or _is_kept(node)):
             seen.boot, seen.back_seconds = boot, round(time.monotonic() - self._began)
         seen.phase = state["phase"]
-        if boot != seen.boot or not state["verdict"] or state["cluster"]["waiting"]:
+        if boot != seen.boot or not state["verdict"]:
             return False
         seen.end_seconds = round(time.monotonic() - self._began - seen.back_seconds)
         return seen.phase in self._fault.ends
@@ -156,6 +162,8 @@ class _Play:
         before = node.read(stories.BOOT_ORDER) if fault.begin == "armed" else ""
         assert before in {"", loaderfiles.boot_order(node)}, "the firmware's boot order changed"
         assert node.state()["counters"].get("reboots", 0) <= 1
+        rest = self._began + fault.patience - time.monotonic()
+        node.wait_state("the cluster knows", lambda s: not s["cluster"]["waiting"], rest)
         node.wait_uncordoned()
         if fault.blessed:
             node.reboot_into(self._last)
