@@ -8,8 +8,15 @@ import pytest
 from tests.system.cluster import running
 from tests.system.cluster.running import Cluster
 
+_WITH_OWN_CLUSTER = Path(__file__).with_name("test_plain_routes.py")
 
-@pytest.fixture(scope="session")
+
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    """Run the tests with a cluster of their own first, so that two clusters never run at once."""
+    items.sort(key=lambda item: item.path != _WITH_OWN_CLUSTER)
+
+
+@pytest.fixture(scope="package")
 def started(package: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     with running.cluster(package, tmp_path_factory.mktemp("cluster")) as made:
         made.wait_until_settled()
