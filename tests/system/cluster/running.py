@@ -28,6 +28,7 @@ _MERGE: Final = {"Content-Type": "application/merge-patch+json"}
 _ON_EACH_NODE: Final = ("kube", "agent", "keeper", "kured")
 """The first words of the names of the DaemonSets' pods, and of the static one."""
 _LOOK_SECONDS: Final = 1.0
+_TIMESTAMP: Final = "%Y-%m-%dT%H:%M:%SZ"
 
 
 class Cluster:
@@ -78,7 +79,7 @@ class Cluster:
         """Wait until all pods are ready, and each node has learned its contract with them."""
         self.wait("all pods are ready", self.all_pods_are_ready)
         # The first verification began before the pods were there, and has not learned them.
-        since = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
+        since = time.strftime(_TIMESTAMP, time.gmtime())
         pending = set(self.nodes)
 
         def have_learned() -> bool:
@@ -132,6 +133,14 @@ class Cluster:
 
     def set_board(self, **settings: str) -> None:
         self.patch(_BOARD, {"data": settings})
+
+    def backdate_successes(self, name: str) -> None:
+        """Make a node's successes a day old, or a longer soak would apply to them again."""
+        entry, yesterday = self.said(name), time.gmtime(time.time() - 86400)
+        if successes := _successes(entry):
+            for one in successes:
+                one["at"] = time.strftime(_TIMESTAMP, yesterday)
+            self.set_board(**{f"node.{name}": json.dumps(entry)})
 
     def patch(self, path: str, change: object) -> None:
         status, answer = self.server.ask("PATCH", path, change, _MERGE)
@@ -215,6 +224,11 @@ class Cluster:
         said: dict[str, Any] = json.loads(board.get(f"node.{name}", "{}"))
         return said
 
+    def has_proven(self, name: str, release: str) -> bool:
+        """Tell whether the board has a node's success with a kernel. Older failures come first."""
+        successes = _successes(self.said(name))
+        return any(release in one["parts"][0] for one in successes)
+
     def condition(self, name: str, kind: str = "BootProven") -> tuple[str, str]:
         """Give status and reason of a condition of a node; empty without one."""
         return _condition(self.node_object(name), kind)
@@ -274,6 +288,10 @@ class Cluster:
 
 def is_ready(pod: dict[str, Any]) -> bool:
     return _condition(pod, "Ready")[0] == "True"
+
+
+def _successes(entry: dict[str, Any]) -> list[dict[str, Any]]:
+    return [one for one in (entry, *entry.get("earlier", ())) if one.get("is") == "sound"]
 
 
 def _condition(found: dict[str, Any], kind: str) -> tuple[str, str]:

@@ -132,7 +132,7 @@ def test_rollout_waits_while_first_node_is_frozen_during_soak(cluster: Cluster) 
             assert cluster.nodes["n2"].ask("fleet")[1].startswith("WAITING: n1 is silent")
             cluster.reboot("n2")  # by somebody who does not ask
             assert release not in cluster.booted["n2"]
-        cluster.wait("n1 confirms", lambda: cluster.said("n1").get("is") == "sound", timeout=420)
+        cluster.wait("n1 confirms", lambda: cluster.has_proven("n1", release), timeout=420)
     finally:
         cluster.set_board(soak="0")
     try_change(cluster, "n2")
@@ -154,7 +154,7 @@ def test_soak_is_blocked_only_if_at_least_two_pods_cannot_mount_volumes(
         cluster.wait("n2 names the pods", lambda: waits_because(cluster, "n2", reason))
         assert cluster.booted["n1"] == [release]
         delete_pod(cluster, "queue")
-        cluster.wait("n1 confirms", lambda: cluster.said("n1").get("is") == "sound", timeout=420)
+        cluster.wait("n1 confirms", lambda: cluster.has_proven("n1", release), timeout=420)
     finally:
         cluster.set_board(soak="0")
         for name in applications:

@@ -50,12 +50,6 @@ def waits_for_n1(cluster: Cluster, name: str) -> bool:
     return code == IN_VAIN and "n1" in said
 
 
-def is_proven(entry: dict, release: str) -> bool:
-    """Tell whether a node's entry has a success of this kernel. An older failure comes first."""
-    reports = (entry, *entry.get("earlier", ()))
-    return any(one.get("is") == "sound" and release in one["parts"][0] for one in reports)
-
-
 def test_second_node_waits_while_first_node_tries_good_update(cluster: Cluster) -> None:
     release, first, old = cluster.new_release(), cluster.nodes["n1"], known_good(cluster, "n2")
     for name in ("n1", "n2"):
@@ -71,7 +65,7 @@ def test_second_node_waits_while_first_node_tries_good_update(cluster: Cluster) 
     assert cluster.nodes["n2"].ask("fleet")[1].startswith("WAITING: n1 tries it first")
     assert waits_for_n1(cluster, "n2")
     show(cluster, f"kubectl get nodes -L {LABELS}")
-    cluster.wait("n1 is proven", lambda: is_proven(cluster.said("n1"), release))
+    cluster.wait("n1 is proven", lambda: cluster.has_proven("n1", release))
 
     assert cluster.booted["n1"] == [release]
     state = first.state()
@@ -90,6 +84,7 @@ def test_second_node_waits_while_first_node_tries_good_update(cluster: Cluster) 
 def test_good_update_rolls_out_to_all_nodes_one_at_a_time(cluster: Cluster) -> None:
     release, old = cluster.new_release(), known_good(cluster, "n2")
     for name in TRYING:
+        cluster.backdate_successes(name)
         cluster.configure(name, PATIENT)
         cluster.install(name, toys.kernel(release))
     cluster.set_board(soak="30m")
