@@ -104,14 +104,14 @@ def disks(host: Host, image: Image) -> Path | None:
         return None
     folder = cache() / f"host-{identity(host, image)}"
     if not folder.exists():  # those of an older recipe: each has a GiB or more
-        for old in cache().glob(f"host-{host.name}-{'[0-9a-f]' * 16}"):
+        for old in cache().glob(f"host-{host.name}-{image.release.suite}-{'[0-9a-f]' * 16}"):
             shutil.rmtree(old, ignore_errors=True)
     return kept(folder, partial(_install, host, image))
 
 
 def identity(host: Host, image: Image) -> str:
     """Give a name that changes with the recipe of a host's disks."""
-    return f"{host.name}-{_key(host, image)}" if host.disks else host.name
+    return f"{host.name}-{image.release.suite}-{_key(host, image)}" if host.disks else host.name
 
 
 def _key(host: Host, image: Image) -> str:
