@@ -102,7 +102,8 @@ def tokenize(text: str) -> Iterator[Token]:
             yield Token(line, token["sign"])
         elif written:
             parts = [*_parse_word_parts(written)]
-            is_text = all(type(part) is str for part in parts)
+            # A line continuation on its own has no parts: it is no word, not an empty one.
+            is_text = bool(parts) and all(type(part) is str for part in parts)
             word = "".join(map(str, parts)) if is_text else tuple(parts)
             yield Token(line, "", word, is_plain=word == written)
         line += token[0].count("\n")

@@ -949,6 +949,14 @@ def test_kernel_arguments_are_split_and_quoted_as_in_grub(script, line):
     assert to_kernel_command_line(command[2:]) == line
 
 
+@pytest.mark.parametrize(
+    "body", ["linux \\\n /k ro", "\\\n\tlinux /k ro", "linux /k \\\n \\\n ro"]
+)
+def test_line_continuation_between_words_is_not_an_empty_word(body):
+    (entry,) = parse_menu(f"menuentry a {{\n{body}\n}}\n", {}).entries
+    assert (entry.kernel, entry.arguments) == ("/k", "ro")
+
+
 @given(st.text(max_size=200))
 def test_arbitrary_text_parses_to_menu_or_unknown(text):
     assert isinstance(parse_menu(text, {}), Unknown | Menu)
