@@ -20,8 +20,14 @@ OVERTIME: Final = 150.0
 """Extra seconds after the deadline for what may still recover, such as a just-restarted agent."""
 STANDING: Final = 120.0
 """Seconds after which a failure with a clear cause counts. Links and Services come up sooner."""
-_CAUSES: Final = (CheckName.DEVICES, CheckName.MOUNTS, CheckName.RAIDS, CheckName.CLUSTER)
-"""Checks whose failure explains those of other checks."""
+_CAUSES: Final = (
+    CheckName.DEVICES,
+    CheckName.MOUNTS,
+    CheckName.RAIDS,
+    CheckName.GATEWAY,
+    CheckName.CLUSTER,
+)
+"""Checks whose failure explains those of later ones, and of all other checks."""
 _SYMPTOMS: Final = (CheckName.NODE, CheckName.WORKLOADS, CheckName.RESOURCES)
 """Checks whose failure is explained by that of any other check."""
 
@@ -214,13 +220,13 @@ def _make_worse_verdict(sample: Sample) -> Verdict:
     )
 
 
-def _root_cause_sort_key(check: Check) -> tuple[bool, ...]:
+def _root_cause_sort_key(check: Check) -> tuple[int, ...]:
     """Return the key that sorts a failure before those which it explains."""
     return (
         not check.conclusive,
         check.name in _SYMPTOMS,
         not check.clear,
-        check.name not in _CAUSES,
+        _CAUSES.index(check.name) if check.name in _CAUSES else len(_CAUSES),
     )
 
 

@@ -14,7 +14,14 @@ from trialboot.core.verify.judging import (
     judge_samples,
     mark_untested_checks,
 )
-from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, is_check_idle
+from trialboot.core.verify.verdict import (
+    Check,
+    CheckAnswer,
+    Finding,
+    Verdict,
+    is_check_idle,
+    make_check,
+)
 from trialboot.core.words import Outcome
 from trialboot.features.load_test.rules.result import Accepted, RefusedProgram
 
@@ -106,3 +113,12 @@ def test_marking_untested_checks_keeps_reasons_of_worse_verdict() -> None:
         Check(name="proof", answer=CheckAnswer.NO_VERDICT, notes=("it is off",)),
         replace(fails, untried=()),
     )
+
+
+def test_silent_gateway_is_reported_before_the_failures_that_it_explains() -> None:
+    names = (CheckName.NODE, CheckName.PROOF, CheckName.CLUSTER, CheckName.GATEWAY)
+    checks = tuple(make_check(name, [Finding(name, f"{name} fails")]) for name in names)
+    samples = [Sample(at=at, checks=checks) for at in (570.0, 600.0)]
+    verdict = judge_samples(samples, VerdictTimeLimits())
+    assert verdict
+    assert verdict.reasons == tuple(f"{name} fails" for name in reversed(names))
