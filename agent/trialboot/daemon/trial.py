@@ -49,6 +49,7 @@ from trialboot.daemon.reboots import RollbackRebooter
 from trialboot.daemon.settings import CurrentConfig
 from trialboot.daemon.snapshots import SnapshotScheduler
 from trialboot.host.door import Host
+from trialboot.host.files import free_bytes
 from trialboot.nextboot import drill
 from trialboot.writers import power, store
 
@@ -334,10 +335,8 @@ class TrialRunner:
         event = events.KeepFailed(at=self._host.timestamp(), boot=self.boot, why=str(error))
         if not isinstance(error, VaultRoomError) or not error.place:
             return event
-        from trialboot.writers.vault import room  # noqa: PLC0415  it loads all boot loaders
-
         # The worker has deleted what it copied before it ran out of space.
-        enough = room.free_bytes(self._host, error.place) + error.lacks
+        enough = free_bytes(self._host.path(error.place)) + error.lacks
         return replace(event, place=error.place, enough=enough)
 
     def _schedule_retry(self, error: TrialbootError) -> bool:

@@ -1,4 +1,4 @@
-"""Replaces and removes files so that a power cut cannot leave them half-written."""
+"""Replaces and removes files so that a power cut leaves none half-written, and measures room."""
 
 import os
 from collections.abc import Callable, Iterator
@@ -109,3 +109,9 @@ def remove_folder_if_empty(folder: Path) -> None:
     with suppress(OSError):  # a leftover empty folder does no harm
         folder.rmdir()
         sync_folder(folder.parent)
+
+
+def free_bytes(path: Path) -> int:
+    """Return the free bytes of a file system. The folder on it need not exist any more."""
+    status = os.statvfs(next(above for above in (path, *path.parents) if above.exists()))
+    return status.f_bavail * status.f_frsize

@@ -12,6 +12,7 @@ from trialboot.core.nextboot.snapshot import BootDetail
 from trialboot.core.trial.events import BootPartitionFull
 from trialboot.core.trial.values import Trial, pinned_boot_set
 from trialboot.host.door import Host
+from trialboot.host.files import free_bytes
 from trialboot.host.hashes import cached_sha256, hash_tree, is_kernel_module_path
 from trialboot.loaders import own_entry
 from trialboot.nextboot.detail import NextBootContext, read_kept_boot_detail
@@ -80,7 +81,7 @@ def vault_space_obstacles(host: Host, trial: Trial, wanted: BootSet) -> tuple[st
     lack = trial.lack
     if lack is None or lack.fingerprint != wanted.fingerprint:
         return ()
-    free = try_read(lambda: room.free_bytes(host, lack.place))
+    free = try_read(lambda: free_bytes(host.path(lack.place)))
     return () if isinstance(free, Unknown) or free >= lack.enough else (lack.why,)
 
 

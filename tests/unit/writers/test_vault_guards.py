@@ -26,6 +26,7 @@ from tests.unit.writers.kept_sets import (
 )
 from trialboot.core.errors import VaultError, VaultRoomError
 from trialboot.core.loaders.menu import MODULES_WORD
+from trialboot.host.files import free_bytes
 from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, hash_tree
 from trialboot.loaders.menu_files import KEPT_FIRMWARE
 from trialboot.writers.vault import (
@@ -131,7 +132,7 @@ def test_large_previous_boot_set_is_reported_if_space_is_low(
     before = node.write("/before/vmlinuz", "k" * (size << 20)).parent
     status = os.statvfs_result((4096, 1 << 20, 99, free, free, 0, 0, 0, 0, 255))
     monkeypatch.setattr(os, "statvfs", lambda _: status)
-    assert room.free_bytes(node.host, "/not/there") == free << 20
+    assert free_bytes(node.host.path("/not/there")) == free << 20
     assert bool(room.why_no_space_for_updates(good, before)) is is_in_the_way
 
 
@@ -295,7 +296,7 @@ def test_vault_over_size_limit_allows_hard_links_but_not_copies(node, monkeypatc
 
 
 def test_free_space_for_missing_path_is_measured_on_existing_parent(node):
-    assert room.free_bytes(node.host, "/boot/not/there") > 0
+    assert free_bytes(node.host.path("/boot/not/there")) > 0
 
 
 def test_only_dracut_hooks_are_duplicated_under_var_lib(node):

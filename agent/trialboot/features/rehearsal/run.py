@@ -23,13 +23,12 @@ from trialboot.features.rehearsal.rules.result import (
 from trialboot.features.rehearsal.rules.root_disk import RootDisk, choose_root_disk
 from trialboot.features.rehearsal.virtual_machines import GuestRunner, Run, read_entry_files
 from trialboot.host.door import Host
-from trialboot.host.files import reraise_oserror_as
+from trialboot.host.files import free_bytes, reraise_oserror_as
 from trialboot.host.installed import find_executable
 from trialboot.host.mounts import find_mount_for_path, read_udev_properties
 from trialboot.host.raid import list_underlying_raid_members
 from trialboot.loaders.menu_files import read_menu
 from trialboot.writers.vault.layout import remove_folder
-from trialboot.writers.vault.room import free_bytes
 
 
 def rehearse(
@@ -56,7 +55,7 @@ def rehearse(
     places = {name: f"/proc/pressure/{name}" for name in ("memory", "io")}
     pressure = {name: host.read_text(path) for name, path in places.items() if host.exists(path)}
     if why := why_rehearsal_must_wait(
-        host.read_text("/proc/meminfo"), pressure, free_bytes(host, FOLDER)
+        host.read_text("/proc/meminfo"), pressure, free_bytes(host.path(FOLDER))
     ):
         return replace(found, unknown=why)
     with _temporary_work_folder(host):

@@ -39,13 +39,6 @@ def check_free_space(host: Host, place: str, needed: int) -> None:
     check_vault_size_limit(host, needed)
 
 
-def free_bytes(host: Host, place: str) -> int:
-    """Return the free bytes of a file system. The folder on it need not exist any more."""
-    path = host.path(place)
-    status = os.statvfs(next(above for above in (path, *path.parents) if above.exists()))
-    return status.f_bavail * status.f_frsize
-
-
 def check_vault_size_limit(host: Host, needed: int) -> None:
     """Check that the vault may grow by `needed` bytes. Raises `VaultRoomError`."""
     has = count_bytes_used_only_by_vault(host) if needed else 0
